@@ -240,6 +240,7 @@ enum coracle_raft_event_type {
   /* Leader, in place of LINK_UP: the follower is asked first whether its log still has what it acknowledged.
    * Only for a follower whose program knows ACKNOWLEDGED messages, and makes persist.acknowledged durable. */
   CORACLE_RAFT_LINK_UP_CHECKED,
+  CORACLE_RAFT_LOADED, /* leader: the entries that coracle_raft_entry_requests() asked for */
 };
 
 /* The last entry of a log, by which logs are compared for votes: by term, then by index (section 3.6.1). */
@@ -321,6 +322,15 @@ struct coracle_raft_event {
       const uint8_t *data;
       size_t n;
     } chunk;
+    /* LOADED: answers one of coracle_raft_entry_requests(), with consecutive entries from its index on. The
+     * core sends as many as fit into one APPEND, and asks again for the rest. The array and the entries are
+     * the caller's, and must last until the next step. EINVALID if they are not the log's. entries_n == 0:
+     * that entry cannot be read. The peer then gets a snapshot that includes it, as soon as there is one. */
+    struct {
+      uint64_t peer, index;
+      struct coracle_raft_entry **entries;
+      size_t entries_n;
+    } loaded;
   };
 };
 
@@ -445,10 +455,26 @@ void coracle_raft_want_voters(struct coracle_raft *, uint32_t voters);
  * waits as long as others. Not logged, and cannot fail. */
 void coracle_raft_hold_back(struct coracle_raft *, bool holds_back);
 
-/* The entry of the log at that index (section 3.5), or NULL if the log has none there: beyond its end, or
- * dropped after a snapshot. Borrowed until the next step: take a reference to keep it. Not every entry is
- * committed: effects.commit_index tells. */
+/* Lets applied entries leave the memory, for an application that can read them back from its disk. They stay
+ * part of the log; a leader asks for those that a peer needs. Entries up to `applied` are evicted as
+ * far as they are committed and durable here, but for the newest `kept_bytes` of them, and configurations.
+ * Like a step, it ends the life of the last effects. Without memory it evicts fewer. */
+void coracle_raft_evict(struct coracle_raft *, uint64_t applied, uint64_t kept_bytes);
+/* An application that evicts asks this after each step, as a part of its effects, and answers each request
+ * with a LOADED. Returns their number; they are borrowed until the next step. */
+struct coracle_raft_entry_request {
+  uint64_t peer, index; /* that peer needs the log from this evicted entry on */
+};
+size_t coracle_raft_entry_requests(const struct coracle_raft *, const struct coracle_raft_entry_request **);
+/* The part of status.log_bytes that is not in memory. */
+uint64_t coracle_raft_evicted_bytes(const struct coracle_raft *);
+
+/* The entry of the log at that index (section 3.5), or NULL if memory has none there: beyond the log's end,
+ * dropped after a snapshot, or evicted. Borrowed until the next step: take a reference to keep it. Not every
+ * entry is committed: effects.commit_index tells. */
 struct coracle_raft_entry *coracle_raft_entry_at(const struct coracle_raft *, uint64_t index);
+/* The term of that entry, also if it was evicted; 0: the log has none there. */
+uint64_t coracle_raft_term_at(const struct coracle_raft *, uint64_t index);
 
 /* What a server knows of a member of its latest configuration. */
 struct coracle_raft_peer_status {

@@ -236,7 +236,9 @@ enum tail_result tail_next(struct tail *t, const struct replica *replica, size_t
       if (t->index == replica_applied(replica)) return TAIL_END;
       if (*budget == 0) return TAIL_MORE;
       const struct coracle_raft_entry *entry = replica_applied_entry(replica, t->index + 1);
-      if (entry == NULL || t->index < store_deletions(store)->since) {
+      const bool knows_deletions = t->index >= store_deletions(store)->since;
+      if (entry == NULL && knows_deletions && replica_can_load(replica, t->index + 1)) return TAIL_WAITS;
+      if (entry == NULL || !knows_deletions) {
         begin_walk(t, replica);
         continue;
       }

@@ -6,6 +6,8 @@
  * changes in between may be missing, and the last one never is. A reader at the end of the log knows the
  * store as it is at that moment.
  *
+ * Older entries are on the disk alone, and the tail waits while they are loaded.
+ *
  * Where the log no longer has its place, the tail walks over the documents instead. It tells first the
  * deletions, then the documents of later revisions. Then it continues in the log, at the entry that was the
  * last one when the walk began, so a change during the walk is told at the latest there. If deletions that
@@ -60,6 +62,7 @@ void tail_close(struct tail *);
 enum tail_result {
   TAIL_CHANGE, /* *change is the next one */
   TAIL_MORE,   /* the budget, in units of api_work(), is used up */
+  TAIL_WAITS,  /* the entry after `index` has to be loaded: replica_want_entry() */
   TAIL_END,    /* all changes up to replica_applied() were told */
 };
 enum tail_result tail_next(struct tail *, const struct replica *, size_t *budget, struct change *);

@@ -178,7 +178,8 @@ static void write_document(struct feed *f, const struct selection *s, struct byt
   end_document(f);
 }
 
-/* Writes changes until all that are applied were told (END), or there is no room or budget left (MORE). */
+/* Writes changes until all that are applied were told (END), there is no room or budget left (MORE), or the
+ * next ones have to come from the disk (WAITS). */
 static enum tail_result write_changes(struct exchange *x, struct feed *f, struct bytes *out, size_t *budget) {
   const struct selection *s = x->call->selection;
   const size_t before = x->answer.out->n;
@@ -349,7 +350,12 @@ static enum api_action go_on(struct exchange *x, struct work *work, size_t *budg
   tail_rest(&f->tail);
   if (result == TAIL_END) return wait_for_changes(x, f, &text);
   send_text(x, f, &text);
-  return API_WORKING;
+  if (result == TAIL_MORE) return API_WORKING;
+  /* The changes are there, so a long poll waits for them even if its time is up. */
+  replica_want_entry(x->replica, f->tail.index + 1);
+  f->sleeper.owner = x->waiter;
+  sleepers_add_loading(f->api->sleepers, &f->sleeper, x->view->now_ms + LOOK_AGAIN_MS);
+  return API_SLEEPING;
 }
 
 static void release(struct replica *replica, struct work *work) {

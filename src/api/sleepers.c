@@ -42,6 +42,7 @@ struct sleepers {
   size_t readers;         /* of all topics */
   uint64_t seen;          /* entries up to this one have been looked at */
   struct list woken;      /* of struct topic.woken: collections that have changed */
+  struct list loading;    /* of struct sleeper.link: they wait for the disk */
   struct list awake;      /* of struct sleeper.link */
   struct list behind;     /* of struct sleeper.link: they wait for an index */
   uint64_t index_min;     /* none of them waits for a lower one */
@@ -69,6 +70,7 @@ struct sleepers *sleepers_new(const uint8_t key[SLEEPERS_KEY_BYTES]) {
   list_init(&s->woken);
   list_init(&s->awake);
   list_init(&s->behind);
+  list_init(&s->loading);
   return s;
 }
 
@@ -203,6 +205,10 @@ void sleepers_add_behind(struct sleepers *s, struct sleeper *sleeper, uint64_t i
   fall_asleep(s, sleeper, &s->behind, until_ms);
 }
 
+void sleepers_add_loading(struct sleepers *s, struct sleeper *sleeper, uint64_t until_ms) {
+  fall_asleep(s, sleeper, &s->loading, until_ms);
+}
+
 void sleepers_remove(struct sleepers *s, struct sleeper *sleeper) {
   const size_t place = sleeper->place;
   list_remove(&sleeper->link);
@@ -284,6 +290,8 @@ void sleepers_look(struct sleepers *s, const struct replica *replica, bool is_wh
     list_remove(link);
     while ((at = list_first(&topic->sleepers)) != NULL) wake(s, CONTAINER_OF(at, struct sleeper, link));
   }
+  for (struct list_link *at; (at = list_first(&s->loading)) != NULL && !replica_loads_for_reader(replica);)
+    wake(s, CONTAINER_OF(at, struct sleeper, link));
   if (!list_is_empty(&s->behind)) {
     s->look_again_ms = now_ms + LOOK_AGAIN_MS;
     if (is_whole && s->seen >= s->index_min) {
@@ -308,7 +316,7 @@ void sleepers_wake_all(struct sleepers *s) {
 
 bool sleepers_are_due(const struct sleepers *s, const struct replica *replica, uint64_t now_ms) {
   const bool has_behind = !list_is_empty(&s->behind);
-  return !list_is_empty(&s->awake) ||
+  return !list_is_empty(&s->awake) || (!list_is_empty(&s->loading) && !replica_loads_for_reader(replica)) ||
          ((s->readers > 0 || has_behind) && replica_applied(replica) != s->seen) ||
          (s->heap_n > 0 && now_ms >= s->heap[0]->until_ms) || (has_behind && now_ms >= s->look_again_ms);
 }

@@ -10,8 +10,8 @@
  * readers no entry is looked at. The table also remembers the last entries that have changed a collection
  * with readers, so a reader that is awake skips the entries of others (sleepers_quiet_until()).
  *
- * A reader may also wait until the node itself has caught up. Every sleeper has a time at which it wakes in
- * any case.
+ * A reader may also wait until the node itself has caught up, or has loaded entries from its disk. Every
+ * sleeper has a time at which it wakes in any case.
  *
  * A reader of several collections gives their names with commas, in byte order, each once: "cards,columns".
  */
@@ -33,8 +33,8 @@ struct sleeper {
   /* The rest is private to sleepers.c. */
   uint64_t until_ms;     /* when it wakes at the latest */
   size_t place;          /* in the heap of these times, from 1 on; 0: it is not there */
-  struct list_link link; /* in the list of sleepers of its topic, of those that wait for an index, or of those
-                            that are awake */
+  struct list_link link; /* in the list of sleepers of its topic, of those that wait for an index or a load,
+                            or of those that are awake */
   struct topic *topic;   /* its collections; NULL until it first sleeps for changes */
   uint64_t until_index;  /* the index that it waits for */
 };
@@ -50,6 +50,8 @@ void sleepers_add(struct sleepers *, struct sleeper *, struct slice collections,
                   uint64_t until_ms);
 /* The reader sleeps until the store is whole and has applied the index, or the time has come. */
 void sleepers_add_behind(struct sleepers *, struct sleeper *, uint64_t index, uint64_t until_ms);
+/* The reader sleeps while replica_loads_for_reader(), or until the time has come. */
+void sleepers_add_loading(struct sleepers *, struct sleeper *, uint64_t until_ms);
 /* The reader sleeps, or is awake and was not returned by sleepers_next_awake() yet. */
 static inline bool sleeper_is_in(const struct sleeper *sleeper) {
   return list_is_linked(&sleeper->link);

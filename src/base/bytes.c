@@ -159,3 +159,8 @@ void queue_pop(struct queue *q) {
   q->first++;
   if (--q->n == 0) q->first = 0;
 }
+
+void queue_pop_last(struct queue *q) {
+  assert(q->n > 0);
+  if (--q->n == 0) q->first = 0;
+}

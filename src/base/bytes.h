@@ -108,6 +108,8 @@ void *queue_push(struct queue *);
 void *queue_at(const struct queue *, size_t i);
 /* Drops the oldest; there must be one (asserted). */
 void queue_pop(struct queue *);
+/* Drops the newest item; there must be one. */
+void queue_pop_last(struct queue *);
 
 /* ---- Numbers ---- */
 

@@ -2,6 +2,8 @@
 #ifndef CORACLE_BASE_NODE_H
 #define CORACLE_BASE_NODE_H
 
+#include <stdint.h>
+
 enum {
   NODE_NAME_BYTES_MAX = 64,
   WRITE_TOKEN_BYTES = 32, /* a node makes a token at each start; a client that sends it may write there */
@@ -13,6 +15,12 @@ enum {
   NODE_TURN_UNITS_MAX = 6 * NODE_TURN_UNITS,
   NODE_TURN_ACCEPTS_MAX = 16, /* new connections of a turn; the others wait in the kernel */
 };
+
+/* The part of the log that stays at a snapshot, for followers that are a little behind. The core counts it as
+ * its log, and the disk keeps its segments. */
+static inline uint64_t trailing_bytes_of(uint64_t compact_bytes) {
+  return compact_bytes / 4;
+}
 
 enum node_log_level { NODE_LOG_ERROR, NODE_LOG_WARN, NODE_LOG_INFO, NODE_LOG_DEBUG };
 

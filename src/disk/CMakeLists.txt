@@ -3,6 +3,7 @@ coracle_room(disk
   disk.c
   files.c
   log.c
+  log_load.c
   log_read.c
   meta.c
   secret.c

@@ -60,12 +60,21 @@ static int take_identity(struct disk *disk, const struct batch_step *step, const
   log_free(disk->log);
   disk->log = disk->coming;
   disk->coming = NULL;
-  disk->refused_index = disk->removable = 0;
+  disk->refused_index = disk->removable = disk->trails = 0;
   error = snapshot_remove_others(disk->files, 0, true, fault);
   return error == 0 ? log_clear(disk->log, fault) : error;
 }
 
 /* ---- Images ---- */
+
+/* Removes the segments that were kept for disk_load() alone, since something has found no room. Returns 0 if
+ * that may be tried again. CORACLE_EFULL, with the fault as it was: there are none. */
+static int give_up_trail(struct disk *disk, struct disk_fault *fault) {
+  if (disk->trails == 0) return CORACLE_EFULL;
+  const int error = log_remove(disk->log, disk->trails, 0, fault);
+  if (error == 0) disk->trails = 0;
+  return error;
+}
 
 /* Steps of an image for which there was no room are passed over. */
 static bool is_refused(const struct disk *disk, const struct batch_step *step) {
@@ -79,7 +88,9 @@ static int write_chunk(struct disk *disk, const struct batch_step *step, const u
     snapshot_writer_free(disk->writer);
     disk->writer = NULL;
     disk->refused_index = 0;
-    const int error = snapshot_writer_new(disk->files, &disk->meta.stamp, snapshot, &disk->writer, fault);
+    int error;
+    do error = snapshot_writer_new(disk->files, &disk->meta.stamp, snapshot, &disk->writer, fault);
+    while (error == CORACLE_EFULL && (error = give_up_trail(disk, fault)) == 0);
     if (error == CORACLE_EFULL && step->own_image) {
       disk->refused_index = snapshot->index;
       disk->image_refused = true;
@@ -120,8 +131,10 @@ static int install(struct disk *disk, const struct batch_step *step, struct disk
   log_record_put(&bytes, &record);
   error = log_append(disk->log, bytes.data, bytes.n, fault);
   bytes_close(&bytes);
-  if (error == 0) disk->removable = snapshot->index;
-  return error;
+  if (error != 0) return error;
+  disk->removable = snapshot->index;
+  disk->trailing = step->own_image ? disk->options.trailing_bytes / disk->log->options.segment_bytes : 0;
+  return 0;
 }
 
 /* ---- Positions ---- */
@@ -223,9 +236,11 @@ static int write_steps(struct disk *disk, const struct batch *batch, struct disk
   return noted;
 }
 
-/* The spare segment gives up its room for steps that are under way. */
+/* Trailing segments, and then the spare one, give up their room for steps that are under way. */
 int disk_write(struct disk *disk, struct batch *batch, struct disk_fault *fault) {
   int error = write_steps(disk, batch, fault);
+  if (error == CORACLE_EFULL && (error = give_up_trail(disk, fault)) == 0)
+    error = write_steps(disk, batch, fault);
   if (error == CORACLE_EFULL && log_give_up_spare(disk->log)) error = write_steps(disk, batch, fault);
   if (error == 0) disk->step = 0;
   return error;
@@ -240,11 +255,16 @@ bool disk_image_refused(struct disk *disk) {
 int disk_tidy(struct disk *disk, struct disk_fault *fault) {
   if (disk->removable > 0) {
     int error = snapshot_remove_others(disk->files, disk->removable, false, fault);
-    if (error == 0) error = log_remove(disk->log, disk->removable, fault);
+    if (error == 0) error = log_remove(disk->log, disk->removable, disk->trailing, fault);
     if (error != 0) return error;
+    disk->trails = disk->trailing > 0 ? disk->removable : 0;
     disk->removable = 0;
   }
-  return log_number(disk->log) > 0 ? log_make_spare(disk->log, fault) : 0;
+  if (log_number(disk->log) == 0) return 0;
+  int error;
+  do error = log_make_spare(disk->log, fault);
+  while (error == CORACLE_EFULL && (error = give_up_trail(disk, fault)) == 0);
+  return error;
 }
 
 void disk_free(struct disk *disk) {

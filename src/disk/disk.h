@@ -68,6 +68,9 @@ struct disk_options {
   uint64_t fresh_id;      /* random: the node's id if the directory is empty */
   uint64_t salt_seed;     /* random */
   uint64_t segment_bytes; /* a multiple of 512; 0: 16 MiB */
+  /* So much of the log before an own snapshot stays for disk_load(), in whole segments, while there is room
+   * and until the next start. */
+  uint64_t trailing_bytes;
   uint64_t start_min; /* lowest start number: the wall clock, so that a restored copy counts as newer too */
   void (*progress)(void *argument, uint64_t done_bytes,
                    uint64_t all_bytes); /* of reading a long log, or NULL */
@@ -155,6 +158,18 @@ MUST_CHECK int disk_note_commit(struct disk *, const struct disk_commit *, struc
  * batch, and now and then while it gives CORACLE_EFULL: then the directory has no room for another segment,
  * and the node should take no more writes. CORACLE_EIO. */
 MUST_CHECK int disk_tidy(struct disk *, struct disk_fault *);
+
+/* ---- Entries that have left the memory ---- */
+
+/* Reads durable entries back: the one of that index and term, and some that follow it in the same term, until
+ * they have `bytes_max`. The last ones may have been truncated since. *loaded is set to their records; it is
+ * empty where a snapshot has taken their place, and after an error. CORACLE_EDAMAGED, CORACLE_EIO: nothing
+ * was changed, so writing may go on. */
+MUST_CHECK int disk_load(struct disk *, struct coracle_raft_position first, size_t bytes_max,
+                         struct bytes *loaded, struct disk_fault *);
+/* Makes entries of those records, on the thread that entries belong to. The caller owns the array, which is
+ * freed with free(), and a reference to each. */
+struct coracle_raft_entry **disk_loaded_entries(struct slice loaded, size_t *n);
 
 /* ---- For `coracle recover` ---- */
 

@@ -4,6 +4,7 @@
  *   start.c     what a start finds in the directory, judges, and mends
  *   log.c       batches, and the log: appending, and removing segments
  *   log_read.c  the log: reading segments, and what they tell at a start
+ *   log_load.c  the log: reading entries back while the node runs
  *   meta.c      the small files: identity, term and vote; commit index; acknowledged entry
  *   snapshot.c  the snapshot file
  *   files.c     the system's calls, and operations that say what went wrong
@@ -111,7 +112,7 @@ void position_put(struct bytes *, const char kind[4], const struct stamp *, stru
 MUST_CHECK int position_get(const uint8_t *content, size_t n, const char kind[4], const char *name,
                             struct stamp *, struct coracle_raft_position *, struct disk_fault *);
 
-/* ---- log.c, log_read.c ----
+/* ---- log.c, log_read.c, log_load.c ----
  *
  * The write-ahead log: segments `log/NNNNNNNNNNNNNNNN`, the newest of which is written to, and `log/spare`, a
  * segment made in advance. A segment gets its name when its header is durable, so one with a bad header is
@@ -149,6 +150,14 @@ uint64_t frame_bytes(size_t records_n); /* of a frame of so many bytes of record
 MUST_CHECK int segment_read_header(const struct files *, const char *name, struct segment_header *,
                                    bool *good, struct disk_fault *);
 
+/* Reads the frame at that offset of an open segment, and checks it. *records is set to its records, which lie
+ * in `frame`: none where the segment has no more frames. CORACLE_EIO; CORACLE_EDAMAGED, without a fault. */
+MUST_CHECK int segment_read_frame(const struct files *, int file, const char *name, uint64_t seed,
+                                  uint64_t offset, struct bytes *frame, struct slice *records,
+                                  struct disk_fault *);
+/* A new entry of an ENTRY record of a known type; the caller owns its reference. */
+struct coracle_raft_entry *log_record_entry(const struct log_record *);
+
 struct log_options {
   struct stamp stamp;
   uint64_t segment_bytes; /* a multiple of 512; 0: LOG_SEGMENT_BYTES */
@@ -180,6 +189,13 @@ struct log_place {
 struct log_segment {
   uint64_t number;
   uint64_t last_index, last_term; /* of the log before it, as its header says */
+  uint64_t checksum;              /* of its header: the seed of all checksums in it */
+};
+
+/* Where to begin to look for an entry, and for those after it up to the next mark. */
+struct log_mark {
+  uint64_t index;
+  uint64_t segment, offset; /* of the frame with that entry */
 };
 
 struct log {
@@ -190,6 +206,7 @@ struct log {
   size_t segments_n;
   uint64_t number_next; /* of the next segment */
   struct log_place place;
+  struct queue marks; /* of struct log_mark, ascending */
 
   /* The newest segment. */
   int file; /* -1: there is no segment */
@@ -243,8 +260,11 @@ uint64_t log_last_index(const struct log *); /* of the log, or of the snapshot b
  * are acknowledged. */
 uint64_t log_number(const struct log *);
 
-/* Removes segments that a snapshot of that index, which is in place, makes needless; never the newest. */
-MUST_CHECK int log_remove(struct log *, uint64_t index, struct disk_fault *);
+/* Removes segments that a snapshot of that index, which is in place, makes needless; never the newest.
+ * The last `kept` of them stay. */
+MUST_CHECK int log_remove(struct log *, uint64_t index, size_t kept, struct disk_fault *);
+/* Notes a record of the frame at that offset of the newest segment, so that its entry can be found again. */
+void log_mark(struct log *, const struct log_record *, uint64_t offset);
 /* Makes the spare if there is none. CORACLE_EFULL, CORACLE_EIO. */
 MUST_CHECK int log_make_spare(struct log *, struct disk_fault *);
 /* Removes the spare, for something that needs its room now. False: there was none. */
@@ -360,6 +380,8 @@ struct disk {
   uint64_t refused_index;         /* of an own image there was no room for; 0: none */
   bool image_refused;             /* to be told by disk_image_refused() */
   uint64_t removable; /* a snapshot of this index has made others, and segments, needless; 0: none has */
+  size_t trailing;    /* so many of those segments stay all the same */
+  uint64_t trails;    /* some are left before the snapshot of this index; 0: none is */
   size_t step;        /* of the batch under way: those before are durable */
 
   enum commit_state commit_state;

@@ -227,6 +227,7 @@ struct log *log_new(const struct files *files, const struct log_options *options
   assert(bytes > SEGMENT_FRAMES_OFFSET && bytes <= SEGMENT_BYTES_MAX && bytes % FILES_SECTOR_BYTES == 0);
   log->salts.state = options->salt_seed;
   log->file = log->spare = -1;
+  log->marks = QUEUE_OF(struct log_mark);
   return log;
 }
 
@@ -247,6 +248,7 @@ void log_free(struct log *log) {
   if (log->spare >= 0) log->files->close(log->files->context, log->spare);
   bytes_close(&log->frame);
   bytes_close(&log->records);
+  queue_close(&log->marks);
   free(log->segments);
   free(log);
 }
@@ -266,7 +268,7 @@ uint64_t log_last_index(const struct log *log) {
 void log_add_segment(struct log *log, const struct segment_header *header) {
   log->segments = memory_realloc(log->segments, (log->segments_n + 1) * sizeof log->segments[0]);
   log->segments[log->segments_n++] =
-      (struct log_segment){header->number, header->last_index, header->last_term};
+      (struct log_segment){header->number, header->last_index, header->last_term, header->checksum};
 }
 
 /* ---- Segments to come ---- */
@@ -405,6 +407,9 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
   if (error == 0) error = io_sync(log->files, log->file, log->name, fault);
   if (error != 0) return error;
 
+  struct log_record record;
+  for (struct reader r = reader_of(records, n); reader_left(&r) > 0 && log_record_get(&r, &record);)
+    log_mark(log, &record, log->end);
   log->end = end;
   log->chain = chain;
   log->place = place;
@@ -438,10 +443,11 @@ bool log_can_begin(uint64_t last_index, uint64_t last_term, uint64_t snapshot_in
 
 /* No sync comes between, so a crash may leave any of them. That is no damage: a start, too, goes by
  * log_can_begin(), and removes the segments before the one that it begins with. */
-int log_remove(struct log *log, uint64_t index, struct disk_fault *fault) {
+int log_remove(struct log *log, uint64_t index, size_t kept, struct disk_fault *fault) {
   size_t n = 0;
   for (size_t i = 1; i < log->segments_n; i++)
     if (log_can_begin(log->segments[i].last_index, log->segments[i].last_term, index)) n = i;
+  n = n > kept ? n - kept : 0;
   for (size_t i = 0; i < n; i++) {
     char name[FILES_NAME_BYTES_MAX];
     log_name(log->segments[i].number, name);
@@ -450,6 +456,9 @@ int log_remove(struct log *log, uint64_t index, struct disk_fault *fault) {
   }
   log->segments_n -= n;
   memmove(log->segments, log->segments + n, log->segments_n * sizeof log->segments[0]);
+  for (const struct log_mark *mark;
+       (mark = queue_at(&log->marks, 0)) != NULL && mark->segment < log->segments[0].number;)
+    queue_pop(&log->marks);
   return 0;
 }
 

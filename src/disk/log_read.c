@@ -45,6 +45,16 @@ bool log_record_get(struct reader *r, struct log_record *record) {
   return type == LOG_SNAPSHOT && reader_ok(r) && keep <= 1;
 }
 
+struct coracle_raft_entry *log_record_entry(const struct log_record *record) {
+  struct coracle_raft_entry *entry =
+      coracle_raft_entry_new((enum coracle_raft_entry_type)record->entry_type, record->data.n);
+  if (entry == NULL) abort(); /* as base/memory.h does */
+  entry->index = record->index;
+  entry->term = record->term;
+  if (record->data.n > 0) memcpy(entry->data, record->data.at, record->data.n);
+  return entry;
+}
+
 /* ---- Frames ---- */
 
 enum frame_state {
@@ -80,10 +90,9 @@ static uint64_t sector_end(uint64_t offset) {
   return (offset / SECTOR + 1) * SECTOR;
 }
 
-/* Tells whether there is a header that names this offset as its own, whatever comes before it. */
-static bool is_header(const struct look *look, uint64_t offset, struct frame_header *header) {
-  if (look->segment_bytes - offset < FRAME_HEADER_BYTES) return false;
-  const uint8_t *at = look->segment + offset;
+/* Tells whether these bytes are a header that names this offset as its own. */
+static bool header_get(const uint8_t at[FRAME_HEADER_BYTES], uint64_t offset, uint64_t seed,
+                       struct frame_header *header) {
   if (memcmp(at, frame_magic, sizeof frame_magic) != 0) return false;
   struct reader r = reader_of(at + sizeof frame_magic, FRAME_HEADER_BYTES - sizeof frame_magic);
   header->n = get_u32(&r);
@@ -92,8 +101,13 @@ static bool is_header(const struct look *look, uint64_t offset, struct frame_hea
   header->chain = get_u64(&r);
   header->records_checksum = get_u64(&r);
   header->checksum = get_u64(&r);
-  return own_offset == offset &&
-         header->checksum == XXH3_64bits_withSeed(at, FRAME_HEADER_BYTES - 8, look->seed);
+  return own_offset == offset && header->checksum == XXH3_64bits_withSeed(at, FRAME_HEADER_BYTES - 8, seed);
+}
+
+/* Tells whether there is a header at this offset, whatever comes before it. */
+static bool is_header(const struct look *look, uint64_t offset, struct frame_header *header) {
+  return look->segment_bytes - offset >= FRAME_HEADER_BYTES &&
+         header_get(look->segment + offset, offset, look->seed, header);
 }
 
 /* One past the last byte that is not zero, or `from`. */
@@ -182,6 +196,25 @@ static enum frame_state frame_look(const struct look *look, struct frame *frame)
     return damaged(frame, "what a frame holds is in part missing, and there is more after it");
   frame->torn_bytes = bytes;
   return FRAME_TORN;
+}
+
+int segment_read_frame(const struct files *files, int file, const char *name, uint64_t seed, uint64_t offset,
+                       struct bytes *frame, struct slice *records, struct disk_fault *fault) {
+  uint8_t head[FRAME_HEADER_BYTES];
+  struct frame_header header;
+  size_t got;
+  *records = (struct slice){0};
+  int error = io_read(files, file, name, offset, head, sizeof head, &got, fault);
+  if (error != 0 || got < sizeof head || is_all_zero(head, sizeof head)) return error;
+  if (!header_get(head, offset, seed, &header) || header.n > FRAME_RECORDS_BYTES_MAX) return CORACLE_EDAMAGED;
+  frame->n = 0;
+  uint8_t *data = bytes_reserve(frame, header.n);
+  error = io_read(files, file, name, offset + sizeof head, data, header.n, &got, fault);
+  if (error != 0) return error;
+  if (got < header.n || header.records_checksum != XXH3_64bits_withSeed(data, header.n, seed))
+    return CORACLE_EDAMAGED;
+  *records = (struct slice){(const char *)data, header.n};
+  return 0;
 }
 
 /* ---- A segment ---- */
@@ -467,12 +500,7 @@ static int replay_entry(struct reading *r, const struct log_record *record, uint
         r->log->name, offset, record->index, record->entry_type);
     return CORACLE_ELIMIT;
   }
-  struct coracle_raft_entry *entry =
-      coracle_raft_entry_new((enum coracle_raft_entry_type)record->entry_type, record->data.n);
-  if (entry == NULL) abort(); /* as base/memory.h does */
-  entry->index = record->index;
-  entry->term = record->term;
-  if (record->data.n > 0) memcpy(entry->data, record->data.at, record->data.n);
+  struct coracle_raft_entry *entry = log_record_entry(record);
   if (found->entries_n == r->entries_capacity) {
     r->entries_capacity = r->entries_capacity == 0 ? 1024 : 2 * r->entries_capacity;
     found->entries = memory_realloc(found->entries, r->entries_capacity * sizeof found->entries[0]);
@@ -505,6 +533,7 @@ static int replay_record(void *argument, const struct log_record *record, uint64
   struct log_place *place = &r->log->place;
   const char *wrong = log_place_step(place, record);
   if (wrong != NULL) return damage(r, offset, wrong);
+  log_mark(r->log, record, offset);
   switch (record->type) {
   case LOG_ENTRY:
     return replay_entry(r, record, offset);

@@ -19,13 +19,15 @@
  * A node that does not know what is on its disk may say nothing more. And the pages of a failed sync may be
  * marked clean, so another sync would succeed and mean nothing (Rebello et al., ATC 2020). Only where the
  * data directory was deleted does the thread go on, and keeps nothing: there is nothing left that could be
- * wrong, and the cluster may need this process (node/folder.c). */
+ * wrong, and the cluster may need this process (node/folder.c). And old entries that cannot be loaded end
+ * nothing: the store has their result, and a snapshot takes their place. */
 #include "net/internal.h"
 
 #include "base/memory.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -45,7 +47,7 @@ enum {
   NOTES_APART_MS = 20,
 };
 
-enum disk_work { WORK_WRITE, WORK_NOTE, WORK_LOOK, WORK_TIDY, WORK_END };
+enum disk_work { WORK_WRITE, WORK_NOTE, WORK_LOAD, WORK_LOOK, WORK_TIDY, WORK_END };
 
 struct disk_thread {
   /* The loop's. */
@@ -64,6 +66,10 @@ struct disk_thread {
   bool ready;             /* the thread may take `gathered` */
   bool ending;
   struct disk_commit commit; /* to be noted; index 0: none */
+  struct coracle_raft_position load; /* the first entry to be loaded; index 0: nobody asks */
+  size_t load_bytes_max;
+  bool has_loaded;           /* and not told yet */
+  struct bytes loaded;       /* owned */
   const char *look_at;       /* how much room there is at this path; NULL: nobody asks. The caller's */
   uint64_t disk_bytes, disk_free_bytes;
   int lock;  /* the directory's, from data_dir_open(); the caller's */
@@ -167,6 +173,29 @@ static void look_at_room(struct disk_thread *t) {
   uv_async_send(&t->news);
 }
 
+/* Reads entries back, if the loop has asked. */
+static void load_entries(struct disk_thread *t) {
+  struct bytes loaded = {0};
+  struct disk_fault fault = {0};
+  uv_mutex_lock(&t->mutex);
+  const struct coracle_raft_position first = t->load;
+  const size_t bytes_max = t->load_bytes_max;
+  t->load.index = 0;
+  uv_mutex_unlock(&t->mutex);
+  if (first.index == 0) return;
+  if (!t->forgets && disk_load(t->disk, first, bytes_max, &loaded, &fault) != 0)
+    log_printf(&t->log, NODE_LOG_WARN,
+               "cannot read entry %" PRIu64
+               " of the log back: %s. The documents are whole, and followers get "
+               "a snapshot instead; look at the disk and the system's log",
+               first.index, fault.text);
+  uv_mutex_lock(&t->mutex);
+  t->loaded = loaded;
+  t->has_loaded = true;
+  uv_mutex_unlock(&t->mutex);
+  uv_async_send(&t->news);
+}
+
 /* Makes the batch durable and tells the loop. The disk may be full for a long time: tidying finds room if the
  * data directory itself has some to give. False when the thread is to end before that. */
 static bool write_batch(struct disk_thread *t) {
@@ -186,11 +215,12 @@ static bool write_batch(struct disk_thread *t) {
 
     const uint64_t until_ns = uv_hrtime() + RETRY_MS * 1000000ull;
     uv_mutex_lock(&t->mutex);
-    for (uint64_t now_ns; !t->ending && (now_ns = uv_hrtime()) < until_ns;)
+    for (uint64_t now_ns; !t->ending && t->load.index == 0 && (now_ns = uv_hrtime()) < until_ns;)
       uv_cond_timedwait(&t->changed, &t->mutex, until_ns - now_ns);
     const bool is_ending = t->ending;
     uv_mutex_unlock(&t->mutex);
     if (is_ending) return false;
+    load_entries(t); /* a follower that catches up may be the next leader, with room */
     look_at_room(t);
     error = disk_tidy(t->disk, &fault);
     if (error != 0 && error != CORACLE_EFULL) heed_failure(t, &fault);
@@ -225,6 +255,11 @@ static enum disk_work wait_for_work(struct disk_thread *t) {
   while (t->ending || t->untidied_bytes < UNTIDIED_BYTES_MAX) {
     if (t->look_at != NULL) {
       work = WORK_LOOK;
+      break;
+    }
+    /* The loop asks for the next load only when it has this one, so batches get their turn in between. */
+    if (t->load.index != 0 && !t->ending) {
+      work = WORK_LOAD;
       break;
     }
     if (t->ready) {
@@ -287,6 +322,9 @@ static void run(void *argument) {
       t->noting.index = 0;
       t->noted_ns = uv_hrtime();
       break;
+    case WORK_LOAD:
+      load_entries(t);
+      break;
     case WORK_LOOK:
       look_at_room(t);
       break;
@@ -316,6 +354,7 @@ static void on_news(uv_async_t *async) {
   uv_mutex_lock(&t->mutex);
   const struct disk_fault why = t->why;
   const struct histogram writes = t->writes;
+  struct bytes loaded = t->loaded;
   const struct disk_news news = {.persisted = t->persisted,
                                  .image_refused = t->image_refused,
                                  .full = t->full,
@@ -323,17 +362,22 @@ static void on_news(uv_async_t *async) {
                                  .writes = &writes,
                                  .disk_bytes = t->disk_bytes,
                                  .disk_free_bytes = t->disk_free_bytes,
+                                 .has_loaded = t->has_loaded,
+                                 .loaded = slice_of_bytes(&loaded),
                                  .gone = t->gone,
                                  .ended = t->ended};
-  t->image_refused = false;
+  t->image_refused = t->has_loaded = false;
+  t->loaded = (struct bytes){0};
   uv_mutex_unlock(&t->mutex);
   t->tell(t->argument, &news);
+  bytes_close(&loaded);
 }
 
 static void on_closed(uv_handle_t *handle) {
   struct disk_thread *t = handle->data;
   batch_free(t->gathered);
   batch_free(t->writing);
+  bytes_close(&t->loaded);
   uv_cond_destroy(&t->changed);
   uv_mutex_destroy(&t->mutex);
   free(t);
@@ -381,6 +425,14 @@ void disk_thread_hand_over(struct disk_thread *t) {
   t->ready = !batch_is_empty(t->gathered); /* it may have been taken in the middle of the turn */
   uv_cond_signal(&t->changed);
   uv_mutex_unlock(&t->mutex);
+}
+
+void disk_thread_load(struct disk_thread *t, struct coracle_raft_position first, size_t bytes_max) {
+  uv_mutex_lock(&t->mutex);
+  t->load = first;
+  t->load_bytes_max = bytes_max;
+  uv_mutex_unlock(&t->mutex);
+  uv_cond_signal(&t->changed);
 }
 
 void disk_thread_note_commit(struct disk_thread *t, const struct disk_commit *commit) {

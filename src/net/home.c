@@ -375,10 +375,12 @@ static bool next_image(void *argument, struct slice *piece) {
   return true;
 }
 
-int recovery_open(struct recovery *recovery, const char *data_dir, struct log *log, char *why,
-                  size_t why_bytes) {
-  struct disk_options options = {
-      .start_min = shell_wall_ms(), .progress = on_progress, .progress_argument = recovery};
+int recovery_open(struct recovery *recovery, const char *data_dir, uint64_t compact_bytes, struct log *log,
+                  char *why, size_t why_bytes) {
+  struct disk_options options = {.trailing_bytes = trailing_bytes_of(compact_bytes),
+                                 .start_min = shell_wall_ms(),
+                                 .progress = on_progress,
+                                 .progress_argument = recovery};
   struct disk_fault fault = {0};
   recovery->log = log;
   recovery->data_dir = data_dir;

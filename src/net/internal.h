@@ -148,6 +148,8 @@ struct disk_news {
   const char *why;                      /* full: the file that had no room; valid during the call */
   const struct histogram *writes;       /* how long each batch took, with its sync; valid during the call */
   uint64_t disk_bytes, disk_free_bytes; /* of the file system, found by disk_thread_look(); 0: not known */
+  bool has_loaded;                      /* disk_thread_load() is done; told once */
+  struct slice loaded;                  /* then: for disk_loaded_entries(); valid during the call */
   bool gone;  /* the path that disk_thread_look() was given leads elsewhere now, or nowhere */
   bool ended; /* after disk_thread_end(); these are the last news */
 };
@@ -161,6 +163,8 @@ struct disk_thread *disk_thread_start(uv_loop_t *, struct disk *, const struct l
 void disk_thread_add(struct disk_thread *, const struct node_persist *);
 /* Lets the thread begin: everything of this turn was added. */
 void disk_thread_hand_over(struct disk_thread *);
+/* Has the thread read entries back, as disk_load() does. One at a time: the news tell when it is done. */
+void disk_thread_load(struct disk_thread *, struct coracle_raft_position first, size_t bytes_max);
 /* Says how far the log is committed, of the entries that were handed over. The thread notes that on the disk
  * when they are durable. */
 void disk_thread_note_commit(struct disk_thread *, const struct disk_commit *);
@@ -434,8 +438,8 @@ struct recovery {
 };
 /* Reads the directory, which no other process uses, and changes nothing. The struct is all zero before. 0, or
  * CORACLE_EIO with one sentence in `why`: then nothing is open. */
-MUST_CHECK int recovery_open(struct recovery *, const char *data_dir, struct log *, char *why,
-                             size_t why_bytes);
+MUST_CHECK int recovery_open(struct recovery *, const char *data_dir, uint64_t compact_bytes, struct log *,
+                             char *why, size_t why_bytes);
 /* Logs what was found. */
 void recovery_log(const struct recovery *, struct log *);
 /* At the very end. Writes nothing. */

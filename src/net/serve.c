@@ -347,8 +347,8 @@ int serve(const struct serve_options *given) {
   }
   log_init(&start.log, options.log_level, start.name);
   start.log.format = options.log_format;
-  if (recovery_open(&start.recovery, (const char *)start.home.path.data, &start.log, start.why,
-                    sizeof start.why) == 0) {
+  if (recovery_open(&start.recovery, (const char *)start.home.path.data, options.settings.compact_bytes,
+                    &start.log, start.why, sizeof start.why) == 0) {
     status = run(&start, listener);
     recovery_close(&start.recovery);
   } else {

@@ -58,6 +58,13 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
                                           .sequence = news->persisted,
                                           .image_refused = news->image_refused});
   }
+  if (news->has_loaded) {
+    size_t n;
+    struct coracle_raft_entry **entries = disk_loaded_entries(news->loaded, &n);
+    shell_step(shell, (struct node_event){.type = NODE_LOADED, .entries = entries, .n = n});
+    for (size_t i = 0; i < n; i++) coracle_raft_entry_unref(entries[i]);
+    free(entries);
+  }
   if (news->full != shell->disk_full) {
     shell->disk_full = news->full;
     if (news->full)
@@ -189,6 +196,9 @@ static void carry_out(struct shell *shell, const struct node_effect *effect) {
     assert(shell->disk_thread != NULL);
     shell->persist_asked = effect->persist->sequence;
     disk_thread_add(shell->disk_thread, effect->persist);
+    break;
+  case NODE_LOAD:
+    disk_thread_load(shell->disk_thread, effect->first, effect->n);
     break;
   case NODE_EXIT:
     shell->exiting = true;

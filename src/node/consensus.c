@@ -36,7 +36,8 @@ void consensus_start(struct node *node) {
       .compact_bytes = options->settings.compact_bytes,
       .operations_per_turn = options->operations_per_turn,
       .deletions_max = options->deletions_max,
-      .durable = options->durable};
+      .durable = options->durable,
+      .resident_bytes = options->resident_bytes};
   memcpy(replica.store_key, options->store_key, sizeof replica.store_key);
   node->replica = replica_new(&replica);
   node->raft_wakeup_ms = UINT64_MAX;
@@ -534,7 +535,7 @@ void consensus_take_upgraded(struct node *node) {
 
 /* ---- The end of a turn ---- */
 
-/* Does some of the due work on snapshots. False: nothing is due. */
+/* Does some of the due work on snapshots and loaded entries. False: nothing is due. */
 static bool tend_snapshots(struct node *node) {
   const struct coracle_raft_effects *effects;
   struct coracle_raft_persist chunk;
@@ -552,6 +553,7 @@ static bool tend_snapshots(struct node *node) {
 
 bool consensus_settle(struct node *node) {
   struct join_action action;
+  struct replica_load load;
   bool any = false;
   peers_offer_writes(node->peers);
   while (!node->options.durable && !storage_has(&node->storage, node->storage.sequence)) {
@@ -568,6 +570,12 @@ bool consensus_settle(struct node *node) {
   while (join_next_action(node->join, &action)) {
     any = true;
     carry_out_join(node, &action);
+  }
+  if (!node->is_loading && replica_next_load(node->replica, node->outbox.now_ms, &load)) {
+    struct node_effect *effect = outbox_push(&node->outbox, NODE_LOAD, NULL);
+    effect->first = load.first;
+    effect->n = load.bytes_max;
+    node->is_loading = true;
   }
   return any || replica_has_proposals(node->replica) || replica_has_transfer(node->replica) ||
          replica_has_reads(node->replica, node->outbox.now_ms);

@@ -180,6 +180,7 @@ struct node {
   uint64_t quiet_index, quiet_ms;   /* the last applied index, and since when it has been the last */
   bool quiet_told;                  /* all followers in contact were told the state at quiet_index */
   uint64_t image_sequence;          /* the node's, of the last chunk of an own image */
+  bool is_loading;                  /* a NODE_LOAD is not answered; it may be of an earlier replica */
   struct logged logged;
   struct progress progress;
   struct leaders leaders;

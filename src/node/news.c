@@ -56,8 +56,12 @@ bool reports_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) 
                                       [STORAGE_MEMORY_FULL] = "is used up until the next snapshot",
                                       [STORAGE_MEMORY_OUT] =
                                           "is used up: nothing more is taken from the leader"};
-  const enum storage_condition memory = memory_judge(node->memory, max_bytes, left_bytes);
-  replica_limit_memory(node->replica, memory_for_log(max_bytes, left_bytes),
+  /* A start reads the whole log into memory, so evicted entries count as if they were there. Else a node
+   * could take more than it can start with. */
+  const uint64_t evicted_bytes = coracle_raft_evicted_bytes(replica_raft(node->replica));
+  const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, evicted_bytes);
+  const enum storage_condition memory = memory_judge(node->memory, max_bytes, free_bytes);
+  replica_limit_memory(node->replica, memory_for_log(max_bytes, free_bytes),
                        memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
   if (memory == node->memory) return false;
   /* Memory at its limit is short and has room again with every snapshot. */

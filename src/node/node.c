@@ -345,6 +345,10 @@ void node_step(struct node *node, const struct node_event *event) {
                  "storage has no room for a snapshot: the log stays as long as it is for now");
     consensus_persisted(node, event->sequence);
     break;
+  case NODE_LOADED:
+    node->is_loading = false;
+    replica_loaded(node->replica, event->entries, event->n, now_ms);
+    break;
   case NODE_STORAGE:
     if (storage_set_full(&node->storage, event->full) && !event->full && node->member)
       replica_storage_has_room(node->replica);

@@ -76,8 +76,9 @@ struct node_options {
   bool loopback;              /* see struct api_options */
   uint64_t wall_ms;           /* now, since 1970 */
   uint32_t chunk_bytes_max;   /* of an image in one frame; 0: 128 KiB */
-  size_t operations_per_turn; /* see struct replica_options; as is the next */
+  size_t operations_per_turn; /* see struct replica_options; as are the next two */
   size_t deletions_max;
+  uint64_t resident_bytes;
   bool durable;   /* storage is PERSIST effects and PERSISTED events; false: it is memory */
   uint64_t level; /* at which it speaks to other nodes (base/level.h); 0: the newest. For tests */
   const struct measures *measures;      /* the shell's numbers and times, live; NULL: nothing */
@@ -102,6 +103,7 @@ enum node_event_type {
   NODE_ENDED,     /* stream: the other side will send no more, but may still read. The node will CLOSE it */
   NODE_CLOSED,    /* stream: it has ended or failed. The pointer is dead after this, and in no effect */
   NODE_PERSISTED, /* everything up to persist sequence `sequence` is durable */
+  NODE_LOADED,    /* `entries`, n of them, answer NODE_LOAD; none: they cannot be read */
   NODE_STORAGE,   /* `full`: storage has no room beyond the writes under way; false: it has room again */
   NODE_FOLDER,    /* `gone`: the data directory is not where it was; false: it is there again */
   NODE_MEMORY,    /* this process may use `max_bytes` of memory, of which `left_bytes` are left */
@@ -118,6 +120,7 @@ struct node_event {
   struct address name; /* RESOLVED */
   const uint8_t *data; /* DATAGRAM, RECEIVED, SECRETS; borrowed */
   size_t n;
+  struct coracle_raft_entry *const *entries; /* LOADED; borrowed */
   uint64_t sequence;  /* PERSISTED */
   bool image_refused; /* PERSISTED: no room for an image of this node's own; nothing of it is stored */
   bool full;          /* STORAGE */

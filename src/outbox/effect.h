@@ -51,6 +51,8 @@ enum node_effect_type {
   NODE_LOG,     /* level, text, fields */
   NODE_WAKE,    /* TICK no later than at_ms; replaces the one before */
   NODE_PERSIST, /* persist; answer with PERSISTED. Only with options.durable */
+  NODE_LOAD,    /* read about n bytes of durable entries back, from `first` on and of its term; answer with
+                   LOADED.    One at a time, and only with options.durable */
   NODE_EXIT,    /* end the process with `status` */
 };
 
@@ -70,6 +72,7 @@ struct node_effect {
   const char *text;   /* one line, no newline */
   const char *fields; /* NULL: none */
   const struct node_persist *persist;
+  struct coracle_raft_position first;
   int status;
 };
 

@@ -6,7 +6,7 @@
  *   heartbeat.c      who is in contact with whom; a leader without a majority steps down (section 6.2)
  *   fresh.c          how old its state may be
  *   read.c           reads without the log: ReadIndex (section 6.4)
- *   replication.c    AppendEntries, both sides, and the commit index (sections 3.5, 3.6)
+ *   replication.c    AppendEntries, both sides, and the commit index (sections 3.5, 3.6); evicted entries
  *   lost.c           a follower whose log lacks what it had acknowledged
  *   snapshot.c       compaction; sending and installing snapshots (chapter 5)
  *   stall.c          a leader that gets nothing done steps down, and rests
@@ -82,6 +82,7 @@ struct raft_peer {
   uint64_t next;               /* leader only: what to send next */
   uint64_t commit_sent;        /* leader only: the commit index it was last told over the stream */
   uint32_t appends_in_step;    /* leader only: sent to it in the current step, at most APPENDS_PER_STEP_MAX */
+  uint64_t requested_index;    /* the application was asked for this evicted entry; 0: for none */
   bool checked;                /* leader only: it was asked for what it had acknowledged */
   /* Leader only: the last entry that it has acknowledged. `match` may be lower: then it has lost that. */
   struct coracle_raft_position acknowledged;
@@ -165,6 +166,7 @@ struct coracle_raft {
   uint64_t read_request; /* follower: number of the newest request */
 
   struct raft_receiving receiving;
+  uint64_t unreadable_index; /* the newest evicted entry that the application could not load; 0: none */
 
   /* The leader's. */
   uint64_t offer_round; /* of the last snapshot offered to any peer */
@@ -206,6 +208,8 @@ struct coracle_raft {
   struct coracle_raft_message messages[MESSAGES_MAX];
   struct coracle_raft_read outcomes[READS_MAX];
   struct coracle_raft_chunk_request chunk_requests[CORACLE_RAFT_MEMBERS_MAX];
+  struct coracle_raft_entry_request entry_requests[CORACLE_RAFT_MEMBERS_MAX * APPENDS_PER_STEP_MAX];
+  size_t entry_requests_n;
   uint64_t appended_from;                  /* first index appended in this step; 0: none */
   struct coracle_raft_entry *noop;         /* at hand for becoming leader */
   struct raft_snapshot *spare_snapshot;    /* at hand for one that is taken or comes in; NULL: not needed */
@@ -306,6 +310,7 @@ void raft_receive_timeout_now(struct coracle_raft *, const struct coracle_raft_m
 /* replication.c */
 void raft_replicate(struct coracle_raft *, struct raft_peer *);
 void raft_replicate_to_all(struct coracle_raft *);
+CORACLE_RAFT_MUST_CHECK int raft_loaded(struct coracle_raft *, const struct coracle_raft_event *);
 /* The highest index that a majority of voters has durably (Figure 3.1, last rule for leaders). */
 uint64_t raft_majority_match(const struct coracle_raft *);
 void raft_advance_commit(struct coracle_raft *);

@@ -76,7 +76,7 @@ struct raft_configuration_at raft_configuration_in_force_at(const struct coracle
   if (raft->committed.index <= index) return raft->committed;
   for (; index >= raft->log.first_index; index--) {
     const struct coracle_raft_entry *entry = raft_log_at(&raft->log, index);
-    if (entry->type == CORACLE_RAFT_CONFIGURATION) return configuration_of(entry);
+    if (entry != NULL && entry->type == CORACLE_RAFT_CONFIGURATION) return configuration_of(entry);
   }
   return configuration_of_snapshot(raft);
 }

@@ -330,6 +330,8 @@ static int handle(struct coracle_raft *raft, const struct coracle_raft_event *ev
                                event->snapshot_taken.tag);
   case CORACLE_RAFT_SNAPSHOT_CHUNK:
     return raft_snapshot_chunk(raft, event);
+  case CORACLE_RAFT_LOADED:
+    return raft_loaded(raft, event);
   case CORACLE_RAFT_CAMPAIGN:
     if (raft->role == CORACLE_RAFT_FOLLOWER && !raft_hears_leader(raft) && !raft_expects_leader(raft))
       raft_campaign(raft);
@@ -362,6 +364,7 @@ int coracle_raft_step(struct coracle_raft *raft, const struct coracle_raft_event
   if (event->now_ms > raft->now_ms) raft->now_ms = event->now_ms;
   raft->effects = (struct coracle_raft_effects){.messages = raft->messages, .reads = raft->outcomes};
   raft->effects.chunk_requests = raft->chunk_requests;
+  raft->entry_requests_n = 0;
   raft->appended_from = 0;
   raft_snapshots_sweep(raft);
   for (size_t i = 0; i < raft->peers_n; i++) raft->peers[i].appends_in_step = 0;
@@ -391,6 +394,10 @@ int coracle_raft_step(struct coracle_raft *raft, const struct coracle_raft_event
 
 struct coracle_raft_entry *coracle_raft_entry_at(const struct coracle_raft *raft, uint64_t index) {
   return raft_log_at(&raft->log, index);
+}
+
+uint64_t coracle_raft_term_at(const struct coracle_raft *raft, uint64_t index) {
+  return index >= raft->log.first_index ? raft_log_term(&raft->log, index) : 0;
 }
 
 const struct coracle_raft_configuration *coracle_raft_latest_configuration(const struct coracle_raft *raft) {

@@ -2,24 +2,28 @@
  * while one lasts, so a leader finds once where the logs agree and from then on sends without waiting. */
 #include "raft/core.h"
 
+#include "base/bytes.h"
+
 #include <assert.h>
 
 enum { APPEND_ENTRIES_MAX = 16384 }; /* bounds what entries of few bytes add to a frame */
 
 /* ---- The leader ---- */
 
-static uint64_t send_append(struct coracle_raft *raft, struct raft_peer *peer, size_t entries_n) {
+/* Sends the entries from peer->next on, which may be none. */
+static void send_append(struct coracle_raft *raft, struct raft_peer *peer,
+                        struct coracle_raft_entry **entries, size_t entries_n) {
   struct coracle_raft_message *append = raft_message(raft, CORACLE_RAFT_APPEND, peer->id);
   append->after_sequence =
       raft->sole_sequence > raft->vote_sequence ? raft->sole_sequence : raft->vote_sequence;
   append->append.previous_index = peer->next - 1;
   append->append.previous_term = raft_log_term(&raft->log, peer->next - 1);
   append->append.commit = raft->commit_index;
-  append->append.entries = entries_n > 0 ? raft_log_run(&raft->log, peer->next) : NULL;
+  append->append.entries = entries;
   append->append.entries_n = entries_n;
   peer->commit_sent = raft->commit_index;
   peer->appends_in_step++;
-  return peer->next + entries_n;
+  peer->next += entries_n;
 }
 
 /* A learner gets only what is committed. It never asks for votes, but its vote may be needed, by a
@@ -29,12 +33,13 @@ static uint64_t last_to_send(const struct coracle_raft *raft, const struct raft_
   return peer->voter ? raft_log_last_index(&raft->log) : raft->commit_index;
 }
 
-/* How many entries from `next` to `last` go into one append: as many as fit, and at least one. */
-static size_t entries_that_fit(const struct coracle_raft *raft, uint64_t next, uint64_t last) {
+/* How many of these entries go into one append: as many as fit, and at least one. */
+static size_t entries_that_fit(const struct coracle_raft *raft, struct coracle_raft_entry *const *entries,
+                               uint64_t entries_n) {
   uint64_t bytes = 0;
   size_t n = 0;
-  while (next + n <= last && n < APPEND_ENTRIES_MAX) {
-    bytes += raft_log_at(&raft->log, next + n)->bytes;
+  while (n < entries_n && n < APPEND_ENTRIES_MAX) {
+    bytes += entries[n]->bytes;
     if (n > 0 && bytes > raft->options.append_bytes_max) break;
     n++;
   }
@@ -45,6 +50,15 @@ static bool window_is_open(const struct coracle_raft *raft, const struct raft_pe
   return raft_log_bytes_between(&raft->log, peer->match, peer->next - 1) < raft->options.inflight_bytes_max;
 }
 
+/* Asks the application for the evicted entry that the peer needs next, once. */
+static void request_entries(struct coracle_raft *raft, struct raft_peer *peer) {
+  if (peer->requested_index == peer->next) return;
+  peer->requested_index = peer->next;
+  peer->appends_in_step++; /* so the requests of a step are bounded as its appends are */
+  raft->entry_requests[raft->entry_requests_n++] =
+      (struct coracle_raft_entry_request){.peer = peer->id, .index = peer->next};
+}
+
 void raft_replicate(struct coracle_raft *raft, struct raft_peer *peer) {
   if (raft->role != CORACLE_RAFT_LEADER || !peer->link || peer->id == raft->options.id || peer->checked)
     return;
@@ -53,16 +67,22 @@ void raft_replicate(struct coracle_raft *raft, struct raft_peer *peer) {
     return;
   }
   if (peer->state == REPLICATION_PROBE) {
-    if (!peer->probing) send_append(raft, peer, 0);
+    if (!peer->probing) send_append(raft, peer, NULL, 0);
     peer->probing = true;
     return;
   }
   const uint64_t last = last_to_send(raft, peer);
-  while (peer->next <= last && window_is_open(raft, peer) && peer->appends_in_step < APPENDS_PER_STEP_MAX)
-    peer->next = send_append(raft, peer, entries_that_fit(raft, peer->next, last));
+  while (peer->next <= last && window_is_open(raft, peer) && peer->appends_in_step < APPENDS_PER_STEP_MAX) {
+    if (peer->next < raft->log.resident_index) {
+      request_entries(raft, peer);
+      break;
+    }
+    struct coracle_raft_entry **entries = raft_log_run(&raft->log, peer->next);
+    send_append(raft, peer, entries, entries_that_fit(raft, entries, last + 1 - peer->next));
+  }
   if (peer->commit_sent < raft->commit_index && raft->commit_notice_ms == NEVER &&
       peer->appends_in_step < APPENDS_PER_STEP_MAX)
-    send_append(raft, peer, 0);
+    send_append(raft, peer, NULL, 0);
 }
 
 void raft_replicate_to_all(struct coracle_raft *raft) {
@@ -182,6 +202,56 @@ void raft_receive_append_reply(struct coracle_raft *raft, const struct coracle_r
   raft_replicate(raft, peer);
 }
 
+/* ---- Evicted entries ---- */
+
+void coracle_raft_evict(struct coracle_raft *raft, uint64_t applied, uint64_t kept_bytes) {
+  /* Compaction counts bytes by whole stretches, so these are small beside the log that it keeps. */
+  enum { STRETCH_BYTES_MAX = 64 * 1024, STRETCHES_PER_TRAIL = 16 };
+  struct raft_log *log = &raft->log;
+  const uint64_t last = smaller_of(applied, smaller_of(raft->commit_index, raft->persisted_index));
+  if (last < log->resident_index || raft_log_bytes_between(log, log->resident_index - 1, last) <= kept_bytes)
+    return;
+  raft_log_evict(log, raft_log_first_within(log, last, kept_bytes) - 1,
+                 smaller_of(STRETCH_BYTES_MAX, raft->options.trailing_bytes / STRETCHES_PER_TRAIL));
+}
+
+uint64_t coracle_raft_evicted_bytes(const struct coracle_raft *raft) {
+  return raft_log_bytes_between(&raft->log, 0, raft->log.resident_index - 1);
+}
+
+size_t coracle_raft_entry_requests(const struct coracle_raft *raft,
+                                   const struct coracle_raft_entry_request **requests) {
+  *requests = raft->entry_requests;
+  return raft->entry_requests_n;
+}
+
+/* Entries of the same index and term are the same (section 3.5). An answer that nobody waits for any more is
+ * not the application's fault: the stream has ended meanwhile, or the leadership, or the log was compacted.
+ */
+int raft_loaded(struct coracle_raft *raft, const struct coracle_raft_event *event) {
+  struct raft_peer *peer = raft_peer_find(raft, event->loaded.peer);
+  struct coracle_raft_entry **entries = event->loaded.entries;
+  const uint64_t index = event->loaded.index;
+  if (peer == NULL || index == 0 || peer->requested_index != index) return 0;
+  const bool is_awaited = raft->role == CORACLE_RAFT_LEADER && peer->link && !peer->checked &&
+                          peer->state == REPLICATION_PIPELINE && peer->next == index &&
+                          !raft_needs_snapshot(raft, peer);
+  if (is_awaited && event->loaded.entries_n == 0) {
+    raft->unreadable_index = index;
+  } else if (is_awaited) {
+    const uint64_t committed_n = raft->commit_index + 1 - index;
+    const size_t n = entries_that_fit(raft, entries, smaller_of(event->loaded.entries_n, committed_n));
+    for (size_t i = 0; i < n; i++)
+      if (entries[i]->index != index + i || entries[i]->term != raft_log_term(&raft->log, index + i) ||
+          !raft_entry_is_valid(entries[i]))
+        return CORACLE_RAFT_EINVALID;
+    send_append(raft, peer, entries, n);
+  }
+  peer->requested_index = 0;
+  raft_replicate(raft, peer);
+  return 0;
+}
+
 /* ---- The follower ---- */
 
 /* Everything is checked before anything changes. */
@@ -231,7 +301,7 @@ static void store_entries(struct coracle_raft *raft, const struct coracle_raft_m
   for (size_t i = 0; i < append->append.entries_n; i++) {
     struct coracle_raft_entry *entry = append->append.entries[i];
     const struct coracle_raft_entry *own = raft_log_at(&raft->log, entry->index);
-    if (entry->index < raft->log.first_index || (own != NULL && own->term == entry->term)) continue;
+    if (entry->index < raft->log.resident_index || (own != NULL && own->term == entry->term)) continue;
     if (own != NULL) raft_persist_truncate(raft, entry->index);
     raft_persist_entry(raft, coracle_raft_entry_ref(entry));
   }

@@ -97,7 +97,7 @@ int raft_snapshot_taken(struct coracle_raft *raft, uint64_t index, uint64_t byte
 /* ---- The leader ---- */
 
 bool raft_needs_snapshot(const struct coracle_raft *raft, const struct raft_peer *peer) {
-  return peer->next < raft->log.first_index ||
+  return peer->next < raft->log.first_index || peer->next <= raft->unreadable_index ||
          (peer->next > 1 && raft_log_term(&raft->log, peer->next - 1) == 0);
 }
 
@@ -113,7 +113,8 @@ void raft_stop_sending(struct coracle_raft *raft, struct raft_peer *peer) {
 
 /* With this image the log goes on where it ends: another one is not needed after it. */
 static bool log_goes_on_after(const struct coracle_raft *raft, const struct raft_snapshot *snapshot) {
-  return raft_log_term(&raft->log, snapshot->value.index) == snapshot->value.term;
+  return raft_log_term(&raft->log, snapshot->value.index) == snapshot->value.term &&
+         snapshot->value.index >= raft->unreadable_index;
 }
 
 static struct coracle_raft_message *snapshot_message(struct coracle_raft *raft,
@@ -131,6 +132,7 @@ static struct coracle_raft_message *snapshot_message(struct coracle_raft *raft,
 static void offer(struct coracle_raft *raft, struct raft_peer *peer) {
   struct raft_sending *sending = &peer->sending;
   if (sending->snapshot == NULL || !log_goes_on_after(raft, sending->snapshot)) {
+    if (coracle_raft_snapshot(raft)->index < raft->unreadable_index) return; /* until there is a newer one */
     assert(raft->snapshot != NULL && log_goes_on_after(raft, raft->snapshot));
     const struct coracle_raft_snapshot *newest = &raft->snapshot->value;
     if (newest->index == sending->gone_index || newest->configuration.members_n == 0)

@@ -1,4 +1,5 @@
 coracle_room(replica
+  evicted.c
   expiry.c
   reads.c
   replica.c

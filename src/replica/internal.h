@@ -3,6 +3,7 @@
  *   replica.c   proposals, steps of the core, applying the log, and comparing states with the leader
  *   reads.c     reads that wait until the store may be read for them; how old the store is
  *   snapshot.c  images of the store: taking, sending and receiving them, and compacting the log
+ *   evicted.c   applied entries leave the memory, and come back from the disk
  *   expiry.c    the count of milliseconds by which documents expire, and their deletion */
 #ifndef CORACLE_REPLICA_INTERNAL_H
 #define CORACLE_REPLICA_INTERNAL_H
@@ -128,6 +129,36 @@ void snapshots_retire_store(struct replica *, struct store *);
 /* Drops images that nobody needs any more, and releases some of what was dropped. */
 void snapshots_tidy(struct replica *);
 
+/* ---- Applied entries that are on the disk alone (evicted.c) ---- */
+
+enum { LOADS_KEPT = 8 };
+
+struct evicted {
+  uint64_t resident_bytes;   /* of the applied log stay in memory; UINT64_MAX: all */
+  struct queue requests;     /* of struct coracle_raft_entry_request; peer 0: of the readers of changes */
+  bool has_reader;           /* one of them is of the readers */
+  uint64_t loading_index;    /* storage is asked for this entry; 0: for none */
+  uint64_t moved_ms;         /* when the last load began or ended */
+  uint64_t unreadable_index; /* the newest entry that storage did not give; 0: none */
+  struct loaded {
+    struct coracle_raft_entry **entries; /* consecutive; owned, with a reference to each */
+    size_t n;
+  } loads[LOADS_KEPT];
+  size_t oldest;      /* of the loads: the next one takes its place */
+  size_t turn_loaded; /* entries that came in this turn */
+};
+
+void evicted_init(struct replica *, const struct replica_options *);
+void evicted_close(struct replica *);
+/* Evicts what was applied in earlier turns, and releases loads that nobody uses. */
+void evicted_begin_turn(struct replica *);
+/* The entry, if it was loaded lately; else NULL. */
+const struct coracle_raft_entry *evicted_entry(const struct replica *, uint64_t index);
+/* Queues the requests of the core's last step. */
+void evicted_take_requests(struct replica *);
+/* Makes the event that answers the oldest request of the core. False: there is none, or it has to wait. */
+bool evicted_answer(struct replica *, struct coracle_raft_event *);
+
 /* ---- Documents that expire (expiry.c) ---- */
 
 /* All zero: a count that starts with the clock's own zero. */
@@ -184,6 +215,7 @@ struct replica {
   uint64_t pending_bytes;       /* growth of the queued and waiting requests */
   struct reads reads;
   struct snapshots snapshots;
+  struct evicted evicted;
   struct states states;
   struct fresh fresh;
   struct expiry expiry;

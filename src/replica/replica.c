@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/level.h"
 #include "base/memory.h"
+#include "base/node.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -14,15 +15,16 @@ enum { APPLIED_BYTES_PER_TURN = 4 * 1024 * 1024 };
 
 struct replica *replica_new(const struct replica_options *options) {
   enum {
-    TRAILING_SHARE = 4, /* of the log: it is kept at a compaction, for peers that are a little behind */
     OPERATIONS_PER_TURN = 512, /* unless an option says otherwise; an entry has up to COMMAND_BATCH_MAX */
   };
   struct replica *r = memory_zalloc(sizeof *r);
   struct coracle_raft_options raft = options->raft;
   r->id = raft.id;
   snapshots_init(r, options);
-  if (raft.trailing_bytes == 0 && r->snapshots.compact_bytes / TRAILING_SHARE < UINT32_MAX)
-    raft.trailing_bytes = (uint32_t)(r->snapshots.compact_bytes / TRAILING_SHARE) + 1; /* 0 is no choice */
+  evicted_init(r, options);
+  const uint64_t trailing_bytes = trailing_bytes_of(r->snapshots.compact_bytes);
+  if (raft.trailing_bytes == 0 && trailing_bytes < UINT32_MAX)
+    raft.trailing_bytes = (uint32_t)trailing_bytes + 1; /* 0 is no choice */
   r->snapshots.trailing_bytes = raft.trailing_bytes;
   int error = coracle_raft_new(&raft, &r->raft);
   if (error != 0) {
@@ -52,6 +54,7 @@ void replica_free(struct replica *r) {
     coracle_raft_entry_unref(waiter->entry);
   coracle_raft_free(r->raft);
   snapshots_close(r);
+  evicted_close(r);
   store_free(r->store);
   queue_close(&r->queued);
   queue_close(&r->waiting);
@@ -329,6 +332,7 @@ void replica_carry_out(struct replica *r) {
   }
   for (size_t i = 0; i < effects->chunk_requests_n; i++)
     *(struct coracle_raft_chunk_request *)queue_push(&r->snapshots.requests) = effects->chunk_requests[i];
+  evicted_take_requests(r);
   apply_committed(r);
   for (size_t i = 0; i < effects->reads_n; i++) reads_outcome(r, &effects->reads[i]);
   expiry_watch(r);
@@ -385,29 +389,33 @@ int replica_restore(struct replica *r, const struct coracle_raft_restored *resto
 
 /* ---- Turns ---- */
 
+/* Only applied entries count here, so that a node with a snapshot knows without the log that its cluster is
+ * established. */
+static bool may_have_snapshot(const struct replica *r) {
+  return store_revision(r->store) > 0 || (r->established_by > 0 && r->established_by <= r->applied);
+}
+
 void replica_begin_turn(struct replica *r) {
   r->work_left = r->operations_per_turn;
   r->bytes_left = APPLIED_BYTES_PER_TURN;
-  r->snapshots.turn_received = 0;
+  r->snapshots.turn_received = r->evicted.turn_loaded = 0;
+  if (may_have_snapshot(r)) evicted_begin_turn(r); /* it may have to replace entries that cannot be loaded */
   apply_committed(r);
   snapshots_make_room(r);
   budget_spend(&r->work_left, store_build(r->store, (r->work_left + 1) / 2));
   snapshots_tidy(r);
   if (r->is_emptied || store_is_busy(r->store)) return; /* there is no image of that */
-  /* Only applied entries count here, so that a node with a snapshot knows without the log that its cluster is
-   * established. */
-  const bool is_established =
-      store_revision(r->store) > 0 || (r->established_by > 0 && r->established_by <= r->applied);
-  if (is_established && snapshots_are_due(r)) snapshots_take(r);
+  if (may_have_snapshot(r) && snapshots_are_due(r)) snapshots_take(r);
 }
 
 size_t replica_turn_units(const struct replica *r) {
   enum {
     OPERATION_UNITS = 192, /* to apply one, to release a document of a dropped collection, or to index one */
     IMAGE_BYTE_UNITS = 2,  /* of an image that came in, and became documents */
+    LOADED_UNITS = 16,     /* for an entry that came back from the disk */
   };
   return OPERATION_UNITS * (r->operations_per_turn - r->work_left) +
-         IMAGE_BYTE_UNITS * r->snapshots.turn_received;
+         IMAGE_BYTE_UNITS * r->snapshots.turn_received + LOADED_UNITS * r->evicted.turn_loaded;
 }
 
 bool replica_is_behind(const struct replica *r) {
@@ -515,10 +523,10 @@ uint64_t replica_applied(const struct replica *r) {
 }
 
 uint64_t replica_committed(const struct replica *r, uint64_t *term) {
-  const struct coracle_raft_entry *entry = coracle_raft_entry_at(r->raft, r->committed);
+  const uint64_t in_log = coracle_raft_term_at(r->raft, r->committed);
   const struct coracle_raft_snapshot *snapshot = coracle_raft_snapshot(r->raft);
-  *term = entry != NULL ? entry->term : snapshot->term;
-  return entry != NULL || snapshot->index == r->committed ? r->committed : 0;
+  *term = in_log != 0 ? in_log : snapshot->term;
+  return in_log != 0 || snapshot->index == r->committed ? r->committed : 0;
 }
 
 const struct coracle_raft_entry *replica_entry(const struct replica *r, uint64_t index) {
@@ -526,7 +534,9 @@ const struct coracle_raft_entry *replica_entry(const struct replica *r, uint64_t
 }
 
 const struct coracle_raft_entry *replica_applied_entry(const struct replica *r, uint64_t index) {
-  return index <= r->applied ? coracle_raft_entry_at(r->raft, index) : NULL;
+  if (index > r->applied) return NULL;
+  const struct coracle_raft_entry *entry = coracle_raft_entry_at(r->raft, index);
+  return entry != NULL ? entry : evicted_entry(r, index);
 }
 
 uint64_t replica_level(const struct replica *r) {

@@ -32,6 +32,8 @@ struct replica_options {
   size_t operations_per_turn; /* applied in one turn, to one document each; 0: 512 */
   size_t deletions_max;       /* remembered for readers of changes; 0: as many as there is room for */
   bool durable; /* an image goes to storage before the log is compacted: replica_store_image() */
+  /* If durable: so much of the applied log stays in memory, and the rest is on the disk alone; 0: 2 MiB. */
+  uint64_t resident_bytes;
 };
 
 /* The caller owns the replica and releases it with replica_free(). The first event is CORACLE_RAFT_START. */
@@ -63,7 +65,7 @@ CORACLE_RAFT_MUST_CHECK int replica_restore(struct replica *, const struct corac
 
 /* To be called once in a turn. Continues with a collection that is being dropped, then with committed entries
  * that are not applied yet, and with indexes that are being built. Takes an image of the store if the log has
- * grown enough, and releases some memory of earlier ones. */
+ * grown enough, and releases some memory of earlier ones, and of applied entries. */
 void replica_begin_turn(struct replica *);
 /* Returns the units of this turn that the replica has taken (clients/clients.h). */
 size_t replica_turn_units(const struct replica *);
@@ -74,8 +76,8 @@ bool replica_is_releasing(const struct replica *);
 
 /* ---- Snapshots ---- */
 
-/* Does one thing that is due about snapshots: gives the core bytes of an image that a peer needs, or compacts
- * the log up to an image. To be called in each turn until *effects is NULL. */
+/* Does one thing that is due: gives the core loaded entries or bytes of an image that a peer needs, or
+ * compacts the log up to an image. To be called in each turn until *effects is NULL. */
 void replica_tend(struct replica *, uint64_t now_ms, const struct coracle_raft_effects **effects);
 /* For durable storage: gives the next chunk of an image, which storage takes in as it does chunks from a
  * leader (without a sequence of the core's). False: there is none. To be called again when the chunk before
@@ -97,6 +99,25 @@ bool replica_is_lost(const struct replica *);
 uint64_t replica_incoming_image(const struct replica *, uint64_t *received);
 /* Takes over a view of the store that is no longer needed, and releases a little of it in each turn. */
 void replica_retire_view(struct replica *, struct store_view *);
+
+/* ---- Applied entries that are on the disk alone ---- */
+
+/* Consecutive entries that storage is to read, from `first` on, all of its term. */
+struct replica_load {
+  struct coracle_raft_position first;
+  size_t bytes_max; /* it ends with the entry that reaches this */
+};
+/* Gives the next load. False: none is needed, or the last one is not answered yet. */
+bool replica_next_load(struct replica *, uint64_t now_ms, struct replica_load *);
+/* Answers it, and takes references of its own. No entries: they cannot be read. Then followers get a snapshot
+ * in their place. An answer to a load that this replica did not give is ignored. */
+void replica_loaded(struct replica *, struct coracle_raft_entry *const *entries, size_t n, uint64_t now_ms);
+/* Whether replica_applied_entry() lacks an entry that the disk can bring back soon. */
+bool replica_can_load(const struct replica *, uint64_t index);
+/* A reader of changes needs that entry. Readers get one load at a time: while replica_loads_for_reader() is
+ * true, they wait. Then each looks for its entry, and asks again if it is not there. */
+void replica_want_entry(struct replica *, uint64_t index);
+bool replica_loads_for_reader(const struct replica *);
 
 /* ---- Documents that expire ---- */
 
@@ -279,7 +300,8 @@ uint64_t replica_applied(const struct replica *); /* index of the last entry app
 uint64_t replica_committed(const struct replica *, uint64_t *term);
 /* An entry that is not applied yet; NULL: there is none of that index. Borrowed until the next call. */
 const struct coracle_raft_entry *replica_entry(const struct replica *, uint64_t index);
-/* An entry that is applied and still in the log; some time after a snapshot it no longer is. Likewise. */
+/* An entry that is applied and in memory; NULL: a snapshot has taken its place, or see replica_can_load().
+ * Likewise. */
 const struct coracle_raft_entry *replica_applied_entry(const struct replica *, uint64_t index);
 /* Whether the log holds a client's command or a configuration of two voters or more, or there is a snapshot.
  */

@@ -135,7 +135,8 @@ void snapshots_tidy(struct replica *r) {
 
 /* An image is due when the log has grown beyond compact_bytes, and beyond the image that would take its
  * place. Taking one costs almost nothing, so what counts is how much has to be sent to a follower that comes
- * later. The log counts more where memory is short. Where a peer waits for an image, nothing else counts. */
+ * later. The log counts more where memory is short, also if it is evicted: a start reads all of it. Where a
+ * peer waits for an image, or entries cannot be loaded, nothing else counts. */
 bool snapshots_are_due(const struct replica *r) {
   const struct snapshots *s = &r->snapshots;
   struct coracle_raft_status status;
@@ -144,7 +145,9 @@ bool snapshots_are_due(const struct replica *r) {
   if (s->own != OWN_NONE || s->incoming != NULL) return false;
   /* A voter without which nothing is committed may wait for an image, and the log does not grow then. So
    * another is tried whenever one asks, though there was no room for the last. */
-  if (!s->wanted) {
+  const bool replaces_damage =
+      r->evicted.unreadable_index > coracle_raft_snapshot(r->raft)->index && s->refused_log_bytes == 0;
+  if (!s->wanted && !replaces_damage) {
     coracle_raft_status(r->raft, 0, &status);
     if (s->refused_log_bytes > 0 && status.log_bytes <= s->refused_log_bytes + s->compact_bytes) return false;
     const bool is_short =
@@ -252,8 +255,9 @@ void replica_tend(struct replica *r, uint64_t now_ms, const struct coracle_raft_
   struct snapshots *s = &r->snapshots;
   struct coracle_raft_event event = {.now_ms = now_ms};
   *effects = NULL;
-  if (s->requests.n > 0) {
-    answer_request(r, &event);
+  const bool has_entries = evicted_answer(r, &event);
+  if (has_entries || s->requests.n > 0) {
+    if (!has_entries) answer_request(r, &event);
     int error = replica_core_step(r, &event);
     assert(error == 0);
     (void)error;

@@ -151,6 +151,9 @@ static void carry_out(struct host *host, int i, const struct node_effect *effect
     node->given = effect->persist->sequence;
     if (effect->persist->raft != NULL) node->image_bytes += effect->persist->raft->chunk.n;
     return;
+  case NODE_LOAD:
+    fprintf(stderr, "a node is so far behind that it needs entries from a disk, and there is none here\n");
+    exit(1);
   case NODE_EXIT:
     fprintf(stderr, "a node has ended with status %d\n", effect->status);
     exit(1);

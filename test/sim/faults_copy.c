@@ -24,9 +24,7 @@ static bool knows_all(const struct sim *s, int leader, int node) {
   for (size_t i = 0; i < led.raft.peers_n; i++) {
     const struct coracle_raft_peer_status *peer = &led.raft.peers[i];
     if (peer->id != disk->id || peer->link) continue;
-    const struct coracle_raft_entry *last =
-        coracle_raft_entry_at(replica_raft(node_replica(leads)), peer->match);
-    return last != NULL && last->term == led.raft.term;
+    return coracle_raft_term_at(replica_raft(node_replica(leads)), peer->match) == led.raft.term;
   }
   return false;
 }

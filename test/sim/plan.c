@@ -159,6 +159,14 @@ static void draw_room(struct plan *plan) {
   if (plan->durable) plan->every_ms[FAULT_PORT] = draw_rate(&random, 3000, 30000);
 }
 
+/* Likewise. */
+static void draw_eviction(struct plan *plan) {
+  static const unsigned resident[] = {0, 1, 300, 3000};
+  struct random random = {.state = plan->seed * 0xe7037ed1a0b428dbu + 1};
+  if (plan->durable)
+    plan->resident_bytes = resident[random_below(&random, sizeof resident / sizeof resident[0])];
+}
+
 void plan_draw(struct plan *plan, uint64_t seed) {
   static const int sizes[] = {1, 2, 3, 3, 3, 3, 5, 5, 5, 7};
   static const unsigned disks_us[] = {100, 300, 300, 1000, 5000, 20000};
@@ -191,6 +199,7 @@ void plan_draw(struct plan *plan, uint64_t seed) {
   draw_lost_members(plan);
   draw_copies(plan);
   draw_room(plan);
+  draw_eviction(plan);
 }
 
 const char *fault_text(enum fault fault) {
@@ -251,6 +260,8 @@ void plan_print(const struct plan *plan, struct bytes *out) {
   if (plan->expiring_percent > 0 || plan->lockers > 0)
     bytes_printf(out, "  %u %% of the documents expire; %d clients take a lock\n", plan->expiring_percent,
                  plan->lockers);
+  if (plan->resident_bytes > 0)
+    bytes_printf(out, "  %u bytes of the applied log stay in memory\n", plan->resident_bytes);
   if (plan->tokens) bytes_printf(out, "  the cluster gets tokens\n");
   if (plan->operations_per_turn > 0)
     bytes_printf(out, "  %u operations are applied in a turn\n", plan->operations_per_turn);

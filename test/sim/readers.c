@@ -76,7 +76,7 @@ static void ask(struct sim *s, struct change_reader *r) {
 static bool is_behind_the_log(const struct sim *s, const struct change_reader *r) {
   const struct replica *replica = node_replica(s->world->processes[r->node].node);
   return r->copy.has_position && r->copy.revision < replica_applied(replica) &&
-         coracle_raft_entry_at(replica_raft(replica), r->copy.revision + 1) == NULL;
+         coracle_raft_term_at(replica_raft(replica), r->copy.revision + 1) == 0;
 }
 
 static void connect_to(struct sim *s, struct change_reader *r, int node) {

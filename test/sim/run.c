@@ -61,6 +61,7 @@ static void begin(struct sim *s, uint64_t seed) {
                                                .compact_bytes = s->plan.compact_bytes,
                                                .chunk_bytes_max = s->plan.chunk_bytes_max,
                                                .operations_per_turn = s->plan.operations_per_turn,
+                                               .resident_bytes = s->plan.resident_bytes,
                                                .deletions_max = s->plan.deletions_max});
   current_world = s->world;
   for (int i = 0; i < s->plan.nodes; i++) world_set_drift(s->world, i, s->plan.drift_ppm[i]);

@@ -78,6 +78,7 @@ struct plan {
   unsigned long_percent;       /* of the power cuts, and of the partitions of streams alone: up to 40 s */
   int clients, keys;
   int readers;            /* of changes */
+  unsigned resident_bytes; /* of the applied log in memory; 0: as by default, which is all */
   unsigned deletions_max; /* that nodes remember for them; 0: as by default, which is all */
   unsigned keyed_percent; /* of the writes: they have an idempotency key */
   unsigned transactions_percent, patches_percent, drops_percent;

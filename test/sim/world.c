@@ -192,6 +192,11 @@ static void happen(struct world *w, struct world_event *event) {
   case EVENT_PORT_FREE:
     if (w->holder == HOLDER_DYING && w->holder_incarnation == event->incarnation) process_free_address(w);
     return;
+  case EVENT_LOAD:
+    if (!is_of_now(w, event)) return;
+    w->processes[event->node].disk.load.is_done = true;
+    process_poke(w, event->node);
+    return;
   case EVENT_DISK:
     if (is_of_now(w, event)) world_disk_is_done(w, event->node, event->upto);
     return;

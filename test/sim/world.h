@@ -48,8 +48,9 @@ struct world_options {
   size_t connections_max; /* 0: 64 */
   uint64_t compact_bytes; /* of log, as in node_options */
   uint32_t chunk_bytes_max;
-  size_t operations_per_turn; /* likewise, as is the next */
+  size_t operations_per_turn; /* likewise, as are the next two */
   size_t deletions_max;
+  uint64_t resident_bytes;
   bool durable;     /* nodes have disks */
   bool disk_faults; /* ... on which processes end while they read, too, and which power cuts are tried on */
   uint64_t segment_bytes; /* of their logs; 0: 32 KiB */

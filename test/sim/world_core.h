@@ -50,6 +50,7 @@ enum event_type {
   EVENT_DEADLINE,  /* a closing connection has waited long enough */
   EVENT_PORT_FREE, /* of a killed process: the election address */
   EVENT_DISK,      /* a disk has done what it was asked for */
+  EVENT_LOAD,      /* it has got to the entries that it was to read back */
 };
 
 struct world_event {
@@ -170,6 +171,11 @@ struct world_disk {
     ENDS_KILLED,
     ENDS_WITHOUT_POWER
   } ends; /* with the batch that is next: world_kill_writing() */
+  struct world_load {
+    struct coracle_raft_position first; /* index 0: the process has asked for none */
+    size_t bytes_max;
+    bool is_done;
+  } load;
   uint64_t hangs_until_us;
   struct asked_log asked;
   struct world_directory directory;
@@ -270,6 +276,9 @@ uint64_t world_wall_ms(const struct world *);
 /* world_disk.c */
 void world_disk_init(struct world_disk *);
 void world_disk_persist(struct world *, int node, const struct node_persist *);
+void world_disk_load(struct world *, int node, struct coracle_raft_position first, size_t bytes_max);
+/* The entry of the node's log, from its memory or else from its disk; NULL: there is none. */
+struct coracle_raft_entry *world_entry(const struct world *, int node, uint64_t index);
 void world_disk_is_done(struct world *, int node, uint64_t batch);
 /* The next part of the oldest write under way that can be there without the rest. False: there is none. */
 bool world_disk_write_part(struct world *, int node);

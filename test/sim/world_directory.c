@@ -14,6 +14,7 @@ enum {
   CHANGES_PER_BATCH = 32, /* as many does it take to write something, with a new segment and an image in it */
   AUDIT_ONE_IN = 8,       /* of the times that it is tidied */
   TRY_ONE_IN = 4,         /* of batches */
+  UNREADABLE_ONE_IN = 200, /* of loads */
 };
 
 static struct world_directory *directory_of(struct world *w, int node) {
@@ -183,6 +184,11 @@ static void check_id(struct world *w, int node) {
 
 /* ---- Opening ---- */
 
+/* One segment, as with the options that real nodes have by default; or none. */
+static uint64_t trailing_bytes(const struct world *w) {
+  return w->options.resident_bytes > 1 ? w->options.segment_bytes : 0;
+}
+
 bool directory_is_refusal(int error) {
   return error == CORACLE_EDAMAGED || error == CORACLE_ELIMIT;
 }
@@ -193,6 +199,7 @@ int directory_open(struct world *w, int node, struct fake_files *files, struct d
   const struct disk_options options = {.fresh_id = random_next(&w->random) | 1,
                                        .salt_seed = random_next(&w->random),
                                        .segment_bytes = w->options.segment_bytes,
+                                       .trailing_bytes = trailing_bytes(w),
                                        /* A clock may have been put back, but not with the disk. */
                                        .start_min =
                                            world_dice(w, 8) == 0 && !d->replaced ? 0 : world_wall_ms(w)};
@@ -368,6 +375,22 @@ enum directory_result directory_write(struct world *w, int node) {
   return result_of(w, node, error, &fault);
 }
 
+bool directory_load(struct world *w, int node, struct coracle_raft_position first, size_t bytes_max,
+                    struct bytes *loaded) {
+  struct world_directory *d = directory_of(w, node);
+  struct disk_fault fault = {{0}};
+  if (w->options.disk_faults && world_dice(w, UNREADABLE_ONE_IN) == 0) return false;
+  const int error = disk_load(d->writer, first, bytes_max, loaded, &fault);
+  if (error == 0) return true;
+  world_trace(w, node, "cannot load: %s", fault.text);
+  /* The disk may belong to another identity by now, which has no such entry. */
+  const bool is_there = world_disk_term_at(&w->processes[node].disk, first.index) == first.term;
+  if (error == CORACLE_EDAMAGED && (d->harmed || !is_there)) return false;
+  WORLD_CHECK(w, error == CORACLE_EIO && fake_files_failed(d->files) > d->failed_before);
+  d->failed_before = fake_files_failed(d->files);
+  return false;
+}
+
 /* What a segment says of the log before it. */
 static uint64_t begins_after(struct world *w, int node, const char *segment) {
   enum { LAST_INDEX_OFFSET = 64 };
@@ -379,16 +402,18 @@ static uint64_t begins_after(struct world *w, int node, const char *segment) {
   return index;
 }
 
-/* One snapshot is enough, and so are the segments with what comes after it. (Where a crash came between a
- * snapshot and its record, what is before the record stays until the next snapshot, or start.) */
+/* One snapshot is enough, and so are the segments with what comes after it, and the trailing ones. (Where a
+ * crash came between a snapshot and its record, what is before the record stays until the next snapshot, or
+ * start.) */
 static void check_tidied(struct world *w, int node) {
   const struct world_disk *disk = &w->processes[node].disk;
   const uint64_t snapshot = disk->snapshot.index, needed = disk->directory.compacted ? snapshot : 0;
   size_t n, snapshots = 0, segments = 0;
+  const size_t trailing = trailing_bytes(w) / w->options.segment_bytes;
   char **names = fake_files_names(directory_of(w, node)->files, &n);
   for (size_t i = 0; i < n; i++) {
     snapshots += strncmp(names[i], "snapshot/", 9) == 0 && strcmp(names[i], "snapshot/incoming") != 0;
-    if (strncmp(names[i], "log/", 4) == 0 && strcmp(names[i], "log/spare") != 0 && segments++ > 0)
+    if (strncmp(names[i], "log/", 4) == 0 && strcmp(names[i], "log/spare") != 0 && segments++ > trailing)
       WORLD_CHECK(w, begins_after(w, node, names[i]) >= needed);
     free(names[i]);
   }

@@ -54,6 +54,9 @@ void directory_started(struct world_directory *);
 void directory_begin_batch(struct world *, int node, size_t n);
 enum directory_result directory_write(struct world *, int node);
 enum directory_result directory_tidy(struct world *, int node);
+/* As disk_load(). False: reading has failed, and the process goes on. */
+bool directory_load(struct world *, int node, struct coracle_raft_position first, size_t bytes_max,
+                    struct bytes *loaded);
 /* When all that it was given is there: how far the node's log is committed. */
 enum directory_result directory_note_commit(struct world *, int node);
 /* The process ends, in the middle of that perhaps; and the power with it. */

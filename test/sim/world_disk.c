@@ -35,6 +35,14 @@ uint64_t world_disk_term_at(const struct world_disk *disk, uint64_t index) {
   return index == disk->snapshot.index ? disk->snapshot.term : 0;
 }
 
+struct coracle_raft_entry *world_entry(const struct world *w, int node, uint64_t index) {
+  const struct coracle_raft *raft = replica_raft(node_replica(w->processes[node].node));
+  struct coracle_raft_entry *entry = coracle_raft_entry_at(raft, index);
+  if (entry != NULL) return entry;
+  entry = entry_at(&w->processes[node].disk, index);
+  return entry != NULL && entry->term == coracle_raft_term_at(raft, index) ? entry : NULL;
+}
+
 static void cut_from(struct world_disk *disk, uint64_t index) {
   while (disk->entries_n > 0 && world_disk_last_index(disk) >= index)
     coracle_raft_entry_unref(disk->entries[--disk->entries_n]);
@@ -266,6 +274,45 @@ void world_disk_persist(struct world *w, int node, const struct node_persist *pe
   begin(w, node);
 }
 
+/* ---- Reading back ---- */
+
+void world_disk_load(struct world *w, int node, struct coracle_raft_position first, size_t bytes_max) {
+  enum { SHORT_BYTES_MAX = 2000 }; /* real loads are so long that one would bring all of a log here */
+  struct world_disk *disk = &w->processes[node].disk;
+  WORLD_CHECK(w, disk->load.first.index == 0 && first.index != 0);
+  disk->load = (struct world_load){first, smaller_of(bytes_max, 1 + world_dice(w, SHORT_BYTES_MAX)), false};
+  uint64_t us = world_dice(w, w->options.disk_us);
+  if (disk->hangs_until_us > w->now_us) us += disk->hangs_until_us - w->now_us;
+  struct world_event *event = world_schedule(w, EVENT_LOAD, us);
+  event->node = node;
+  event->incarnation = w->processes[node].incarnation;
+}
+
+/* An entry that the disk has must come back, unless reading fails, and as it was written. */
+static void feed_load(struct world *w, int node) {
+  struct world_disk *disk = &w->processes[node].disk;
+  const struct world_load load = disk->load;
+  struct bytes loaded = {0};
+  size_t n;
+  disk->load = (struct world_load){0};
+  const bool has_failed = !directory_load(w, node, load.first, load.bytes_max, &loaded);
+  struct coracle_raft_entry **entries = disk_loaded_entries(slice_of_bytes(&loaded), &n);
+  world_trace(w, node, "has loaded %zu entries from %" PRIu64 " on", n, load.first.index);
+  const struct coracle_raft_entry *first = entry_at(disk, load.first.index);
+  WORLD_CHECK(w, n > 0 || has_failed || first == NULL || first->term != load.first.term);
+  for (size_t i = 0; i < n; i++) {
+    const struct coracle_raft_entry *entry = entries[i], *written = entry_at(disk, entry->index);
+    WORLD_CHECK(w, entry->index == load.first.index + i && entry->term == load.first.term);
+    if (written == NULL || written->term != entry->term) continue;
+    WORLD_CHECK(w, entry->type == written->type && entry->bytes == written->bytes &&
+                       memcmp(entry->data, written->data, entry->bytes) == 0);
+  }
+  process_step(w, node, (struct node_event){.type = NODE_LOADED, .entries = entries, .n = n});
+  for (size_t i = 0; i < n; i++) coracle_raft_entry_unref(entries[i]);
+  free(entries);
+  bytes_close(&loaded);
+}
+
 /* ---- A process begins and ends ---- */
 
 bool world_disk_start(struct world *w, int node) {
@@ -293,16 +340,21 @@ void world_disk_crash(struct world *w, int node, bool power) {
   keep_first(disk, disk->writing_n); /* how much of that is there the next start will tell */
   disk->writing_n = 0;
   disk->done = disk->told = 0;
+  disk->load = (struct world_load){0};
   disk->full = disk->full_told = false;
   disk->ends = ENDS_NOT;
 }
 
 bool world_disk_is_ready(const struct world_disk *disk) {
-  return disk->told < disk->done || disk->full != disk->full_told;
+  return disk->told < disk->done || disk->full != disk->full_told || disk->load.is_done;
 }
 
 void world_disk_feed(struct world *w, int node) {
   struct world_disk *disk = &w->processes[node].disk;
+  if (disk->load.is_done) {
+    feed_load(w, node);
+    return;
+  }
   if (disk->full != disk->full_told) {
     disk->full_told = disk->full;
     process_step(w, node, (struct node_event){.type = NODE_STORAGE, .full = disk->full});

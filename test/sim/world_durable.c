@@ -292,7 +292,7 @@ static const struct world_disk *disk_of(const struct world *w, uint64_t id) {
 /* A disk that has heard of a newer term may have been truncated since. */
 void durable_match(struct world *w, int leader, uint64_t id, uint64_t match) {
   const struct coracle_raft *raft = replica_raft(node_replica(w->processes[leader].node));
-  const struct coracle_raft_entry *entry = coracle_raft_entry_at(raft, match);
+  const struct coracle_raft_entry *entry = world_entry(w, leader, match);
   const struct world_disk *disk = disk_of(w, id);
   struct coracle_raft_status status;
   coracle_raft_status(raft, process_ms(w, leader), &status);
@@ -318,8 +318,7 @@ static bool is_on_a_quorum(const struct world *w, const struct asked_configurati
 
 /* The configuration in force was the newest in its log then; since then it may have appended one more. */
 void durable_commit(struct world *w, int leader, const struct coracle_raft_status *status) {
-  const struct coracle_raft *raft = replica_raft(node_replica(w->processes[leader].node));
-  const struct coracle_raft_entry *entry = coracle_raft_entry_at(raft, status->commit_index);
+  const struct coracle_raft_entry *entry = world_entry(w, leader, status->commit_index);
   const struct asked_log *asked = asked_of(w, leader);
   if (!w->options.durable || entry == NULL) return;
   if (entry->term != status->term)

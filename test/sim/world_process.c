@@ -101,6 +101,10 @@ static void carry_out(struct world *w, int node, const struct node_effect *effec
     WORLD_CHECK(w, w->options.durable);
     world_disk_persist(w, node, effect->persist);
     return;
+  case NODE_LOAD:
+    WORLD_CHECK(w, w->options.durable);
+    world_disk_load(w, node, effect->first, effect->n);
+    return;
   case NODE_RELEASE:
     WORLD_CHECK(w, w->holder == node);
     process_free_address(w);
@@ -280,6 +284,7 @@ static void fill_options(struct world *w, int node, struct node_options *options
                                    .chunk_bytes_max = w->options.chunk_bytes_max,
                                    .operations_per_turn = w->options.operations_per_turn,
                                    .deletions_max = w->options.deletions_max,
+                                   .resident_bytes = w->options.resident_bytes,
                                    .wall_ms = world_wall_ms(w),
                                    .level = (w->options.older >> node & 1) != 0 ? LEVEL_SECOND : 0,
                                    .durable = w->options.durable};
@@ -513,7 +518,7 @@ static struct coracle_raft_entry *draw_keyed_command(struct world *w, int node) 
   coracle_raft_status(raft, process_ms(w, node), &status);
   if (status.last_index < first) return NULL;
   struct coracle_raft_entry *entry =
-      coracle_raft_entry_at(raft, first + world_dice(w, status.last_index - first + 1));
+      world_entry(w, node, first + world_dice(w, status.last_index - first + 1));
   if (entry == NULL || entry->type != CORACLE_RAFT_COMMAND) return NULL;
   return entry->data[0] == COMMAND_ONCE ? entry : NULL;
 }

@@ -59,8 +59,8 @@ static void check_complete(struct world *w, int node, const struct cluster_recor
   const struct committed *committed = NULL;
   while (n > 0 && (committed = queue_at(&cluster->committed, n - 1))->in_term >= term) n--;
   if (n == 0 || n <= coracle_raft_snapshot(raft_of(w, node))->index) return;
-  const struct coracle_raft_entry *entry = coracle_raft_entry_at(raft_of(w, node), n);
-  if (entry == NULL || (committed->term != 0 && entry->term != committed->term))
+  const uint64_t term_there = coracle_raft_term_at(raft_of(w, node), n);
+  if (term_there == 0 || (committed->term != 0 && term_there != committed->term))
     world_fail(w, "%c leads term %" PRIu64 " without entry %zu of term %" PRIu64 ", which is committed",
                'a' + node, term, n, committed->term);
 }
@@ -99,7 +99,7 @@ static void bring_model_forward(struct world *w, struct cluster_record *cluster)
 }
 
 void record_applied(struct world *w, int node, struct cluster_record *cluster, uint64_t index) {
-  struct coracle_raft_entry *entry = coracle_raft_entry_at(raft_of(w, node), index);
+  struct coracle_raft_entry *entry = world_entry(w, node, index);
   struct committed *committed = queue_at(&cluster->committed, index - 1);
   struct coracle_raft_status status;
   const bool compacted = entry == NULL && index <= coracle_raft_snapshot(raft_of(w, node))->index;

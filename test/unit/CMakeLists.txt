@@ -50,7 +50,7 @@ coracle_unit(ROOM base
   GROUPS address bytes codec histogram list random slots
   ROOMS base)
 coracle_unit(ROOM raft
-  GROUPS append changes configuration election fresh heartbeat hold_back install log lost membership random read
+  GROUPS append changes configuration election evict fresh heartbeat hold_back install log lost membership random read
     replication restart snapshot step_down steps transfer
   SUPPORT raft_cluster.c raft_copy.c raft_history.c raft_machine.c raft_network.c
   ROOMS raft base)
@@ -78,7 +78,7 @@ coracle_unit(ROOM peers
   GROUPS datagram frame raft_message replay report seal snapshot vectors
   ROOMS peers join raft base)
 coracle_unit(ROOM disk
-  GROUPS acknowledged commit data_dir disk frame log log_crash log_damage log_foreign meta meta_crash read secret
+  GROUPS acknowledged commit data_dir disk frame load log log_crash log_damage log_foreign meta meta_crash read secret
     segment snapshot_file vectors
   SUPPORT log_case.c log_fixture.c segment_case.c ../offline/offline_scene.c
   ROOMS disk store raft base
@@ -116,7 +116,7 @@ coracle_unit(ROOM clients
 
 # Several whole nodes in one process, and a host around them.
 coracle_unit(ROOM node
-  GROUPS cluster datagram events folder forward full handover http https import leaders levels memory peers random reads ready relay rights seal silence size snapshot states
+  GROUPS cluster datagram events evicted folder forward full handover http https import leaders levels memory peers random reads ready relay rights seal silence size snapshot states
     stop storage
     stream timing voters waiting work writes
   SUPPORT ../world_failed.c node_impostor.c node_talk.c

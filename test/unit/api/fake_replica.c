@@ -191,3 +191,19 @@ const struct coracle_raft_entry *replica_entry(const struct replica *replica, ui
   const uint64_t ahead = index - replica->applied;
   return ahead >= 1 && ahead <= replica->proposals_n ? replica->proposals[ahead - 1].entry : NULL;
 }
+
+/* This log has no disk. test/unit/node/test_evicted.c has readers that wait for one. */
+bool replica_can_load(const struct replica *replica, uint64_t index) {
+  (void)replica;
+  (void)index;
+  return false;
+}
+
+void replica_want_entry(struct replica *replica, uint64_t index) {
+  assert(replica_can_load(replica, index));
+}
+
+bool replica_loads_for_reader(const struct replica *replica) {
+  (void)replica;
+  return false;
+}

@@ -133,12 +133,12 @@ static void test_compaction(void **state) {
   for (int i = 0; i < 50; i++) ok(log_case_add(&c, 5, 1));
   const size_t before = segments_n();
   take_snapshot(200);
-  ok(log_remove(c.log, 200, &c.fault));
+  ok(log_remove(c.log, 200, 0, &c.fault));
   assert_true(segments_n() < before && segments_n() > 1);
   log_case_expect(&c);
   ok(log_case_add(&c, 5, 2));
   take_snapshot(255);
-  ok(log_remove(c.log, 255, &c.fault));
+  ok(log_remove(c.log, 255, 0, &c.fault));
   log_case_expect(&c);
   assert_true(log_number(c.log) > 0 && segments_n() >= 1); /* the newest stays */
   ok(log_case_add(&c, 5, 2));
@@ -156,12 +156,12 @@ static void test_compaction_of_truncated(void **state) {
   ok(log_case_add(&c, 3, 2));        /* 4 */
   assert_int_equal(log_number(c.log), 4);
   take_snapshot(4);
-  ok(log_remove(c.log, 4, &c.fault));
+  ok(log_remove(c.log, 4, 0, &c.fault));
   assert_false(fake_files_exists(c.disk, log_case_segment(1)));
   assert_true(fake_files_exists(c.disk, log_case_segment(2)));
   log_case_expect(&c);
   take_snapshot(5);
-  ok(log_remove(c.log, 5, &c.fault));
+  ok(log_remove(c.log, 5, 0, &c.fault));
   assert_false(fake_files_exists(c.disk, log_case_segment(3)));
   assert_true(fake_files_exists(c.disk, log_case_segment(4)));
   log_case_expect(&c);
@@ -175,7 +175,7 @@ static void test_truncation_of_what_was_removed(void **state) {
   ok(log_case_replace(&c, 2, 3, 2)); /* 2: 2 to 4 */
   ok(log_case_add(&c, 3, 2));        /* 3 */
   take_snapshot(3);
-  ok(log_remove(c.log, 3, &c.fault));
+  ok(log_remove(c.log, 3, 0, &c.fault));
   assert_int_equal(segments_n(), 2);
   log_case_expect(&c);
   ok(log_case_replace(&c, 5, 1, 3));
@@ -200,7 +200,7 @@ static void test_reset(void **state) {
   log_case_expect(&c);
   ok(log_case_add(&c, 1, 5)); /* once */
   assert_int_equal(log_number(c.log), 3);
-  ok(log_remove(c.log, 100, &c.fault));
+  ok(log_remove(c.log, 100, 0, &c.fault));
   assert_int_equal(segments_n(), 1);
   log_case_expect(&c);
   /* Another one in the middle of the log, which holds other entries there and after it. */
@@ -258,7 +258,7 @@ static void test_unrecorded_and_divergent(void **state) {
   ok(log_case_add(&c, 1, 4));
   log_case_expect(&c);
   assert_int_equal(c.found.entries_n, 1);
-  ok(log_remove(c.log, 100, &c.fault));
+  ok(log_remove(c.log, 100, 0, &c.fault));
   log_case_expect(&c);
 }
 
@@ -298,12 +298,12 @@ static void test_unrecorded_after_a_truncation(void **state) {
   log_case_place_snapshot(&c, 2, 1, true);
   log_case_expect(&c);
   ok(log_case_snapshot(&c, true));
-  ok(log_remove(c.log, 2, &c.fault));
+  ok(log_remove(c.log, 2, 0, &c.fault));
   assert_int_equal(segments_n(), 2);
   log_case_expect(&c);
   assert_int_equal(c.found.entries_n, 5);
   take_snapshot(3);
-  ok(log_remove(c.log, 3, &c.fault));
+  ok(log_remove(c.log, 3, 0, &c.fault));
   assert_int_equal(segments_n(), 1);
   log_case_expect(&c);
 }
@@ -317,7 +317,7 @@ static void test_snapshot_after_a_truncation(void **state) {
   take_snapshot(2);
   ok(log_case_add(&c, 3, 2));
   assert_int_equal(log_number(c.log), 2);
-  ok(log_remove(c.log, 2, &c.fault));
+  ok(log_remove(c.log, 2, 0, &c.fault));
   assert_int_equal(segments_n(), 1);
   log_case_expect(&c);
   assert_int_equal(c.found.entries_n, 3);

@@ -76,7 +76,7 @@ static int do_something(struct log_model *after) {
     log_case_place_snapshot(&c, of, c.model.terms[of], true);
     *after = c.model;
     const int error = log_case_snapshot(&c, true);
-    return error == 0 ? log_remove(c.log, of, &c.fault) : error;
+    return error == 0 ? log_remove(c.log, of, 0, &c.fault) : error;
   }
   case 3: { /* a leader's, for a log that is shorter, or another one */
     if (random_below(&dice, 4) != 0) return 0;
@@ -84,7 +84,7 @@ static int do_something(struct log_model *after) {
     log_case_place_snapshot(&c, of, term + 1, false);
     *after = c.model;
     const int error = log_case_snapshot(&c, false);
-    return error == 0 ? log_remove(c.log, of, &c.fault) : error;
+    return error == 0 ? log_remove(c.log, of, 0, &c.fault) : error;
   }
   default:
     log_model_add(after, n + 1, term);
@@ -347,7 +347,7 @@ static void test_full_with_a_record_owed(void **state) {
   assert_int_equal(log_case_add(&c, 1, 2), CORACLE_EFULL);
   log_case_expect(&c);
   assert_int_equal(log_case_add(&c, 1, 2), CORACLE_EFULL);
-  ok(log_remove(c.log, 200, &c.fault));
+  ok(log_remove(c.log, 200, 0, &c.fault));
   make_room();
   ok(log_case_add(&c, 1, 2));
   end_process(LOST_ALL);

@@ -389,6 +389,7 @@ void node_step(struct node *node, const struct node_event *event) {
   case NODE_PERSISTED:
     say(node, node->persister, "persisted %" PRIu64, event->sequence);
     break;
+  case NODE_LOADED:
   case NODE_STORAGE:
   case NODE_SECRETS:
   case NODE_FOLDER:

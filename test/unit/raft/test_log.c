@@ -93,11 +93,28 @@ static void it_grows_a_little_at_a_time(void **state) {
   raft_log_close(&log);
 }
 
+/* As after a start with a long log. */
+static void evicted_entries_take_no_slots(void **state) {
+  (void)state;
+  enum { N = 100000, STRETCH_BYTES = 3000 };
+  struct raft_log log;
+  raft_log_init(&log);
+  append(&log, N, 0);
+  raft_log_evict(&log, N - 100, STRETCH_BYTES);
+  for (int i = 0; i < 100; i++) append(&log, 1, 0);
+  assert_true(log.slots.capacity < 1000);
+  assert_int_equal(log.old.capacity, 0);
+  assert_int_equal(raft_log_bytes(&log), ENTRY_BYTES * (N + 100));
+  for (uint64_t i = 1; i <= N + 100; i++) assert_int_equal(raft_log_term(&log, i), term_of(i, 0));
+  raft_log_close(&log);
+}
+
 UNIT(log) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(it_holds_what_was_put_in),
       cmocka_unit_test(what_is_taken_back_stays_out),
       cmocka_unit_test(it_grows_a_little_at_a_time),
+      cmocka_unit_test(evicted_entries_take_no_slots),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
