@@ -32,18 +32,33 @@ static bool is_code(struct slice text) {
   return digits(text) == text.n && ((text.n > 1 && *text.at == '0') || text.n > DIGITS_MAX);
 }
 
-bool csv_number(struct slice text, enum csv_decimal decimal, struct bytes *out) {
+static bool begins(struct slice text, const char *s) {
+  return text.n >= strlen(s) && memcmp(text.at, s, strlen(s)) == 0;
+}
+
+static bool ends(struct slice text, const char *s) {
+  return text.n >= strlen(s) && memcmp(text.at + text.n - strlen(s), s, strlen(s)) == 0;
+}
+
+/* The bytes of a minus in front, or 0. In Sweden, Norway and Finland programs write U+2212 for it. */
+static size_t minus(struct slice text) {
+  return begins(text, "-") ? 1 : begins(text, "−") ? strlen("−") : 0;
+}
+
+/* is_told: the user has said that the column has numbers. */
+static bool read_number(struct slice text, enum csv_decimal decimal, bool is_told, struct bytes *out) {
   const char point = decimal == CSV_DECIMAL_COMMA ? ',' : '.',
              comma = decimal == CSV_DECIMAL_COMMA ? '.' : ',';
   const size_t out_n = out == NULL ? 0 : out->n;
-  const bool is_negative = text.n > 0 && *text.at == '-';
-  if (is_negative) pass(&text, 1);
+  const bool is_negative = minus(text) > 0;
+  pass(&text, minus(text));
   size_t n = digits(text);
   if (n == 0 || (n > 1 && *text.at == '0') || is_code(text)) return false;
-  if (out != NULL) bytes_append(out, text.at - is_negative, n + is_negative);
+  if (out != NULL && is_negative) bytes_append(out, "-", 1);
+  if (out != NULL) bytes_append(out, text.at, n);
 
   /* A sign may stand between thousands and hundreds, the same one between all groups. A space is believed
-   * only beside a decimal sign: 555 123 456 may be a telephone's. */
+   * only beside a decimal sign, or where it is told: 555 123 456 may be a telephone's. */
   const bool may_have_groups = n <= GROUP_DIGITS && *text.at != '0';
   pass(&text, n);
   const size_t space_n = csv_space(text);
@@ -60,7 +75,7 @@ bool csv_number(struct slice text, enum csv_decimal decimal, struct bytes *out) 
     pass(&text, GROUP_DIGITS);
   }
 
-  bool is_whole = !has_spaces;
+  bool is_whole = !has_spaces || is_told;
   if (text.n > 1 && *text.at == point && digits((struct slice){text.at + 1, text.n - 1}) > 0) {
     pass(&text, 1);
     const size_t decimals = digits(text);
@@ -80,18 +95,14 @@ bool csv_number(struct slice text, enum csv_decimal decimal, struct bytes *out) 
   return false;
 }
 
+bool csv_number(struct slice text, enum csv_decimal decimal, struct bytes *out) {
+  return read_number(text, decimal, false, out);
+}
+
 /* ---- Numbers with signs beside them, in columns of which the user says that they have numbers ---- */
 
-static bool begins(struct slice text, const char *s) {
-  return text.n >= strlen(s) && memcmp(text.at, s, strlen(s)) == 0;
-}
-
-static bool ends(struct slice text, const char *s) {
-  return text.n >= strlen(s) && memcmp(text.at + text.n - strlen(s), s, strlen(s)) == 0;
-}
-
 /* Takes a minus and the sign of a currency or of a percentage from both ends: -$9.50, 9,50 €, 12%, EUR 9.50,
- * and SAP's 9,50-. */
+ * SAP's 9,50-, and the (9.50) of accountants. */
 static struct slice strip_signs(struct slice text, bool *is_negative) {
   static const char *const signs[] = {" ",  "\xC2\xA0", "\xE2\x80\xAF", "%",  "€",   "$", "£",
                                       "¥",  "₹",        "₽",          "₺",  "₴",   "₩", "kr.",
@@ -112,9 +123,12 @@ static struct slice strip_signs(struct slice text, bool *is_negative) {
       if (ends(text, signs[i])) text.n -= strlen(signs[i]);
     }
     if (*is_negative) continue;
-    *is_negative = begins(text, "-") || ends(text, "-");
-    if (begins(text, "-"))
-      pass(&text, 1);
+    const bool has_brackets = begins(text, "(") && ends(text, ")");
+    *is_negative = has_brackets || minus(text) > 0 || ends(text, "-");
+    if (has_brackets)
+      text = (struct slice){text.at + 1, text.n - 2};
+    else if (minus(text) > 0)
+      pass(&text, minus(text));
     else if (*is_negative)
       text.n--;
   }
@@ -128,7 +142,7 @@ bool csv_column_number(const struct csv_column *column, struct slice text, enum 
   if (!column->has_numbers) return csv_number(text, decimal, out);
   text = strip_signs(text, &is_negative);
   if (is_negative && out != NULL) bytes_append(out, "-", 1);
-  if (text.n > 0 && *text.at != '-' && csv_number(text, decimal, out)) return true;
+  if (minus(text) == 0 && read_number(text, decimal, true, out)) return true;
   if (out != NULL) out->n = out_n;
   return false;
 }

@@ -7,6 +7,8 @@ export const REFUSED = 'refused because';
 
 const CODE = /^(?:0\d+|\d{16,})$/;
 const GROUPS = /['.,\s]/g;
+const MINUS = /^[-−]/; // in Sweden, Norway and Finland programs write U+2212
+const SPACED = /^[1-9]\d{0,2}(?:(?: \d{3})+|(?:\u00a0\d{3})+|(?:\u202f\d{3})+)$/;
 /** Numbers as people write them. A space between thousands is believed only beside a decimal sign: 555 123 456
  * may be a telephone's. @param {string} comma between thousands @param {string} point */
 const formOf = (comma, point) => {
@@ -14,7 +16,7 @@ const formOf = (comma, point) => {
   const groups = `[1-9]\\d{0,2}(?:(?:'\\d{3})+|(?:\\${comma}\\d{3})+)`;
   const spaces = `[1-9]\\d{0,2}(?:(?: \\d{3})+|(?:\u00a0\\d{3})+|(?:\u202f\\d{3})+)${decimals}`;
   const science = `\\d(?:${decimals})?E[+-]\\d{2,}`; // as spreadsheets show what is too long for them
-  return new RegExp(`^-?(?:(?:0|[1-9]\\d*|${groups})(?:${decimals})?|${spaces}|${science})$`);
+  return new RegExp(`^[-−]?(?:(?:0|[1-9]\\d*|${groups})(?:${decimals})?|${spaces}|${science})$`);
 };
 const FORMS = { comma: formOf('.', ','), point: formOf(',', '.') };
 /** @type {Decimal[]} */
@@ -27,15 +29,16 @@ const BEHIND = new RegExp(`(?:${SIGN.replace('(?=.)', '(?<=....)')})+$`);
 /** The number as JSON has it, with all its digits; undefined: it is none. @param {string} text
  * @param {Decimal} decimal */
 export function numberOf(text, decimal) {
-  const first = text.charCodeAt(text.charCodeAt(0) === 45 ? 1 : 0);
+  const start = text[0] === '-' || text[0] === '−' ? 1 : 0;
+  const first = text.charCodeAt(start);
   if (!(first >= 48 && first <= 57) || !FORMS[decimal].test(text)) return undefined;
-  if (CODE.test(text[0] === '-' ? text.slice(1) : text)) return undefined;
+  if (CODE.test(text.slice(start))) return undefined;
   const point = decimal === 'comma' ? ',' : '.';
-  return text.replace(GROUPS, (sign) => (sign === point ? '.' : ''));
+  return (start ? '-' : '') + text.slice(start).replace(GROUPS, (sign) => (sign === point ? '.' : ''));
 }
 
-/** The same without a currency's sign and the like beside it: -$9.50, 9,50 €, 12%, EUR 9.50, and SAP's 9,50-.
- * @param {string} text @param {Decimal} decimal */
+/** The same without a currency's sign and the like beside it: -$9.50, 9,50 €, 12%, EUR 9.50, SAP's 9,50-, and
+ * the (9.50) of accountants. Here 1 200 is a number, too. @param {string} text @param {Decimal} decimal */
 function signedNumberOf(text, decimal) {
   let bare = text;
   let isNegative = false;
@@ -43,10 +46,12 @@ function signedNumberOf(text, decimal) {
     ({ length } = bare);
     bare = bare.replace(BEFORE, '').replace(BEHIND, '');
     if (isNegative) continue;
-    isNegative = /^-|-$/.test(bare);
-    bare = bare.replace(/^-|-$/, '');
+    const unsigned = /^\((.*)\)$/s.exec(bare)?.[1] ?? bare.replace(/^[-−]|-$/, '');
+    isNegative = unsigned !== bare;
+    bare = unsigned;
   }
-  const number = bare.startsWith('-') ? undefined : numberOf(bare, decimal);
+  if (MINUS.test(bare)) return undefined;
+  const number = SPACED.test(bare) ? bare.replace(GROUPS, '') : numberOf(bare, decimal);
   return number && isNegative ? `-${number}` : number;
 }
 
