@@ -87,6 +87,27 @@ test('an inventory is live, and goes on when nodes die', { timeout: LIMIT_MS }, 
   assert.deepEqual((await items()).map((item) => item.left).sort(), [2, 9]);
 });
 
+test('an inventory goes on after a refusal, and after odd documents', { timeout: LIMIT_MS }, async (t) => {
+  const put = (id, body) => ask(cluster.leader, 'PUT', `/v1/collections/items/${id}`, { body });
+  await ask(cluster.leader, 'DELETE', '/v1/collections/items');
+  const page = await open(t, 'about:blank');
+  const headers = { 'Access-Control-Allow-Origin': '*' };
+  let refusal = { status: 429, headers, json: { detail: 'Too many requests.' } };
+  await page.route(/v1\/changes/, (route) => (refusal ? route.fulfill(refusal) : route.continue()));
+  await page.goto(await serve(t));
+  await page.getByText('Too many requests.').waitFor();
+  refusal = { status: 404, headers, body: '' }; // of a proxy that is being set up
+  await page.getByText('this may be out of date').waitFor();
+  refusal = undefined;
+  await put('a', { name: 'Oar', left: 1 });
+  await shows(page, ['Oar']);
+
+  await put('a', { title: 'Oar' });
+  await shows(page, ['']);
+  await put('a', { name: 4711 });
+  await shows(page, ['4711']);
+});
+
 /** client.py, which begins with the first node. */
 function runClient(variables = {}) {
   const addresses = cluster.nodes.map(({ url }) => new URL(url).host);
