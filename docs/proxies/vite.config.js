@@ -6,16 +6,22 @@ import { connect } from 'node:net'; // 'node:tls' for nodes that have certificat
 
 const nodes = ['127.0.0.1:8001', '127.0.0.1:8002', '127.0.0.1:8003'];
 
+// A node that has not answered in six seconds may hang. For half a minute it is the last choice.
+const silentAt = new Map();
+const isSilent = (node) => Date.now() - silentAt.get(node) < 30000;
+
 // Connects to the next node that can be reached. Nothing was sent before that, so it is safe for writes too.
 const agent = new Agent();
 agent.createConnection = (_, done) => {
-  let left = nodes.length;
+  nodes.push(nodes.shift());
+  const left = [...nodes].sort((a, b) => isSilent(a) - isSilent(b));
   const next = (error) => {
-    if (left-- === 0) return done(error);
-    nodes.push(nodes.shift());
-    const [host, port] = nodes[0].split(':');
+    const node = left.shift();
+    if (!node) return done(error);
+    const [host, port] = node.split(':');
     const socket = connect({ host, port, timeout: 1000 });
-    socket.once('timeout', () => socket.destroy(new Error(`${nodes[0]} does not answer`)));
+    socket.once('timeout', () => socket.destroy(new Error(`${node} does not answer`)));
+    setTimeout(() => socket.bytesRead === 0 && silentAt.set(node, Date.now()), 6000).unref();
     socket.once('error', next).once('connect', () => done(null, socket.off('error', next).setTimeout(0)));
   };
   next();
@@ -39,6 +45,7 @@ export default {
     // https: { cert: 'shop.example.pem', key: 'shop.example.key' },
     proxy: {
       '/v1/': coracle,
+      '^/db$': { ...coracle, bypass: (_, answer) => (answer.writeHead(302, { Location: '/db/' }).end(), '/db/') },
       '/db/': {
         ...coracle,
         rewrite: (path) => path.slice('/db'.length),

@@ -281,6 +281,32 @@ for (const [name, start] of Object.entries(SERVERS)) {
   });
 }
 
+/** Whether an answer comes before the client gives up, as pages do. */
+const isAnswered = (url) =>
+  fetch(`${url}/v1/cluster`, { signal: AbortSignal.timeout(1000) }).then(
+    (answer) => answer.text().then(() => answer.ok),
+    () => false,
+  );
+
+for (const [name, start] of Object.entries(SERVERS)) {
+  test(`${name} leaves a node that hangs, and leads from /db to /db/`, { timeout: LIMIT_MS }, async (t) => {
+    await endAll();
+    const [, url] = start('127.0.0.1');
+    await takesWrites(url);
+    const [{ pid }] = cluster.followers;
+    process.kill(pid, 'SIGSTOP');
+    t.after(() => process.kill(pid, 'SIGCONT'));
+    // Where the nodes just take turns, no three in a row are answered.
+    for (let inRow = 0, lost = 0; inRow < 12; ) {
+      inRow = (await isAnswered(url)) ? inRow + 1 : 0;
+      assert.ok(inRow > 0 || ++lost < 20, 'requests go on waiting for the node that hangs');
+    }
+
+    const { headers } = await ask({ url }, 'GET', '/db', { follow: false });
+    assert.equal(new URL(headers.location, url).href, `${url}/db/`);
+  });
+}
+
 for (const [name, start] of Object.entries(SERVERS)) {
   test(`behind ${name} on another host than the nodes`, { timeout: LIMIT_MS }, async () => {
     await endAll();
