@@ -77,8 +77,8 @@ static const char *explain_end(struct node *node, const struct coracle_raft_peer
   const bool is_gone = join_is_refused(node->join, entry->id);
   if (is_gone && entry->is_expected) return "its process has ended"; /* the first release says no farewell */
   if (is_gone)
-    return "its process has ended, and nobody stopped it: it crashed or was killed, or its log says why. "
-           "Start it again if nobody does";
+    return "its port refuses, and nobody stopped it: it crashed or was killed, or a firewall rejects what is "
+           "sent there. Look at its log, and start it if it does not run";
   if (now_ms - entry->since_ms < settings->election_timeout_ms) return NULL;
   return "it ended its stream, and is silent since: look at its host and at the network";
 }

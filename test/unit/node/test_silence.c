@@ -204,7 +204,7 @@ static void a_follower_that_is_lost_and_returns_is_two_lines(void **state) {
     const char *level, *why;
   } ways[] = {
       {world_cut_power, "WARN", "it fell silent"},
-      {world_kill, "WARN", "its process has ended, and nobody stopped it"},
+      {world_kill, "WARN", "its port refuses, and nobody stopped it"},
       {world_terminate, "INFO", "it was stopped"},
   };
   (void)state;
