@@ -237,6 +237,14 @@ bool disk_image_refused(struct disk *disk) {
   return refused;
 }
 
+const char *disk_segment_name(const struct disk *disk) {
+  return disk->log->segments_n > 0 ? disk->log->name : NULL;
+}
+
+uint64_t disk_snapshot_index(const struct disk *disk) {
+  return disk->meta.snapshot;
+}
+
 int disk_tidy(struct disk *disk, struct disk_fault *fault) {
   if (disk->removable > 0) {
     int error = snapshot_remove_others(disk->files, disk->removable, false, fault);

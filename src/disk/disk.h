@@ -155,6 +155,10 @@ MUST_CHECK int disk_note_commit(struct disk *, const struct disk_commit *, struc
  * batch, and now and then while it gives CORACLE_EFULL: then the directory has no room for another segment,
  * and the node should take no more writes. CORACLE_EIO. */
 MUST_CHECK int disk_tidy(struct disk *, struct disk_fault *);
+/* The segment that is written now, such as "log/0000000000000001"; NULL: there is none. */
+const char *disk_segment_name(const struct disk *);
+/* The snapshot that a start would need; 0: none. */
+uint64_t disk_snapshot_index(const struct disk *);
 
 /* ---- For `coracle recover` ---- */
 

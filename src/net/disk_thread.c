@@ -132,6 +132,25 @@ static bool is_same_folder(const char *path, struct stat *first, bool *is_known)
   return now.st_dev == first->st_dev && now.st_ino == first->st_ino;
 }
 
+static bool is_missing(const char *folder, const char *name) {
+  struct bytes path = {0};
+  bytes_printf(&path, "%s/%s", folder, name);
+  bytes_append(&path, "", 1);
+  const bool is = access((const char *)path.data, F_OK) != 0 && errno == ENOENT;
+  bytes_close(&path);
+  return is;
+}
+
+/* Whether files were deleted, and their folders left. A directory that has a segment has all of these. */
+static bool lacks_part(const struct disk_thread *t, const char *path) {
+  const char *segment = disk_segment_name(t->disk);
+  const uint64_t index = disk_snapshot_index(t->disk);
+  char snapshot[FILES_NAME_BYTES_MAX] = "snapshot";
+  if (index > 0) snapshot_name(index, snapshot);
+  return segment != NULL && (is_missing(path, segment) || is_missing(path, "meta-1") ||
+                             is_missing(path, "meta-2") || is_missing(path, snapshot));
+}
+
 /* The files that are open live on when the directory is deleted, moved or unmounted, so no write fails. It
  * may be in the middle of a change, so two looks in a row decide. */
 static void look_at_folder(struct disk_thread *t, const char *path) {
@@ -140,7 +159,8 @@ static void look_at_folder(struct disk_thread *t, const char *path) {
   bytes_printf(&log, "%s/log", path);
   bytes_append(&log, "", 1);
   const bool is_there = is_same_folder(path, &t->folder, &t->has_folder) &&
-                        is_same_folder((const char *)log.data, &t->log_folder, &t->has_log_folder);
+                        is_same_folder((const char *)log.data, &t->log_folder, &t->has_log_folder) &&
+                        !lacks_part(t, path);
   bytes_close(&log);
   t->misses = is_there ? 0 : t->misses + 1;
   uv_mutex_lock(&t->mutex);

@@ -169,3 +169,24 @@ def test_a_data_directory_that_goes_while_the_node_runs(make_cluster):
     node.start()
     cluster.wait_formed()
     assert ("items", "after") in wait_same(cluster.nodes)
+
+
+@pytest.mark.parametrize("files", ["log/*", "meta-*", "snapshot/0*"])
+def test_files_that_go_while_the_node_runs(make_cluster, files):
+    """Goal: the node notices also when its folders stay."""
+    cluster = make_cluster(1, ["--compact-bytes", "4096"] if "snapshot" in files else []).start()
+    node = cluster.wait_leader()
+
+    def is_there():
+        assert node.put("before", '{"pad":"%s"}' % ("x" * 5000)).status in (200, 201)
+        return any(node.data_dir.glob(files))
+
+    def is_missed():
+        for file in node.data_dir.glob(files):  # another snapshot may have been under way
+            file.unlink(missing_ok=True)
+        return node.logged("was deleted, moved or unmounted")
+
+    wait_until(f"there is {files}", is_there)
+    wait_until(f"{node} misses {files}", is_missed, every_s=0.2)
+    assert node.put("after", "{}").status == 507
+    node.kill()
