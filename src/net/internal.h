@@ -92,7 +92,8 @@ struct memory_groups {
  * in which their file systems are mounted. */
 struct memory_groups memory_groups_read(const char *membership, const char *root);
 
-/* How much memory this process may use: the host's, or less if a control group has a lower limit. */
+/* How much memory this process may use: the host's, or less under a lower limit of its own or of a control
+ * group. */
 uint64_t memory_limit_bytes(void);
 /* How much more can be used before the kernel ends a process for it: the host's available memory, or less if
  * a control group has less left. Other processes may take it as well. */

@@ -26,7 +26,7 @@ static uint64_t sum_of(const char *path, const char *const *names) {
   FILE *file = fopen(path, "re");
   if (file == NULL) return 0;
   while (fgets(line, sizeof line, file) != NULL) {
-    const size_t n = strcspn(line, " ");
+    const size_t n = strcspn(line, " \t");
     for (const char *const *name = names; *name != NULL; name++)
       if (slice_equal((struct slice){line, n}, slice_of(*name))) sum += strtoull(line + n, NULL, 10);
   }
@@ -107,9 +107,27 @@ struct memory_groups memory_groups_read(const char *membership, const char *root
   return groups;
 }
 
+/* Lowers both numbers to the limits of the process itself: LimitAS= and LimitDATA= of systemd, ulimit -v and
+ * -d. They count what is mapped, used or not. Beyond them an allocation fails. */
+static struct memory_groups with_own_limits(struct memory_groups groups) {
+  static const struct {
+    int resource;
+    const char *used[2];
+  } kinds[] = {{RLIMIT_AS, {"VmSize:", NULL}}, {RLIMIT_DATA, {"VmData:", NULL}}};
+  for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    struct rlimit limit;
+    if (getrlimit(kinds[i].resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) continue;
+    const uint64_t used = 1024 * sum_of("/proc/self/status", kinds[i].used);
+    const uint64_t left = limit.rlim_cur > used ? limit.rlim_cur - used : 0;
+    if (limit.rlim_cur < groups.limit) groups.limit = limit.rlim_cur;
+    if (left < groups.left) groups.left = left;
+  }
+  return groups;
+}
+
 uint64_t memory_limit_bytes(void) {
   const uint64_t physical = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-  const uint64_t limit = memory_groups_read("/proc/self/cgroup", "/sys/fs/cgroup").limit;
+  const uint64_t limit = with_own_limits(memory_groups_read("/proc/self/cgroup", "/sys/fs/cgroup")).limit;
   return limit < physical ? limit : physical;
 }
 
@@ -118,7 +136,7 @@ uint64_t memory_left_bytes(void) {
   uint64_t host = 1024 * sum_of("/proc/meminfo", available);
   if (host == 0) /* an old kernel does not say */
     host = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-  const uint64_t left = memory_groups_read("/proc/self/cgroup", "/sys/fs/cgroup").left;
+  const uint64_t left = with_own_limits(memory_groups_read("/proc/self/cgroup", "/sys/fs/cgroup")).left;
   return left < host ? left : host;
 }
 

@@ -5,11 +5,13 @@ leads."""
 import itertools
 import os
 import shutil
+from pathlib import Path
 
 import mounts
 import pytest
 from client import document_path, wait_until
 from fake_node import run
+from node import BINARY
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a file takes root")
 
@@ -112,3 +114,17 @@ def test_a_leader_short_of_memory_hands_over(make_cluster, tmp_path):
         assert answer.status in (201, 307), answer
     assert leader.logged("hands leadership to .: there is no room for writes in this node's memory")
     assert cluster.wait_leader().put("taken", "{}").status == 201
+
+
+@pytest.mark.parametrize("limit", ["--data=150000000", "--as=400000000"])
+def test_limits_of_the_process_itself(make_cluster, limit):
+    """Goal: under LimitDATA= or LimitAS= of systemd a node refuses documents before an allocation fails."""
+    if b"san_init" in Path(BINARY).read_bytes():
+        pytest.skip("sanitizers map terabytes")
+    cluster = make_cluster(1)
+    cluster.nodes[0].wrapper = ["prlimit", limit]
+    node = cluster.start().wait_leader()
+    body = '{"pad":"%s"}' % ("x" * 900_000)
+    answers = (node.put(f"{number}", body).status for number in range(500))
+    assert next(status for status in answers if status != 201) in (503, 507)
+    assert node.get(document_path("items", "0")).status == 200
