@@ -177,16 +177,20 @@ static bool judge_removal(struct client *client, const struct membership_options
                          member->name);
   if (member->contact == CLUSTER_CONTACT_SILENT) return true;
   const uint64_t may_fail = cluster_view_may_fail(view, member), left = view->voters_n - member->votes;
+  uint64_t heard = 0;    /* of the voters that are left */
   bool has_next = false; /* a node that waits gets the vote */
   for (size_t i = 0; i < view->members_n; i++) {
     const struct cluster_member *other = &view->members[i];
+    heard += other != member && other->votes && other->contact != CLUSTER_CONTACT_SILENT;
     has_next = has_next || (member->votes && other != member && !other->votes &&
                             other->contact != CLUSTER_CONTACT_SILENT);
   }
   bytes_printf(text, "%s %s. Without it %" PRIu64 " voter%s left, and ", member->name,
                member->contact == CLUSTER_CONTACT_UP ? "is running" : "may be running", left,
                left == 1 ? " is" : "s are");
-  if (may_fail == 0)
+  if (heard <= left / 2)
+    bytes_append_string(text, "too few of them answer for a majority");
+  else if (may_fail == 0)
     bytes_append_string(text, "none may fail");
   else
     bytes_printf(text, "%" PRIu64 " may fail", may_fail);

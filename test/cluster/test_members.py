@@ -212,6 +212,10 @@ def test_a_node_that_runs_is_removed_only_if_people_mean_it(a, tmp_path):
     terminal = Terminal(tmp_path, "remove", "b", *node)
     terminal.wait("2 voters are left, and none may fail until another node has its vote.")
     terminal.end(b"n\n")
+    a.replies["GET", VIEW] = ok(a.view([*before[:2], member("c", up=False)], size=3))
+    terminal = Terminal(tmp_path, "remove", "b", *node)
+    terminal.wait("2 voters are left, and too few of them answer for a majority.")
+    terminal.end(b"n\n")
 
 
 def test_a_leader_is_not_removed(a, tmp_path):
