@@ -27,9 +27,14 @@ int restore_command(int argc, char **argv);
 /* Stores the documents of a CSV, JSON or NDJSON file. Status 1 also if some were not taken. */
 int import_command(int argc, char **argv);
 
+/* Judges the environment as `coracle serve` does. Appends why a node would not start, and a sentence for each
+ * variable that sets nothing; each text with a NUL. */
+struct bytes;
+typedef void doctor_judge_variables(struct bytes *refusal, struct bytes *warnings);
+
 /* Looks for everything that keeps a node from working, and names the remedies. It takes the options and the
  * environment of `coracle serve` that say where a node is. Status 0 means that nothing is wrong. */
-int doctor(int argc, char **argv);
+int doctor(int argc, char **argv, doctor_judge_variables *);
 
 /* Runs a cluster of several nodes on this host, and shows and checks it from its election to the loss and the
  * return of its leader. The README starts with it, so it has to work without any set-up, and leaves nothing

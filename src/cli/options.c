@@ -430,6 +430,14 @@ static const struct option *find_meant(const struct option_command *command, con
   for (; *others != NULL; others++)
     if (strcmp(*others, rest) == 0) return NULL;
   for (size_t i = 0; i < command->options_n; i++) words[i] = command->options[i].name;
+  /* What other servers call it. */
+  static const char *const synonyms[][2] = {{"port", "http"}, {"listen", "http"},  {"bind", "http"},
+                                            {"host", "http"}, {"address", "http"}, {"volume", "data-dir"}};
+  const char *given = rest;
+  for (size_t i = 0; has_prefix && i < sizeof synonyms / sizeof *synonyms; i++)
+    if (strcmp(rest, synonyms[i][0]) == 0) given = synonyms[i][1];
+  for (size_t i = 0; given != rest && i < command->options_n; i++)
+    if (strcmp(words[i], given) == 0) return &command->options[i];
   const char *nearest = has_prefix ? nearest_word(rest, words, command->options_n) : NULL;
   for (size_t i = 0; i < command->options_n; i++)
     if (nearest != NULL ? words[i] == nearest

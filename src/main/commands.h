@@ -3,6 +3,7 @@
 #define CORACLE_MAIN_COMMANDS_H
 
 int serve_command(int argc, char **argv); /* serve.c */
+int doctor_command(int argc, char **argv);
 
 int csv_command(int argc, char **argv); /* file_commands.c */
 int inspect_command(int argc, char **argv);

@@ -18,7 +18,7 @@ static const struct subcommand {
     {"serve", serve_command, "run one node"},
     {"demo", demo, "start three nodes on this host and show what they do"},
     {"status", status_command, "show how a cluster does"},
-    {"doctor", doctor, "look for what keeps this host's node from working"},
+    {"doctor", doctor_command, "look for what keeps this host's node from working"},
     {"members", members_command, "show who is in a cluster"},
     {"remove", remove_command, "take a member that is gone out of its cluster"},
     {"resize", resize_command, "set how many members vote"},

@@ -1,10 +1,13 @@
-/* `coracle serve`: the table of its options, and the rules between them. */
+/* `coracle serve`: the table of its options, and the rules between them. `coracle doctor` judges the
+ * environment by the same table. */
 #include "main/commands.h"
 
+#include "cli/cli.h"
 #include "cli/options.h"
 #include "net/net.h"
 
 #include <inttypes.h>
+#include <signal.h>
 
 /* Refuses an address that other hosts cannot use, though a process may bind it. */
 static const char *refuse_odd(const void *field) {
@@ -279,6 +282,14 @@ static const struct option serve_table[] = {
     },
 };
 
+static bool check_times(const void *values, struct bytes *why) {
+  const struct node_settings *settings = &((const struct serve_options *)values)->settings;
+  if (settings->heartbeat_ms < settings->election_timeout_ms) return true;
+  bytes_printf(why, "--heartbeat-ms %" PRIu64 " is not below --election-timeout-ms %" PRIu64,
+               settings->heartbeat_ms, settings->election_timeout_ms);
+  return false;
+}
+
 /* Checks the rules between options. */
 static bool check_serve(const void *values, struct bytes *why) {
   const struct serve_options *options = values;
@@ -304,10 +315,7 @@ static bool check_serve(const void *values, struct bytes *why) {
     bytes_append_string(why, fault);
     return false;
   }
-  if (settings->heartbeat_ms < settings->election_timeout_ms) return true;
-  bytes_printf(why, "--heartbeat-ms %" PRIu64 " is not below --election-timeout-ms %" PRIu64,
-               settings->heartbeat_ms, settings->election_timeout_ms);
-  return false;
+  return check_times(values, why);
 }
 
 static void report(int argc, char **argv, const char *why);
@@ -330,8 +338,9 @@ static void report(int argc, char **argv, const char *why) {
   log_failure(options.log_format, "", why);
 }
 
+static const char *const others[] = {"log", "node", "token", "token-file", NULL}; /* of other commands */
+
 int serve_command(int argc, char **argv) {
-  static const char *const others[] = {"log", "node", "token", "token-file", NULL}; /* of other commands */
   struct serve_options options = {0};
   struct bytes warnings = {0};
   int status = options_read(&command, argc, argv, &options);
@@ -339,7 +348,29 @@ int serve_command(int argc, char **argv) {
   options_find_misspelled(&command, others, &warnings);
   bytes_append(&warnings, "", 1);
   options.warnings = (const char *)warnings.data;
+  /* Scripts that rotate logs send these, and by default they end a process. */
+  signal(SIGUSR1, SIG_IGN);
+  signal(SIGUSR2, SIG_IGN);
   status = serve(&options);
   bytes_close(&warnings);
   return status;
+}
+
+/* The rules between addresses and files are left to the doctor, who may have them from its command line. */
+static void judge_variables(struct bytes *refusal, struct bytes *warnings) {
+  struct option_command variables = command;
+  struct serve_options options = {0};
+  struct bytes error = {0};
+  const size_t prefix_n = strlen("coracle : ") + strlen(command.name);
+  variables.check = check_times;
+  if (options_parse(&variables, 1, (char *[]){NULL}, &options, &error) == OPTIONS_BAD) {
+    bytes_append(refusal, error.data + prefix_n, error.n - prefix_n);
+    bytes_append(refusal, "", 1);
+  }
+  bytes_close(&error);
+  options_find_misspelled(&command, others, warnings);
+}
+
+int doctor_command(int argc, char **argv) {
+  return doctor(argc, argv, judge_variables);
 }

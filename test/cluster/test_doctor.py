@@ -176,6 +176,12 @@ def test_files_that_the_service_cannot_open(service):
     assert found["user"][1] == "nobody runs the node: the rest is looked at as that user"
     os.chown(f"{service.options['data-dir']}/snapshot/000000000000000a", 0, 0)
     service.check_wrong("data directory", "/snapshot/000000000000000a, which belongs to root", **UNTRACED)
+    log = Path(service.options["data-dir"], "log")
+    log.mkdir()
+    os.chown(log, service.user.pw_uid, service.user.pw_gid)
+    (log / "0000000000000001").touch()
+    (log / "0000000000000001").chmod(0o644)  # to read it is not enough
+    service.check_wrong("data directory", "/log/0000000000000001, which belongs to root", **UNTRACED)
     os.chown(f"{service.options['data-dir']}/lock", 0, 0)
     assert service.examine(**UNTRACED)[1]["user"][1].endswith("belongs to nobody, and root has run a node there")
 
@@ -193,7 +199,8 @@ def test_what_the_unit_allows(service):
         ("", "wrong", f"coracle.service keeps a node from writing in {data}: it has ProtectSystem=strict"),
         (f"ReadWritePaths=/srv -{service.folder}", "ok", f"coracle.service lets a node write in {data}"),
         (f"ReadWritePaths={service.folder}\nReadOnlyPaths={data}", "wrong", f"it has ReadOnlyPaths={data}"),
-        ("PrivateTmp=yes", "wrong", "when it stops: it has PrivateTmp=yes"),
+        (f"TemporaryFileSystem={data}", "wrong", "when it stops: it has TemporaryFileSystem="),
+        (f"PrivateTmp=yes\nReadWritePaths={data}", "wrong", "keeps a node from seeing the secret file"),
         ("BindPaths=/srv:/data:rbind", "look", "they were not looked at"),
     ):
         systemctl.write_text(f"#!/bin/sh\ncat <<'END'\n{unit}{lines}\nEND\n")
@@ -201,6 +208,43 @@ def test_what_the_unit_allows(service):
         _, found = service.examine(**environment)
         assert found["service"][0] == verdict and finding in found["service"][1], found
         assert found["data directory"][0] == "ok" and found["open files"][1] == "a process may have 65536"
+
+    service.options["http"] = "127.0.0.1:443"  # in a network of its own, where only root may bind that
+    options = [f"--{name}={value}" for name, value in service.options.items()]
+    allowed = "AmbientCapabilities=cap_net_bind_service\nCapabilityBoundingSet=cap_net_bind_service"
+    for lines, is_kept in (("", True), (allowed, False)):
+        systemctl.write_text(f"#!/bin/sh\ncat <<'END'\n{unit}{lines}\nEND\n")
+        done = subprocess.run(
+            ["unshare", "--net", BINARY, "doctor", *options],
+            capture_output=True, text=True, timeout=30, check=False,
+            env=clean_environment(service.folder) | environment,
+        )  # fmt: skip
+        assert ("keeps a node from binding --http 127.0.0.1:443" in done.stdout) == is_kept, done.stdout
+
+
+def test_variables_that_a_node_refuses_or_ignores(host):
+    """Also those of options that the doctor does not have."""
+    host.check_wrong("settings", "CORACLE_MAX_DATA_BYTES=1G is not a number", CORACLE_MAX_DATA_BYTES="1G")
+    host.check_wrong("settings", "--heartbeat-ms 900 is not below", CORACLE_HEARTBEAT_MS="900")
+    code, found = host.examine(CORACLE_DATADIR="/srv")
+    assert (code, found["settings"][0]) == (0, "look") and "did you mean CORACLE_DATA_DIR?" in found["settings"][1]
+    assert "did you mean CORACLE_HTTP?" in host.examine(CORACLE_PORT="9000")[1]["settings"][1]
+    assert "settings" not in host.examine(CORACLE_HEARTBEAT_MS="100", CORACLE_CA="", CORACLE_OUTPUT="json")[1]
+
+
+def test_data_that_no_node_has_read(host):
+    """It may be damaged, and the doctor says that it does not know."""
+    data = Path(host.options["data-dir"])
+    data.mkdir(parents=True)
+    (data / "meta-1").write_text("damaged")
+    verdict, finding, remedy = host.examine()[1]["data directory"]
+    assert verdict == "look" and "was not looked at" in finding and "coracle inspect" in remedy
+
+
+def test_ipv4_alone_behind_an_ipv6_address(host):
+    host.options |= {"http": f"0.0.0.0:{free_port()}", "advertise": "[2001:db8::1]"}
+    verdict, finding, _ = host.examine()[1]["addresses"]
+    assert verdict == "look" and "takes IPv4 alone" in finding
 
 
 def test_a_node_with_another_secret(host):
@@ -227,6 +271,12 @@ def test_disks_without_room(host, tmp_path):
         host.check_wrong("disk syncs", "No space left on device")
         mounts.command("mount", "-o", "remount,ro", disk.point)
         host.check_wrong("data directory", "Read-only file system")
+    mounts.command("mount", "-t", "ramfs", "none", tmp_path / "small")
+    try:
+        verdict, finding, _ = host.examine()[1]["disk room"]
+        assert verdict == "look" and "does not say how much room it has" in finding
+    finally:
+        mounts.command("umount", tmp_path / "small")
 
 
 @pytest.mark.limit_s(60)

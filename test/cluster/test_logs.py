@@ -72,7 +72,8 @@ def test_lines_for_machines(make_cluster, log_format):
 
 def test_priorities_for_the_journal(make_cluster, tmp_path):
     """Goal: `journalctl -p err` finds errors, `-p warning` also warnings, and nobody else sees the priorities. SIGHUP,
-    by which services are told to read files anew, ends nothing. Method: stderr is a socket, as systemd has it."""
+    by which services are told to read files anew, ends nothing, nor do the signals of scripts that rotate logs.
+    Method: stderr is a socket, as systemd has it."""
     cluster = make_cluster(1)
     (node,) = cluster.nodes
     journal, stderr = socket.socketpair()
@@ -85,7 +86,8 @@ def test_priorities_for_the_journal(make_cluster, tmp_path):
     process = run([*node.arguments(), "--max-connections", "100000"])
     try:
         wait_until("it answers", node.about)
-        process.send_signal(signal.SIGHUP)
+        for number in (signal.SIGUSR1, signal.SIGUSR2, signal.SIGHUP):
+            process.send_signal(number)
         wait_until("it tells of SIGHUP", lambda: b"the secret is the same" in journal.recv(1 << 20, socket.MSG_PEEK))
         assert node.about()["role"] == "leader"
         process.terminate()

@@ -157,6 +157,12 @@ static bool is_same(const struct place *a, const struct place *b) {
   return strcmp(place_ip(a, ip), place_ip(b, other)) == 0;
 }
 
+static bool is_ip6_alone(const struct place *place) {
+  for (const struct addrinfo *found = place->found; found != NULL; found = found->ai_next)
+    if (found->ai_family != AF_INET6) return false;
+  return place->found != NULL;
+}
+
 void check_addresses(struct examination *e) {
   const struct place *reached = e->advertise != NULL ? e->advertise : e->http;
   const size_t wrong = e->findings.counts[VERDICT_WRONG];
@@ -184,6 +190,11 @@ void check_addresses(struct examination *e) {
                  "Pass --http 0.0.0.0 with that port, and the name as --advertise.",
                  "--http %s is %s on this host, which others cannot reach", e->http->text,
                  place_ip(e->http, ip));
+  if (is_wildcard(e->http) && !is_ip6_alone(e->http) && is_ip6_alone(reached))
+    findings_add(&e->findings, VERDICT_LOOK, "addresses",
+                 "Pass --http [::] with that port, unless a proxy stands between.",
+                 "--http %s takes IPv4 alone, and %s %s is IPv6 alone", e->http->text, reached->option,
+                 reached->text);
   if (e->peers_n > 0 && e->findings.counts[VERDICT_WRONG] == wrong)
     findings_add(&e->findings, VERDICT_OK, "addresses", NULL,
                  "--peers has %zu addresses, this node's among them", e->peers_n);

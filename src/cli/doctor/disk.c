@@ -33,6 +33,11 @@ enum {
 static void check_room(struct examination *e, const char *folder) {
   struct statvfs room;
   if (statvfs(folder, &room) != 0) return;
+  if (room.f_blocks == 0) { /* ramfs, and some of FUSE */
+    findings_add(&e->findings, VERDICT_LOOK, "disk room", NULL, "%s does not say how much room it has",
+                 folder);
+    return;
+  }
   const uint64_t mib = (uint64_t)room.f_bavail * room.f_frsize / MIB;
   const bool has_no_inodes = room.f_files > 0 && room.f_favail == 0;
   if (mib < ROOM_LEAST_MIB || has_no_inodes)
@@ -203,8 +208,8 @@ static void try_file(struct refused *refused, int folder, const char *prefix, co
     close(fd);
 }
 
-/* Opens every file in there: a node reads them all when it starts. */
-static void try_folder(struct refused *refused, int data, const char *name) {
+/* Opens every file in there: a node reads them all when it starts, and writes on in its log. */
+static void try_folder(struct refused *refused, int data, const char *name, int mode) {
   const struct dirent *entry;
   char prefix[20];
   const int folder = openat(data, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -213,7 +218,8 @@ static void try_folder(struct refused *refused, int data, const char *name) {
   if (entries == NULL) return;
   snprintf(prefix, sizeof prefix, "%s/", name);
   while ((entry = readdir(entries)) != NULL)
-    if (entry->d_name[0] != '.') try_file(refused, folder, prefix, entry->d_name, O_RDONLY);
+    if (entry->d_name[0] != '.' && strcmp(entry->d_name, "spare") != 0) /* a start removes that */
+      try_file(refused, folder, prefix, entry->d_name, mode);
   closedir(entries);
 }
 
@@ -227,8 +233,8 @@ static bool check_files(struct examination *e, const char *path) {
   for (size_t i = 0; i < sizeof written / sizeof *written; i++)
     try_file(&refused, data, "", written[i], O_RDWR);
   try_file(&refused, data, "", "acknowledged", O_RDONLY);
-  try_folder(&refused, data, "log");
-  try_folder(&refused, data, "snapshot");
+  try_folder(&refused, data, "log", O_RDWR);
+  try_folder(&refused, data, "snapshot", O_RDONLY);
   close(data);
   if (refused.n == 0) return true;
   user_name(geteuid(), user);
@@ -239,6 +245,14 @@ static bool check_files(struct examination *e, const char *path) {
                "%s may not open %s/%s, which belongs to %s%s", user, path, refused.name, owner,
                refused.n > 1 ? ", nor some others" : "");
   return false;
+}
+
+static bool has_data(const char *path) {
+  const int data = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (data < 0) return false;
+  const bool has = faccessat(data, "meta-1", F_OK, 0) == 0 || faccessat(data, "meta-2", F_OK, 0) == 0;
+  close(data);
+  return has;
 }
 
 /* `existing` is the path itself, or the nearest folder above it. `error` is 0 if this process may make files
@@ -276,6 +290,10 @@ static void check_folder(struct examination *e, const char *path, const char *ex
     findings_add(&e->findings, VERDICT_LOOK, "data directory",
                  "If that is not the node that you mean, give each its own --data-dir.",
                  "%s is in use by a process, and no node answers at %s", path, e->http->text);
+  else if (!in_use && has_data(path))
+    findings_add(&e->findings, VERDICT_LOOK, "data directory",
+                 "If the node does not start: 'coracle inspect' with that folder.",
+                 "%s can be written; whether the data in it is sound was not looked at", path);
   else
     findings_add(&e->findings, VERDICT_OK, "data directory", NULL, "%s %s", path,
                  in_use   ? "is in use by a node"

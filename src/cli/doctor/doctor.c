@@ -307,7 +307,20 @@ static const struct place *add_place(struct examination *e, const char *option, 
   return place;
 }
 
-int doctor(int argc, char **argv) {
+static void check_variables(struct examination *e, doctor_judge_variables *judge) {
+  struct bytes refusal = {0}, warnings = {0};
+  judge(&refusal, &warnings);
+  if (refusal.n > 0)
+    findings_add(&e->findings, VERDICT_WRONG, "settings",
+                 "A node does not start with that; see 'man coracle-serve'.", "%s",
+                 (const char *)refusal.data);
+  for (size_t at = 0; at < warnings.n; at += strlen((const char *)warnings.data + at) + 1)
+    findings_add(&e->findings, VERDICT_LOOK, "settings", NULL, "%s", (const char *)warnings.data + at);
+  bytes_close(&refusal);
+  bytes_close(&warnings);
+}
+
+int doctor(int argc, char **argv, doctor_judge_variables *judge) {
   static void (*const checks[])(struct examination *) = {
       check_names,  check_addresses,   check_election_port, check_http_port, check_user,    check_service,
       check_secret, check_certificate, check_data,          check_host,      check_cluster,
@@ -341,6 +354,7 @@ int doctor(int argc, char **argv) {
     add_place(&e, "--peers", peer, true);
   places_resolve(e.places, e.places_n);
 
+  check_variables(&e, judge);
   for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) checks[i](&e);
   for (size_t i = 0; i < e.places_n; i++)
     if (e.places[i].found != NULL) freeaddrinfo(e.places[i].found);

@@ -235,9 +235,30 @@ static char *real_path(const char *path) {
   return (char *)whole.data;
 }
 
+/* The ports were tried as the user of this command, and root may bind all of them. */
+static void check_low_port(struct examination *e, const struct place *place) {
+  const int port = atoi(place->port);
+  char first_free[16] = "1024";
+  FILE *file = fopen("/proc/sys/net/ipv4/ip_unprivileged_port_start", "re");
+  if (file != NULL) {
+    (void)!fgets(first_free, sizeof first_free, file);
+    fclose(file);
+  }
+  if (port == 0 || port >= atoi(first_free)) return;
+  if (strstr(property(e, "CapabilityBoundingSet"), "cap_net_bind_service") != NULL &&
+      (geteuid() == 0 || strstr(property(e, "AmbientCapabilities"), "cap_net_bind_service") != NULL))
+    return;
+  findings_add(&e->findings, VERDICT_WRONG, "service",
+               "Take a port from 1024 on, or give the unit CAP_NET_BIND_SERVICE in both AmbientCapabilities= "
+               "and CapabilityBoundingSet=.",
+               "%s keeps a node from binding %s %s", e->unit_name, place->option, place->text);
+}
+
 void check_service(struct examination *e) {
   static const char *const others[] = {"RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths"};
   if (e->unit == NULL) return;
+  check_low_port(e, e->election);
+  check_low_port(e, e->http);
   for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
     if (*property(e, others[i]) == '\0') continue;
     findings_add(&e->findings, VERDICT_LOOK, "service", NULL,
@@ -273,7 +294,10 @@ void check_service(struct examination *e) {
                                   {"the certificate's key", e->tls_key}};
   for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
     char *file = files[i][1] != NULL ? real_path(files[i][1]) : NULL;
-    if (file != NULL && find_rule(e, file).permission == MAY_NOTHING)
+    const struct rule its = file != NULL ? find_rule(e, file) : (struct rule){0};
+    /* The service gets an empty folder in place of one that it forgets, but for its RuntimeDirectory=. */
+    if (its.permission == MAY_NOTHING ||
+        (its.permission == MAY_WRITE_FOR_NOW && strcmp(its.property, "RuntimeDirectory") != 0))
       findings_add(&e->findings, VERDICT_WRONG, "service", "Put it into /etc/coracle.",
                    "%s keeps a node from seeing %s %s", e->unit_name, files[i][0], file);
     free(file);
