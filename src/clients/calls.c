@@ -246,6 +246,7 @@ void call_went_on(struct call *call, enum api_action action) {
 void call_hurry(struct clients *c, struct client *client) {
   struct call *call = client_first_call(client);
   if (call == NULL || !call->api.follows) return;
+  if (call->api.hurries) return; /* if it sleeps all the same, it waits for the disk */
   call->api.hurries = true;
   if (call->state != CALL_SLEEPS) return;
   call->state = CALL_WORKS;

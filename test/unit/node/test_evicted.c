@@ -91,6 +91,7 @@ static bool comes_in_log_order(struct world *w, int node, const char *target) {
   bool is_in_order = true;
   client_open(&client, w, node);
   client_ask_if(&client, "GET", target, NULL, "Accept: application/json\r\n");
+  wire_end(w, client.wire); /* a client that hurries gets the changes that there are, too */
   WORLD_UNTIL(w, client_answers(&client) == 1, 3000);
   const char *body = (const char *)client_answer(&client, 0)->body.data;
   assert_null(strstr(body, "reset"));
