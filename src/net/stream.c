@@ -158,7 +158,8 @@ void streams_tell_drained(struct shell *shell) {
   while ((link = list_first(&shell->drained)) != NULL) {
     struct stream *stream = CONTAINER_OF(link, struct stream, drained_link);
     list_remove(link);
-    if (stream->tcp.write_queue_size == 0) tell(stream, NODE_DRAINED, NULL, 0);
+    if (stream->tcp.write_queue_size == 0 && !node_drained_quietly(stream->node_stream))
+      tell(stream, NODE_DRAINED, NULL, 0);
   }
 }
 

@@ -528,6 +528,7 @@ void consensus_heed_paused(struct node *node) {
 
 void consensus_take_upgraded(struct node *node) {
   for (struct node_stream *stream; (stream = clients_next_upgraded(node->clients)) != NULL;) {
+    node->view_is_shared = false;
     peers_accept(node->peers, stream);
     consensus_heed_stream(node, stream);
   }

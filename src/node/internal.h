@@ -153,6 +153,7 @@ struct node {
   char name[NODE_NAME_BYTES_MAX + 1];
   uint64_t wall_ms, started_ms, joined_ms;
   uint64_t stepped_ms;       /* of the last node_step() */
+  uint64_t ticked_ms;        /* when everything that is due was last done */
   uint64_t watched_ms;       /* when the node last saw that it runs; 0: never */
   uint64_t reading_until_ms; /* until then nothing is judged by the clock */
   bool started, http_closed, stopping, exited;
@@ -193,6 +194,7 @@ struct node {
   uint64_t memory_logged_ms;     /* until then short memory is not logged again */
 
   struct api_view view;
+  bool view_is_shared; /* nothing but requests has happened since it was made, so the next one takes it too */
   struct api_member members[CORACLE_RAFT_MEMBERS_MAX];
   struct member_text texts[CORACLE_RAFT_MEMBERS_MAX];
   uint64_t texts_index, texts_term;   /* of the configuration entry that they were made from */

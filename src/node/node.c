@@ -140,6 +140,7 @@ static void advance_time(struct node *node, uint64_t now_ms) {
 
 struct node_stream *node_accept(struct node *node, uint64_t now_ms) {
   advance_time(node, now_ms);
+  node->view_is_shared = false;
   return node->stopping ? NULL : clients_accept(node->clients);
 }
 
@@ -155,6 +156,18 @@ static void end_stream(struct node *node, struct node_stream *stream) {
   outbox_stream_close(&node->outbox, stream);
 }
 
+/* Requests only queue what they want, so those that come one after the other share one view. */
+static const struct api_view *view_for_requests(struct node *node) {
+  if (!node->view_is_shared) node_view(node);
+  node->view_is_shared = true;
+  return &node->view;
+}
+
+bool node_drained_quietly(struct node_stream *stream) {
+  stream->undrained_bytes = 0;
+  return !is_of_clients(stream) || clients_is_at_rest(stream);
+}
+
 static void receive(struct node *node, struct node_stream *stream, const uint8_t *data, size_t n) {
   struct slice plain = {(const char *)data, n};
   if (stream->seal != NULL && !peers_unseal(node->peers, stream, &plain)) {
@@ -164,7 +177,7 @@ static void receive(struct node *node, struct node_stream *stream, const uint8_t
     peers_receive(node->peers, stream, data, n);
     consensus_heed_stream(node, stream);
   } else if (plain.n > 0) {
-    clients_receive(node->clients, node_view(node), stream, (const uint8_t *)plain.at, plain.n);
+    clients_receive(node->clients, view_for_requests(node), stream, (const uint8_t *)plain.at, plain.n);
     consensus_take_upgraded(node);
   }
 }
@@ -255,6 +268,8 @@ static void tick(struct node *node) {
   struct coracle_raft_event timeout = {.type = CORACLE_RAFT_TIMEOUT};
   struct peers_event event;
   if (join_is_removed(node->join)) node->raft_wakeup_ms = UINT64_MAX; /* it must not campaign any more */
+  node->ticked_ms = now_ms;
+  node->view_is_shared = false;
   if (node->member && now_ms >= node->raft_wakeup_ms) consensus_step(node, &timeout);
   if (peers_watch(node->peers)) {
     peers_check_reach(node->peers);
@@ -288,8 +303,10 @@ void node_step(struct node *node, const struct node_event *event) {
   advance_time(node, event->now_ms);
   const uint64_t now_ms = node->outbox.now_ms;
   if (event->wall_ms != 0) node->wall_ms = event->wall_ms;
+  const bool is_request = event->type == NODE_RECEIVED && stream->kind == STREAM_CLIENT;
+  if (begins || now_ms != node->view.now_ms) node->view_is_shared = false;
   if (begins && !node->stopping) {
-    clients_begin_turn(node->clients, node_view(node));
+    clients_begin_turn(node->clients, view_for_requests(node));
     consensus_take_upgraded(node);
   }
 
@@ -325,8 +342,7 @@ void node_step(struct node *node, const struct node_event *event) {
     if (!stream->closing) receive(node, stream, event->data, event->n);
     break;
   case NODE_DRAINED:
-    stream->undrained_bytes = 0;
-    if (!is_of_clients(stream) || clients_is_at_rest(stream)) break;
+    if (node_drained_quietly(stream)) break;
     clients_drained(node->clients, node_view(node), stream);
     consensus_take_upgraded(node);
     break;
@@ -370,13 +386,15 @@ void node_step(struct node *node, const struct node_event *event) {
     break;
   }
 
+  if (!is_request) node->view_is_shared = false;
   if (!node->started || node->stopping) return;
   /* A process that was stopped finds its timers due and its sockets full. It reads those first: the nodes
    * that it has not heard may have spoken all the time. */
   if (now_ms - node->stepped_ms > SLEPT_HEARTBEATS * node->options.settings.heartbeat_ms)
     node->reading_until_ms = now_ms + READING_MS;
   node->stepped_ms = now_ms;
-  if (now_ms >= node->reading_until_ms) tick(node);
+  /* A request makes nothing due, so one look in a millisecond is enough for all of them. */
+  if (now_ms >= node->reading_until_ms && (!is_request || now_ms != node->ticked_ms)) tick(node);
 }
 
 /* ---- The end of a turn ---- */
@@ -412,6 +430,7 @@ bool node_next_effect(struct node *node, uint64_t now_ms, struct node_effect *ef
   advance_time(node, now_ms);
   if (next_effect(node, effect)) return true;
   if (node->exited || !node->started) return false;
+  node->view_is_shared = false;
   if (!node->stopping) {
     do consensus_flush(node);
     while (consensus_settle(node));

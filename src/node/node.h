@@ -134,6 +134,10 @@ struct node_stream *node_accept(struct node *, uint64_t now_ms);
 
 void node_step(struct node *, const struct node_event *);
 
+/* May be tried in place of NODE_DRAINED, and begins no turn. Mostly nothing waits for a stream to be drained.
+ * False: something does, and the event has to follow. */
+bool node_drained_quietly(struct node_stream *);
+
 /* The next effect. False: the turn is over. */
 bool node_next_effect(struct node *, uint64_t now_ms, struct node_effect *);
 

@@ -434,7 +434,8 @@ void stream_feed(struct world *w, struct end *end) {
     process_step(w, end->owner, (struct node_event){.type = NODE_CONNECTED, .stream = end->stream});
   } else if (end->drained) {
     end->drained = false;
-    process_step(w, end->owner, (struct node_event){.type = NODE_DRAINED, .stream = end->stream});
+    if (!node_drained_quietly(end->stream))
+      process_step(w, end->owner, (struct node_event){.type = NODE_DRAINED, .stream = end->stream});
   } else if (in->arrived > in->read) {
     tell_received(w, end);
   } else if (in->reset) {

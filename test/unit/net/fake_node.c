@@ -377,6 +377,11 @@ static void stop(struct node *node) {
   exit_if_stopped(node);
 }
 
+bool node_drained_quietly(struct node_stream *stream) {
+  (void)stream;
+  return false; /* it counts each */
+}
+
 void node_step(struct node *node, const struct node_event *event) {
   char text[ADDRESS_TEXT_MAX];
   switch (event->type) {
