@@ -61,7 +61,7 @@ struct disk_thread {
   /* Shared: under the mutex. */
   uv_mutex_t mutex;
   uv_cond_t changed;      /* ready, ending, or a commit to note */
-  bool rests;             /* the thread waits for that alone */
+  enum { BUSY, PAUSES, RESTS } state; /* a thread that pauses wakes by itself within PAUSE_MS */
   struct batch *gathered; /* owned; the loop adds to it */
   bool ready;             /* the thread may take `gathered` */
   bool ending;
@@ -259,11 +259,13 @@ static bool write_batch(struct disk_thread *t) {
   return true;
 }
 
+static uint64_t paused_ns(const struct disk_thread *t) {
+  return t->written_ns + PAUSE_MS * 1000000ull;
+}
+
 /* Returns when a commit is to be noted. */
 static uint64_t note_due_ns(const struct disk_thread *t) {
-  const uint64_t paused_ns = t->written_ns + PAUSE_MS * 1000000ull;
-  const uint64_t apart_ns = t->noted_ns + NOTES_APART_MS * 1000000ull;
-  return paused_ns < apart_ns ? paused_ns : apart_ns;
+  return smaller_of(paused_ns(t), t->noted_ns + NOTES_APART_MS * 1000000ull);
 }
 
 /* Waits until there is something to do, and takes it from the loop. A batch comes before a commit to note,
@@ -286,9 +288,10 @@ static enum disk_work wait_for_work(struct disk_thread *t) {
       work = WORK_WRITE;
       break;
     }
+    const uint64_t now_ns = uv_hrtime();
     uint64_t note_ns = UINT64_MAX; /* until a commit is to be noted; UINT64_MAX: there is none */
     if (t->commit.index > 0 || t->noting.index > 0) {
-      const uint64_t now_ns = uv_hrtime(), due_ns = note_due_ns(t);
+      const uint64_t due_ns = note_due_ns(t);
       note_ns = t->ending || now_ns >= due_ns ? 0 : due_ns - now_ns;
     }
     if (note_ns == 0 || t->ending) {
@@ -296,17 +299,21 @@ static enum disk_work wait_for_work(struct disk_thread *t) {
       break;
     }
     if (t->tidy_due) break;
+    /* The news of a batch's commit comes a moment after it, and is to wait for a pause anyway. So the thread
+     * waits that pause out by itself, and the loop need not wake it. */
+    if (note_ns == UINT64_MAX && now_ns < paused_ns(t)) note_ns = paused_ns(t) - now_ns;
     if (note_ns != UINT64_MAX) {
+      t->state = PAUSES;
       uv_cond_timedwait(&t->changed, &t->mutex, note_ns);
       continue;
     }
-    t->rests = true;
+    t->state = RESTS;
     if (!t->full)
       uv_cond_wait(&t->changed, &t->mutex);
     else if (uv_cond_timedwait(&t->changed, &t->mutex, RETRY_MS * 1000000ull) == UV_ETIMEDOUT)
       break;
   }
-  t->rests = false;
+  t->state = BUSY;
 
   if (work == WORK_WRITE) {
     struct batch *written = t->writing;
@@ -438,21 +445,26 @@ void disk_thread_add(struct disk_thread *t, const struct node_persist *persist) 
   t->added = true;
 }
 
+/* Wakes the thread only when the mutex is free: else it would wake, and go to sleep again for the mutex. */
+static void unlock_and_wake(struct disk_thread *t, bool wakes) {
+  if (wakes) t->state = BUSY;
+  uv_mutex_unlock(&t->mutex);
+  if (wakes) uv_cond_signal(&t->changed);
+}
+
 void disk_thread_hand_over(struct disk_thread *t) {
   if (!t->added) return;
   t->added = false;
   uv_mutex_lock(&t->mutex);
   t->ready = !batch_is_empty(t->gathered); /* it may have been taken in the middle of the turn */
-  uv_cond_signal(&t->changed);
-  uv_mutex_unlock(&t->mutex);
+  unlock_and_wake(t, t->state != BUSY);
 }
 
 void disk_thread_load(struct disk_thread *t, struct coracle_raft_position first, size_t bytes_max) {
   uv_mutex_lock(&t->mutex);
   t->load = first;
   t->load_bytes_max = bytes_max;
-  uv_mutex_unlock(&t->mutex);
-  uv_cond_signal(&t->changed);
+  unlock_and_wake(t, true);
 }
 
 void disk_thread_note_commit(struct disk_thread *t, const struct disk_commit *commit) {
@@ -460,24 +472,21 @@ void disk_thread_note_commit(struct disk_thread *t, const struct disk_commit *co
   t->noted = *commit;
   uv_mutex_lock(&t->mutex);
   t->commit = *commit;
-  if (t->rests) uv_cond_signal(&t->changed);
-  uv_mutex_unlock(&t->mutex);
+  unlock_and_wake(t, t->state == RESTS);
 }
 
 void disk_thread_look(struct disk_thread *t, const char *data_dir, int lock) {
   uv_mutex_lock(&t->mutex);
   t->lock = lock;
   t->look_at = data_dir;
-  if (t->rests) uv_cond_signal(&t->changed);
-  uv_mutex_unlock(&t->mutex);
+  unlock_and_wake(t, t->state == RESTS);
 }
 
 void disk_thread_end(struct disk_thread *t) {
   disk_thread_hand_over(t);
   uv_mutex_lock(&t->mutex);
   t->ending = true;
-  uv_cond_signal(&t->changed);
-  uv_mutex_unlock(&t->mutex);
+  unlock_and_wake(t, true);
 }
 
 void disk_thread_close(struct disk_thread *t) {
