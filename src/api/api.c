@@ -330,6 +330,7 @@ static enum api_action large_body_go_on(struct exchange *x, struct work *work, s
   x->request = l->request;
   x->body = body_text(l->request->body);
   x->checked = &error;
+  x->body_id = json_checker_found(l->checker);
   x->lasts_ms = l->lasts_ms;
   x->creates = l->creates;
   x->route = find_route(x);
@@ -348,7 +349,7 @@ static enum api_action large_body_begin(struct exchange *x) {
   static const struct work_type type = {large_body_go_on, NULL, large_body_release};
   struct large_body *l = memory_zalloc(sizeof *l);
   l->request = http_request_copy(x->request);
-  l->checker = json_checker_new(body_text(l->request->body), x->api->secret);
+  l->checker = body_checker_new(x->api, body_text(l->request->body));
   l->lasts_ms = x->lasts_ms;
   l->creates = x->creates;
   return work_begin(x, &l->work, &type);

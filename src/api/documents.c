@@ -42,12 +42,12 @@ enum api_action document_get(struct exchange *x) {
 
 /* ---- New documents ---- */
 
-bool new_document_take(struct exchange *x, struct slice value, struct slice collection, struct slice id,
-                       struct new_document *d, struct fault *fault) {
+bool new_document_take(struct exchange *x, struct slice value, struct slice own_id, struct slice collection,
+                       struct slice id, struct new_document *d, struct fault *fault) {
   struct body body;
   bool has_right_id = true;
   *d = (struct new_document){0};
-  if (!body_take(value, &body, fault)) return false;
+  if (!body_take(value, own_id, &body, fault)) return false;
   if (id.at != NULL) {
     d->id = id;
     if (body.has_id && !slice_equal(slice_of_bytes(&body.id), id))
@@ -109,7 +109,7 @@ static enum api_action store_document(struct exchange *x, enum write_kind kind, 
   struct fault fault;
   enum api_action action = API_RESPONDED;
   if (!body_is_json(x)) return API_RESPONDED;
-  if (!new_document_take(x, json_trim(x->body), x->collection, id, &document, &fault)) {
+  if (!new_document_take(x, json_trim(x->body), x->body_id, x->collection, id, &document, &fault)) {
     body_refuse(x, &fault);
   } else {
     struct command command = {.type = COMMAND_PUT,

@@ -338,9 +338,9 @@ static void merge(struct exchange *x, struct import *i, size_t *budget) {
   end_merging(i);
 }
 
-/* Puts a document into the batch, or begins to merge it. `text` is the line as it was sent; `error` is the
- * result of its check. */
-static void take_document(struct exchange *x, struct import *i, struct slice text,
+/* Puts a document into the batch, or begins to merge it. `text` is the line as it was sent; `own_id` and
+ * `error` are the result of its check. */
+static void take_document(struct exchange *x, struct import *i, struct slice text, struct slice own_id,
                           const struct json_error *error) {
   const struct slice json = body_text(text), collection = slice_of_bytes(&i->collection);
   struct new_document document;
@@ -351,7 +351,8 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
     fail(i, (struct slice){0}, &fault);
     return;
   }
-  bool is_taken = new_document_take(x, json_trim(json), collection, (struct slice){0}, &document, &fault);
+  bool is_taken =
+      new_document_take(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &fault);
   document.lasts_ms = i->lasts_ms;
   if (is_taken && i->merges && !document.has_made_id)
     begin_merging(i, document.id, json_trim(json), 0);
@@ -386,11 +387,11 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
   } else if (text.n > BODY_AT_ONCE_BYTES) {
     i->large.n = 0;
     bytes_append_slice(&i->large, text);
-    i->checker = json_checker_new(body_text(slice_of_bytes(&i->large)), x->api->secret);
+    i->checker = body_checker_new(x->api, body_text(slice_of_bytes(&i->large)));
   } else {
     budget_spend(budget, text.n);
-    json_check(json, x->api->secret, &error);
-    take_document(x, i, text, &error);
+    const struct slice own_id = body_check(x->api, json, &error);
+    take_document(x, i, text, own_id, &error);
   }
 }
 
@@ -477,9 +478,10 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
     if (i->checker != NULL) {
       struct json_error error;
       if (json_checker_go_on(i->checker, budget, &error) == JSON_CHECK_MORE) continue;
+      const struct slice own_id = json_checker_found(i->checker);
       json_checker_free(i->checker);
       i->checker = NULL;
-      take_document(x, i, slice_of_bytes(&i->large), &error);
+      take_document(x, i, slice_of_bytes(&i->large), own_id, &error);
       continue;
     }
     if (i->is_merging) {

@@ -280,6 +280,7 @@ struct exchange {
   bool is_turned_away;
   struct slice body;                /* of the request, as body_text() returns it */
   const struct json_error *checked; /* the result of checking the body; NULL: it was not checked yet */
+  struct slice body_id;             /* the body's own id, once it was checked (body_check()) */
   struct slice collection;          /* valid, from the path; .at NULL: the route has none */
   struct slice id;                  /* the same; or the member of an index */
   bool names_member;                /* `id` is such a member */
@@ -451,9 +452,16 @@ enum { BODY_AT_ONCE_BYTES = 16 * 1024 }; /* a longer text is checked in slices *
 
 /* Returns the text without the byte order mark that some programs put in front (RFC 8259, 8.1). */
 struct slice body_text(struct slice sent);
+/* Checks a text that may be a document, and returns its own id: the value of its member "id", as it stands in
+ * the text; at == NULL: it has none. */
+struct slice body_check(const struct api *, struct slice text, struct json_error *);
+/* Begins the same check in slices. json_checker_found() gives the own id. */
+struct json_checker *body_checker_new(const struct api *, struct slice text);
+/* Walks to the own id of a value that was not checked by itself: a part of a text, or a patch's result. */
+struct slice body_find_id(struct slice value);
 /* Fills in the fault of a text that json_check() has refused. */
 void body_explain(const struct json_error *, struct fault *);
-/* False: the request's body is not JSON. */
+/* Sets x->body_id. False: the request's body is not JSON. */
 bool body_is_json(struct exchange *);
 /* Answers with the fault; where the body may be many documents, with the way to import them. */
 void body_refuse(struct exchange *, struct fault *);
@@ -467,7 +475,7 @@ struct body {
 
 /* Reads a document from a value, without white space around it, of a text that was checked. False: fills in
  * the fault, and there is nothing to close. Else body->id is to be closed. */
-bool body_take(struct slice value, struct body *, struct fault *);
+bool body_take(struct slice value, struct slice own_id, struct body *, struct fault *);
 /* Returns the document's bytes: the object itself, or (in `storage`) with that id put in. An id that is an
  * integer in `current`, the document that is replaced (n == 0: there is none), stays one: 17 does not become
  * "17". */
@@ -766,11 +774,11 @@ struct new_document {
   struct bytes storage; /* owned */
 };
 
-/* Takes `value`, a JSON text that was checked and has no white space around it. The document gets `id`. With
- * id.at == NULL it keeps the id that it contains, or gets a new one. False: it cannot be stored, and *fault
- * says why. Close the document in either case. */
-bool new_document_take(struct exchange *, struct slice value, struct slice collection, struct slice id,
-                       struct new_document *, struct fault *);
+/* Takes `value`, a JSON text that was checked and has no white space around it, with its `own_id`
+ * (body_check()). The document gets `id`. With id.at == NULL it keeps its own, or gets a new one. False: it
+ * cannot be stored, and *fault says why. Close the document in either case. */
+bool new_document_take(struct exchange *, struct slice value, struct slice own_id, struct slice collection,
+                       struct slice id, struct new_document *, struct fault *);
 void new_document_close(struct new_document *);
 
 /* Answers a write that document_post(), document_put(), document_delete() or collection_drop() proposed. */

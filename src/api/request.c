@@ -785,6 +785,23 @@ struct slice body_text(struct slice sent) {
   return is_marked ? (struct slice){sent.at + MARK_BYTES, sent.n - MARK_BYTES} : sent;
 }
 
+struct slice body_check(const struct api *api, struct slice text, struct json_error *error) {
+  struct slice id;
+  json_check_and_find(text, api->secret, "id", &id, error);
+  return id;
+}
+
+struct json_checker *body_checker_new(const struct api *api, struct slice text) {
+  struct json_checker *checker = json_checker_new(text, api->secret);
+  json_checker_seek(checker, "id");
+  return checker;
+}
+
+struct slice body_find_id(struct slice value) {
+  struct slice id;
+  return json_type(value) == JSON_OBJECT && json_member(value, "id", &id) ? id : (struct slice){0};
+}
+
 void body_explain(const struct json_error *error, struct fault *fault) {
   switch (error->fault) {
   case JSON_EMPTY:
@@ -849,7 +866,7 @@ bool body_is_json(struct exchange *x) {
   if (x->checked != NULL) {
     error = *x->checked;
   } else {
-    json_check(x->body, x->api->secret, &error);
+    x->body_id = body_check(x->api, x->body, &error);
     x->call->units += x->body.n;
   }
   if (error.fault == JSON_FINE) return true;
@@ -859,25 +876,24 @@ bool body_is_json(struct exchange *x) {
   return false;
 }
 
-bool body_take(struct slice value, struct body *body, struct fault *fault) {
-  struct slice id;
+bool body_take(struct slice value, struct slice own_id, struct body *body, struct fault *fault) {
   *body = (struct body){.object = value};
   if (json_type(value) != JSON_OBJECT) {
     fault_set(fault, PROBLEM_NOT_AN_OBJECT, "A document is a JSON object; send {...}.");
     fault->is_many = json_type(value) == JSON_ARRAY;
     return false;
   }
-  if (!json_member(value, "id", &id)) return true;
-  if (json_type(id) == JSON_NULL) { /* typed clients write null for a member that is not set */
-    body->null = id;
+  if (own_id.at == NULL) return true;
+  if (json_type(own_id) == JSON_NULL) { /* typed clients write null for a member that is not set */
+    body->null = own_id;
     return true;
   }
   body->has_id = true;
   /* An integer is addressed by its digits. -0 is refused, since most programs make 0 of it. */
-  if (json_type(id) == JSON_STRING)
-    json_decode(id, &body->id);
-  else if (json_type(id) == JSON_NUMBER && json_is_integer(id) && !slice_is(id, "-0"))
-    bytes_append_slice(&body->id, id);
+  if (json_type(own_id) == JSON_STRING)
+    json_decode(own_id, &body->id);
+  else if (json_type(own_id) == JSON_NUMBER && json_is_integer(own_id) && !slice_is(own_id, "-0"))
+    bytes_append_slice(&body->id, own_id);
   return true;
 }
 

@@ -440,13 +440,15 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
   const struct slice collection = slice_of_bytes(&r->document.collection);
   const bool is_long = text.n > BODY_AT_ONCE_BYTES;
   struct json_error error;
+  struct slice own_id;
   bool is_fine = false;
   if (!is_long) {
     budget_spend(budget, text.n);
-    json_check(text, r->api->secret, &error);
+    own_id = body_check(r->api, text, &error);
   } else {
-    if (r->document.checker == NULL) r->document.checker = json_checker_new(text, r->api->secret);
+    if (r->document.checker == NULL) r->document.checker = body_checker_new(r->api, text);
     if (json_checker_go_on(r->document.checker, budget, &error) == JSON_CHECK_MORE) return true;
+    own_id = json_checker_found(r->document.checker);
     json_checker_free(r->document.checker);
     r->document.checker = NULL;
   }
@@ -468,7 +470,7 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
   } else {
     struct new_document document;
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
-    is_fine = new_document_take(x, json, collection, (struct slice){0}, &document, fault);
+    is_fine = new_document_take(x, json, own_id, collection, (struct slice){0}, &document, fault);
     document.lasts_ms = r->document.lasts_ms;
     is_fine = is_fine &&
               import_batch_put(x, &r->batches[r->filled], r->reader.number, collection, &document, fault);

@@ -120,7 +120,8 @@ enum json_patch_progress patched_go_on(struct patched *p, size_t *budget, struct
 
 bool patched_take(const struct patched *p, struct slice id, struct bytes *document, struct fault *fault) {
   struct body body;
-  if (!body_take(json_patch_result(p->patch), &body, fault))
+  const struct slice result = json_patch_result(p->patch);
+  if (!body_take(result, body_find_id(result), &body, fault))
     return fault_set(fault, PROBLEM_PATCH_NOT_APPLICABLE,
                      "The patch would leave no JSON object, which a document is.");
   const bool is_right = !body.has_id || slice_equal(slice_of_bytes(&body.id), id);
@@ -300,7 +301,8 @@ static bool read_body(struct exchange *x, struct slice value, enum method method
                      "The body of a patch is an object (a merge patch) or an array (a JSON patch).");
   }
   const struct slice id = method == METHOD_POST ? (struct slice){0} : op->command.id;
-  if (!new_document_take(x, value, op->command.collection, id, &op->document, fault)) return false;
+  if (!new_document_take(x, value, body_find_id(value), op->command.collection, id, &op->document, fault))
+    return false;
   op->command.id = op->document.id;
   op->command.body = op->document.text;
   return true;

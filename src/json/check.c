@@ -375,6 +375,8 @@ struct json_checker {
   size_t units;     /* that this call has taken */
   const char *name; /* the opening quote of the current string, if it is a name; else NULL */
   bool escaped;     /* the current string has an escape */
+  struct slice sought; /* the name of a member of the outermost object; at == NULL: none is sought */
+  const char *found;   /* behind that name in the text; NULL: it has not come */
   struct names names;
   struct open open[JSON_DEPTH_MAX]; /* outermost first */
   size_t depth;
@@ -435,7 +437,10 @@ static enum step check_string(struct json_checker *c) {
   if (*at != '"') return fail(c, cause);
   c->at++;
   if (c->name == NULL) return STEP_AFTER;
-  push_name(&c->names, (struct slice){c->name, (size_t)(c->at - c->name)}, c->escaped);
+  const struct slice name = {c->name, (size_t)(c->at - c->name)};
+  push_name(&c->names, name, c->escaped);
+  const bool may_be_sought = c->sought.at != NULL && (c->escaped || name.n - 2 == c->sought.n);
+  if (may_be_sought && c->depth == 1 && name_is(name, c->sought)) c->found = c->at;
   return STEP_COLON;
 }
 
@@ -612,6 +617,8 @@ static void open_checker(struct json_checker *c, struct slice text, const uint8_
   c->begin = c->at = text.n > 0 ? text.at : nothing;
   c->end = c->begin + text.n;
   c->depth = 0;
+  c->sought = (struct slice){0};
+  c->found = NULL;
   c->error = (struct json_error){JSON_FINE, 0, ""};
   c->names.text = c->begin;
   c->names.seed = c->seed;
@@ -651,6 +658,30 @@ enum json_checking json_checker_go_on(struct json_checker *c, size_t *budget, st
   if (c->step < STEP_RIGHT) return JSON_CHECK_MORE;
   *error = c->error;
   return c->step == STEP_RIGHT ? JSON_CHECK_RIGHT : JSON_CHECK_WRONG;
+}
+
+void json_checker_seek(struct json_checker *c, const char *name) {
+  assert(c->at == c->begin);
+  c->sought = slice_of(name);
+}
+
+struct slice json_checker_found(const struct json_checker *c) {
+  assert(c->step >= STEP_RIGHT);
+  if (c->step == STEP_WRONG || c->found == NULL) return (struct slice){0};
+  const char *colon = scan_white(c->found, c->end), *value = scan_white(colon + 1, c->end);
+  return (struct slice){value, (size_t)(scan_value(value, c->end) - value)};
+}
+
+bool json_check_and_find(struct slice text, const uint8_t seed[JSON_SEED_BYTES], const char *name,
+                         struct slice *value, struct json_error *error) {
+  struct json_checker c;
+  size_t budget = SIZE_MAX;
+  open_checker(&c, text, seed);
+  json_checker_seek(&c, name);
+  const enum json_checking checking = json_checker_go_on(&c, &budget, error);
+  *value = json_checker_found(&c);
+  close_checker(&c);
+  return checking == JSON_CHECK_RIGHT;
 }
 
 bool json_check(struct slice text, const uint8_t seed[JSON_SEED_BYTES], struct json_error *error) {

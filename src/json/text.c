@@ -328,16 +328,19 @@ enum pair_result pair_compare(struct pair *pair, size_t *units) {
 
 /* ---- Names ---- */
 
-/* Decodes a name only if its length allows a match: no character has an escape of more than six bytes. */
+/* Decodes a name only if its length allows a match: no character has an escape of more than six bytes. It
+ * allocates nothing, since a check asks it for each name. */
 bool name_is(struct slice name, struct slice wanted) {
   struct slice inner = {name.at + 1, name.n - 2};
   if (inner.n == wanted.n) return memcmp(inner.at, wanted.at, wanted.n) == 0;
   if (inner.n < wanted.n || inner.n / 6 > wanted.n || memchr(inner.at, '\\', inner.n) == NULL) return false;
-  struct bytes decoded = {0};
-  json_decode(name, &decoded);
-  const bool equal = slice_equal(slice_of_bytes(&decoded), wanted);
-  bytes_close(&decoded);
-  return equal;
+  for (const char *at = inner.at; at < inner.at + inner.n;) {
+    uint8_t character[CHARACTER_BYTES_MAX];
+    const size_t n = character_take(&at, character);
+    if (n > wanted.n || memcmp(character, wanted.at, n) != 0) return false;
+    wanted = (struct slice){wanted.at + n, wanted.n - n};
+  }
+  return wanted.n == 0;
 }
 
 void name_quote(struct slice decoded, struct bytes *out) {

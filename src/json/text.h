@@ -47,6 +47,11 @@ struct json_error {
  * hash that clients must not be able to predict. */
 bool json_check(struct slice text, const uint8_t seed[JSON_SEED_BYTES], struct json_error *error);
 
+/* The same check, which finds a member on its way, and so saves the walk of json_member(). `name` is as for
+ * that. *value has at == NULL unless the text is right, is an object, and has the member at its top level. */
+bool json_check_and_find(struct slice text, const uint8_t seed[JSON_SEED_BYTES], const char *name,
+                         struct slice *value, struct json_error *error);
+
 /* The same check in slices, since a large text takes longer than a turn may:
  *
  *     struct json_checker *checker = json_checker_new(text, seed);
@@ -66,6 +71,10 @@ void json_checker_free(struct json_checker *); /* NULL is fine */
  * of a long string. The last step may take up to JSON_STEP_UNITS_MAX more than there were; 0 is left then. */
 enum { JSON_STEP_UNITS_MAX = 2048 };
 enum json_checking json_checker_go_on(struct json_checker *, size_t *budget, struct json_error *error);
+/* Makes a new checker find a member, as json_check_and_find() does. `name` is static. */
+void json_checker_seek(struct json_checker *, const char *name);
+/* Returns the value of that member, when the check is over. Takes time for the bytes of the value. */
+struct slice json_checker_found(const struct json_checker *);
 
 /* ---- Reading: text.c ---- */
 

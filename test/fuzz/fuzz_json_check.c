@@ -111,10 +111,22 @@ static void check_slices(struct slice text, size_t units, const struct json_erro
   FUZZ_CHECK(strcmp(error.detail, at_once->detail) == 0);
 }
 
+/* The check finds the member that a walk finds. */
+static void check_found(struct slice text, bool fine) {
+  struct json_error error;
+  struct slice found, walked;
+  FUZZ_CHECK(json_check_and_find(text, seed, "a", &found, &error) == fine);
+  if (fine && json_type(json_trim(text)) == JSON_OBJECT && json_member(json_trim(text), "a", &walked))
+    FUZZ_CHECK(found.at == walked.at && found.n == walked.n);
+  else
+    FUZZ_CHECK(found.at == NULL);
+}
+
 static void check_text(struct slice text) {
   struct json_error error;
   const bool fine = json_check(text, seed, &error);
   check_slices(text, 1 + text.n % 7, &error);
+  check_found(text, fine);
   const enum judgement judged = judge_text(text);
   FUZZ_CHECK(fine == (error.fault == JSON_FINE));
   FUZZ_CHECK(error.offset <= text.n && (fine || error.detail[0] != '\0'));

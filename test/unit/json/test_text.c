@@ -527,6 +527,60 @@ static void no_object_ends_in_one_step(void **state) {
   }
 }
 
+/* `expected` is the value of "id"; NULL: none is found. In slices it is found at the same place. */
+static void assert_id(const char *json, const char *expected) {
+  const struct slice text = slice_of(json);
+  struct json_error error, plain;
+  struct slice id;
+  assert_int_equal(json_check_and_find(text, seed, "id", &id, &error), json_check(text, seed, &plain));
+  assert_true(error.fault == plain.fault && error.offset == plain.offset);
+  if (expected == NULL ? id.at != NULL : !slice_is(id, expected)) fail_msg("another id in %s", json);
+  for (size_t units = 1; units < 10; units++) {
+    struct json_checker *checker = json_checker_new(text, seed);
+    json_checker_seek(checker, "id");
+    for (size_t budget = units; json_checker_go_on(checker, &budget, &error) == JSON_CHECK_MORE;)
+      budget = units;
+    assert_ptr_equal(json_checker_found(checker).at, id.at);
+    assert_int_equal(json_checker_found(checker).n, id.n);
+    json_checker_free(checker);
+  }
+}
+
+static void a_member_is_found_on_the_way(void **state) {
+  (void)state;
+  assert_id("{\"id\":17}", "17");
+  assert_id(" { \"a\" : 1 , \"id\" \n:\t \"x\\\"y\" , \"b\":2 } ", "\"x\\\"y\"");
+  assert_id("{\"a\":[{}],\"id\":null }", "null");
+  assert_id("{}", NULL);
+  assert_id("{\"\":0,\"i\":1,\"ID\":2,\"idx\":3,\"a\":\"id\"}", NULL);
+
+  /* Escapes in the name. */
+  assert_id("{\"\\u0069d\":1}", "1");
+  assert_id("{\"\\u0069\\u0064\":1}", "1");
+  assert_id("{\"\\u0069\":1,\"i\\u0064x\":2,\"\\n\":3,\"id\\u0000\":4,\"i\\ud83d\\ude00\":5}", NULL);
+
+  /* Only the top level counts. */
+  assert_id("{\"a\":{\"id\":1}}", NULL);
+  assert_id("{\"a\":{\"id\":1},\"id\":2,\"b\":[{\"id\":3}]}", "2");
+  assert_id("{\"id\":{\"id\":1}}", "{\"id\":1}");
+  assert_id("[{\"id\":1}]", NULL);
+  assert_id("[\"id\",1]", NULL);
+  assert_id("\"id\"", NULL);
+
+  /* A wrong text has no members. */
+  assert_id("{\"id\":1,\"id\":2}", NULL);
+  assert_id("{\"id\":1,\"\\u0069d\":2}", NULL);
+  assert_id("{\"id\"", NULL);
+  assert_id("{\"id\":1} {\"id\":2}", NULL);
+  assert_id("", NULL);
+
+  /* Names, values and white space that take several steps. */
+  struct bytes text = {0};
+  bytes_printf(&text, "{\"%3000s\":\"%3000s\",%3000s\"id\"%3000s:%3000s7}", "id", "id", "", "", "");
+  assert_id((const char *)text.data, "7");
+  bytes_close(&text);
+}
+
 UNIT(text) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(all_of_the_grammar_is_taken),    cmocka_unit_test(each_fault_is_found_where_it_is),
@@ -534,7 +588,7 @@ UNIT(text) {
       cmocka_unit_test(nothing_behind_the_end_is_read), cmocka_unit_test(so_many_levels),
       cmocka_unit_test(so_many_members_of_one_object),  cmocka_unit_test(a_name_is_found_again),
       cmocka_unit_test(another_parser_agrees),          cmocka_unit_test(no_step_is_long),
-      cmocka_unit_test(no_object_ends_in_one_step),
+      cmocka_unit_test(no_object_ends_in_one_step),     cmocka_unit_test(a_member_is_found_on_the_way),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
