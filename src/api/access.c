@@ -50,7 +50,7 @@ static enum fault_of_token check_proof(struct exchange *x, struct slice proof) {
 
 /* A follower has judged the request, and says with what. */
 static struct slice forwarded_token(const struct exchange *x) {
-  return x->by_follower ? http_request_header(x->request, FORWARDED_TOKEN) : (struct slice){0};
+  return x->by_follower ? http_request_header(x->request, HTTP_CORACLE_FORWARDED_TOKEN) : (struct slice){0};
 }
 
 static void hold(struct exchange *x, struct grant *grant) {
@@ -75,13 +75,13 @@ static enum fault_of_token find_grant(struct exchange *x) {
         sodium_hex2bin(call->token, sizeof call->token, forwarded.at, forwarded.n, NULL, NULL, NULL) != 0)
       return TOKEN_UNKNOWN;
   } else {
-    const struct slice value = http_request_header(request, "Authorization");
+    const struct slice value = http_request_header(request, HTTP_AUTHORIZATION);
     if (value.at == NULL) return TOKEN_LACKING;
-    if (http_request_header_count(request, "Authorization") > 1) return TOKEN_TWICE;
+    if (http_request_header_count(request, HTTP_AUTHORIZATION) > 1) return TOKEN_TWICE;
     const enum http_scheme scheme = http_credentials(value, storage, &token);
     /* A browser sends the password that somebody once typed with the requests of all pages. */
     if (scheme == HTTP_SCHEME_NONE ||
-        (scheme == HTTP_SCHEME_BASIC && http_request_header(request, "Sec-Fetch-Site").at != NULL))
+        (scheme == HTTP_SCHEME_BASIC && http_request_header(request, HTTP_SEC_FETCH_SITE).at != NULL))
       return TOKEN_LACKING;
     if (scheme == HTTP_SCHEME_PROOF) {
       const enum fault_of_token fault = check_proof(x, token);
@@ -299,7 +299,7 @@ bool api_knows_token(const struct api *api, const struct http_request *request) 
   uint8_t hash[TOKEN_HASH_BYTES];
   struct slice token;
   const enum http_scheme scheme =
-      http_credentials(http_request_header(request, "Authorization"), storage, &token);
+      http_credentials(http_request_header(request, HTTP_AUTHORIZATION), storage, &token);
   if (scheme != HTTP_SCHEME_BEARER && scheme != HTTP_SCHEME_BASIC) return false;
   token_hash(token, hash);
   return grants_find(&api->grants, hash) != NULL;

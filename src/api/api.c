@@ -282,7 +282,7 @@ enum api_place api_place_of(const struct api *api, const struct http_request *re
 
 bool api_refuse_connection(struct api *api, const struct api_view *view, const struct http_request *request,
                            struct bytes *out) {
-  if (field_lists(http_request_header(request, "Accept"), slice_of("text/event-stream"))) return false;
+  if (field_lists(http_request_header(request, HTTP_ACCEPT), slice_of("text/event-stream"))) return false;
   char *member_origin;
   const char *origin = origin_of_page(api, view, request, &member_origin);
   const struct answer a = {.api = api,

@@ -334,7 +334,7 @@ uint64_t api_wakeup_ms(const struct api *);
 #define FORWARDED_TOKEN_HOST "host" /* a command on the follower's host, which has read the secret */
 
 static inline bool request_is_forwarded(const struct http_request *request) {
-  return http_request_header(request, FORWARDED_BY).at != NULL;
+  return http_request_header(request, HTTP_CORACLE_FORWARDED_BY).at != NULL;
 }
 
 /* Writes the request as it goes to the leader: with the same method, target, end-to-end headers and body,

@@ -431,7 +431,7 @@ enum api_action changes_get(struct exchange *x) {
     return API_RESPONDED;
   }
   /* EventSource sends the last position when it connects again, to the same URL. */
-  const struct slice last = http_request_header(x->request, "Last-Event-ID");
+  const struct slice last = http_request_header(x->request, HTTP_LAST_EVENT_ID);
   const bool resumes = last.n > 0;
   const struct slice text = resumes ? last : x->since;
   struct position since = {.type = POSITION_NOW};

@@ -67,13 +67,13 @@ void answer_outcome_unknown(const struct answer *a) {
  * reached. Browsers send Origin with the writes of pages. */
 static bool can_follow(const struct exchange *x) {
   const struct http_request *request = x->request;
-  if (http_request_is_of_proxy(request) || http_request_header(request, "Origin").at != NULL) return false;
+  if (http_request_is_of_proxy(request) || http_request_header(request, HTTP_ORIGIN).at != NULL) return false;
   /* A client in plain HTTP may not know the authority of the leader's certificate, and one that encrypts is
    * not to send the same in the clear. */
   if (x->call->by_https != x->view->leader->has_tls) return false;
   /* A client that makes its import while it sends it has nothing left to send after a 307. It would send an
    * empty import, and nobody would notice. */
-  if (request->streams && http_request_header(request, "Transfer-Encoding").at != NULL) return false;
+  if (request->streams && http_request_header(request, HTTP_TRANSFER_ENCODING).at != NULL) return false;
   return origin_host_is_own(x);
 }
 
@@ -172,9 +172,9 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
     const struct http_field *field = &request->headers[i];
     bool goes_along = !is_one_of(field->name, left_out);
     /* Connection names further headers that are about this connection only (RFC 9110, 7.6.1). */
-    for (size_t c = 0; c < request->headers_n && goes_along; c++)
-      if (slice_is_caseless(request->headers[c].name, "Connection"))
-        goes_along = !field_lists(request->headers[c].value, field->name);
+    struct slice options;
+    for (size_t c = 0; goes_along && http_request_next_header(request, HTTP_CONNECTION, &c, &options);)
+      goes_along = !field_lists(options, field->name);
     if (goes_along) append_line(out, field->name, field->value);
   }
   append_line(out, slice_of(FORWARDED_BY), slice_of(api->name));

@@ -227,8 +227,8 @@ enum api_action replication_get(struct exchange *x) {
   const char *protocol = NULL;
   struct bytes body = {0};
   if (request->method == HTTP_GET_ && request->upgrade &&
-      http_request_header_count(request, "Upgrade") == 1) {
-    const struct slice asked = http_request_header(request, "Upgrade");
+      http_request_header_count(request, HTTP_UPGRADE) == 1) {
+    const struct slice asked = http_request_header(request, HTTP_UPGRADE);
     if (slice_is(asked, REPLICATION_PROTOCOL)) protocol = REPLICATION_PROTOCOL;
     if (slice_is(asked, WRITES_PROTOCOL)) protocol = WRITES_PROTOCOL;
   }

@@ -33,9 +33,8 @@ enum api_action openapi_get(struct exchange *x) {
 /* The request's If-None-Match has the tag. Tags are compared weakly (RFC 9110, 13.1.2). One without quotes
  * names nothing. */
 static bool is_known(const struct http_request *request, struct slice etag) {
-  for (size_t i = 0; i < request->headers_n; i++) {
-    struct slice list = request->headers[i].value, tag;
-    if (!slice_is_caseless(request->headers[i].name, "If-None-Match")) continue;
+  struct slice list, tag;
+  for (size_t i = 0; http_request_next_header(request, HTTP_IF_NONE_MATCH, &i, &list);) {
     while (field_next(&list, &tag)) {
       if (tag.n > 2 && memcmp(tag.at, "W/", 2) == 0) tag = (struct slice){tag.at + 2, tag.n - 2};
       if (slice_is(tag, "*") || slice_equal(tag, etag)) return true;

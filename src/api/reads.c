@@ -148,9 +148,8 @@ struct kept_read {
   struct http_field headers[]; /* those that endpoints of reads look at */
 };
 
-static bool is_kept(const struct http_field *header) {
-  return slice_is_caseless(header->name, "If-Match") || slice_is_caseless(header->name, "If-None-Match") ||
-         slice_is_caseless(header->name, "Last-Event-ID");
+static bool is_kept(enum http_header header) {
+  return header == HTTP_IF_MATCH || header == HTTP_IF_NONE_MATCH || header == HTTP_LAST_EVENT_ID;
 }
 
 /* Copies the text to *at, and moves that behind it. */
@@ -167,7 +166,7 @@ enum api_action reads_wait(struct exchange *x, endpoint *reader, read_refusal *r
   size_t headers_n = 0,
          text_bytes = request->path.n + x->collection.n + x->id.n + x->after.n + x->since.n + x->followed.n;
   for (size_t i = 0; i < request->headers_n; i++) {
-    if (!is_kept(&request->headers[i])) continue;
+    if (!is_kept(request->known[i])) continue;
     text_bytes += request->headers[i].name.n + request->headers[i].value.n;
     headers_n++;
   }
@@ -187,7 +186,7 @@ enum api_action reads_wait(struct exchange *x, endpoint *reader, read_refusal *r
   kept->with_tokens = x->with_tokens;
   kept->headers_n = 0;
   for (size_t i = 0; i < request->headers_n; i++) {
-    if (!is_kept(&request->headers[i])) continue;
+    if (!is_kept(request->known[i])) continue;
     struct http_field *header = &kept->headers[kept->headers_n++];
     header->name = keep(&text, request->headers[i].name);
     header->value = keep(&text, request->headers[i].value);
@@ -206,8 +205,8 @@ enum api_action reads_wait(struct exchange *x, endpoint *reader, read_refusal *r
 
 enum api_action reads_complete(struct exchange *x, enum replica_verdict verdict) {
   const struct kept_read *kept = x->call->kept;
-  struct http_request request = {.path = kept->path, .headers_n = kept->headers_n};
-  memcpy(request.headers, kept->headers, kept->headers_n * sizeof kept->headers[0]);
+  struct http_request request = {.path = kept->path};
+  for (size_t i = 0; i < kept->headers_n; i++) http_request_add_header(&request, kept->headers[i]);
   x->answer.stale = kept->consistency.stale;
   x->request = &request;
   x->collection = kept->collection;

@@ -44,9 +44,8 @@ bool field_lists(struct slice list, struct slice name) {
 }
 
 bool prefers_minimal(const struct http_request *request) {
-  for (size_t i = 0; i < request->headers_n; i++) {
-    struct slice list = request->headers[i].value, preference;
-    if (!slice_is_caseless(request->headers[i].name, "Prefer")) continue;
+  struct slice list, preference;
+  for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);) {
     while (field_next(&list, &preference)) {
       struct slice value = field_take(&preference, ';'); /* without parameters: `return=minimal; foo` */
       if (!slice_is_caseless(field_take(&value, '='), "return")) continue;
@@ -63,10 +62,10 @@ bool prefers_minimal(const struct http_request *request) {
 enum authorization authorization_of(const struct api *api, const struct http_request *request) {
   static const char scheme[] = "Bearer ";
   enum { SCHEME_BYTES = sizeof scheme - 1 };
-  const struct slice value = http_request_header(request, "Authorization");
+  const struct slice value = http_request_header(request, HTTP_AUTHORIZATION);
   if (value.n < SCHEME_BYTES || !slice_is_caseless((struct slice){value.at, SCHEME_BYTES}, scheme))
     return AUTHORIZATION_MISSING;
-  if (http_request_header_count(request, "Authorization") != 1 || value.n != SCHEME_BYTES + TOKEN_DIGITS)
+  if (http_request_header_count(request, HTTP_AUTHORIZATION) != 1 || value.n != SCHEME_BYTES + TOKEN_DIGITS)
     return AUTHORIZATION_WRONG;
   const bool is_right =
       sodium_memcmp(value.at + SCHEME_BYTES, api->token, TOKEN_DIGITS) == 0; /* constant time */
@@ -242,9 +241,8 @@ static bool is_plain_path(struct slice path) {
 
 void prefix_of_proxy(const struct http_request *request, struct bytes *prefix) {
   enum { PREFIX_BYTES_MAX = 256 };
-  for (size_t i = 0; i < request->headers_n; i++) {
-    struct slice list = request->headers[i].value, path;
-    if (!slice_is_caseless(request->headers[i].name, "X-Forwarded-Prefix")) continue;
+  struct slice list, path;
+  for (size_t i = 0; http_request_next_header(request, HTTP_X_FORWARDED_PREFIX, &i, &list);) {
     while (http_list_next(&list, &path)) {
       if (path.at[path.n - 1] == '/') path.n--;
       bytes_append_slice(prefix, path);
@@ -257,7 +255,7 @@ void prefix_of_proxy(const struct http_request *request, struct bytes *prefix) {
 
 bool origin_host_is_own(const struct exchange *x) {
   const struct api *api = x->api;
-  const struct slice authority = http_request_header(x->request, "Host");
+  const struct slice authority = http_request_header(x->request, HTTP_HOST);
   struct slice port, host = take_host(authority, &port);
   struct address address;
   uint64_t number = x->call->by_https ? PORT_OF_HTTPS : PORT_OF_HTTP;
@@ -275,11 +273,11 @@ bool origin_host_is_own(const struct exchange *x) {
 static bool is_own_origin(const struct http_request *request, struct slice origin, bool by_https) {
   const char *scheme = api_scheme(by_https);
   const size_t n = strlen(scheme);
-  if (slice_is(http_request_header(request, "Sec-Fetch-Site"), "same-origin")) return true;
+  if (slice_is(http_request_header(request, HTTP_SEC_FETCH_SITE), "same-origin")) return true;
   if (origin.n <= n || strncasecmp(origin.at, scheme, n) != 0) return false;
   struct slice ports[2];
   struct slice of_page = take_host((struct slice){origin.at + n, origin.n - n}, &ports[0]);
-  struct slice of_node = take_host(http_request_header(request, "Host"), &ports[1]);
+  struct slice of_node = take_host(http_request_header(request, HTTP_HOST), &ports[1]);
   for (size_t i = 0; i < 2; i++)
     if (ports[i].n == 0) ports[i] = slice_of(by_https ? "443" : "80");
   return slice_equal_caseless(of_page, of_node) && slice_equal(ports[0], ports[1]);
@@ -287,13 +285,13 @@ static bool is_own_origin(const struct http_request *request, struct slice origi
 
 const char *origin_of_page(const struct api *api, const struct api_view *view,
                            const struct http_request *request, char **member_origin) {
-  const struct slice origin = http_request_header(request, "Origin");
+  const struct slice origin = http_request_header(request, HTTP_ORIGIN);
   const struct bytes *allowed = &api->origins.text;
   struct slice scheme, host, port;
   struct address address;
   *member_origin = NULL;
   if (api->origins.any) return "*";
-  if (origin.at == NULL || http_request_header_count(request, "Origin") != 1) return NULL;
+  if (origin.at == NULL || http_request_header_count(request, HTTP_ORIGIN) != 1) return NULL;
   const char *at = (const char *)allowed->data, *end = at + allowed->n;
   for (; at < end; at += strlen(at) + 1)
     if (slice_is(origin, at)) return at;
@@ -342,12 +340,12 @@ void api_warn(struct exchange *x, const char *format, ...) {
 bool origin_admits(struct exchange *x) {
   enum { WARNED_NAME_BYTES_MAX = 160 }; /* browsers send short names; a longer one comes from no page */
   const struct http_request *request = x->request;
-  const size_t origins_n = http_request_header_count(request, "Origin");
-  const struct slice origin = http_request_header(request, "Origin");
-  const struct slice authority = http_request_header(request, "Host");
+  const size_t origins_n = http_request_header_count(request, HTTP_ORIGIN);
+  const struct slice origin = http_request_header(request, HTTP_ORIGIN);
+  const struct slice authority = http_request_header(request, HTTP_HOST);
   const bool host_is_fine =
       !x->api->loopback || is_name_of_this_host(x->api, authority) ||
-      http_request_header_count(request, "Host") == 0; /* HTTP/1.0; browsers always send it */
+      http_request_header_count(request, HTTP_HOST) == 0; /* HTTP/1.0; browsers always send it */
   const bool origin_is_fine =
       origins_n == 0 ||
       (origins_n == 1 && (x->call->origin != NULL || is_own_origin(request, origin, x->call->by_https)));
@@ -417,12 +415,11 @@ void cors_preflight_headers(const struct exchange *x, struct slice methods) {
       slice_of("Accept, Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, "
                "Last-Event-ID, Prefer");
   struct bytes headers = {0};
-  if (x->call->origin == NULL || http_request_header(request, "Access-Control-Request-Method").at == NULL)
+  if (x->call->origin == NULL || http_request_header(request, HTTP_ACCESS_CONTROL_REQUEST_METHOD).at == NULL)
     return;
   bytes_append_slice(&headers, known);
-  for (size_t i = 0; i < request->headers_n; i++) {
-    struct slice asked = request->headers[i].value, name;
-    if (!slice_is_caseless(request->headers[i].name, "Access-Control-Request-Headers")) continue;
+  struct slice asked, name;
+  for (size_t i = 0; http_request_next_header(request, HTTP_ACCESS_CONTROL_REQUEST_HEADERS, &i, &asked);) {
     while (http_list_next(&asked, &name)) {
       if (!http_is_token(name) || field_lists(known, name)) continue;
       bytes_append_string(&headers, ", ");
@@ -497,9 +494,8 @@ static int quality_of(struct slice value) {
 /* False: the request says nothing about types. Malformed ranges say nothing. */
 static bool read_accept(const struct http_request *request, struct preference preferences[TYPES_N]) {
   bool any = false;
-  for (size_t i = 0; i < request->headers_n; i++) {
-    struct slice list = request->headers[i].value, member;
-    if (!slice_is_caseless(request->headers[i].name, "Accept")) continue;
+  struct slice list, member;
+  for (size_t i = 0; http_request_next_header(request, HTTP_ACCEPT, &i, &list);) {
     while (field_next(&list, &member)) {
       /* "RANGE;charset=utf-8;q=0.5": parameters other than q change nothing, since no type here has any. */
       struct slice range = field_take(&member, ';');
@@ -573,9 +569,8 @@ bool content_is_plain(struct exchange *x) {
   const struct http_request *request = x->request;
   struct bytes body = {0};
   bool plain = true;
-  for (size_t i = 0; i < request->headers_n; i++) {
-    struct slice list = request->headers[i].value, coding;
-    if (!slice_is_caseless(request->headers[i].name, "Content-Encoding")) continue;
+  struct slice list, coding;
+  for (size_t i = 0; http_request_next_header(request, HTTP_CONTENT_ENCODING, &i, &list);) {
     while (http_list_next(&list, &coding)) plain = plain && slice_is_caseless(coding, "identity");
   }
   if (plain || (request->body.n == 0 && !request->streams)) return true;
@@ -589,9 +584,9 @@ bool content_is_plain(struct exchange *x) {
 
 /* Returns the only Content-Type without its parameters, which change nothing; else one with n == 0. */
 static struct slice sent_type(const struct http_request *request) {
-  struct slice value = http_request_header(request, "Content-Type");
-  return http_request_header_count(request, "Content-Type") == 1 ? field_take(&value, ';')
-                                                                 : (struct slice){0};
+  struct slice value = http_request_header(request, HTTP_CONTENT_TYPE);
+  return http_request_header_count(request, HTTP_CONTENT_TYPE) == 1 ? field_take(&value, ';')
+                                                                    : (struct slice){0};
 }
 
 bool content_is(const struct http_request *request, const char *type) {
@@ -600,7 +595,7 @@ bool content_is(const struct http_request *request, const char *type) {
 
 /* Appends the request's URL as one word for a shell. It is quoted if a shell would see more in it. */
 static void append_url(const struct exchange *x, struct bytes *out) {
-  const struct slice authority = http_request_header(x->request, "Host"); /* HTTP/1.0 may have none */
+  const struct slice authority = http_request_header(x->request, HTTP_HOST); /* HTTP/1.0 may have none */
   char own[ADDRESS_TEXT_MAX];
   struct bytes url = {0};
   bytes_append_string(&url, api_scheme(x->call->by_https));
@@ -725,7 +720,7 @@ static bool shows_token(struct exchange *x) {
   uint8_t hash[TOKEN_HASH_BYTES];
   struct slice token;
   const enum http_scheme scheme =
-      http_credentials(http_request_header(x->request, "Authorization"), storage, &token);
+      http_credentials(http_request_header(x->request, HTTP_AUTHORIZATION), storage, &token);
   if (scheme != HTTP_SCHEME_BEARER && scheme != HTTP_SCHEME_BASIC) return false;
   token_hash(token, hash);
   const struct grant *grant = grants_find(&x->api->grants, hash);
@@ -765,7 +760,7 @@ bool https_admits(struct exchange *x, const struct api_arrival *arrival) {
   if (redirects) {
     url.n = 0;
     bytes_append_string(&url, api_scheme(true));
-    bytes_append_slice(&url, http_request_header(request, "Host"));
+    bytes_append_slice(&url, http_request_header(request, HTTP_HOST));
     bytes_append_slice(&url, request->target);
     http_response_header(x->answer.out, "Location", slice_of_bytes(&url));
   }

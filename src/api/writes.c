@@ -60,22 +60,23 @@ static bool take_tag(struct slice *text, uint64_t revision, struct tags *tags) {
 }
 
 /* Reads one of the two headers. False: it is malformed, which is answered. */
-static bool read_tags(struct exchange *x, const char *name, uint64_t revision, struct tags *tags) {
+static bool read_tags(struct exchange *x, enum http_header header, uint64_t revision, struct tags *tags) {
   const struct http_request *request = x->request;
-  const size_t lines = http_request_header_count(request, name);
+  const size_t lines = http_request_header_count(request, header);
   *tags = (struct tags){.present = lines > 0};
-  if (lines == 1 && slice_is(http_request_header(request, name), "*")) {
+  if (lines == 1 && slice_is(http_request_header(request, header), "*")) {
     tags->any = tags->matches = true;
     return true;
   }
-  for (size_t i = 0; i < request->headers_n && lines > 0; i++) {
-    if (!slice_is_caseless(request->headers[i].name, name)) continue;
+  struct slice text;
+  for (size_t i = 0; lines > 0 && http_request_next_header(request, header, &i, &text);) {
     /* A list of tags; empty elements are let through (RFC 9110, 5.6.1.2). */
-    struct slice text = http_trim(request->headers[i].value);
+    text = http_trim(text);
     while (text.n > 0) {
       const bool is_fine = *text.at == ',' || take_tag(&text, revision, tags);
       if (is_fine) text = http_trim(text);
       if (!is_fine || (text.n > 0 && *text.at != ',')) {
+        const char *name = http_header_name(header);
         answer_problem(&x->answer, PROBLEM_INVALID_PRECONDITION,
                        "%s takes * or ETags with their quotes, such as %s: \"17\".", name, name);
         return false;
@@ -89,7 +90,8 @@ static bool read_tags(struct exchange *x, const char *name, uint64_t revision, s
 /* In the order of RFC 9110, 13.2.2. */
 enum conditions conditions_of_read(struct exchange *x, uint64_t revision) {
   struct tags match, none_match;
-  if (!read_tags(x, "If-Match", revision, &match) || !read_tags(x, "If-None-Match", revision, &none_match))
+  if (!read_tags(x, HTTP_IF_MATCH, revision, &match) ||
+      !read_tags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
     return CONDITIONS_ANSWERED;
   if (match.present && !match.matches) return CONDITIONS_FAILED;
   if (none_match.present && none_match.matches) return CONDITIONS_NOT_MODIFIED;
@@ -137,7 +139,8 @@ bool conditions_of_write(struct exchange *x, struct command *command) {
   const struct store_record *current = store_get(replica_store(x->replica), command->collection, command->id);
   const uint64_t revision = current ? current->revision : 0;
   struct tags match, none_match;
-  if (!read_tags(x, "If-Match", revision, &match) || !read_tags(x, "If-None-Match", revision, &none_match))
+  if (!read_tags(x, HTTP_IF_MATCH, revision, &match) ||
+      !read_tags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
     return false;
   if (none_match.present && !none_match.any) {
     answer_problem(&x->answer, PROBLEM_INVALID_PRECONDITION,
@@ -173,8 +176,8 @@ const char *conditions_of_operation(struct slice if_match, struct slice if_none_
 }
 
 bool conditions_refuse(struct exchange *x, const char *detail) {
-  if (http_request_header_count(x->request, "If-Match") == 0 &&
-      http_request_header_count(x->request, "If-None-Match") == 0)
+  if (http_request_header_count(x->request, HTTP_IF_MATCH) == 0 &&
+      http_request_header_count(x->request, HTTP_IF_NONE_MATCH) == 0)
     return true;
   answer_problem(&x->answer, PROBLEM_INVALID_PRECONDITION, "%s", detail);
   return false;
@@ -186,7 +189,7 @@ bool conditions_refuse(struct exchange *x, const char *detail) {
 enum { IDEMPOTENCY_KEY_BYTES_MAX = 255 };
 
 bool idempotency_is_asked(const struct http_request *request) {
-  return http_request_header(request, KEY_HEADER).at != NULL;
+  return http_request_header(request, HTTP_IDEMPOTENCY_KEY).at != NULL;
 }
 
 bool idempotency_refuse(struct exchange *x, const char *detail) {
@@ -258,7 +261,7 @@ static void append_plain_tags(struct bytes *out, struct slice value) {
  * left out, and so is the sender: a retry may come by another node, with other headers of its own. Nodes of
  * all versions must get the same result, so a parameter that was not given adds nothing. */
 static void digest_request(const struct exchange *x, uint8_t digest[COMMAND_DIGEST_BYTES]) {
-  static const char *const names[] = {"If-Match", "If-None-Match", "Content-Type"};
+  static const enum http_header headers[] = {HTTP_IF_MATCH, HTTP_IF_NONE_MATCH, HTTP_CONTENT_TYPE};
   const struct http_request *request = x->request;
   struct bytes text = {0};
   crypto_generichash_state state;
@@ -271,12 +274,11 @@ static void digest_request(const struct exchange *x, uint8_t digest[COMMAND_DIGE
   }
   if (x->creates) digest_part(&state, slice_of("create"));
   for (size_t i = 0; i < request->segments_n; i++) digest_part(&state, request->segments[i]);
-  for (size_t n = 0; n < sizeof names / sizeof *names; n++) {
-    digest_part(&state, slice_of(names[n]));
-    for (size_t i = 0; i < request->headers_n; i++) {
-      struct slice value = request->headers[i].value;
-      if (!slice_is_caseless(request->headers[i].name, names[n])) continue;
-      if (n == 0) { /* If-Match */
+  for (size_t n = 0; n < sizeof headers / sizeof *headers; n++) {
+    struct slice value;
+    digest_part(&state, slice_of(http_header_name(headers[n])));
+    for (size_t i = 0; http_request_next_header(request, headers[n], &i, &value);) {
+      if (headers[n] == HTTP_IF_MATCH) {
         text.n = 0;
         append_plain_tags(&text, value);
         value = slice_of_bytes(&text);
@@ -294,8 +296,8 @@ bool idempotency_begin(struct exchange *x) {
   struct command_once *once = &x->call->once;
   struct bytes key = {0}, body = {0};
   if (!idempotency_is_asked(request)) return true;
-  if (http_request_header_count(request, KEY_HEADER) > 1 ||
-      !read_key(http_request_header(request, KEY_HEADER), &key)) {
+  if (http_request_header_count(request, HTTP_IDEMPOTENCY_KEY) > 1 ||
+      !read_key(http_request_header(request, HTTP_IDEMPOTENCY_KEY), &key)) {
     answer_problem(&x->answer, PROBLEM_INVALID_IDEMPOTENCY_KEY,
                    KEY_HEADER " is one key of 1 to %d printable ASCII characters, in quotes or without.",
                    IDEMPOTENCY_KEY_BYTES_MAX);

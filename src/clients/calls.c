@@ -126,8 +126,8 @@ void tokenless_note(struct clients *c, const struct client *client) {
   enum { PATH_BYTES = 160, HEADER_BYTES = 80 };
   const struct http_request *request = client->request;
   const struct address *address = &client->stream->client;
-  const struct slice behind = http_request_header(request, "X-Forwarded-For"),
-                     program = http_request_header(request, "User-Agent");
+  const struct slice behind = http_request_header(request, HTTP_X_FORWARDED_FOR),
+                     program = http_request_header(request, HTTP_USER_AGENT);
   char text[ADDRESS_TEXT_MAX] = "an unknown address";
   struct bytes *last = &c->tokenless.last;
   if (address->family != ADDRESS_NONE) *strrchr(address_format(address, text), ':') = '\0'; /* no port */

@@ -122,7 +122,7 @@ static void take_request(struct clients *c, struct client *client) {
   call->was_leaderless = client->was_leaderless;
   call->is_write = is_write;
   call->body_streams = request->streams;
-  call->waits_for_body = request->streams && http_request_header(request, "Content-Length").n > 0 &&
+  call->waits_for_body = request->streams && http_request_header(request, HTTP_CONTENT_LENGTH).n > 0 &&
                          http_request_is_of_proxy(request);
   unlink_if_linked(&client->leaderless);
   if (c->draining) request->keep_alive = false;
@@ -171,9 +171,9 @@ static void take_request(struct clients *c, struct client *client) {
     client->last_request = false;
     calls_release(c, client);
     client->upgraded = true;
-    client->stream->peer_level = level_of(http_request_header(request, LEVEL_HEADER));
-    client->stream->has_tokens = http_request_header(request, TOKENS_HEADER).at != NULL;
-    client->stream->is_for_writes = slice_is(http_request_header(request, "Upgrade"), WRITES_PROTOCOL);
+    client->stream->peer_level = level_of(http_request_header(request, HTTP_CORACLE_LEVEL));
+    client->stream->has_tokens = http_request_header(request, HTTP_CORACLE_HAS_TOKENS).at != NULL;
+    client->stream->is_for_writes = slice_is(http_request_header(request, HTTP_UPGRADE), WRITES_PROTOCOL);
     unlink_if_linked(&client->put_off);
     list_append(&c->upgraded, &client->put_off);
     return;

@@ -92,7 +92,7 @@ static bool is_command(const struct client *client) {
   const struct http_request *request = client->request;
   char storage[HTTP_TOKEN_BYTES_MAX];
   struct slice proof;
-  const struct slice value = http_request_header(request, "Authorization");
+  const struct slice value = http_request_header(request, HTTP_AUTHORIZATION);
   return address_is_loopback(&client->stream->client) && !http_request_is_of_proxy(request) &&
          (value.at == NULL || http_credentials(value, storage, &proof) == HTTP_SCHEME_PROOF);
 }

@@ -1,5 +1,6 @@
 coracle_room(http
   authorization.c
+  header.c
   message.c
   request.c
   response.c)

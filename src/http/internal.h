@@ -87,6 +87,7 @@ struct message {
   size_t fields_n;
   struct message_field field; /* of the current line, as llhttp finds it */
   struct message_field fields[HTTP_HEADERS_MAX];
+  uint8_t known[HTTP_HEADERS_MAX]; /* the enum http_header of each */
 };
 
 void message_init(struct message *, llhttp_type_t type, size_t body_bytes_max);

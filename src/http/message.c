@@ -219,6 +219,7 @@ static enum message_progress read_header(struct message *m, struct slice *in) {
   const struct slice value = http_trim(message_slice(m, m->field.value));
   m->field.value =
       (struct message_piece){(uint32_t)(value.at - (const char *)m->head.data), (uint32_t)value.n};
+  m->known[m->fields_n] = (uint8_t)http_header_of(name);
   m->fields[m->fields_n++] = m->field;
   m->line_at = m->head.n;
   return MESSAGE_GO_ON;
@@ -367,20 +368,19 @@ static enum http_fault read_coding(struct slice value, int minor, struct message
 enum http_fault message_framing(const struct message *m, int minor, struct message_framing *framing) {
   *framing = (struct message_framing){0};
   for (size_t i = 0; i < m->fields_n; i++) {
-    struct slice name = message_slice(m, m->fields[i].name);
     struct slice value = message_slice(m, m->fields[i].value), option;
-    if (slice_is_caseless(name, "Connection")) {
+    if (m->known[i] == HTTP_CONNECTION) {
       while (http_list_next(&value, &option)) {
         if (slice_is_caseless(option, "close")) framing->close = true;
         if (slice_is_caseless(option, "upgrade")) framing->upgrade = true;
       }
-    } else if (slice_is_caseless(name, "Content-Length")) {
+    } else if (m->known[i] == HTTP_CONTENT_LENGTH) {
       /* 1*DIGIT (RFC 9110, 8.6). One that is repeated or is a list is refused even where all its numbers are
        * the same, which the RFC leaves open. */
       if (framing->body != MESSAGE_BODY_NONE || !slice_to_u64(value, &framing->length))
         return HTTP_FAULT_LENGTH;
       framing->body = MESSAGE_BODY_LENGTH;
-    } else if (slice_is_caseless(name, "Transfer-Encoding")) {
+    } else if (m->known[i] == HTTP_TRANSFER_ENCODING) {
       enum http_fault fault = read_coding(value, minor, framing);
       if (fault != HTTP_FAULT_NONE) return fault;
     }

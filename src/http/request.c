@@ -239,17 +239,16 @@ static enum http_fault read_head(struct http_parser *p) {
   bool invalid_host = false, names_protocol = false, streamed_type = false;
   bool continue_100 = false, other_expectation = false;
   for (size_t i = 0; i < m->fields_n; i++) {
-    struct slice name = message_slice(m, m->fields[i].name);
     struct slice value = message_slice(m, m->fields[i].value);
-    if (slice_is_caseless(name, "Host")) {
+    if (m->known[i] == HTTP_HOST) {
       hosts_n++;
       if (!is_host(value)) invalid_host = true;
-    } else if (slice_is_caseless(name, "Upgrade")) {
+    } else if (m->known[i] == HTTP_UPGRADE) {
       if (value.n > 0) names_protocol = true;
-    } else if (slice_is_caseless(name, "Content-Type")) {
+    } else if (m->known[i] == HTTP_CONTENT_TYPE) {
       const struct slice type = http_trim(take_until(&value, ';')); /* without parameters (RFC 9110, 8.3.1) */
       if (p->streamed_type != NULL && slice_is_caseless(type, p->streamed_type)) streamed_type = true;
-    } else if (slice_is_caseless(name, "Expect")) {
+    } else if (m->known[i] == HTTP_EXPECT) {
       if (slice_is_caseless(value, "100-continue"))
         continue_100 = true;
       else
@@ -280,6 +279,7 @@ void http_parser_headers(const struct http_parser *p, struct http_request *r) {
   for (size_t i = 0; i < m->fields_n; i++) {
     r->headers[i].name = message_slice(m, m->fields[i].name);
     r->headers[i].value = message_slice(m, m->fields[i].value);
+    r->known[i] = m->known[i];
   }
   r->headers_n = m->fields_n;
 }
@@ -298,8 +298,7 @@ static void fill_request(const struct http_parser *p, struct http_request *r) {
   http_parser_headers(p, r);
   for (size_t i = 0; i < r->headers_n; i++) {
     /* The host of an absolute target counts, whatever the header says (RFC 9112, 3.2.2). */
-    if (t->authority.at != NULL && slice_is_caseless(r->headers[i].name, "Host"))
-      r->headers[i].value = t->authority;
+    if (t->authority.at != NULL && r->known[i] == HTTP_HOST) r->headers[i].value = t->authority;
   }
   r->body = slice_of_bytes(&m->body);
   r->streams = m->streams;
@@ -395,17 +394,22 @@ enum http_waiting http_parser_waiting(const struct http_parser *p) {
   return HTTP_WAITING_BODY;
 }
 
-struct slice http_request_header(const struct http_request *r, const char *name) {
-  for (size_t i = 0; i < r->headers_n; i++)
-    if (slice_is_caseless(r->headers[i].name, name)) return r->headers[i].value;
-  return (struct slice){0};
+struct slice http_request_header(const struct http_request *r, enum http_header header) {
+  size_t next = 0;
+  struct slice value;
+  return http_request_next_header(r, header, &next, &value) ? value : (struct slice){0};
 }
 
-size_t http_request_header_count(const struct http_request *r, const char *name) {
+size_t http_request_header_count(const struct http_request *r, enum http_header header) {
   size_t n = 0;
-  for (size_t i = 0; i < r->headers_n; i++)
-    if (slice_is_caseless(r->headers[i].name, name)) n++;
+  for (size_t i = 0; i < r->headers_n; i++) n += r->known[i] == header;
   return n;
+}
+
+void http_request_add_header(struct http_request *r, struct http_field field) {
+  assert(r->headers_n < HTTP_HEADERS_MAX);
+  r->known[r->headers_n] = (uint8_t)http_header_of(field.name);
+  r->headers[r->headers_n++] = field;
 }
 
 bool http_request_is_of_proxy(const struct http_request *request) {

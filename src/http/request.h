@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "http/header.h"
 
 enum {
   HTTP_HEAD_BYTES_MAX = 16 * 1024,        /* request line and headers, with the empty line after them */
@@ -49,6 +50,7 @@ struct http_request {
   struct http_field *parameters; /* of the query, decoded; '+' is a space there */
   size_t parameters_n;
   struct http_field headers[HTTP_HEADERS_MAX];
+  uint8_t known[HTTP_HEADERS_MAX]; /* the enum http_header of each */
   size_t headers_n;
   struct slice body;
   bool streams;    /* the body comes after the request, piece by piece: `body` is empty at HTTP_HEAD_READY */
@@ -57,10 +59,21 @@ struct http_request {
   bool upgrade; /* asks for Connection: upgrade; if that is granted, the next bytes are of another protocol */
 };
 
-/* Returns the first header of that name (ASCII case-insensitive), or a slice with at == NULL. */
-struct slice http_request_header(const struct http_request *, const char *name);
-/* Counts the headers of that name. */
-size_t http_request_header_count(const struct http_request *, const char *name);
+/* Gives the value of each line of a header in turn. *next is 0 at first. False: there is no more. */
+static inline bool http_request_next_header(const struct http_request *r, enum http_header header,
+                                            size_t *next, struct slice *value) {
+  while (*next < r->headers_n && r->known[*next] != header) ++*next;
+  if (*next == r->headers_n) return false;
+  *value = r->headers[(*next)++].value;
+  return true;
+}
+
+/* Returns the value of the header's first line, or a slice with at == NULL. */
+struct slice http_request_header(const struct http_request *, enum http_header);
+/* Counts the header's lines. */
+size_t http_request_header_count(const struct http_request *, enum http_header);
+/* Adds a line to a request that no parser has made. The text stays the caller's. */
+void http_request_add_header(struct http_request *, struct http_field);
 /* A proxy has passed the request on: it has a header that proxies add, or is of HTTP/1.0, which nginx speaks
  * unless it is told otherwise. */
 bool http_request_is_of_proxy(const struct http_request *);

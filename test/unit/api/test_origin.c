@@ -449,8 +449,9 @@ static void a_preflight_is_told_what_may_be_sent(void **state) {
 static void what_is_no_request_tells_it_too(void **state) {
   (void)state;
   static const struct http_error error = {413, "document_too_large", "The body is too large; split it."};
-  struct http_request head = {.headers = {{slice_of("origin"), slice_of(ALLOWED)}}, .headers_n = 1};
+  struct http_request head = {0};
   struct client c;
+  http_request_add_header(&head, (struct http_field){slice_of("origin"), slice_of(ALLOWED)});
   open_at(&c, true, ALLOWED);
   api_malformed(c.api, &c.view, &head, &error, &c.answer);
   read_answer(&c);

@@ -3,6 +3,7 @@
  */
 #include "http/request.h"
 
+#include "base/level.h"
 #include "http_examples.h"
 
 #include <stdio.h>
@@ -231,16 +232,42 @@ static void headers_of_what_failed_are_known(void **state) {
         HTTP_FAILED);
     http_parser_headers(parser, &r);
     assert_int_equal(r.headers_n, rows[i].headers_n);
-    struct slice origin = http_request_header(&r, "Origin");
+    struct slice origin = http_request_header(&r, HTTP_ORIGIN);
     assert_true(rows[i].origin == NULL ? origin.at == NULL : slice_is(origin, rows[i].origin));
     http_parser_free(parser);
   }
 #undef FIRST
 }
 
+static void headers_are_named_in_any_case(void **state) {
+  (void)state;
+  static const enum http_header all[] = {
+#define X(symbol, name) HTTP_##symbol,
+      HTTP_HEADERS(X)
+#undef X
+  };
+  for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+    char name[64];
+    const size_t n = (size_t)snprintf(name, sizeof name, "%ss", http_header_name(all[i])) - 1;
+    assert_int_equal(http_header_of((struct slice){name, n}), all[i]);
+    assert_int_equal(http_header_of((struct slice){name, n - 1}), HTTP_OTHER_HEADER);
+    assert_int_equal(http_header_of((struct slice){name, n + 1}), HTTP_OTHER_HEADER);
+    for (size_t at = 0; at < n; at++)
+      if (name[at] != '-') name[at] ^= 'a' ^ 'A';
+    assert_int_equal(http_header_of((struct slice){name, n}), all[i]);
+    name[n - 1] = '_';
+    assert_int_equal(http_header_of((struct slice){name, n}), HTTP_OTHER_HEADER);
+  }
+  assert_int_equal(http_header_of((struct slice){0}), HTTP_OTHER_HEADER);
+  /* Other rooms send these by names of their own. */
+  assert_int_equal(http_header_of(slice_of(LEVEL_HEADER)), HTTP_CORACLE_LEVEL);
+  assert_int_equal(http_header_of(slice_of(TOKENS_HEADER)), HTTP_CORACLE_HAS_TOKENS);
+}
+
 static void look_ups_find_the_first(void **state) {
   (void)state;
-  static const char input[] = "GET /?a=1&a=2&b HTTP/1.1\r\nHost: h\r\nX-One: 1\r\nx-oNE: 2\r\nEmpty:\r\n\r\n";
+  static const char input[] =
+      "GET /?a=1&a=2&b HTTP/1.1\r\nHost: h\r\nPrefer: 1\r\npREFER: 2\r\nAccept:\r\n\r\n";
   struct http_parser *parser = http_parser_new(EXAMPLE_BODY_BYTES_MAX, NULL);
   struct http_request r;
   struct http_error error;
@@ -249,11 +276,16 @@ static void look_ups_find_the_first(void **state) {
                    HTTP_REQUEST_READY);
   assert_int_equal(r.method, HTTP_GET_);
   assert_true(slice_is(r.target, "/?a=1&a=2&b"));
-  assert_true(slice_is(http_request_header(&r, "x-one"), "1"));
-  assert_int_equal(http_request_header_count(&r, "X-ONE"), 2);
-  assert_int_equal(http_request_header_count(&r, "X-On"), 0);
-  assert_null(http_request_header(&r, "X-Two").at);
-  assert_non_null(http_request_header(&r, "Empty").at);
+  assert_true(slice_is(http_request_header(&r, HTTP_PREFER), "1"));
+  assert_int_equal(http_request_header_count(&r, HTTP_PREFER), 2);
+  assert_int_equal(http_request_header_count(&r, HTTP_ORIGIN), 0);
+  assert_null(http_request_header(&r, HTTP_ORIGIN).at);
+  assert_non_null(http_request_header(&r, HTTP_ACCEPT).at);
+  size_t next = 0;
+  struct slice value;
+  assert_true(http_request_next_header(&r, HTTP_PREFER, &next, &value) && slice_is(value, "1"));
+  assert_true(http_request_next_header(&r, HTTP_PREFER, &next, &value) && slice_is(value, "2"));
+  assert_false(http_request_next_header(&r, HTTP_PREFER, &next, &value));
   assert_true(slice_is(http_request_parameter(&r, "a"), "1"));
   assert_null(http_request_parameter(&r, "A").at);
   assert_non_null(http_request_parameter(&r, "b").at);
@@ -296,6 +328,7 @@ UNIT(request) {
       cmocka_unit_test(clients_that_wait_are_told_to_continue),
       cmocka_unit_test(it_is_known_what_is_waited_for),
       cmocka_unit_test(headers_of_what_failed_are_known),
+      cmocka_unit_test(headers_are_named_in_any_case),
       cmocka_unit_test(look_ups_find_the_first),
       cmocka_unit_test(methods_are_told_apart),
   };

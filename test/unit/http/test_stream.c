@@ -167,7 +167,7 @@ static void pieces_are_those_that_came(void **state) {
   }
   assert_int_equal(http_parser_execute(parser, NULL, 0, &consumed, &request, &error), HTTP_BODY_END);
   assert_int_equal(request.body.n, 0);
-  assert_true(slice_is(http_request_header(&request, "Host"), "h"));
+  assert_true(slice_is(http_request_header(&request, HTTP_HOST), "h"));
   assert_int_equal(http_parser_waiting(parser), HTTP_WAITING_IDLE);
   assert_int_equal(http_parser_execute(parser, NULL, 0, &consumed, &request, &error), HTTP_NEED_MORE);
   http_parser_free(parser);
