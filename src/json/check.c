@@ -267,13 +267,14 @@ static void begin_search(struct names *names, uint32_t first) {
   names->hashed = false;
 }
 
-/* Begins to compare two names. False: their lengths differ already. */
-static bool begin_comparing(struct names *names, uint32_t number, uint32_t other) {
+/* Begins to compare two names. False: their lengths or their first bytes differ already. */
+static inline bool begin_comparing(struct names *names, uint32_t number, uint32_t other) {
   const struct name *a = name_at(names, names->first + number), *b = name_at(names, names->first + other);
   const bool escaped = a->escaped || b->escaped;
-  names->compares = escaped || a->n == b->n;
+  if (!escaped && (a->n != b->n || names->text[a->at] != names->text[b->at])) return false;
+  names->compares = true;
   names->pair = (struct pair){names->text + a->at, names->text + b->at, escaped, a->n};
-  return names->compares;
+  return true;
 }
 
 enum pairing {
@@ -414,6 +415,17 @@ static const char *run_end(const struct json_checker *c) {
   return c->end - c->at > RUN_BYTES ? c->at + RUN_BYTES : c->end;
 }
 
+/* c->at is the closing quote. */
+static inline enum step end_string(struct json_checker *c) {
+  c->at++;
+  if (c->name == NULL) return STEP_AFTER;
+  const struct slice name = {c->name, (size_t)(c->at - c->name)};
+  push_name(&c->names, name, c->escaped);
+  const bool may_be_sought = c->sought.at != NULL && (c->escaped || name.n - 2 == c->sought.n);
+  if (may_be_sought && c->depth == 1 && name_is(name, c->sought)) c->found = c->at;
+  return STEP_COLON;
+}
+
 /* Checks a string from within: to its closing quote, or to the end of the run. */
 static enum step check_string(struct json_checker *c) {
   const char *at = c->at, *limit = run_end(c);
@@ -435,13 +447,18 @@ static enum step check_string(struct json_checker *c) {
   if (at == c->end) return fail_at(c, at, JSON_SYNTAX, "the string has no end");
   if (at >= limit) return STEP_STRING;
   if (*at != '"') return fail(c, cause);
+  return end_string(c);
+}
+
+/* c->at is the opening quote. Most strings are short and plain, and end here. */
+static inline enum step begin_string(struct json_checker *c, bool is_name) {
+  c->name = is_name ? c->at : NULL;
+  c->escaped = false;
   c->at++;
-  if (c->name == NULL) return STEP_AFTER;
-  const struct slice name = {c->name, (size_t)(c->at - c->name)};
-  push_name(&c->names, name, c->escaped);
-  const bool may_be_sought = c->sought.at != NULL && (c->escaped || name.n - 2 == c->sought.n);
-  if (may_be_sought && c->depth == 1 && name_is(name, c->sought)) c->found = c->at;
-  return STEP_COLON;
+  const char *limit = run_end(c), *at = scan_plain(c->at, limit);
+  c->units += (size_t)(at - c->at) / 16;
+  c->at = at;
+  return at < limit && *at == '"' ? end_string(c) : check_string(c);
 }
 
 /* Checks a number from within the digits of that part. */
@@ -495,10 +512,7 @@ static inline enum step begin_value(struct json_checker *c) {
     c->at++;
     return STEP_FIRST;
   case '"':
-    c->name = NULL;
-    c->escaped = false;
-    c->at++;
-    return check_string(c);
+    return begin_string(c, false);
   case 't':
     return check_word(c, "true", 4);
   case 'f':
@@ -516,10 +530,7 @@ static enum step begin_name(struct json_checker *c) {
   if (!is_next(c, '"')) return fail(c, cause_of_no_name(c->at, c->end, members == 0));
   if (members == JSON_MEMBERS_MAX)
     return fail_at(c, c->at, JSON_TOO_MANY_MEMBERS, "the object has more members than it can have");
-  c->name = c->at;
-  c->escaped = false;
-  c->at++;
-  return check_string(c);
+  return begin_string(c, true);
 }
 
 /* Looks for a name that the object has twice, and drops its names when there is none. */

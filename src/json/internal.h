@@ -6,6 +6,8 @@
 #include "base/bytes.h"
 #include "json/text.h"
 
+#include <endian.h>
+
 /* ---- Scanning ---- */
 
 /* RFC 8259, section 2. */
@@ -21,16 +23,17 @@ static inline const char *scan_white(const char *at, const char *end) {
 static const uint64_t SCAN_ONES = 0x0101010101010101, SCAN_HIGHS = 0x8080808080808080;
 
 /* Passes ASCII that stands for itself in a string, eight bytes at a time, up to the first other byte. The
- * text need not be checked. A subtraction borrows only from a byte that is not plain itself, so eight plain
- * bytes always pass. */
+ * text need not be checked. A subtraction borrows only from a byte that is not plain itself, and only towards
+ * later bytes, so the lowest bit of `others` is in the first such byte. */
 static inline const char *scan_plain(const char *at, const char *end) {
   uint64_t eight;
   while ((size_t)(end - at) >= sizeof eight) {
     memcpy(&eight, at, sizeof eight);
+    eight = le64toh(eight);
     const uint64_t quotes = eight ^ SCAN_ONES * '"', backslashes = eight ^ SCAN_ONES * '\\';
-    if (((eight | (eight - SCAN_ONES * ' ') | (quotes - SCAN_ONES) | (backslashes - SCAN_ONES)) &
-         SCAN_HIGHS) != 0)
-      break;
+    const uint64_t others =
+        (eight | (eight - SCAN_ONES * ' ') | (quotes - SCAN_ONES) | (backslashes - SCAN_ONES)) & SCAN_HIGHS;
+    if (others != 0) return at + __builtin_ctzll(others) / 8;
     at += sizeof eight;
   }
   while (at < end && (uint8_t)*at >= ' ' && (uint8_t)*at < 0x80 && *at != '"' && *at != '\\') at++;

@@ -527,6 +527,26 @@ static void no_object_ends_in_one_step(void **state) {
   }
 }
 
+/* Strings are passed eight bytes at a time. No byte is missed or mistaken, at whatever place of the eight. */
+static void each_byte_of_a_string_is_seen(void **state) {
+  (void)state;
+  for (size_t at = 1; at <= 18; at++) {
+    for (int byte = 0; byte <= UINT8_MAX; byte++) {
+      char text[] = "\"!!!!!!!!!!!!!!!!!!!!\"";
+      text[at] = (char)byte;
+      const struct slice slice = {text, sizeof text - 1};
+      if (byte == '"')
+        assert_wrong(slice, JSON_SYNTAX, at + 1);
+      else if (byte < ' ' || byte == '\\')
+        assert_wrong(slice, JSON_SYNTAX, at);
+      else if (byte >= 0x80)
+        assert_wrong(slice, JSON_UTF8, at);
+      else
+        assert_right(slice);
+    }
+  }
+}
+
 /* `expected` is the value of "id"; NULL: none is found. In slices it is found at the same place. */
 static void assert_id(const char *json, const char *expected) {
   const struct slice text = slice_of(json);
@@ -589,6 +609,7 @@ UNIT(text) {
       cmocka_unit_test(so_many_members_of_one_object),  cmocka_unit_test(a_name_is_found_again),
       cmocka_unit_test(another_parser_agrees),          cmocka_unit_test(no_step_is_long),
       cmocka_unit_test(no_object_ends_in_one_step),     cmocka_unit_test(a_member_is_found_on_the_way),
+      cmocka_unit_test(each_byte_of_a_string_is_seen),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
