@@ -124,13 +124,14 @@ void answer_begin(const struct answer *a, int status, enum cache cache) {
   bytes_reserve(a->out, HEAD_BYTES);
   http_response_begin(a->out, status);
   http_response_header(a->out, "Server", slice_of("coracle/" CORACLE_VERSION)); /* RFC 9110, 10.2.4 */
-  http_response_header(a->out, "Date", slice_of(date->text));                   /* RFC 9110, 6.6.1 */
-  http_response_header(a->out, "Cache-Control", slice_of(cache == CACHE_NO_CACHE ? "no-cache" : "no-store"));
+  http_response_line(a->out, slice_of("Date"), slice_of(date->text));           /* RFC 9110, 6.6.1 */
+  http_response_line(a->out, slice_of("Cache-Control"),
+                     slice_of(cache == CACHE_NO_CACHE ? "no-cache" : "no-store"));
   if (!a->is_reserved) {
     http_response_header_u64(a->out, "Coracle-Revision", a->view->applied);
     http_response_header_u64(a->out, "Coracle-Term", a->view->term);
     http_response_header(a->out, "Coracle-Node", slice_of(a->api->name));
-    http_response_header(a->out, "Coracle-Role", role_name(a->view->role));
+    http_response_line(a->out, slice_of("Coracle-Role"), role_name(a->view->role));
   }
   if (a->stale && a->view->freshness_known)
     http_response_header_u64(a->out, "Coracle-Staleness-Ms", a->view->staleness_ms);
@@ -149,12 +150,9 @@ void answer_end_empty(const struct answer *a) {
 /* ---- Headers about a document ---- */
 
 void answer_etag(const struct answer *a, uint64_t revision) {
-  struct bytes tag = {0};
-  bytes_append_string(&tag, "\"");
-  bytes_append_u64(&tag, revision);
-  bytes_append_string(&tag, "\"");
-  http_response_header(a->out, "ETag", slice_of_bytes(&tag));
-  bytes_close(&tag);
+  bytes_append_string(a->out, "ETag: \"");
+  bytes_append_u64(a->out, revision);
+  bytes_append_string(a->out, "\"\r\n");
 }
 
 /* A document is there until its deletion is in the log, also when it was due a moment ago. Reads and lists

@@ -41,13 +41,8 @@ void bytes_printf(struct bytes *b, const char *format, ...) {
 }
 
 void bytes_append_u64(struct bytes *b, uint64_t value) {
-  char digits[20];
-  size_t at = sizeof digits;
-  do {
-    digits[--at] = (char)('0' + value % 10);
-    value /= 10;
-  } while (value > 0);
-  bytes_append(b, digits + at, sizeof digits - at);
+  char digits[U64_DIGITS_MAX];
+  bytes_append_slice(b, slice_of_u64(value, digits));
 }
 
 void bytes_consume(struct bytes *b, size_t n) {

@@ -85,6 +85,17 @@ static inline bool slice_is_caseless(struct slice a, const char *s) {
 /* Parses a decimal of digits only (no sign, no space, 1 to 20 digits, no overflow). */
 bool slice_to_u64(struct slice, uint64_t *value);
 
+enum { U64_DIGITS_MAX = 20 };
+/* Returns the value in decimal. The digits are the last bytes of `storage`. */
+static inline struct slice slice_of_u64(uint64_t value, char storage[U64_DIGITS_MAX]) {
+  size_t at = U64_DIGITS_MAX;
+  do {
+    storage[--at] = (char)('0' + value % 10);
+    value /= 10;
+  } while (value > 0);
+  return (struct slice){storage + at, U64_DIGITS_MAX - at};
+}
+
 /* Returns the word of words[0..n), each of at most 40 letters, that `word` is likely a misspelling of, or
  * NULL. */
 const char *nearest_word(const char *word, const char *const *words, size_t n);

@@ -82,39 +82,20 @@ void http_response_begin(struct bytes *out, int status) {
   bytes_append_string(out, "\r\n");
 }
 
-void http_response_header(struct bytes *out, const char *name, struct slice value) {
-  /* Else a client could be made to see headers, or a response, of an attacker's. */
-  assert(value.n == 0 ||
-         (memchr(value.at, '\r', value.n) == NULL && memchr(value.at, '\n', value.n) == NULL &&
-          memchr(value.at, '\0', value.n) == NULL));
-  bytes_reserve(out, strlen(name) + value.n + 4);
-  bytes_append_string(out, name);
-  bytes_append_string(out, ": ");
-  bytes_append_slice(out, value);
-  bytes_append_string(out, "\r\n");
-}
-
-void http_response_header_u64(struct bytes *out, const char *name, uint64_t value) {
-  bytes_append_string(out, name);
-  bytes_append_string(out, ": ");
-  bytes_append_u64(out, value);
-  bytes_append_string(out, "\r\n");
-}
-
 /* Returns the status of the response that `out` ends in the middle of. No header line can be taken for a
  * status line: a header's name holds no '/'. */
 static int status_begun(const struct bytes *out) {
   static const char version[] = "HTTP/1.1 ";
   const size_t version_n = sizeof version - 1;
-  size_t end = out->n;
-  for (;;) {
-    assert(end > 0); /* http_response_begin() came first */
-    const uint8_t *lf = memrchr(out->data, '\n', end - 1);
-    size_t start = lf != NULL ? (size_t)(lf - out->data) + 1 : 0;
-    const uint8_t *line = out->data + start;
-    if (end - start > version_n + 3 && memcmp(line, version, version_n) == 0)
+  enum { SLASH_AT = 4 };
+  for (size_t end = out->n;;) {
+    const uint8_t *slash = memrchr(out->data, '/', end);    /* a head has fewer slashes than lines */
+    assert(slash != NULL && slash - out->data >= SLASH_AT); /* http_response_begin() came first */
+    end = (size_t)(slash - out->data);
+    const uint8_t *line = slash - SLASH_AT;
+    const bool begins_line = line == out->data || line[-1] == '\n';
+    if (begins_line && out->n - (end - SLASH_AT) > version_n + 3 && memcmp(line, version, version_n) == 0)
       return (line[version_n] - '0') * 100 + (line[version_n + 1] - '0') * 10 + (line[version_n + 2] - '0');
-    end = start;
   }
 }
 

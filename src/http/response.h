@@ -11,13 +11,39 @@
 #include "base/bytes.h"
 #include "base/error.h"
 
+#include <assert.h>
+
 /* Static; "Unknown" for a status that no server here would send. */
 const char *http_reason(int status);
 
 void http_response_begin(struct bytes *out, int status);
+
+/* Appends a header without a look at its value, which no client may have a say in. This and the next two are
+ * inline, since names and most values are constants: the compiler then measures, checks and copies them. */
+static inline void http_response_line(struct bytes *out, struct slice name, struct slice value) {
+  const size_t n = name.n + 2 + value.n + 2;
+  uint8_t *at = bytes_reserve(out, n);
+  out->n += n;
+  memcpy(at, name.at, name.n);
+  memcpy(at + name.n, ": ", 2);
+  if (value.n > 0) memcpy(at + name.n + 2, value.at, value.n);
+  memcpy(at + n - 2, "\r\n", 2);
+}
+
 /* `value` must hold no CR, LF or NUL (asserted). */
-void http_response_header(struct bytes *out, const char *name, struct slice value);
-void http_response_header_u64(struct bytes *out, const char *name, uint64_t value);
+static inline void http_response_header(struct bytes *out, const char *name, struct slice value) {
+  /* Else a client could be made to see headers, or a response, of an attacker's. */
+  assert(value.n == 0 ||
+         (memchr(value.at, '\r', value.n) == NULL && memchr(value.at, '\n', value.n) == NULL &&
+          memchr(value.at, '\0', value.n) == NULL));
+  http_response_line(out, slice_of(name), value);
+}
+
+static inline void http_response_header_u64(struct bytes *out, const char *name, uint64_t value) {
+  char digits[U64_DIGITS_MAX];
+  http_response_line(out, slice_of(name), slice_of_u64(value, digits));
+}
+
 /* Appends Content-Type (NULL: none), Content-Length (none for 1xx, 204 and 304, whose body must be empty),
  * "Connection: close" when not keep_alive, the blank line, and the body. A response to HEAD has the length
  * and not the body. */
