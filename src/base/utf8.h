@@ -15,6 +15,8 @@ static inline size_t utf8_take(const char *text, size_t n, bool *valid) {
   const uint8_t lead = byte[0];
   uint8_t min = 0x80, max = 0xbf; /* of the second byte */
   size_t bytes = 0, right = 1;
+  *valid = lead < 0x80;
+  if (*valid) return 1;
   if (lead >= 0xc2 && lead <= 0xdf) {
     bytes = 2;
   } else if (lead >= 0xe0 && lead <= 0xef) {
@@ -30,7 +32,6 @@ static inline size_t utf8_take(const char *text, size_t n, bool *valid) {
   for (size_t i = 2; i < bytes && *valid; i++) *valid = (byte[i] & 0xc0) == 0x80;
   if (*valid) return bytes;
 
-  *valid = lead < 0x80;
   if (bytes > 0 && n > 1 && byte[1] >= min && byte[1] <= max)
     for (right = 2; right < n && (byte[right] & 0xc0) == 0x80;) right++;
   return right;
