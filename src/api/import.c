@@ -163,11 +163,15 @@ struct merge_again {
 
 /* ---- Results ---- */
 
+/* The names are spelled out, since member_name() would escape them anew for each line. */
 static void open_result(struct bytes *out, uint64_t number, int status, struct slice id) {
-  bytes_append_string(out, "{");
-  member_u64(out, "line", number);
-  member_u64(out, "status", (uint64_t)status);
-  if (id.n > 0) member_string(out, "id", id);
+  bytes_append_string(out, "{\"line\":");
+  bytes_append_u64(out, number);
+  bytes_append_string(out, ",\"status\":");
+  bytes_append_u64(out, (uint64_t)status);
+  if (id.n == 0) return;
+  bytes_append_string(out, ",\"id\":");
+  json_append_string(out, id);
 }
 
 static void append_failure(struct bytes *out, uint64_t number, struct slice id, const struct fault *failure) {
@@ -212,7 +216,8 @@ static void append_outcome(struct import *i, const struct import_line *line,
       i->replaced++;
     if (minimal) return;
     open_result(out, line->number, is_new ? 201 : 200, id);
-    member_u64(out, "revision", operation->record->revision);
+    bytes_append_string(out, ",\"revision\":");
+    bytes_append_u64(out, operation->record->revision);
     bytes_append_string(out, "}\n");
     return;
   case STORE_EXISTS:
