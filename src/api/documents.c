@@ -70,7 +70,9 @@ bool new_document_take(struct exchange *x, struct slice value, struct slice own_
       has_right_id = fault_set(fault, PROBLEM_INVALID_ID, "%s", answer_invalid_id_detail);
   }
   if (has_right_id) {
-    const struct store_record *current = store_get(replica_store(x->replica), collection, d->id);
+    /* The document that is replaced only says how to spell an id that has to be put in. */
+    const struct store_record *current =
+        body.has_id ? NULL : store_get(replica_store(x->replica), collection, d->id);
     d->text =
         body_document(&body, d->id, current ? store_record_body(current) : (struct slice){0}, &d->storage);
   }

@@ -912,6 +912,8 @@ struct slice body_document(const struct body *body, struct slice id, struct slic
     return slice_of_bytes(storage);
   }
   const struct slice rest = {object.at + 1, object.n - 1}; /* after the brace */
+  bytes_reserve(storage,
+                sizeof "\"id\":\"\"," + id.n + object.n); /* one allocation, unless the id has escapes */
   bytes_append_string(storage, "{\"id\":");
   append_id(storage, id, current);
   if (*json_trim(rest).at != '}') bytes_append_string(storage, ",");
