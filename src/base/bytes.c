@@ -67,6 +67,7 @@ static char lower(char c) {
 
 bool slice_equal_caseless(struct slice a, struct slice b) {
   if (a.n != b.n) return false;
+  if (slice_equal(a, b)) return true; /* most names come in their usual case */
   for (size_t i = 0; i < a.n; i++)
     if (lower(a.at[i]) != lower(b.at[i])) return false;
   return true;
