@@ -17,6 +17,7 @@ struct api *api_new(const struct api_options *options) {
   api->data_bytes_max = options->data_bytes_max;
   api->follower_writes = options->follower_writes;
   api->http = options->http;
+  address_format(&api->http, api->http_text);
   api->host = options->host;
   api->loopback = options->loopback;
   api->has_tls = options->has_tls;

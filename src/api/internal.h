@@ -79,6 +79,7 @@ struct api {
   uint64_t data_bytes_max;
   enum api_follower_writes follower_writes;
   struct address http;
+  char http_text[ADDRESS_TEXT_MAX]; /* the same, as HOST:PORT */
   const char *host; /* the name by which clients reach the node, or NULL; not owned */
   bool loopback;
   bool has_tls;

@@ -220,6 +220,7 @@ static bool is_localhost(struct slice host) {
 /* The host is a name for localhost, a loopback address, or the name or address that the node was started
  * with. No page has a say in those. */
 static bool is_name_of_this_host(const struct api *api, struct slice authority) {
+  if (slice_is(authority, api->http_text)) return true; /* the usual case, for which nothing is parsed */
   struct slice port, host = take_host(authority, &port);
   struct address address;
   if (is_localhost(host) || (api->host != NULL && slice_is_caseless(host, api->host))) return true;
@@ -596,10 +597,9 @@ bool content_is(const struct http_request *request, const char *type) {
 /* Appends the request's URL as one word for a shell. It is quoted if a shell would see more in it. */
 static void append_url(const struct exchange *x, struct bytes *out) {
   const struct slice authority = http_request_header(x->request, HTTP_HOST); /* HTTP/1.0 may have none */
-  char own[ADDRESS_TEXT_MAX];
   struct bytes url = {0};
   bytes_append_string(&url, api_scheme(x->call->by_https));
-  bytes_append_slice(&url, authority.n > 0 ? authority : slice_of(address_format(&x->api->http, own)));
+  bytes_append_slice(&url, authority.n > 0 ? authority : slice_of(x->api->http_text));
   bytes_append_slice(&url, x->answer.prefix);
   bytes_append_slice(&url, x->request->path);
   bool is_plain = true;

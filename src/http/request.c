@@ -103,11 +103,15 @@ static enum http_fault read_request_line(struct http_parser *p) {
  * than the RFC's grammar, as a name need not exist, but allows nothing that could end a host or begin
  * something else. */
 static bool is_host(struct slice host) {
-  for (size_t i = 0; i < host.n; i++) {
-    char c = host.at[i];
-    bool alphanumeric = (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
-    if (!alphanumeric && (c == '\0' || strchr("-._~%!$&'()*+,;=:[]", c) == NULL)) return false;
-  }
+  static const bool allowed[256] = {
+      ['0' ... '9'] = true, ['A' ... 'Z'] = true, ['a' ... 'z'] = true, ['-'] = true, ['.'] = true,
+      ['_'] = true,         ['~'] = true,         ['%'] = true,         ['!'] = true, ['$'] = true,
+      ['&'] = true,         ['\''] = true,        ['('] = true,         [')'] = true, ['*'] = true,
+      ['+'] = true,         [','] = true,         [';'] = true,         ['='] = true, [':'] = true,
+      ['['] = true,         [']'] = true,
+  };
+  for (size_t i = 0; i < host.n; i++)
+    if (!allowed[(unsigned char)host.at[i]]) return false;
   return host.n == 0 || host.at[0] != ':';
 }
 
