@@ -210,6 +210,28 @@ static void integers_are_ids_too(void **state) {
   client_close(&c);
 }
 
+/* The check of a long body finds the id in one of its slices, and the endpoint gets it after the last. */
+static void the_id_of_a_long_body_is_found(void **state) {
+  (void)state;
+  struct client c;
+  struct bytes body = {0};
+  open_leader(&c);
+  c.budget = 100;
+  bytes_printf(&body, "{\"a\":{\"id\":\"inner\"},\"x\":\"%20000s\",\"\\u0069d\":\"late\",\"y\":\"%20000s\"}",
+               "", "");
+  const char *text = (const char *)body.data;
+  ask(&c, "PUT", ITEMS "/inner", JSON, text);
+  assert_problem(&c, 400, "id_mismatch");
+  ask(&c, "POST", ITEMS, JSON, text);
+  assert_true(c.slices > 1);
+  assert_header(&c, "Location", ITEMS "/late");
+  assert_body(&c, text);
+  ask(&c, "POST", ITEMS "?existing=replace", "Content-Type: application/x-ndjson\r\n", text);
+  assert_non_null(strstr(c.body, "{\"line\":1,\"status\":200,\"id\":\"late\",\"revision\":"));
+  bytes_close(&body);
+  client_close(&c);
+}
+
 static void post_makes_ids_that_sort(void **state) {
   (void)state;
   struct client c;
@@ -445,6 +467,7 @@ UNIT(documents) {
       cmocka_unit_test(ids_are_escaped_where_they_must_be),
       cmocka_unit_test(post_takes_the_id_of_the_body),
       cmocka_unit_test(integers_are_ids_too),
+      cmocka_unit_test(the_id_of_a_long_body_is_found),
       cmocka_unit_test(post_makes_ids_that_sort),
       cmocka_unit_test(prefer_minimal_leaves_the_body_out),
       cmocka_unit_test(a_document_is_measured_with_its_id),
