@@ -17,6 +17,7 @@ struct api *api_new(const struct api_options *options) {
   api->data_bytes_max = options->data_bytes_max;
   api->follower_writes = options->follower_writes;
   api->http = options->http;
+  address_format(&api->http, api->http_text);
   api->host = options->host;
   api->loopback = options->loopback;
   api->has_tls = options->has_tls;
@@ -282,7 +283,7 @@ enum api_place api_place_of(const struct api *api, const struct http_request *re
 
 bool api_refuse_connection(struct api *api, const struct api_view *view, const struct http_request *request,
                            struct bytes *out) {
-  if (field_lists(http_request_header(request, "Accept"), slice_of("text/event-stream"))) return false;
+  if (field_lists(http_request_header(request, HTTP_ACCEPT), slice_of("text/event-stream"))) return false;
   char *member_origin;
   const char *origin = origin_of_page(api, view, request, &member_origin);
   const struct answer a = {.api = api,
@@ -330,6 +331,7 @@ static enum api_action large_body_go_on(struct exchange *x, struct work *work, s
   x->request = l->request;
   x->body = body_text(l->request->body);
   x->checked = &error;
+  x->body_id = json_checker_found(l->checker);
   x->lasts_ms = l->lasts_ms;
   x->creates = l->creates;
   x->route = find_route(x);
@@ -348,7 +350,7 @@ static enum api_action large_body_begin(struct exchange *x) {
   static const struct work_type type = {large_body_go_on, NULL, large_body_release};
   struct large_body *l = memory_zalloc(sizeof *l);
   l->request = http_request_copy(x->request);
-  l->checker = json_checker_new(body_text(l->request->body), x->api->secret);
+  l->checker = body_checker_new(x->api, body_text(l->request->body));
   l->lasts_ms = x->lasts_ms;
   l->creates = x->creates;
   return work_begin(x, &l->work, &type);

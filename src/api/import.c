@@ -163,11 +163,15 @@ struct merge_again {
 
 /* ---- Results ---- */
 
+/* The names are spelled out, since member_name() would escape them anew for each line. */
 static void open_result(struct bytes *out, uint64_t number, int status, struct slice id) {
-  bytes_append_string(out, "{");
-  member_u64(out, "line", number);
-  member_u64(out, "status", (uint64_t)status);
-  if (id.n > 0) member_string(out, "id", id);
+  bytes_append_string(out, "{\"line\":");
+  bytes_append_u64(out, number);
+  bytes_append_string(out, ",\"status\":");
+  bytes_append_u64(out, (uint64_t)status);
+  if (id.n == 0) return;
+  bytes_append_string(out, ",\"id\":");
+  json_append_string(out, id);
 }
 
 static void append_failure(struct bytes *out, uint64_t number, struct slice id, const struct fault *failure) {
@@ -212,7 +216,8 @@ static void append_outcome(struct import *i, const struct import_line *line,
       i->replaced++;
     if (minimal) return;
     open_result(out, line->number, is_new ? 201 : 200, id);
-    member_u64(out, "revision", operation->record->revision);
+    bytes_append_string(out, ",\"revision\":");
+    bytes_append_u64(out, operation->record->revision);
     bytes_append_string(out, "}\n");
     return;
   case STORE_EXISTS:
@@ -338,9 +343,9 @@ static void merge(struct exchange *x, struct import *i, size_t *budget) {
   end_merging(i);
 }
 
-/* Puts a document into the batch, or begins to merge it. `text` is the line as it was sent; `error` is the
- * result of its check. */
-static void take_document(struct exchange *x, struct import *i, struct slice text,
+/* Puts a document into the batch, or begins to merge it. `text` is the line as it was sent; `own_id` and
+ * `error` are the result of its check. */
+static void take_document(struct exchange *x, struct import *i, struct slice text, struct slice own_id,
                           const struct json_error *error) {
   const struct slice json = body_text(text), collection = slice_of_bytes(&i->collection);
   struct new_document document;
@@ -351,7 +356,8 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
     fail(i, (struct slice){0}, &fault);
     return;
   }
-  bool is_taken = new_document_take(x, json_trim(json), collection, (struct slice){0}, &document, &fault);
+  bool is_taken =
+      new_document_take(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &fault);
   document.lasts_ms = i->lasts_ms;
   if (is_taken && i->merges && !document.has_made_id)
     begin_merging(i, document.id, json_trim(json), 0);
@@ -386,11 +392,11 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
   } else if (text.n > BODY_AT_ONCE_BYTES) {
     i->large.n = 0;
     bytes_append_slice(&i->large, text);
-    i->checker = json_checker_new(body_text(slice_of_bytes(&i->large)), x->api->secret);
+    i->checker = body_checker_new(x->api, body_text(slice_of_bytes(&i->large)));
   } else {
     budget_spend(budget, text.n);
-    json_check(json, x->api->secret, &error);
-    take_document(x, i, text, &error);
+    const struct slice own_id = body_check(x->api, json, &error);
+    take_document(x, i, text, own_id, &error);
   }
 }
 
@@ -477,9 +483,10 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
     if (i->checker != NULL) {
       struct json_error error;
       if (json_checker_go_on(i->checker, budget, &error) == JSON_CHECK_MORE) continue;
+      const struct slice own_id = json_checker_found(i->checker);
       json_checker_free(i->checker);
       i->checker = NULL;
-      take_document(x, i, slice_of_bytes(&i->large), &error);
+      take_document(x, i, slice_of_bytes(&i->large), own_id, &error);
       continue;
     }
     if (i->is_merging) {

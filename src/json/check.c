@@ -267,13 +267,14 @@ static void begin_search(struct names *names, uint32_t first) {
   names->hashed = false;
 }
 
-/* Begins to compare two names. False: their lengths differ already. */
-static bool begin_comparing(struct names *names, uint32_t number, uint32_t other) {
+/* Begins to compare two names. False: their lengths or their first bytes differ already. */
+static inline bool begin_comparing(struct names *names, uint32_t number, uint32_t other) {
   const struct name *a = name_at(names, names->first + number), *b = name_at(names, names->first + other);
   const bool escaped = a->escaped || b->escaped;
-  names->compares = escaped || a->n == b->n;
+  if (!escaped && (a->n != b->n || names->text[a->at] != names->text[b->at])) return false;
+  names->compares = true;
   names->pair = (struct pair){names->text + a->at, names->text + b->at, escaped, a->n};
-  return names->compares;
+  return true;
 }
 
 enum pairing {
@@ -375,6 +376,8 @@ struct json_checker {
   size_t units;     /* that this call has taken */
   const char *name; /* the opening quote of the current string, if it is a name; else NULL */
   bool escaped;     /* the current string has an escape */
+  struct slice sought; /* the name of a member of the outermost object; at == NULL: none is sought */
+  const char *found;   /* behind that name in the text; NULL: it has not come */
   struct names names;
   struct open open[JSON_DEPTH_MAX]; /* outermost first */
   size_t depth;
@@ -412,6 +415,17 @@ static const char *run_end(const struct json_checker *c) {
   return c->end - c->at > RUN_BYTES ? c->at + RUN_BYTES : c->end;
 }
 
+/* c->at is the closing quote. */
+static inline enum step end_string(struct json_checker *c) {
+  c->at++;
+  if (c->name == NULL) return STEP_AFTER;
+  const struct slice name = {c->name, (size_t)(c->at - c->name)};
+  push_name(&c->names, name, c->escaped);
+  const bool may_be_sought = c->sought.at != NULL && (c->escaped || name.n - 2 == c->sought.n);
+  if (may_be_sought && c->depth == 1 && name_is(name, c->sought)) c->found = c->at;
+  return STEP_COLON;
+}
+
 /* Checks a string from within: to its closing quote, or to the end of the run. */
 static enum step check_string(struct json_checker *c) {
   const char *at = c->at, *limit = run_end(c);
@@ -433,10 +447,18 @@ static enum step check_string(struct json_checker *c) {
   if (at == c->end) return fail_at(c, at, JSON_SYNTAX, "the string has no end");
   if (at >= limit) return STEP_STRING;
   if (*at != '"') return fail(c, cause);
+  return end_string(c);
+}
+
+/* c->at is the opening quote. Most strings are short and plain, and end here. */
+static inline enum step begin_string(struct json_checker *c, bool is_name) {
+  c->name = is_name ? c->at : NULL;
+  c->escaped = false;
   c->at++;
-  if (c->name == NULL) return STEP_AFTER;
-  push_name(&c->names, (struct slice){c->name, (size_t)(c->at - c->name)}, c->escaped);
-  return STEP_COLON;
+  const char *limit = run_end(c), *at = scan_plain(c->at, limit);
+  c->units += (size_t)(at - c->at) / 16;
+  c->at = at;
+  return at < limit && *at == '"' ? end_string(c) : check_string(c);
 }
 
 /* Checks a number from within the digits of that part. */
@@ -490,10 +512,7 @@ static inline enum step begin_value(struct json_checker *c) {
     c->at++;
     return STEP_FIRST;
   case '"':
-    c->name = NULL;
-    c->escaped = false;
-    c->at++;
-    return check_string(c);
+    return begin_string(c, false);
   case 't':
     return check_word(c, "true", 4);
   case 'f':
@@ -511,10 +530,7 @@ static enum step begin_name(struct json_checker *c) {
   if (!is_next(c, '"')) return fail(c, cause_of_no_name(c->at, c->end, members == 0));
   if (members == JSON_MEMBERS_MAX)
     return fail_at(c, c->at, JSON_TOO_MANY_MEMBERS, "the object has more members than it can have");
-  c->name = c->at;
-  c->escaped = false;
-  c->at++;
-  return check_string(c);
+  return begin_string(c, true);
 }
 
 /* Looks for a name that the object has twice, and drops its names when there is none. */
@@ -612,6 +628,8 @@ static void open_checker(struct json_checker *c, struct slice text, const uint8_
   c->begin = c->at = text.n > 0 ? text.at : nothing;
   c->end = c->begin + text.n;
   c->depth = 0;
+  c->sought = (struct slice){0};
+  c->found = NULL;
   c->error = (struct json_error){JSON_FINE, 0, ""};
   c->names.text = c->begin;
   c->names.seed = c->seed;
@@ -651,6 +669,30 @@ enum json_checking json_checker_go_on(struct json_checker *c, size_t *budget, st
   if (c->step < STEP_RIGHT) return JSON_CHECK_MORE;
   *error = c->error;
   return c->step == STEP_RIGHT ? JSON_CHECK_RIGHT : JSON_CHECK_WRONG;
+}
+
+void json_checker_seek(struct json_checker *c, const char *name) {
+  assert(c->at == c->begin);
+  c->sought = slice_of(name);
+}
+
+struct slice json_checker_found(const struct json_checker *c) {
+  assert(c->step >= STEP_RIGHT);
+  if (c->step == STEP_WRONG || c->found == NULL) return (struct slice){0};
+  const char *colon = scan_white(c->found, c->end), *value = scan_white(colon + 1, c->end);
+  return (struct slice){value, (size_t)(scan_value(value, c->end) - value)};
+}
+
+bool json_check_and_find(struct slice text, const uint8_t seed[JSON_SEED_BYTES], const char *name,
+                         struct slice *value, struct json_error *error) {
+  struct json_checker c;
+  size_t budget = SIZE_MAX;
+  open_checker(&c, text, seed);
+  json_checker_seek(&c, name);
+  const enum json_checking checking = json_checker_go_on(&c, &budget, error);
+  *value = json_checker_found(&c);
+  close_checker(&c);
+  return checking == JSON_CHECK_RIGHT;
 }
 
 bool json_check(struct slice text, const uint8_t seed[JSON_SEED_BYTES], struct json_error *error) {
