@@ -81,6 +81,25 @@ bool disk_image_refused(struct disk *disk) {
   return refused;
 }
 
+/* The records of a load are its first index, as digits. */
+int disk_load(struct disk *disk, struct coracle_raft_position first, size_t bytes_max, struct bytes *loaded,
+              struct disk_fault *fault) {
+  (void)disk;
+  if (bytes_max == 0) return note_fault(fault, CORACLE_EIO);
+  bytes_append_u64(loaded, first.index);
+  return 0;
+}
+
+const char *disk_segment_name(const struct disk *disk) {
+  (void)disk;
+  return NULL;
+}
+
+uint64_t disk_snapshot_index(const struct disk *disk) {
+  (void)disk;
+  return 0;
+}
+
 static void play(bool held, int write_error, int tidy_error) {
   uv_mutex_lock(&played.mutex);
   played.held = held;
@@ -120,6 +139,8 @@ struct scene {
   char why[1024];
   unsigned refused_n; /* how often an image was told to be refused */
   uint64_t sequence;  /* added last */
+  unsigned loads_n;   /* that were told */
+  uint64_t loaded;    /* the first index of the last one; 0: it has failed */
 };
 
 static void on_news(void *argument, const struct disk_news *news) {
@@ -130,6 +151,8 @@ static void on_news(void *argument, const struct disk_news *news) {
   scene->writes = *news->writes;
   snprintf(scene->why, sizeof scene->why, "%s", news->why);
   if (news->image_refused) scene->refused_n++;
+  scene->loads_n += news->has_loaded;
+  if (news->has_loaded && !slice_to_u64(news->loaded, &scene->loaded)) scene->loaded = 0;
 }
 
 static struct scene *begin(void) {
@@ -464,6 +487,33 @@ static void test_any_pace(void **state) {
   end(scene);
 }
 
+static uint64_t load(struct scene *scene, uint64_t index, size_t bytes_max) {
+  const unsigned before = scene->loads_n;
+  disk_thread_load(scene->thread, (struct coracle_raft_position){.term = 1, .index = index}, bytes_max);
+  while (scene->loads_n == before) turn(scene);
+  return scene->loaded;
+}
+
+/* Between batches, on a full disk, and after one that has failed. */
+static void test_each_load_is_told_once(void **state) {
+  (void)state;
+  struct scene *scene = begin();
+  for (uint64_t index = 1; index <= 100; index++) {
+    add_turn(scene, 1);
+    assert_int_equal(load(scene, index, 1), index);
+  }
+  play(false, CORACLE_EFULL, CORACLE_EFULL);
+  add_turn(scene, 1);
+  wait_full(scene, true);
+  assert_int_equal(load(scene, 101, 1), 101);
+  assert_int_equal(load(scene, 102, 0), 0);
+  play(false, 0, 0);
+  add_turn(scene, 1);
+  wait_persisted(scene, scene->sequence);
+  assert_int_equal(scene->loads_n, 102);
+  end(scene);
+}
+
 UNIT(disk_thread) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_what_comes_meanwhile_is_one_batch),
@@ -479,6 +529,7 @@ UNIT(disk_thread) {
       cmocka_unit_test(test_a_failed_write_ends_the_process),
       cmocka_unit_test(test_a_failed_tidying_ends_the_process),
       cmocka_unit_test(test_any_pace),
+      cmocka_unit_test(test_each_load_is_told_once),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
