@@ -155,8 +155,6 @@ MUST_CHECK int segment_read_header(const struct files *, const char *name, struc
 MUST_CHECK int segment_read_frame(const struct files *, int file, const char *name, uint64_t seed,
                                   uint64_t offset, struct bytes *frame, struct slice *records,
                                   struct disk_fault *);
-/* A new entry of an ENTRY record of a known type; the caller owns its reference. */
-struct coracle_raft_entry *log_record_entry(const struct log_record *);
 
 struct log_options {
   struct stamp stamp;

@@ -6,8 +6,6 @@
  * index and term are the same (section 3.5 of the dissertation). */
 #include "disk/internal.h"
 
-#include "base/memory.h"
-
 #include <assert.h>
 #include <inttypes.h>
 
@@ -96,15 +94,4 @@ int disk_load(struct disk *disk, struct coracle_raft_position first, size_t byte
   if (error == CORACLE_EIO) return error;
   disk_fault_set(fault, "%s is damaged at offset %" PRIu64, name, offset);
   return CORACLE_EDAMAGED;
-}
-
-struct coracle_raft_entry **disk_loaded_entries(struct slice loaded, size_t *n) {
-  struct log_record record;
-  *n = 0;
-  for (struct reader r = reader_of(loaded.at, loaded.n); log_record_get(&r, &record);) ++*n;
-  struct coracle_raft_entry **entries = memory_alloc(*n * sizeof(struct coracle_raft_entry *)),
-                            **at = entries;
-  for (struct reader r = reader_of(loaded.at, loaded.n); log_record_get(&r, &record);)
-    *at++ = log_record_entry(&record);
-  return entries;
 }

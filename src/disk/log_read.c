@@ -45,7 +45,7 @@ bool log_record_get(struct reader *r, struct log_record *record) {
   return type == LOG_SNAPSHOT && reader_ok(r) && keep <= 1;
 }
 
-struct coracle_raft_entry *log_record_entry(const struct log_record *record) {
+static struct coracle_raft_entry *log_record_entry(const struct log_record *record) {
   struct coracle_raft_entry *entry =
       coracle_raft_entry_new((enum coracle_raft_entry_type)record->entry_type, record->data.n);
   if (entry == NULL) abort(); /* as base/memory.h does */
@@ -53,6 +53,17 @@ struct coracle_raft_entry *log_record_entry(const struct log_record *record) {
   entry->term = record->term;
   if (record->data.n > 0) memcpy(entry->data, record->data.at, record->data.n);
   return entry;
+}
+
+struct coracle_raft_entry **disk_loaded_entries(struct slice loaded, size_t *n) {
+  struct log_record record;
+  *n = 0;
+  for (struct reader r = reader_of(loaded.at, loaded.n); log_record_get(&r, &record);) ++*n;
+  struct coracle_raft_entry **entries = memory_alloc(*n * sizeof(struct coracle_raft_entry *)),
+                            **at = entries;
+  for (struct reader r = reader_of(loaded.at, loaded.n); log_record_get(&r, &record);)
+    *at++ = log_record_entry(&record);
+  return entries;
 }
 
 /* ---- Frames ---- */
