@@ -12,7 +12,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-program demo build install package everything check test test-clients lint asan tsan coverage mutants model fuzz torture torture-processes \
-  torture-locks torture-once torture-power torture-sim bench-absence bench-abuse bench-backup bench-failover bench-export bench-lists bench-page bench-restart bench-rolling bench-snapshot bench-streams bench-tls bench-tokens bench-turns bench-units format clean
+  torture-locks torture-once torture-power torture-sim bench bench-absence bench-abuse bench-backup bench-failover bench-export bench-lists bench-page bench-restart bench-rolling bench-snapshot bench-streams bench-tls bench-tokens bench-turns bench-units format clean
 
 help:
 	@echo 'make demo            a cluster of three on this machine, shown around; ARGS=--once ends after the tour'
@@ -35,6 +35,7 @@ help:
 	@echo 'make torture-locks   a lock that CLIENTS=50 take in turn while KILLS=20 leaders are lost'
 	@echo 'make torture-power   CUTS=50 power cuts on a mounted ext4; as root'
 	@echo 'make torture-sim     new seeds of the simulator for MINUTES=40'
+	@echo 'make bench           Coracle beside the ceilings, Redis and etcd, in 12 minutes; ARGS=--help lists the options'
 	@echo 'make bench-absence   how soon a node serves again that was cut off, or vanished; as root'
 	@echo 'make bench-abuse     what clients notice while somebody floods a node, or asks it very slowly'
 	@echo 'make bench-backup    how long a million documents take to back up and restore, beside a writer'
@@ -195,6 +196,10 @@ torture-power: everything
 
 torture-sim: everything
 	$(BUILD)/release/coracle-sim --minutes $(MINUTES) --jobs $(JOBS)
+
+bench: $(BUILD)/release/CTestTestfile.cmake
+	cmake --build $(BUILD)/release --target coracle coracle-ceiling
+	python3 -B test/bench/compare.py $(CORACLE) $(BUILD)/release/coracle-ceiling $(ARGS)
 
 bench-abuse: build | setup
 	python3 -B test/bench/abuse.py $(CORACLE) $(ARGS)

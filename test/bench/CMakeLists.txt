@@ -1,4 +1,4 @@
-# Benchmarks of what needs no network: `make bench-snapshot`, `make bench-turns`, `make bench-units`.
+# Benchmarks in C. These need no network: `make bench-snapshot`, `make bench-turns`, `make bench-units`.
 add_executable(coracle-bench-snapshot EXCLUDE_FROM_ALL host.c snapshot.c)
 target_link_libraries(coracle-bench-snapshot PRIVATE Coracle::node Coracle::base)
 coracle_compile(coracle-bench-snapshot)
@@ -16,3 +16,15 @@ add_executable(coracle-bench-units EXCLUDE_FROM_ALL units.c)
 target_link_libraries(coracle-bench-units PRIVATE Coracle::json Coracle::base)
 coracle_compile(coracle-bench-units)
 set_target_properties(coracle-bench-units PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+
+# `make bench`: Coracle beside the ceilings, Redis and etcd.
+add_executable(coracle-ceiling ceiling.c)
+target_link_libraries(coracle-ceiling PRIVATE Coracle::base Llhttp::llhttp PkgConfig::jansson PkgConfig::libuv)
+coracle_compile(coracle-ceiling)
+set_target_properties(coracle-ceiling PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+
+# Shows that the comparison still runs. It judges no figure.
+coracle_test(NAME bench_smoke LABEL bench COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/compare.py
+  $<TARGET_FILE:coracle> $<TARGET_FILE:coracle-ceiling> --without redis,etcd --rounds 1 --seconds 0.05 --connections 4
+  --documents 2000 --few-documents 100 --overwrite-seconds 0.05 --kills 1
+  --only writes,reads,lists,changes,import,overwrite,snapshot,kills)

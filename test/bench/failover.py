@@ -41,8 +41,8 @@ Answer = collections.namedtuple("Answer", "status head body")  # status 0: the c
 class Wire:
     """A connection to a node that is opened when it is needed and stays open. One request at a time."""
 
-    def __init__(self, selector, node):
-        self.selector, self.node = selector, node
+    def __init__(self, selector, node, answer_s=ANSWER_S):
+        self.selector, self.node, self.answer_s = selector, node, answer_s
         self.socket = None
         self.on_answer = None
         self.received = b""
@@ -59,7 +59,7 @@ class Wire:
             head += f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
         self.unsent = head.encode() + b"\r\n" + body
         self.on_answer = on_answer
-        self.deadline = time.perf_counter() + ANSWER_S
+        self.deadline = time.perf_counter() + self.answer_s
         if self.socket is None:
             self._connect()
         else:
@@ -137,10 +137,10 @@ def field(head, name):
 
 
 class Bench:
-    def __init__(self, binary, folder):
-        self.nodes = Cluster(binary, folder, 3).nodes
+    def __init__(self, nodes, write_answer_s=ANSWER_S):
+        self.nodes = nodes
         self.selector = selectors.SelectSelector()  # epoll would round its timeouts up to a millisecond
-        self.writers = {node: Wire(self.selector, node) for node in self.nodes}
+        self.writers = {node: Wire(self.selector, node, write_answer_s) for node in self.nodes}
         self.lookers = {node: Wire(self.selector, node) for node in self.nodes}
         self.targets = list(self.nodes)  # whom the client writes to: the leader, or all that may lead
         self.pause_s = STEADY_S  # after an answer
@@ -242,8 +242,10 @@ class Bench:
 
     # ---- the rounds
 
-    def round(self):
-        """(seconds from the kill to the next accepted write, seconds from the restart to three voters)."""
+    def round(self, signal_number=signal.SIGKILL):
+        """(seconds from the signal to the next accepted write, seconds from the restart to three voters).
+
+        A leader that was only stopped is killed and restarted too, once another one has accepted a write."""
         leader = self.wait_formed()
         self.targets, self.pause_s = [leader], STEADY_S
         self.run_for(random.uniform(*BEFORE_KILL_S))
@@ -251,14 +253,14 @@ class Bench:
         self.connect(survivors)
 
         killed_at = time.perf_counter()
-        os.kill(leader.process.pid, signal.SIGKILL)
+        os.kill(leader.process.pid, signal_number)
         self.targets, self.pause_s = survivors, RETRY_S
         self.run_until("a write is accepted", lambda: self.last[1] in survivors and self.last[0] > killed_at)
         accepted_at, successor = self.last
 
         self.writers[leader].fail()
         self.lookers[leader].fail()
-        leader.process.wait()
+        leader.end()
         self.targets, self.pause_s = [successor], STEADY_S
         restarted_at = time.perf_counter()
         leader.start()
@@ -349,7 +351,7 @@ def main():
         parser.error("--rounds must be at least 1")
     binary = os.path.abspath(options.binary)
     folder = new_folder(binary, "failover")
-    bench = Bench(binary, folder)
+    bench = Bench(Cluster(binary, folder, 3).nodes)
     return conclude(bench.nodes, folder, lambda: measure(bench, options.rounds))
 
 

@@ -12,7 +12,9 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 DOCUMENT_BYTES = 140
 NDJSON = "application/x-ndjson"
@@ -45,14 +47,12 @@ def free_ports(n, kind):
     return ports
 
 
-class Node:
-    def __init__(self, binary, folder, name, port, election):
-        self.folder, self.name, self.port = folder, name, port
+class Process:
+    """A server that logs to a file, and ends with the benchmark."""
+
+    def __init__(self, folder: Path, name: str, port: int, arguments: list[str]) -> None:
+        self.folder, self.name, self.port, self.arguments = folder, name, port, arguments
         self.process = None
-        self.arguments = [
-            binary, "serve", "--election", f"127.0.0.1:{election}", "--http", f"127.0.0.1:{port}",
-            "--name", name, "--data-dir", str(folder / name), "--secret-file", str(folder / "secret"),
-        ]  # fmt: skip
 
     def start(self):
         with open(self.folder / f"{self.name}.log", "ab") as log:
@@ -74,9 +74,27 @@ class Node:
         return "\n".join([f"---- {self.name}", *lines[-LOG_LINES_SHOWN:]])
 
 
-def memory_bytes(node):
+class Node(Process):
+    def __init__(self, binary, folder, name, port, election):
+        arguments = [
+            binary, "serve", "--election", f"127.0.0.1:{election}", "--http", f"127.0.0.1:{port}",
+            "--name", name, "--data-dir", str(folder / name), "--secret-file", str(folder / "secret"),
+        ]  # fmt: skip
+        super().__init__(folder, name, port, arguments)
+
+
+def memory_bytes(node: Process, field: str = "VmRSS") -> int:
+    """Resident memory; with VmHWM, the most that there has been."""
     status = Path(f"/proc/{node.process.pid}/status").read_text()
-    return next(int(line.split()[1]) * 1024 for line in status.splitlines() if line.startswith("VmRSS:"))
+    return next(int(line.split()[1]) * 1024 for line in status.splitlines() if line.startswith(f"{field}:"))
+
+
+def processor_s(node: Process) -> float:
+    """Processor time of all threads, ended ones too. This clock counts nanoseconds; /proc/PID/stat counts ticks."""
+    clock = ctypes.c_int()
+    if LIBC.clock_getcpuclockid(node.process.pid, ctypes.byref(clock)) != 0:
+        raise Failure(f"{node.name} has ended")
+    return time.clock_gettime(clock.value)
 
 
 def identifier(number):
@@ -193,6 +211,21 @@ def new_folder(binary, purpose):
     return folder
 
 
+def wait(what: str, look: Callable[[], Any]) -> Any:
+    """Returns the first true result of look()."""
+    deadline = time.perf_counter() + DEADLINE_S
+    while True:
+        try:
+            found = look()
+        except (OSError, http.client.HTTPException, ValueError, KeyError, TypeError):
+            found = None
+        if found:
+            return found
+        if time.perf_counter() > deadline:
+            raise Failure(f"{what}: not within {DEADLINE_S:.0f} s")
+        time.sleep(POLL_S)
+
+
 class Cluster:
     """Up to three nodes, which are yet to be started."""
 
@@ -204,18 +237,7 @@ class Cluster:
             for name, port in zip("abc"[:size], free_ports(size, socket.SOCK_STREAM))
         ]
 
-    def wait(self, what, look):
-        deadline = time.perf_counter() + DEADLINE_S
-        while True:
-            try:
-                found = look()
-            except (OSError, http.client.HTTPException, ValueError, KeyError, TypeError):
-                found = None
-            if found:
-                return found
-            if time.perf_counter() > deadline:
-                raise Failure(f"{what}: not within {DEADLINE_S:.0f} s")
-            time.sleep(POLL_S)
+    wait = staticmethod(wait)
 
     def wait_formed(self):
         """The leader, when all are voters."""

@@ -1,0 +1,454 @@
+"""The servers that `make bench` compares: how each is started, filled, loaded and followed.
+
+A contestant is a context manager. Its processes run inside the `with`, and nothing is left of them afterwards.
+`abilities` names the measurements that it takes part in."""
+
+import base64
+import http.client
+import json
+import shutil
+import socket
+import subprocess
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from types import TracebackType
+from typing import Any
+
+import failover
+from load import Load, connect, receive_until, redis_benchmark, wrk
+from nodes import (
+    DEADLINE_S, DOCUMENT_BYTES, NDJSON, Cluster, Failure, Process, body_of, curl, free_ports, get, identifier,
+    new_folder, view_of, wait,
+)  # fmt: skip
+
+# The document of reads and writes. It has members of several types, since checking JSON is part of a write.
+DOCUMENT = '{"name":"a thing on a shelf","price":12.5,"left":3,"tags":["a","b"],"note":"' + "x" * 62 + '"}'
+assert len(DOCUMENT) == DOCUMENT_BYTES
+PAGE = 100  # documents in a list
+JSON_HEADER = '{["Content-Type"]="application/json"}'  # in Lua
+
+# The arguments of wrk.format() for each kind of request to Coracle and the ceilings.
+REQUESTS = {
+    "write": f'"PUT", "/v1/collections/b/"..n, {JSON_HEADER}, \'{DOCUMENT}\'',
+    "stale": '"GET", "/v1/collections/b/"..n.."?consistency=stale"',
+    "linearizable": '"GET", "/v1/collections/b/"..n',
+    "list": f'"GET", "/v1/collections/b?limit={PAGE}&after=1"',
+}
+
+# Writes the document with this number, and returns a marker that its event has.
+Change = Callable[[int], bytes]
+
+
+def ask(connection: http.client.HTTPConnection, method: str, path: str, body: str, media_type: str) -> bytes:
+    connection.request(method, path, body.encode(), {"Content-Type": media_type, "Prefer": "return=minimal"})
+    answer = connection.getresponse()
+    content = answer.read()
+    if answer.status // 100 != 2:
+        raise Failure(f"{method} {path} was answered with {answer.status}: {content[:300]!r}")
+    return content
+
+
+def http_to(node: Process) -> closing[http.client.HTTPConnection]:
+    return closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=DEADLINE_S))
+
+
+class Contestant:
+    abilities: frozenset[str] = frozenset()
+    import_share = 1.0  # of the documents that the others import
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.nodes: list[Process] = []
+        self.documents = 1  # that load() cycles through
+
+    def __enter__(self) -> "Contestant":
+        self.folder = self.make_folder()
+        try:
+            self.start()
+        except BaseException as error:
+            self.__exit__(type(error), error, None)
+            raise
+        return self
+
+    def __exit__(self, _type: type | None, error: BaseException | None, _traceback: TracebackType | None) -> None:
+        if isinstance(error, Failure):
+            logs = [node.log_tail() for node in self.nodes if node.process is not None]
+            error.args = ("\n".join([str(error), f"==== {self.name}", *logs]),)
+        for node in self.nodes:
+            node.end()
+        shutil.rmtree(self.folder)
+
+    def make_folder(self) -> Path:
+        return Path(tempfile.mkdtemp(prefix="coracle-bench-"))
+
+    def start(self) -> None:
+        """Returns when the servers take requests."""
+        raise NotImplementedError
+
+    def roles(self, kind: str) -> tuple[Process, list[Process]]:
+        """The process that answers this kind of request, and its followers."""
+        return self.nodes[0], self.nodes[1:]
+
+    def fill(self, documents: int) -> None:
+        """Stores the documents that load() reads and overwrites."""
+        self.documents = documents
+
+    def load(self, kind: str, connections: int, seconds: float) -> Load:
+        return wrk(self.folder, self.roles(kind)[0].port, REQUESTS[kind], self.documents, connections, seconds)
+
+    def settle(self) -> None:
+        """Returns when the followers have everything, so that their work falls into no other measurement."""
+
+
+class Coracle(Contestant):
+    abilities = frozenset({*REQUESTS, "changes", "import", "failover", "coracle"})
+
+    def __init__(self, name: str, binary: str) -> None:
+        super().__init__(name)
+        self.binary = binary
+        self.options: list[str] = []
+
+    def make_folder(self) -> Path:
+        return new_folder(self.binary, "bench")
+
+    def start(self) -> None:
+        self.cluster = Cluster(self.binary, self.folder, 3)
+        self.nodes = self.cluster.nodes
+        for node in self.nodes:
+            node.arguments += self.options
+            node.start()
+        self.cluster.wait_formed()
+
+    def roles(self, kind: str) -> tuple[Process, list[Process]]:
+        leader = self.cluster.wait_formed()
+        return leader, [node for node in self.nodes if node is not leader]
+
+    def fill(self, documents: int) -> None:
+        super().fill(documents)
+        lines = "".join(f'{{"id":"{number}",{DOCUMENT[1:]}\n' for number in range(documents))
+        with http_to(self.roles("write")[0]) as connection:
+            if said := ask(connection, "POST", "/v1/collections/b", lines, NDJSON):
+                raise Failure(f"lines failed: {said[:300]!r}")
+
+    def load(self, kind: str, connections: int, seconds: float) -> Load:
+        term = view_of(self.nodes[0])["term"]
+        load = super().load(kind, connections, seconds)
+        if view_of(self.nodes[0])["term"] != term:
+            raise Failure("the leader changed under load, and wrk takes a redirect for a success")
+        return load
+
+    def settle(self) -> None:
+        commit = view_of(self.roles("write")[0])["commit"]
+        wait(
+            "all nodes are ready and have applied everything",
+            lambda: all(get(node, "/readyz")[0] == 200 and view_of(node)["applied"] >= commit for node in self.nodes),
+        )
+
+    def prepare_import(self, documents: int) -> Callable[[], None]:
+        """Encodes the documents, which is not measured. The returned function sends them."""
+        path = self.folder / "import"
+        with open(path, "w") as lines:
+            lines.writelines(body_of(number, 1) + "\n" for number in range(documents))
+        url = f"http://127.0.0.1:{self.roles('write')[0].port}/v1/collections/d?existing=replace"
+
+        def send() -> None:
+            headers = ["-H", f"Content-Type: {NDJSON}", "-H", "Prefer: return=minimal"]
+            if said := curl("-X", "POST", "-T", str(path), *headers, url):
+                raise Failure(f"lines failed: {said[:300]!r}")
+
+        return send
+
+    @contextmanager
+    def changes(self) -> Iterator[tuple[socket.socket, Change]]:
+        """A stream of changes from a follower, and a function that makes one at the leader."""
+        leader, followers = self.roles("write")
+        with connect(followers[0].port) as stream, http_to(leader) as writer:
+            request = f"GET /v1/changes?collection=c HTTP/1.1\r\nHost: localhost\r\nAccept: {NDJSON}\r\n\r\n"
+            stream.sendall(request.encode())
+            receive_until(stream, b'"position"')
+
+            def change(number: int) -> bytes:
+                ask(writer, "PUT", f"/v1/collections/c/{identifier(number)}", DOCUMENT, "application/json")
+                return identifier(number).encode()
+
+            yield stream, change
+
+    def failover_bench(self) -> failover.Bench:
+        return failover.Bench(self.nodes)
+
+    def snapshot_files(self) -> list[list[str]]:
+        return [sorted(path.name for path in (self.folder / node.name / "snapshot").iterdir()) for node in self.nodes]
+
+
+class Ceiling(Contestant):
+    """Both ceilings of ceiling.c. The read ceiling is one process, so it stands for both kinds of reads."""
+
+    abilities = frozenset({"write", "stale", "linearizable"})
+
+    def __init__(self, binary: str, reserved_mib: int) -> None:
+        super().__init__("ceiling")
+        self.binary, self.reserved_mib = binary, reserved_mib
+
+    def start(self) -> None:
+        ports = dict(zip(("reader", "b", "c", "a"), free_ports(4, socket.SOCK_STREAM)))
+        for name, port in ports.items():
+            file = [str(self.folder / name), str(self.reserved_mib)]
+            if name == "reader":
+                arguments = ["read", str(port)]
+            elif name == "a":
+                arguments = ["lead", str(port), *file, str(ports["b"]), str(ports["c"])]
+            else:
+                arguments = ["follow", str(port), *file]
+            node = Process(self.folder, name, port, [self.binary, *arguments])
+            self.nodes.append(node)
+            node.start()
+            wait("the ceiling listens", lambda node=node: "listening" in node.log_tail())
+
+    def roles(self, kind: str) -> tuple[Process, list[Process]]:
+        reader, *followers, leader = self.nodes
+        return (leader, followers) if kind == "write" else (reader, [])
+
+
+def redis_command(*words: str) -> bytes:
+    return (f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)).encode()
+
+
+class Redis(Contestant):
+    """A primary and two replicas, each with `appendfsync always`. The primary does not wait for the replicas."""
+
+    abilities = frozenset({"write", "stale", "changes", "import"})
+    programs = ("redis-server", "redis-benchmark")
+    packages = "redis-server redis-tools"
+    PIPELINE = 1000  # commands of an import in one piece; two pieces are under way
+
+    def __init__(self) -> None:
+        super().__init__("Redis")
+        self.rates: dict[tuple[str, int], float] = {}  # the last one for each kind and number of connections
+
+    @staticmethod
+    def version() -> str:
+        return subprocess.check_output(["redis-server", "--version"], text=True).split("v=")[1].split()[0]
+
+    def start(self) -> None:
+        ports = free_ports(3, socket.SOCK_STREAM)
+        for name, port in zip("abc", ports):
+            (self.folder / name).mkdir()
+            arguments = [
+                "redis-server", "--bind", "127.0.0.1", "--port", str(port), "--dir", str(self.folder / name),
+                "--appendonly", "yes", "--appendfsync", "always", "--save", "", "--repl-diskless-sync-delay", "0",
+                *(["--replicaof", "127.0.0.1", str(ports[0])] if self.nodes else []),
+            ]  # fmt: skip
+            self.nodes.append(Process(self.folder, name, port, arguments))
+            self.nodes[-1].start()
+            wait("Redis answers", lambda: self.info(self.nodes[-1]))
+        self.settle()
+
+    def info(self, node: Process) -> dict[str, str]:
+        with connect(node.port) as connection:
+            connection.sendall(redis_command("INFO", "persistence", "replication") + redis_command("PING"))
+            lines = receive_until(connection, b"PONG").decode().splitlines()
+        return dict(line.split(":", 1) for line in lines if ":" in line)
+
+    def settle(self) -> None:
+        offset = int(self.info(self.nodes[0])["master_repl_offset"])
+
+        def is_settled(info: dict[str, str]) -> bool:
+            is_rewriting = info["aof_rewrite_in_progress"] != "0" or info["aof_rewrite_scheduled"] != "0"
+            is_linked = info.get("master_link_status", "up") == "up"
+            return is_linked and not is_rewriting and int(info["master_repl_offset"]) >= offset
+
+        wait("the replicas have everything", lambda: all(is_settled(self.info(node)) for node in self.nodes))
+
+    @staticmethod
+    def expect_ok(connection: socket.socket, commands: int) -> None:
+        expected = b"+OK\r\n" * commands
+        while expected:
+            piece = connection.recv(len(expected))
+            if not piece or not expected.startswith(piece):
+                raise Failure(f"Redis refused a command: {piece[:300]!r}")
+            expected = expected[len(piece):]
+
+    def prepare_pipeline(self, commands: list[bytes]) -> Callable[[], None]:
+        pieces = [commands[at:at + self.PIPELINE] for at in range(0, len(commands), self.PIPELINE)]
+        joined = [(b"".join(piece), len(piece)) for piece in pieces]
+
+        def send() -> None:
+            with connect(self.nodes[0].port) as connection:
+                due = 0
+                for piece, count in joined:
+                    connection.sendall(piece)
+                    self.expect_ok(connection, due)
+                    due = count
+                self.expect_ok(connection, due)
+
+        return send
+
+    def fill(self, documents: int) -> None:
+        super().fill(documents)
+        self.prepare_pipeline([redis_command("SET", f"b:{number:012}", DOCUMENT) for number in range(documents)])()
+
+    def load(self, kind: str, connections: int, seconds: float) -> Load:
+        """redis-benchmark takes a count and no duration. The count comes from the last rate."""
+        command = ["SET", "b:__rand_int__", DOCUMENT] if kind == "write" else ["GET", "b:__rand_int__"]
+        requests = int(self.rates.get((kind, connections), 0) * seconds)
+        load = redis_benchmark(
+            self.nodes[0].port, command, self.documents, connections, max(requests, 200 + 20 * connections)
+        )
+        self.rates[kind, connections] = load.requests / load.seconds
+        return load
+
+    def prepare_import(self, documents: int) -> Callable[[], None]:
+        return self.prepare_pipeline([redis_command("SET", identifier(n), body_of(n, 1)) for n in range(documents)])
+
+    @contextmanager
+    def changes(self) -> Iterator[tuple[socket.socket, Change]]:
+        """Keyspace notifications name the key, and do not carry the document."""
+        with connect(self.nodes[1].port) as stream, connect(self.nodes[0].port) as writer:
+            stream.sendall(redis_command("CONFIG", "SET", "notify-keyspace-events", "E$"))
+            self.expect_ok(stream, 1)
+            stream.sendall(redis_command("SUBSCRIBE", "__keyevent@0__:set"))
+            receive_until(stream, b":1\r\n")
+
+            def change(number: int) -> bytes:
+                writer.sendall(redis_command("SET", f"c:{identifier(number)}", DOCUMENT))
+                self.expect_ok(writer, 1)
+                return identifier(number).encode()
+
+            yield stream, change
+
+
+def base64_of(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+def etcd_put(key: str, value: str) -> dict[str, str]:
+    return {"key": base64_of(key), "value": base64_of(value)}
+
+
+class Etcd(Contestant):
+    """Three members with default options, asked through their JSON gateway, which is slower than gRPC."""
+
+    abilities = frozenset({*REQUESTS, "changes", "import", "failover"})
+    programs = ("etcd",)
+    packages = "etcd-server"
+    import_share = 0.1  # all of them would take minutes
+    TRANSACTION = 128  # puts; etcd's default limit
+    # Letters and digits are base64 as they are, so Lua needs no encoder for a key.
+    KEY = "bbbb%08d"
+
+    def __init__(self) -> None:
+        super().__init__("etcd")
+
+    @staticmethod
+    def version() -> str:
+        return subprocess.check_output(["etcd", "--version"], text=True).split()[2]
+
+    def start(self) -> None:
+        ports = free_ports(6, socket.SOCK_STREAM)
+        peers = {name: f"http://127.0.0.1:{port}" for name, port in zip("abc", ports[3:])}
+        for (name, peer), port in zip(peers.items(), ports):
+            url = f"http://127.0.0.1:{port}"
+            arguments = [
+                "etcd", "--name", name, "--data-dir", str(self.folder / name),
+                "--listen-client-urls", url, "--advertise-client-urls", url,
+                "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+                "--initial-cluster", ",".join(f"{member}={address}" for member, address in peers.items()),
+            ]  # fmt: skip
+            self.nodes.append(Process(self.folder, name, port, arguments))
+            self.nodes[-1].start()
+        self.roles("write")
+
+    @staticmethod
+    def status(node: Process) -> dict[str, Any]:
+        with http_to(node) as connection:
+            try:
+                return json.loads(ask(connection, "POST", "/v3/maintenance/status", "{}", "application/json"))
+            except Failure:
+                return {}  # it is still starting
+
+    def roles(self, kind: str) -> tuple[Process, list[Process]]:
+        def look() -> Process | None:
+            statuses = {node: self.status(node) for node in self.nodes}
+            (leader,) = {status["leader"] for status in statuses.values()}
+            return next((node for node in self.nodes if statuses[node]["header"]["member_id"] == leader), None)
+
+        leader = wait("etcd has a leader", look)
+        return leader, [node for node in self.nodes if node is not leader]
+
+    def settle(self) -> None:
+        wait("etcd has applied everything", lambda: len({self.status(n)["raftAppliedIndex"] for n in self.nodes}) == 1)
+
+    def prepare_transactions(self, puts: list[dict[str, str]]) -> Callable[[], None]:
+        leader = self.roles("write")[0]
+        bodies = [
+            json.dumps({"success": [{"request_put": put} for put in puts[at:at + self.TRANSACTION]]})
+            for at in range(0, len(puts), self.TRANSACTION)
+        ]
+
+        def send() -> None:
+            with http_to(leader) as connection:
+                for body in bodies:
+                    ask(connection, "POST", "/v3/kv/txn", body, "application/json")
+
+        return send
+
+    def fill(self, documents: int) -> None:
+        super().fill(documents)
+        self.prepare_transactions([{"key": self.KEY % n, "value": base64_of(DOCUMENT)} for n in range(documents)])()
+
+    def load(self, kind: str, connections: int, seconds: float) -> Load:
+        path, body = {
+            "write": ("put", {"key": self.KEY, "value": base64_of(DOCUMENT)}),
+            "stale": ("range", {"key": self.KEY, "serializable": True}),
+            "linearizable": ("range", {"key": self.KEY}),
+            # With a limit in place of an end, etcd would walk all keys to count them.
+            "list": ("range", {"key": self.KEY % 0, "range_end": self.KEY % PAGE}),
+        }[kind]
+        request = f"\"POST\", \"/v3/kv/{path}\", {JSON_HEADER}, string.format('{json.dumps(body)}', n)"
+        return wrk(self.folder, self.roles(kind)[0].port, request, self.documents, connections, seconds)
+
+    def prepare_import(self, documents: int) -> Callable[[], None]:
+        return self.prepare_transactions([etcd_put(identifier(n), body_of(n, 1)) for n in range(documents)])
+
+    @contextmanager
+    def changes(self) -> Iterator[tuple[socket.socket, Change]]:
+        leader, followers = self.roles("write")
+        with connect(followers[0].port) as stream, http_to(leader) as writer:
+            body = json.dumps({"create_request": {"key": base64_of("c:"), "range_end": base64_of("c;")}})
+            head = f"POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n"
+            stream.sendall((head + body).encode())
+            receive_until(stream, b'"created"')
+
+            def change(number: int) -> bytes:
+                put = etcd_put(f"c:{identifier(number)}", DOCUMENT)
+                ask(writer, "POST", "/v3/kv/put", json.dumps(put), "application/json")
+                return put["key"].encode()
+
+            yield stream, change
+
+    def failover_bench(self) -> failover.Bench:
+        return EtcdFailover(self)
+
+
+class EtcdFailover(failover.Bench):
+    # A follower forwards a write to the lost leader and waits seconds for it. So the client gives up early.
+    WRITE_ANSWER_S = 0.05
+
+    def __init__(self, etcd: Etcd) -> None:
+        super().__init__(etcd.nodes, self.WRITE_ANSWER_S)
+        self.etcd = etcd
+
+    def write(self, node: Process) -> None:
+        self.written += 1
+        key = f"w{self.written:08}"
+        body = json.dumps(etcd_put(key, DOCUMENT)).encode()
+        self.writers[node].request("POST", "/v3/kv/put", body, lambda answer: self.on_written(node, key, body, answer))
+
+    def wait_formed(self) -> Process:
+        return self.etcd.roles("write")[0]
+
+    def missing(self) -> list[str]:
+        """Only Coracle's writes are checked."""
+        return []
