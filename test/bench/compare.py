@@ -141,7 +141,6 @@ class Run:
             with self.contestants("import")[number] as contestant:
                 documents = math.ceil(self.options.documents * contestant.import_share)
                 send = contestant.prepare_import(documents)
-                os.sync()  # else the disk would still be busy with the file that was just prepared
 
                 def timed() -> Load:
                     begin = time.perf_counter()
@@ -184,7 +183,6 @@ class Run:
                 filled.add(coracle)
                 coracle.settle()
                 wait("no snapshot is under way", lambda: not is_taking_snapshot(coracle.snapshot_files()))
-                os.sync()
                 self.write_through_snapshot(coracle)
 
     def write_through_snapshot(self, coracle: Coracle) -> None:
@@ -240,7 +238,6 @@ class Run:
             for coracle in coracles:
                 coracle.prepare_import(self.options.documents)()
                 coracle.settle()
-            os.sync()
             self.lose_leaders(coracles, {report.kills_row(self.options): signal.SIGKILL}, self.options.kills)
 
 

@@ -6,10 +6,12 @@ A contestant is a context manager. Its processes run inside the `with`, and noth
 import base64
 import http.client
 import json
+import os
 import shutil
 import socket
 import subprocess
 import tempfile
+import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -20,7 +22,7 @@ import failover
 from load import Load, connect, receive_until, redis_benchmark, wrk
 from nodes import (
     DEADLINE_S, DOCUMENT_BYTES, NDJSON, Cluster, Failure, Process, body_of, curl, free_ports, get, identifier,
-    new_folder, view_of, wait,
+    new_folder, processor_s, view_of, wait,
 )  # fmt: skip
 
 # The document of reads and writes. It has members of several types, since checking JSON is part of a write.
@@ -151,6 +153,8 @@ class Coracle(Contestant):
         path = self.folder / "import"
         with open(path, "w") as lines:
             lines.writelines(body_of(number, 1) + "\n" for number in range(documents))
+            lines.flush()
+            os.fsync(lines.fileno())  # else the kernel would write it during a measurement
         url = f"http://127.0.0.1:{self.roles('write')[0].port}/v1/collections/d?existing=replace"
 
         def send() -> None:
@@ -334,6 +338,7 @@ class Etcd(Contestant):
     programs = ("etcd",)
     packages = "etcd-server"
     import_share = 0.1  # all of them would take minutes
+    IDLE_S = 0.02  # a pause in which idle members use little of a core
     TRANSACTION = 128  # puts; etcd's default limit
     # Letters and digits are base64 as they are, so Lua needs no encoder for a key.
     KEY = "bbbb%08d"
@@ -379,6 +384,13 @@ class Etcd(Contestant):
 
     def settle(self) -> None:
         wait("etcd has applied everything", lambda: len({self.status(n)["raftAppliedIndex"] for n in self.nodes}) == 1)
+
+        def is_idle() -> bool:
+            before_s = sum(map(processor_s, self.nodes))
+            time.sleep(self.IDLE_S)
+            return sum(map(processor_s, self.nodes)) - before_s < self.IDLE_S / 5
+
+        wait("etcd is done with the requests that wrk abandoned", is_idle)
 
     def prepare_transactions(self, puts: list[dict[str, str]]) -> Callable[[], None]:
         leader = self.roles("write")[0]

@@ -25,7 +25,7 @@ import socket
 import sys
 import time
 
-from nodes import Cluster, Failure, conclude, new_folder
+from nodes import Cluster, Failure, Process, conclude, new_folder
 
 STEADY_S = 0.005  # between writes while there is a leader
 RETRY_S = 0.0002  # between a refusal and the next try at the same node, after the kill
@@ -41,7 +41,7 @@ Answer = collections.namedtuple("Answer", "status head body")  # status 0: the c
 class Wire:
     """A connection to a node that is opened when it is needed and stays open. One request at a time."""
 
-    def __init__(self, selector, node, answer_s=ANSWER_S):
+    def __init__(self, selector: selectors.BaseSelector, node: Process, answer_s: float = ANSWER_S) -> None:
         self.selector, self.node, self.answer_s = selector, node, answer_s
         self.socket = None
         self.on_answer = None
@@ -137,7 +137,7 @@ def field(head, name):
 
 
 class Bench:
-    def __init__(self, nodes, write_answer_s=ANSWER_S):
+    def __init__(self, nodes: list[Process], write_answer_s: float = ANSWER_S) -> None:
         self.nodes = nodes
         self.selector = selectors.SelectSelector()  # epoll would round its timeouts up to a millisecond
         self.writers = {node: Wire(self.selector, node, write_answer_s) for node in self.nodes}
@@ -242,7 +242,7 @@ class Bench:
 
     # ---- the rounds
 
-    def round(self, signal_number=signal.SIGKILL):
+    def round(self, signal_number: int = signal.SIGKILL) -> tuple[float, float]:
         """(seconds from the signal to the next accepted write, seconds from the restart to three voters).
 
         A leader that was only stopped is killed and restarted too, once another one has accepted a write."""

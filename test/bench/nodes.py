@@ -75,7 +75,7 @@ class Process:
 
 
 class Node(Process):
-    def __init__(self, binary, folder, name, port, election):
+    def __init__(self, binary: str, folder: Path, name: str, port: int, election: int) -> None:
         arguments = [
             binary, "serve", "--election", f"127.0.0.1:{election}", "--http", f"127.0.0.1:{port}",
             "--name", name, "--data-dir", str(folder / name), "--secret-file", str(folder / "secret"),
