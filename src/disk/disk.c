@@ -275,6 +275,11 @@ int disk_tidy(struct disk *disk, struct disk_fault *fault) {
   return error;
 }
 
+int disk_load(struct disk *disk, struct coracle_raft_position first, size_t bytes_max, struct bytes *loaded,
+              struct disk_fault *fault) {
+  return log_load(disk->log, first, bytes_max, loaded, fault);
+}
+
 void disk_free(struct disk *disk) {
   if (disk == NULL) return;
   if (disk->commit_state == COMMIT_OPEN) disk->files->close(disk->files->context, disk->commit_file);

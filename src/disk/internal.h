@@ -263,6 +263,9 @@ uint64_t log_number(const struct log *);
 MUST_CHECK int log_remove(struct log *, uint64_t index, size_t kept, struct disk_fault *);
 /* Notes a record of the frame at that offset of the newest segment, so that its entry can be found again. */
 void log_mark(struct log *, const struct log_record *, uint64_t offset);
+/* As disk_load(). */
+MUST_CHECK int log_load(const struct log *, struct coracle_raft_position first, size_t bytes_max,
+                        struct bytes *loaded, struct disk_fault *);
 /* Makes the spare if there is none. CORACLE_EFULL, CORACLE_EIO. */
 MUST_CHECK int log_make_spare(struct log *, struct disk_fault *);
 /* Removes the spare, for something that needs its room now. False: there was none. */

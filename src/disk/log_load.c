@@ -57,9 +57,8 @@ static bool take_records(struct slice records, struct coracle_raft_position *nex
   return true;
 }
 
-int disk_load(struct disk *disk, struct coracle_raft_position first, size_t bytes_max, struct bytes *loaded,
-              struct disk_fault *fault) {
-  const struct log *log = disk->log;
+int log_load(const struct log *log, struct coracle_raft_position first, size_t bytes_max,
+             struct bytes *loaded, struct disk_fault *fault) {
   const struct log_mark *mark = mark_before(log, first.index);
   struct coracle_raft_position next = first;
   struct bytes frame = {0};
