@@ -44,6 +44,51 @@ void memory_keep_released(void) {
 #endif
 }
 
+/* ---- Huge pages ---- */
+
+enum {
+  SMALL_PAGE_BYTES = 4096,
+  HUGE_ORDER = 9, /* a huge page is 2^9 small ones */
+  HUGE_BYTES = SMALL_PAGE_BYTES << HUGE_ORDER,
+  /* Free huge pages that do not count: the kernel keeps a 256th of all memory for devices, and other
+   * processes may take some at the same moment. */
+  SPARE_SHARE = 128,
+  SPARE_HUGE_PAGES = 16,
+  ZONE_LINE_BYTES_MAX = 256,
+};
+
+uint64_t memory_free_huge_pages(const char *buddyinfo) {
+  char line[ZONE_LINE_BYTES_MAX];
+  unsigned long blocks;
+  uint64_t pages = 0;
+  FILE *file = fopen(buddyinfo, "re");
+  if (file == NULL) return 0;
+  /* A line is "Node 0, zone Normal" and the free blocks of each order. */
+  while (fgets(line, sizeof line, file) != NULL) {
+    int at = 0, n;
+    sscanf(line, "Node %*u, zone %*s%n", &at);
+    for (int order = 0; sscanf(line + at, "%lu%n", &blocks, &n) == 1; order++, at += n)
+      if (order >= HUGE_ORDER) pages += (uint64_t)blocks << (order - HUGE_ORDER);
+  }
+  fclose(file);
+  return pages;
+}
+
+/* Asks for one huge page at addresses that were never used, and returns whether they have memory now.
+ *
+ * A kernel that has none free would compact memory in the fault, while the loop stands still. So none is
+ * asked for then. The advice holds for this one fault only: else khugepaged would later fill the spans that
+ * were given back. */
+static bool take_huge_page(uint8_t *at) {
+  const uint64_t spare = ((uint64_t)sysconf(_SC_PHYS_PAGES) >> HUGE_ORDER) / SPARE_SHARE + SPARE_HUGE_PAGES;
+  if (memory_free_huge_pages("/proc/buddyinfo") <= spare) return false;
+  if (madvise(at, HUGE_BYTES, MADV_HUGEPAGE) != 0) return false; /* the kernel has no such thing */
+  /* The kernel may give small pages all the same. Each is touched, so that the bytes are counted right. */
+  for (size_t i = 0; i < HUGE_BYTES; i += SMALL_PAGE_BYTES) ((volatile uint8_t *)at)[i] = 0;
+  madvise(at, HUGE_BYTES, MADV_NOHUGEPAGE);
+  return true;
+}
+
 /* ---- Slots ---- */
 
 /* Sizes go up in steps of a sixteenth, so that 3 % are lost on average; the small ones in steps of 8
@@ -54,6 +99,10 @@ enum {
   STEPS = 16,
   SMALL_BYTES_MAX = 8 * STEPS,
   SIZES = 9 * STEPS, /* up to SLOTS_BYTES_MAX */
+  /* A span in a huge page has all its memory at once. So only documents get such spans, when there are many,
+   * and only those sizes that have filled some spans already. */
+  HUGE_FROM_BYTES = 16 * 1024 * 1024,
+  HUGE_FROM_SPANS = 4,
 };
 
 struct slot {
@@ -66,14 +115,28 @@ struct span {
   uint32_t slot_bytes;
   uint32_t slots;
   uint32_t used;
-  uint32_t touched; /* slots that were ever used: the memory of the others was never asked for */
+  uint32_t touched; /* slots that were ever used: the memory of the others was never asked for ... */
+  bool is_huge;     /* ... unless the span came as a part of a huge page */
 };                  /* the first slot comes behind it */
 
+/* Addresses that are reserved, and were never used. */
+struct reserve {
+  uint8_t *at, *end;
+  bool is_huge; /* `at` lies in a huge page */
+};
+
+/* The spans of one kind and size. */
+struct spans {
+  struct span *with_room;
+  size_t n; /* with those that are full */
+};
+
 static struct {
-  struct span *with_room[SLOTS_KINDS][SIZES];
-  struct span *empty;               /* only the page with its head still has memory */
-  uint8_t *reserved, *reserved_end; /* never used */
-  uint64_t used_bytes, touched_bytes;
+  struct spans spans[SLOTS_KINDS][SIZES];
+  struct span *empty;         /* only the page with its head still has memory */
+  struct reserve small, huge; /* by the pages that are wanted there */
+  uint64_t used_bytes[SLOTS_KINDS];
+  uint64_t touched_bytes; /* of slots that were ever used, and of huge pages */
 } slots;
 
 /* Sanitizers watch malloc and not slots. */
@@ -122,46 +185,75 @@ static void take_out(struct span **list, struct span *span) {
   *(span->previous != NULL ? &span->previous->next : list) = span->next;
 }
 
+static void reserve_more(struct reserve *reserve) {
+  uint8_t *at = mmap(NULL, RESERVED_BYTES + HUGE_BYTES, PROT_READ | PROT_WRITE,
+                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+  if (at == MAP_FAILED) {
+    fprintf(stderr, "coracle: out of memory for documents\n");
+    abort();
+  }
+  madvise(at, RESERVED_BYTES + HUGE_BYTES, MADV_NOHUGEPAGE); /* some kernels give them unasked */
+  reserve->at = at + (HUGE_BYTES - (uintptr_t)at % HUGE_BYTES) % HUGE_BYTES;
+  reserve->end = reserve->at + RESERVED_BYTES;
+}
+
 /* Takes an empty span, or the next one of the addresses reserved; reserves more where there are none. */
-static struct span *new_span(uint32_t slot_bytes) {
+static struct span *new_span(uint32_t slot_bytes, bool wants_huge) {
   struct span *span = slots.empty;
+  bool is_huge = false;
   if (span != NULL) {
     slots.empty = span->next;
   } else {
-    if (slots.reserved == slots.reserved_end) {
-      uint8_t *at = mmap(NULL, RESERVED_BYTES + SPAN_BYTES, PROT_READ | PROT_WRITE,
-                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-      if (at == MAP_FAILED) {
-        fprintf(stderr, "coracle: out of memory for documents\n");
-        abort();
-      }
-      slots.reserved = at + (SPAN_BYTES - (uintptr_t)at % SPAN_BYTES) % SPAN_BYTES;
-      slots.reserved_end = slots.reserved + RESERVED_BYTES;
+    struct reserve *reserve = wants_huge ? &slots.huge : &slots.small;
+    if (reserve->at == reserve->end) reserve_more(reserve);
+    if (wants_huge && (uintptr_t)reserve->at % HUGE_BYTES == 0) {
+      reserve->is_huge = take_huge_page(reserve->at);
+      if (reserve->is_huge) slots.touched_bytes += HUGE_BYTES;
     }
-    span = (struct span *)(void *)slots.reserved;
-    slots.reserved += SPAN_BYTES;
+    span = (struct span *)(void *)reserve->at;
+    is_huge = reserve->is_huge;
+    reserve->at += SPAN_BYTES;
   }
-  *span =
-      (struct span){.slot_bytes = slot_bytes, .slots = (uint32_t)((SPAN_BYTES - sizeof *span) / slot_bytes)};
+  *span = (struct span){.slot_bytes = slot_bytes,
+                        .slots = (uint32_t)((SPAN_BYTES - sizeof *span) / slot_bytes),
+                        .is_huge = is_huge};
   return span;
+}
+
+/* Gives the memory of an empty span back to the system, but for the page with its head. */
+static void give_back(struct span *span) {
+  const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+  uint8_t *rest = (uint8_t *)span + page;
+  slots.touched_bytes -= span->is_huge ? SPAN_BYTES : (uint64_t)span->touched * span->slot_bytes;
+  /* MADV_FREE splits a huge page. MADV_DONTNEED alone would make the process look smaller, while the kernel
+   * keeps the whole page until it runs out of memory. */
+  if (span->is_huge) madvise(rest, page, MADV_FREE);
+  madvise(rest, SPAN_BYTES - page, MADV_DONTNEED);
+  span->next = slots.empty;
+  slots.empty = span;
 }
 
 void *slots_alloc(enum slots_kind kind, size_t bytes) {
   uint32_t slot_bytes;
   assert(is_owner());
   if (WATCHED || bytes > SLOTS_BYTES_MAX) return memory_alloc(bytes);
-  struct span **list = &slots.with_room[kind][size_of(bytes, &slot_bytes)];
-  if (*list == NULL) put_in(list, new_span(slot_bytes));
-  struct span *span = *list;
+  struct spans *spans = &slots.spans[kind][size_of(bytes, &slot_bytes)];
+  if (spans->with_room == NULL) {
+    const bool wants_huge =
+        kind == SLOTS_DOCUMENTS && slots.used_bytes[kind] >= HUGE_FROM_BYTES && spans->n >= HUGE_FROM_SPANS;
+    put_in(&spans->with_room, new_span(slot_bytes, wants_huge));
+    spans->n++;
+  }
+  struct span *span = spans->with_room;
   struct slot *slot = span->released;
   if (slot != NULL) {
     span->released = slot->next;
   } else {
     slot = (struct slot *)(void *)((uint8_t *)(span + 1) + (size_t)span->touched++ * slot_bytes);
-    slots.touched_bytes += slot_bytes;
+    if (!span->is_huge) slots.touched_bytes += slot_bytes;
   }
-  if (++span->used == span->slots) take_out(list, span);
-  slots.used_bytes += slot_bytes;
+  if (++span->used == span->slots) take_out(&spans->with_room, span);
+  slots.used_bytes[kind] += slot_bytes;
   return slot;
 }
 
@@ -172,31 +264,28 @@ void slots_free(enum slots_kind kind, void *p, size_t bytes) {
     free(p);
     return;
   }
-  struct span **list = &slots.with_room[kind][size_of(bytes, &slot_bytes)];
+  struct spans *spans = &slots.spans[kind][size_of(bytes, &slot_bytes)];
   struct span *span = (struct span *)(void *)((uint8_t *)p - (uintptr_t)p % SPAN_BYTES);
   struct slot *slot = p;
   assert(span->slot_bytes == slot_bytes && span->used > 0);
-  if (span->used == span->slots) put_in(list, span);
+  if (span->used == span->slots) put_in(&spans->with_room, span);
   slot->next = span->released;
   span->released = slot;
   span->used--;
-  slots.used_bytes -= slot_bytes;
+  slots.used_bytes[kind] -= slot_bytes;
 
   /* The last span with room is kept when it is empty, so that one document that comes and goes costs no calls
-   * of the system. Of any other only the page with its head keeps its memory. */
+   * of the system. */
   if (span->used > 0 || (span->next == NULL && span->previous == NULL)) return;
-  take_out(list, span);
-  const size_t page = (size_t)sysconf(_SC_PAGESIZE);
-  slots.touched_bytes -= (uint64_t)span->touched * span->slot_bytes;
-  madvise((uint8_t *)span + page, SPAN_BYTES - page, MADV_DONTNEED);
-  span->next = slots.empty;
-  slots.empty = span;
+  take_out(&spans->with_room, span);
+  spans->n--;
+  give_back(span);
 }
 
 uint64_t slots_used_bytes(void) {
-  return slots.used_bytes;
+  return slots.used_bytes[SLOTS_DOCUMENTS] + slots.used_bytes[SLOTS_LOG];
 }
 
 uint64_t slots_free_bytes(void) {
-  return slots.touched_bytes - slots.used_bytes;
+  return slots.touched_bytes - slots_used_bytes();
 }

@@ -24,12 +24,19 @@ __attribute__((malloc, returns_nonnull)) char *memory_strndup(const char *s, siz
 enum { MEMORY_KEPT_BYTES = 32 * 1024 * 1024 };
 void memory_keep_released(void);
 
+/* The number of huge pages that the kernel can give without compacting memory, by a file like
+ * /proc/buddyinfo; 0 if there is no such file. */
+uint64_t memory_free_huge_pages(const char *buddyinfo);
+
 /* ---- Slots: memory for documents and for the log, which are very many pieces of a few sizes ----
  *
  * Pieces of about one size lie together in spans of their own. A span that is empty goes back to the system
  * at once, so after a drop the process has only the memory that its documents need; malloc(3) would keep the
  * rest, or take seconds to look for it. Documents and log lie apart: when a snapshot releases log entries, no
  * holes are left among the documents.
+ *
+ * Documents beyond the first 16 MiB lie in huge pages, as long as the kernel has some free. That saves page
+ * faults and misses of the TLB. Spans that were given back are used again first, with small pages.
  *
  * Slots are for one thread of the process, the first that allocates: a call from any other ends it
  * (asserted). */

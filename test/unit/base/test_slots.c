@@ -1,5 +1,5 @@
 /* Goal: pieces of all sizes keep what was written to them while others come and go in any order; what is used
- * is counted; and memory that is released goes back to the system. */
+ * is counted; and memory that is released goes back to the system, also from huge pages. */
 #include "base/memory.h"
 
 #include "base/random.h"
@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -77,23 +78,27 @@ static unsigned long resident(void) {
   return pages;
 }
 
+/* Sanitizers watch malloc, so all pieces come from there; and they keep what is released. */
+static bool is_watched(void) {
+  const uint64_t used = slots_used_bytes();
+  void *piece = slots_alloc(SLOTS_DOCUMENTS, 1);
+  const bool is_counted = slots_used_bytes() > used;
+  slots_free(SLOTS_DOCUMENTS, piece, 1);
+  return !is_counted;
+}
+
 /* 64 MiB in pieces of a kibibyte, released as they came, but for a few that stay. */
 static void goes_back(void **state) {
   enum { N = 65536, BYTES = 1024, KEPT_EVERY = 4096, PAGES = N / 4 };
   static uint8_t *pieces[N];
   (void)state;
   const uint64_t used = slots_used_bytes();
-  if (used == 0) {
-    void *piece = slots_alloc(SLOTS_DOCUMENTS, 1);
-    const bool is_watched = slots_used_bytes() == 0; /* by a sanitizer, which keeps what is released */
-    slots_free(SLOTS_DOCUMENTS, piece, 1);
-    if (is_watched) skip();
-  }
+  if (is_watched()) skip();
   const unsigned long before = resident();
   const uint64_t free_before = slots_free_bytes();
   for (size_t i = 0; i < N; i++) memset(pieces[i] = slots_alloc(SLOTS_DOCUMENTS, BYTES), 1, BYTES);
   assert_true(slots_used_bytes() - used == (uint64_t)N * BYTES);
-  assert_true(resident() >= before + PAGES);
+  assert_true(resident() + free_before / 4096 >= before + PAGES); /* what was free is used first */
   for (size_t i = 0; i < N; i++)
     if (i % KEPT_EVERY != 0) slots_free(SLOTS_DOCUMENTS, pieces[i], BYTES);
   assert_true(resident() < before + PAGES / 8);
@@ -101,6 +106,103 @@ static void goes_back(void **state) {
   for (size_t i = 0; i < N; i += KEPT_EVERY) slots_free(SLOTS_DOCUMENTS, pieces[i], BYTES);
   assert_true(slots_used_bytes() == used);
 }
+
+/* ---- Huge pages ---- */
+
+enum { MIB = 1024 * 1024 };
+
+struct mappings {
+  uint64_t own_bytes, huge_bytes; /* resident */
+  bool is_advised;                /* khugepaged may fill the holes of one */
+};
+
+static struct mappings read_mappings(void) {
+  struct mappings all = {0};
+  char line[512];
+  unsigned long kib;
+  FILE *file = fopen("/proc/self/smaps", "re");
+  assert_non_null(file);
+  while (fgets(line, sizeof line, file) != NULL) {
+    if (sscanf(line, "Anonymous: %lu", &kib) == 1) all.own_bytes += 1024 * kib;
+    if (sscanf(line, "AnonHugePages: %lu", &kib) == 1) all.huge_bytes += 1024 * kib;
+    if (strncmp(line, "VmFlags:", 8) == 0 && strstr(line, " hg") != NULL) all.is_advised = true;
+  }
+  fclose(file);
+  return all;
+}
+
+/* Adds pieces of a kibibyte to a list that runs through them. */
+static void **add_pieces(void **list, enum slots_kind kind, size_t mebibytes) {
+  for (size_t i = 0; i < mebibytes * 1024; i++) {
+    void **piece = memset(slots_alloc(kind, 1024), 1, 1024);
+    *piece = list;
+    list = piece;
+  }
+  return list;
+}
+
+static void free_pieces(void **list, enum slots_kind kind) {
+  for (void **next; list != NULL; list = next) {
+    next = *list;
+    slots_free(kind, list, 1024);
+  }
+}
+
+/* The slots have counted as many bytes as the process has grown by, but for the heads of spans. */
+static void check_count(uint64_t counted_before, uint64_t own_before) {
+  const uint64_t counted = slots_used_bytes() + slots_free_bytes() - counted_before;
+  assert_in_range(read_mappings().own_bytes - own_before + MIB, counted + MIB / 2, counted + 2 * MIB);
+}
+
+/* This runs first: spans that other tests have given back would be used again, with small pages. Whether huge
+ * pages come at all is up to the machine. */
+static void huge_pages_are_for_many_documents(void **state) {
+  (void)state;
+  if (is_watched()) skip();
+  const struct mappings before = read_mappings();
+  const uint64_t counted = slots_used_bytes() + slots_free_bytes();
+  void **log = add_pieces(NULL, SLOTS_LOG, 20), **documents = add_pieces(NULL, SLOTS_DOCUMENTS, 15);
+  assert_true(read_mappings().huge_bytes == before.huge_bytes);
+  for (int i = 0; i < 8; i++) {
+    documents = add_pieces(documents, SLOTS_DOCUMENTS, 1);
+    check_count(counted, before.own_bytes);
+  }
+  const struct mappings many = read_mappings();
+  assert_false(many.is_advised);
+
+  void *rare[64]; /* sizes of one piece each */
+  for (size_t i = 0; i < 64; i++) rare[i] = slots_alloc(SLOTS_DOCUMENTS, 8 * (i + 1));
+  assert_true(read_mappings().own_bytes < many.own_bytes + MIB);
+  for (size_t i = 0; i < 64; i++) slots_free(SLOTS_DOCUMENTS, rare[i], 8 * (i + 1));
+
+  assert_int_equal(prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0), 0); /* they are asked for, and do not come */
+  documents = add_pieces(documents, SLOTS_DOCUMENTS, 6);
+  assert_int_equal(prctl(PR_SET_THP_DISABLE, 0, 0, 0, 0), 0);
+  check_count(counted, before.own_bytes);
+
+  free_pieces(documents, SLOTS_DOCUMENTS);
+  free_pieces(log, SLOTS_LOG);
+  /* The unused rest of the last huge page stays, with less than 2 MiB. */
+  assert_true(read_mappings().own_bytes < before.own_bytes + 4 * (uint64_t)MIB);
+  assert_true(slots_free_bytes() < counted + 3 * (uint64_t)MIB);
+}
+
+static void free_huge_pages_are_counted(void **state) {
+  static const char text[] = "Node 0, zone      DMA   0   0   0   0   0   0   0   0   1   1   3 \n"
+                             "Node 0, zone   Normal 900 800 700 600 500 400 300 200 100   0   0 \n"
+                             "something else 1 1 1 1 1 1 1 1 1 1 1\n"
+                             "Node 1, zone   Normal   9   9   9   9   9   9   9   9   9  20 100 \n";
+  char path[] = "/tmp/coracle-buddyinfo-XXXXXX";
+  (void)state;
+  const int file = mkstemp(path);
+  assert_int_equal(write(file, text, sizeof text - 1), sizeof text - 1);
+  close(file);
+  assert_int_equal(memory_free_huge_pages(path), 1 + 2 * 3 + 20 + 2 * 100);
+  unlink(path);
+  assert_int_equal(memory_free_huge_pages(path), 0);
+}
+
+/* ---- Threads ---- */
 
 static void *allocate(void *argument) {
   (void)argument;
@@ -126,6 +228,8 @@ static void another_thread_ends_the_process(void **state) {
 
 UNIT(slots) {
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(huge_pages_are_for_many_documents),
+      cmocka_unit_test(free_huge_pages_are_counted),
       cmocka_unit_test(in_any_order),
       cmocka_unit_test(sizes_up_to_the_greatest),
       cmocka_unit_test(goes_back),
