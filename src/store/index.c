@@ -29,9 +29,17 @@ struct index_node {
   struct index_child children[]; /* ENTRIES_MAX in an inner node; a leaf is allocated without them */
 };
 
+static size_t node_bytes(uint16_t height) {
+  return sizeof(struct index_node) + (height > 0 ? ENTRIES_MAX * sizeof(struct index_child) : 0);
+}
+
+static void free_node(struct index_node *node) {
+  slots_free(SLOTS_DOCUMENTS, node, node_bytes(node->height));
+}
+
+/* Nodes lie with the documents: they share their huge pages, and go back to the system as they do. */
 static struct index_node *new_node(uint16_t height) {
-  size_t children = height > 0 ? ENTRIES_MAX : 0;
-  struct index_node *node = memory_alloc(sizeof *node + children * sizeof node->children[0]);
+  struct index_node *node = slots_alloc(SLOTS_DOCUMENTS, node_bytes(height));
   node->references = 1;
   node->n = 0;
   node->height = height;
@@ -90,7 +98,7 @@ static bool node_unref_some(struct index_node *node, size_t *records) {
       --*records;
     }
   }
-  free(node);
+  free_node(node);
   return true;
 }
 
@@ -339,7 +347,7 @@ static void merge(struct index_node *node, size_t i) {
   struct index_node *left = own(&node->children[i].node), *right = own(&node->children[i + 1].node);
   move_entries(left, left->n, right, 0, right->n);
   left->n = (uint16_t)(left->n + right->n);
-  free(right);
+  free_node(right);
   close_entry(node, i + 1);
   set_child(node, i, left);
 }
@@ -357,7 +365,7 @@ static void remove_below(struct index_node *node, struct store_record *record, c
   struct index_node *child = own(&node->children[i].node);
   remove_below(child, record, key);
   if (child->n == 0) {
-    free(child);
+    free_node(child);
     close_entry(node, i);
   } else {
     set_child(node, i, child);
@@ -374,7 +382,7 @@ void index_remove(struct index *index, struct store_record *record) {
   while (index->root->height > 0 && index->root->n == 1) {
     struct index_node *root = index->root;
     index->root = root->children[0].node;
-    free(root);
+    free_node(root);
   }
   if (index->root->n == 0) index_close(index);
 }
