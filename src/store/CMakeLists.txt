@@ -6,5 +6,6 @@ coracle_room(store
   index.c
   member_index.c
   store.c
+  table.c
   view.c)
 target_link_libraries(coracle_store PUBLIC Coracle::base Coracle::json PRIVATE PkgConfig::libsodium PkgConfig::libxxhash)

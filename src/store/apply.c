@@ -14,7 +14,7 @@
 /* A PUT or DELETE, and the store's decision about it. */
 struct step {
   struct command command;
-  uint32_t hash;                /* of (collection, id) */
+  uint64_t hash;                /* of (collection, id) */
   struct store_record *current; /* borrowed; NULL: there is none */
   enum store_outcome outcome;   /* if it is carried out now */
 };
@@ -62,7 +62,7 @@ static struct store_record *carry_out(struct store *store, const struct step *st
   case STORE_DELETED:
     if (!collection_is_tokens(c->collection))
       deletions_add(&store->deletions, revision, c->collection, c->id);
-    store_remove(store, step->current);
+    store_remove(store, step->hash, step->current);
     return NULL;
   case STORE_EXISTS:
   case STORE_PRECONDITION_FAILED:
@@ -79,7 +79,6 @@ static struct store_record *carry_out(struct store *store, const struct step *st
 
   struct store_record *r = record_new(c->collection.n, c->id.n, c->body.n, expires_ms != 0);
   r->revision = revision;
-  r->hash = step->hash;
   memcpy(r->data, c->collection.at, c->collection.n);
   memcpy(r->data + c->collection.n, c->id.at, c->id.n);
   memcpy(r->data + c->collection.n + c->id.n, c->body.at, c->body.n);
@@ -87,9 +86,9 @@ static struct store_record *carry_out(struct store *store, const struct step *st
     write_uint((uint8_t *)r->data + record_bytes(r) - EXPIRY_BYTES, expires_ms, EXPIRY_BYTES);
   store_record_ref(r); /* one for the store, one for the result */
   if (step->current != NULL)
-    store_replace(store, step->current, r);
+    store_replace(store, step->hash, step->current, r);
   else
-    store_insert(store, r);
+    store_insert(store, step->hash, r);
   return r;
 }
 

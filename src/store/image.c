@@ -171,12 +171,7 @@ size_t image_encoder_read(struct image_encoder *e, uint64_t offset, uint8_t *out
 
 /* ---- Reading ---- */
 
-enum {
-  /* The table gets room for so many times the records that came, up to the number that is announced. So it is
-   * large while there is little in it that would have to move, and a false announcement costs little. */
-  RESERVED_TIMES = 16,
-  INDEXES_BYTES_MAX = STORE_INDEXES_MAX * (2 + COLLECTION_BYTES_MAX + MEMBER_BYTES_MAX),
-};
+enum { INDEXES_BYTES_MAX = STORE_INDEXES_MAX * (2 + COLLECTION_BYTES_MAX + MEMBER_BYTES_MAX) };
 
 /* An image may come byte by byte. The header, the head of a record and a key are gathered in a small buffer.
  * The data of a record goes straight to its place. */
@@ -273,10 +268,7 @@ static int end_record(struct image_decoder *d) {
     if (order > 0 || (order == 0 && slice_compare(store_record_id(d->last), id) >= 0))
       return CORACLE_EMALFORMED;
   }
-  const uint64_t room = RESERVED_TIMES * (store_documents(d->store) + 1);
-  table_reserve(&d->store->table, room < d->documents ? room : d->documents);
-  d->record->hash = table_hash(&d->store->table, collection, id);
-  store_insert(d->store, d->record);
+  store_insert(d->store, table_hash(&d->store->table, collection, id), d->record);
   d->last = d->record;
   d->record = NULL;
   return 0;

@@ -2,7 +2,8 @@
  *
  *   command.c       log entries: encoding, decoding, the rules for names
  *   apply.c         carries commands out; the idempotency keys and deletions that it remembers
- *   store.c         the documents: records, the hash table, changes, reading, dropping
+ *   store.c         the documents: records, changes, reading, dropping
+ *   table.c         the hash table that finds a record
  *   index.c         the tree in which records lie in order
  *   member_index.c  indexes on members: such trees with the values of a member
  *   expiring.c      the clock, and such a tree in the order of time
@@ -23,7 +24,7 @@ enum {
   EXPIRY_BYTES = 8,        /* of the time, behind the body of a record and in an image */
 };
 
-/* A new record with one reference, which the caller owns. The caller fills in revision, hash and data. */
+/* A new record with one reference, which the caller owns. The caller fills in revision and data. */
 struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t body_bytes, bool expires);
 /* The length of the data: collection + id + body, and the time if the document expires. */
 uint64_t record_bytes(const struct store_record *);
@@ -37,53 +38,55 @@ void state_hash_subtract(struct state_hash *, struct state_hash part);
 /* The part of a key, an index or the clock, from its bytes in an image. */
 struct state_hash state_hash_of(const void *data, size_t n);
 
-/* ---- The hash table (store.c) ---- */
+/* ---- The hash table (table.c) ---- */
 
-/* The table finds a record by (collection, id). It uses linear hashing with chains (Litwin 1980; in memory as
- * in Larson, "Dynamic hash tables", CACM 31(4), 1988).
+/* The table finds a record by (collection, id). It keeps 16 bits of the hash beside each pointer. So growing
+ * reads no record, and a search seldom reads another than the one that it finds: once in 67 searches for each
+ * million records. That takes 11.5 to 14.3 bytes a record while the table grows, and nothing inside the
+ * record.
  *
- * The table grows and shrinks by one bucket at a time. A new bucket takes records from one other, told apart
- * by one more bit of their hash. So there is never a second table, and never a stall, however many documents
- * there are. The longest pause of a change is: one split (about one record; the longest chain at worst, which
- * a keyed hash keeps near ten for a million records), a new segment of 8 KiB to clear once in 1024 growths,
- * and a copy of the segment directory each time that doubles (8 KiB for a million records).
+ * The table has a fixed number of parts, chosen by other bits of the hash. Each part grows and shrinks by
+ * itself. So the longest pause of a change is to move a thousandth of the pointers: some 10 microseconds for
+ * each million records. The hash is keyed, so clients cannot fill one part, nor one stretch of it.
  *
  * The table borrows its records: the tree of documents owns a reference to each. So a record is removed from
  * here first. */
-enum {
-  TABLE_SEGMENT_BUCKETS = 1024,
-  TABLE_BUCKETS_MIN = TABLE_SEGMENT_BUCKETS, /* a power of two */
+enum { TABLE_PARTS = 1024 };
+
+/* All zero is an empty part. */
+struct table_part {
+  struct table_entry *entries; /* owned */
+  uint32_t places;             /* in `entries` */
+  uint32_t records;            /* fewer than places, if there are any: a search ends at a free one */
 };
 
-struct table_segment {
-  struct store_record *buckets[TABLE_SEGMENT_BUCKETS]; /* heads of chains through store_record.next */
+/* Packed, since padding would take another 6 bytes a record. */
+struct __attribute__((packed)) table_entry {
+  uint16_t hash;               /* its low bits */
+  struct store_record *record; /* NULL: the place is free */
 };
 
 struct table {
   uint8_t hash_key[STORE_HASH_KEY_BYTES];
-  struct table_segment **segments; /* the buckets in order; owned */
-  size_t segments_max;             /* places in `segments` */
-  size_t buckets;                  /* in use */
-  size_t level; /* a power of two; level <= buckets <= 2 * level: bucket b + level was split off b */
   uint64_t records;
+  struct table_part parts[TABLE_PARTS];
 };
 
 void table_init(struct table *, const uint8_t hash_key[STORE_HASH_KEY_BYTES]);
-/* Takes constant time, but for one step in 1024 buckets: it touches no record. */
+/* Takes one step for each part: it touches no record. */
 void table_close(struct table *);
-/* The hash for the functions below, and for store_record.hash. Lengths are at most those of command.h. */
-uint32_t table_hash(const struct table *, struct slice collection, struct slice id);
+/* The hash for the functions below. Lengths are at most those of command.h. */
+uint64_t table_hash(const struct table *, struct slice collection, struct slice id);
 /* NULL when there is none. */
-struct store_record *table_find(const struct table *, uint32_t hash, struct slice collection,
+struct store_record *table_find(const struct table *, uint64_t hash, struct slice collection,
                                 struct slice id);
-/* Grows the table for so many records. The fewer there are already, the less has to move. */
-void table_reserve(struct table *, uint64_t records);
 /* The record's (collection, id) must not be in the table. */
-void table_insert(struct table *, struct store_record *);
+void table_insert(struct table *, uint64_t hash, struct store_record *);
 /* Puts a record in the place of one with the same (collection, id). */
-void table_replace(struct table *, struct store_record *old, struct store_record *record);
+void table_replace(struct table *, uint64_t hash, const struct store_record *old,
+                   struct store_record *record);
 /* The record must be in the table. */
-void table_remove(struct table *, struct store_record *);
+void table_remove(struct table *, uint64_t hash, const struct store_record *);
 
 /* ---- The tree (index.c) ---- */
 
@@ -288,11 +291,12 @@ struct store_view {
   uint64_t clock_ms;
 };
 
-/* Adds a record whose (collection, id) is not there yet, and whose hash is set; takes over the reference. */
-void store_insert(struct store *, struct store_record *);
+/* Adds a record whose (collection, id) is not there yet; takes over the reference. Here and below, `hash` is
+ * table_hash() of the record. */
+void store_insert(struct store *, uint64_t hash, struct store_record *);
 /* Puts a record in the place of one with the same (collection, id); takes over the reference. */
-void store_replace(struct store *, struct store_record *old, struct store_record *record);
-void store_remove(struct store *, struct store_record *);
+void store_replace(struct store *, uint64_t hash, struct store_record *old, struct store_record *record);
+void store_remove(struct store *, uint64_t hash, struct store_record *);
 /* Begins to drop a collection. The store is busy from now on, if the collection has documents. */
 void store_drop(struct store *, struct slice collection);
 /* As index_run_after(), without the documents of a collection that is being dropped, and without tokens. */

@@ -5,7 +5,6 @@
 #include "base/memory.h"
 
 #include <assert.h>
-#include <sodium.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -40,11 +39,13 @@ struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t
   struct store_record *r = slots_alloc(SLOTS_DOCUMENTS, offsetof(struct store_record, data) + data_bytes);
   assert(collection_bytes <= UINT8_MAX && id_bytes <= DOCUMENT_ID_BYTES_MAX);
   assert(body_bytes <= UINT32_MAX);
-  *r = (struct store_record){.references = 1,
-                             .body_bytes = (uint32_t)body_bytes,
-                             .collection_bytes = (uint8_t)collection_bytes,
-                             .expires = expires,
-                             .id_bytes = (uint16_t)id_bytes};
+  /* Field by field: the padding at the end of the struct may lie behind a short record. */
+  r->revision = 0;
+  r->references = 1;
+  r->body_bytes = (uint32_t)body_bytes;
+  r->collection_bytes = (uint8_t)collection_bytes;
+  r->expires = expires;
+  r->id_bytes = (uint16_t)id_bytes;
   return r;
 }
 
@@ -102,139 +103,6 @@ void state_hash_subtract(struct state_hash *sum, struct state_hash part) {
   sum->low -= part.low;
 }
 
-/* ---- The hash table ---- */
-
-/* No more buckets than the 32 bits of hash in a record can tell apart; beyond that, chains grow longer. */
-static const size_t TABLE_BUCKETS_MAX = (size_t)1 << 31;
-
-_Static_assert((int)STORE_HASH_KEY_BYTES == (int)crypto_shorthash_KEYBYTES, "the key of SipHash-2-4");
-_Static_assert(COLLECTION_BYTES_MAX <= UINT8_MAX, "table_hash() writes the length in one byte");
-
-static void add_segment(struct table *t) {
-  size_t n = t->buckets / TABLE_SEGMENT_BUCKETS;
-  if (n == t->segments_max) {
-    t->segments_max = n > 0 ? 2 * n : 16;
-    t->segments = memory_realloc(t->segments, t->segments_max * sizeof *t->segments);
-  }
-  t->segments[n] = memory_zalloc(sizeof *t->segments[n]);
-}
-
-void table_init(struct table *t, const uint8_t hash_key[STORE_HASH_KEY_BYTES]) {
-  *t = (struct table){0};
-  memcpy(t->hash_key, hash_key, STORE_HASH_KEY_BYTES);
-  add_segment(t);
-  t->buckets = t->level = TABLE_BUCKETS_MIN;
-}
-
-void table_close(struct table *t) {
-  for (size_t i = 0; i < t->buckets; i += TABLE_SEGMENT_BUCKETS) free(t->segments[i / TABLE_SEGMENT_BUCKETS]);
-  free(t->segments);
-  *t = (struct table){0};
-}
-
-uint32_t table_hash(const struct table *t, struct slice collection, struct slice id) {
-  /* The length in front tells ("ab", "c") from ("a", "bc"). */
-  uint8_t input[1 + COLLECTION_BYTES_MAX + DOCUMENT_ID_BYTES_MAX], hash[crypto_shorthash_BYTES];
-  uint32_t low;
-
-  assert(collection.n <= COLLECTION_BYTES_MAX && id.n <= DOCUMENT_ID_BYTES_MAX);
-  input[0] = (uint8_t)collection.n;
-  if (collection.n > 0) memcpy(input + 1, collection.at, collection.n);
-  if (id.n > 0) memcpy(input + 1 + collection.n, id.at, id.n);
-  crypto_shorthash(hash, input, 1 + collection.n + id.n, t->hash_key);
-  memcpy(&low, hash, sizeof low);
-  return low;
-}
-
-static struct store_record **bucket_at(const struct table *t, size_t bucket) {
-  return &t->segments[bucket / TABLE_SEGMENT_BUCKETS]->buckets[bucket % TABLE_SEGMENT_BUCKETS];
-}
-
-/* The low bits of a hash give its bucket: one bit more, if the bucket with that bit exists already. */
-static struct store_record **bucket_of(const struct table *t, uint32_t hash) {
-  size_t bucket = hash & (2 * t->level - 1);
-  if (bucket >= t->buckets) bucket -= t->level;
-  return bucket_at(t, bucket);
-}
-
-struct store_record *table_find(const struct table *t, uint32_t hash, struct slice collection,
-                                struct slice id) {
-  struct store_record *record = *bucket_of(t, hash);
-  while (record != NULL && !(record->hash == hash && slice_equal(store_record_id(record), id) &&
-                             slice_equal(store_record_collection(record), collection)))
-    record = record->next;
-  return record;
-}
-
-/* Adds one bucket. It takes those records with the deciding bit from the bucket that held both kinds so far.
- */
-static void grow(struct table *t) {
-  if (t->buckets % TABLE_SEGMENT_BUCKETS == 0) add_segment(t);
-  if (t->buckets == 2 * t->level) t->level = t->buckets;
-
-  struct store_record **from = bucket_at(t, t->buckets - t->level), **to = bucket_at(t, t->buckets);
-  while (*from != NULL) {
-    struct store_record *record = *from;
-    if ((record->hash & t->level) == 0) {
-      from = &record->next;
-      continue;
-    }
-    *from = record->next;
-    record->next = *to;
-    *to = record;
-  }
-  t->buckets++;
-}
-
-void table_reserve(struct table *t, uint64_t records) {
-  while (t->buckets < records && t->buckets < TABLE_BUCKETS_MAX) grow(t);
-}
-
-void table_insert(struct table *t, struct store_record *record) {
-  struct store_record **bucket = bucket_of(t, record->hash);
-  record->next = *bucket;
-  *bucket = record;
-  t->records++;
-  if (t->records > t->buckets && t->buckets < TABLE_BUCKETS_MAX) grow(t);
-}
-
-/* The pointer in its chain that points to the record. */
-static struct store_record **place_of(const struct table *t, const struct store_record *record) {
-  struct store_record **place = bucket_of(t, record->hash);
-  while (*place != record) {
-    assert(*place != NULL);
-    place = &(*place)->next;
-  }
-  return place;
-}
-
-void table_replace(struct table *t, struct store_record *old, struct store_record *record) {
-  struct store_record **place = place_of(t, old);
-  assert(record->hash == old->hash);
-  record->next = old->next;
-  *place = record;
-  old->next = NULL;
-}
-
-void table_remove(struct table *t, struct store_record *record) {
-  struct store_record **place = place_of(t, record);
-  *place = record->next;
-  record->next = NULL;
-  t->records--;
-
-  /* The table shrinks at half of the load at which it grows, so that it does not flutter at the limit: by two
-   * buckets at most. Each gives its records back to the bucket from which it was split. */
-  while (t->records < t->buckets / 2 && t->buckets > TABLE_BUCKETS_MIN) {
-    t->buckets--;
-    struct store_record **last = bucket_at(t, t->buckets), **end = bucket_at(t, t->buckets - t->level);
-    while (*end != NULL) end = &(*end)->next;
-    *end = *last;
-    *last = NULL;
-    if (t->buckets == t->level && t->level > TABLE_BUCKETS_MIN) t->level /= 2;
-    if (t->buckets % TABLE_SEGMENT_BUCKETS == 0) free(t->segments[t->buckets / TABLE_SEGMENT_BUCKETS]);
-  }
-}
-
 /* ---- Changing documents ---- */
 
 /* Adds the part of a record to the hash of the state, or takes it away. */
@@ -245,8 +113,8 @@ static void hash_record(struct store *store, const struct store_record *record,
   if (collection_is_tokens(store_record_collection(record))) change(&store->tokens_hash, part);
 }
 
-void store_insert(struct store *store, struct store_record *record) {
-  table_insert(&store->table, record);
+void store_insert(struct store *store, uint64_t hash, struct store_record *record) {
+  table_insert(&store->table, hash, record);
   index_insert(&store->index, record);
   member_indexes_change(&store->indexes, NULL, record);
   expiring_change(&store->expiring, NULL, record);
@@ -254,24 +122,25 @@ void store_insert(struct store *store, struct store_record *record) {
   hash_record(store, record, state_hash_add);
 }
 
-void store_replace(struct store *store, struct store_record *old, struct store_record *record) {
+void store_replace(struct store *store, uint64_t hash, struct store_record *old,
+                   struct store_record *record) {
   store->bytes += record_bytes(record) - record_bytes(old);
   store->outdated_bytes += record_bytes(old);
   hash_record(store, old, state_hash_subtract);
   hash_record(store, record, state_hash_add);
   member_indexes_change(&store->indexes, old, record);
   expiring_change(&store->expiring, old, record);
-  table_replace(&store->table, old, record);
+  table_replace(&store->table, hash, old, record);
   index_replace(&store->index, old, record);
 }
 
-void store_remove(struct store *store, struct store_record *old) {
+void store_remove(struct store *store, uint64_t hash, struct store_record *old) {
   store->bytes -= record_bytes(old);
   store->outdated_bytes += record_bytes(old);
   hash_record(store, old, state_hash_subtract);
   member_indexes_change(&store->indexes, old, NULL);
   expiring_change(&store->expiring, old, NULL);
-  table_remove(&store->table, old);
+  table_remove(&store->table, hash, old);
   index_remove(&store->index, old);
 }
 
@@ -304,7 +173,7 @@ bool store_go_on(struct store *store, size_t documents) {
       return true;
     }
     done += 1 + record->expires + record_bytes(record) / BYTES_LIKE_ONE_DOCUMENT;
-    store_remove(store, record);
+    store_remove(store, table_hash(&store->table, collection, store_record_id(record)), record);
   } while (done < documents);
   return false;
 }

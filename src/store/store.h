@@ -20,11 +20,9 @@ struct store;
 /* ---- Documents ---- */
 
 struct store_record {
-  uint64_t revision;         /* log index of the entry that last changed the document */
-  struct store_record *next; /* private to the store: the next record of its bucket */
-  uint32_t hash;             /* private to the store: of (collection, id) under the store's key */
-  uint32_t references;       /* changed only by store_record_ref() and store_record_unref() */
-  uint32_t body_bytes;       /* length of the document */
+  uint64_t revision;   /* log index of the entry that last changed the document */
+  uint32_t references; /* changed only by store_record_ref() and store_record_unref() */
+  uint32_t body_bytes; /* length of the document */
   uint8_t collection_bytes;
   bool expires; /* the time when it expires follows the body */
   uint16_t id_bytes;

@@ -1,5 +1,5 @@
-/* Goal: the hash table finds what is in it and nothing else while it grows and shrinks, does so a bucket or
- * two at a time (that is what bounds the pause of a write), spreads by its key, and gives back what it does
+/* Goal: the hash table finds what is in it and nothing else while it grows and shrinks, does so one small
+ * part at a time (that is what bounds the pause of a write), spreads by its key, and gives back what it does
  * not need. */
 #include "store/internal.h"
 
@@ -14,15 +14,28 @@ enum { RECORDS = 30000 };
 
 static const uint8_t hash_key[STORE_HASH_KEY_BYTES] = "the table's key";
 
-static struct store_record *new_record(const struct table *t, size_t i) {
+static struct store_record *new_record(size_t i) {
   char id[24];
   int n = snprintf(id, sizeof id, "%zu", i);
   struct store_record *record = record_new(1, (size_t)n, 0, false);
   record->revision = i;
   record->data[0] = 'c';
   memcpy(record->data + 1, id, (size_t)n);
-  record->hash = table_hash(t, store_record_collection(record), store_record_id(record));
   return record;
+}
+
+static uint64_t hash_of(const struct table *t, const struct store_record *record) {
+  return table_hash(t, store_record_collection(record), store_record_id(record));
+}
+
+static void add(struct table *t, size_t i) {
+  struct store_record *record = new_record(i);
+  table_insert(t, hash_of(t, record), record);
+}
+
+static void take(struct table *t, struct store_record *record) {
+  table_remove(t, hash_of(t, record), record);
+  store_record_unref(record);
 }
 
 static struct store_record *find(const struct table *t, size_t i) {
@@ -47,42 +60,49 @@ static void check(const struct table *t, size_t first, size_t end) {
 static void close_with_records(struct table *t) {
   for (size_t i = 0; i < RECORDS; i++) {
     struct store_record *record = find(t, i);
-    if (record == NULL) continue;
-    table_remove(t, record);
-    store_record_unref(record);
+    if (record != NULL) take(t, record);
   }
   assert_int_equal(t->records, 0);
   table_close(t);
 }
 
+static size_t places(const struct table *t) {
+  size_t n = 0;
+  for (size_t i = 0; i < TABLE_PARTS; i++) n += t->parts[i].places;
+  return n;
+}
+
 static void grows_and_shrinks_step_by_step(void **state) {
+  enum { STEP_MAX = 32, EMPTY_PLACES = 8 * TABLE_PARTS };
   (void)state;
   struct table t;
   table_init(&t, hash_key);
+  assert_int_equal(places(&t), 0);
   for (int round = 0; round < 2; round++) {
+    size_t before = places(&t);
     for (size_t i = 0; i < RECORDS; i++) {
-      size_t before = t.buckets;
-      table_insert(&t, new_record(&t, i));
-      assert_true(t.buckets >= t.records && t.buckets - before <= 1);
+      add(&t, i);
+      const size_t now = places(&t);
+      assert_true(now > t.records && now - before <= STEP_MAX && now <= t.records * 10 / 7 + EMPTY_PLACES);
+      before = now;
       if (i % 5000 == 1500) check(&t, 0, i + 1);
     }
     check(&t, 0, RECORDS);
+    assert_true(before * sizeof(struct table_entry) <= 15 * (size_t)RECORDS);
     for (size_t i = 0; i < RECORDS; i++) {
-      size_t before = t.buckets;
-      struct store_record *record = find(&t, i);
-      table_remove(&t, record);
-      store_record_unref(record);
-      assert_true(before - t.buckets <= 2);
-      assert_true(t.buckets == TABLE_BUCKETS_MIN || t.buckets <= 2 * t.records + 1);
+      take(&t, find(&t, i));
+      const size_t now = places(&t);
+      assert_true(before - now <= STEP_MAX && now <= 2 * t.records + EMPTY_PLACES);
+      before = now;
       if (i % 5000 == 1500) check(&t, i + 1, RECORDS);
     }
     check(&t, 0, 0);
-    assert_int_equal(t.buckets, TABLE_BUCKETS_MIN);
+    assert_int_equal(before, EMPTY_PLACES);
   }
   close_with_records(&t);
 }
 
-/* To and fro over every size at which a bucket, a segment or a level comes or goes. */
+/* To and fro over the sizes at which parts grow and shrink. */
 static void flutters_nowhere(void **state) {
   (void)state;
   struct table t;
@@ -92,11 +112,9 @@ static void flutters_nowhere(void **state) {
   for (int i = 0; i < 60000; i++) {
     bool growing = i / 15000 % 2 == 0;
     if (end < RECORDS && random_below(&random, 10) < (growing ? 7 : 2)) {
-      table_insert(&t, new_record(&t, end++));
+      add(&t, end++);
     } else if (first < end) {
-      struct store_record *record = find(&t, first++);
-      table_remove(&t, record);
-      store_record_unref(record);
+      take(&t, find(&t, first++));
     }
     if (i % 6000 == 0) check(&t, first, end);
   }
@@ -104,14 +122,14 @@ static void flutters_nowhere(void **state) {
   close_with_records(&t);
 }
 
-static void replaces_within_chains(void **state) {
+static void replaces_in_place(void **state) {
   (void)state;
   struct table t;
   table_init(&t, hash_key);
-  for (size_t i = 0; i < 5000; i++) table_insert(&t, new_record(&t, i));
+  for (size_t i = 0; i < 5000; i++) add(&t, i);
   for (size_t i = 0; i < 5000; i++) {
-    struct store_record *old = find(&t, i), *record = new_record(&t, i);
-    table_replace(&t, old, record);
+    struct store_record *old = find(&t, i), *record = new_record(i);
+    table_replace(&t, hash_of(&t, old), old, record);
     store_record_unref(old);
     assert_ptr_equal(find(&t, i), record);
   }
@@ -119,21 +137,38 @@ static void replaces_within_chains(void **state) {
   close_with_records(&t);
 }
 
-/* A load of one gives chains of a handful; the number here is what this key gives, with room. */
-static void chains_are_short(void **state) {
+/* The hashes are the test's own: few different ones, with homes at both ends of one part. So equal hashes
+ * must be told apart, and entries are pushed over the end and move back over it. */
+static void collides_around_the_end(void **state) {
+  static const uint64_t hashes[] = {0xffff, 0xfffe, 0xf000, 0xc000, 0, 1, 0x1000};
+  enum { N = 60, HASHES = sizeof hashes / sizeof hashes[0] };
+  struct store_record *records[N];
+  bool in[N] = {false};
+  struct random random = {.state = 5};
+  struct table t;
+  (void)state;
+  table_init(&t, hash_key);
+  for (size_t i = 0; i < N; i++) records[i] = new_record(i);
+  for (int step = 0; step < 6000; step++) {
+    const size_t at = random_below(&random, N);
+    const bool is_wanted = random_below(&random, 10) < (step / 500 % 2 == 0 ? 9 : 1);
+    if (is_wanted && !in[at]) table_insert(&t, hashes[at % HASHES], records[at]);
+    if (!is_wanted && in[at]) table_remove(&t, hashes[at % HASHES], records[at]);
+    in[at] = is_wanted;
+    for (size_t i = 0; i < N; i++)
+      assert_ptr_equal(table_find(&t, hashes[i % HASHES], slice_of("c"), store_record_id(records[i])),
+                       in[i] ? records[i] : NULL);
+  }
+  table_close(&t);
+  for (size_t i = 0; i < N; i++) store_record_unref(records[i]);
+}
+
+static void parts_are_even(void **state) {
   (void)state;
   struct table t;
-  size_t longest = 0;
   table_init(&t, hash_key);
-  for (size_t i = 0; i < RECORDS; i++) table_insert(&t, new_record(&t, i));
-  for (size_t i = 0; i < t.buckets; i++) {
-    size_t n = 0;
-    const struct store_record *record =
-        t.segments[i / TABLE_SEGMENT_BUCKETS]->buckets[i % TABLE_SEGMENT_BUCKETS];
-    for (; record != NULL; record = record->next) n++;
-    if (n > longest) longest = n;
-  }
-  assert_in_range(longest, 2, 12);
+  for (size_t i = 0; i < RECORDS; i++) add(&t, i);
+  for (size_t i = 0; i < TABLE_PARTS; i++) assert_in_range(t.parts[i].records, 1, 2 * RECORDS / TABLE_PARTS);
   close_with_records(&t);
 }
 
@@ -157,8 +192,9 @@ UNIT(table) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(grows_and_shrinks_step_by_step),
       cmocka_unit_test(flutters_nowhere),
-      cmocka_unit_test(replaces_within_chains),
-      cmocka_unit_test(chains_are_short),
+      cmocka_unit_test(replaces_in_place),
+      cmocka_unit_test(collides_around_the_end),
+      cmocka_unit_test(parts_are_even),
       cmocka_unit_test(the_hash_is_keyed_and_unambiguous),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

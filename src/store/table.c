@@ -1,0 +1,139 @@
+/* The hash table that finds a record; internal.h says why it has parts.
+ *
+ * A part is an array with linear probing (Knuth, TAOCP 3, section 6.4). The hash of an entry gives its home.
+ * The entry lies there or behind it, with no free place between; the first place follows the last. */
+#include "store/internal.h"
+
+#include "base/memory.h"
+
+#include <assert.h>
+#include <sodium.h>
+#include <stdlib.h>
+
+/* A part is resized when it leaves these bounds. Small steps keep it well filled. */
+enum {
+  FILLED_PERCENT_MIN = 50,
+  FILLED_PERCENT_RESIZED = 70,
+  FILLED_PERCENT_MAX = 87,
+  PLACES_MIN = 8,
+};
+
+_Static_assert((int)STORE_HASH_KEY_BYTES == (int)crypto_shorthash_KEYBYTES, "the key of SipHash-2-4");
+_Static_assert(COLLECTION_BYTES_MAX <= UINT8_MAX, "table_hash() writes the length in one byte");
+
+void table_init(struct table *t, const uint8_t hash_key[STORE_HASH_KEY_BYTES]) {
+  *t = (struct table){0};
+  memcpy(t->hash_key, hash_key, STORE_HASH_KEY_BYTES);
+}
+
+void table_close(struct table *t) {
+  for (size_t i = 0; i < TABLE_PARTS; i++) free(t->parts[i].entries);
+  *t = (struct table){0};
+}
+
+uint64_t table_hash(const struct table *t, struct slice collection, struct slice id) {
+  /* The length in front tells ("ab", "c") from ("a", "bc"). */
+  uint8_t input[1 + COLLECTION_BYTES_MAX + DOCUMENT_ID_BYTES_MAX], output[crypto_shorthash_BYTES];
+  uint64_t hash;
+
+  assert(collection.n <= COLLECTION_BYTES_MAX && id.n <= DOCUMENT_ID_BYTES_MAX);
+  input[0] = (uint8_t)collection.n;
+  if (collection.n > 0) memcpy(input + 1, collection.at, collection.n);
+  if (id.n > 0) memcpy(input + 1 + collection.n, id.at, id.n);
+  crypto_shorthash(output, input, 1 + collection.n + id.n, t->hash_key);
+  memcpy(&hash, output, sizeof hash);
+  return hash;
+}
+
+/* ---- Places ---- */
+
+static size_t part_of(uint64_t hash) {
+  return (hash >> 16) % TABLE_PARTS;
+}
+
+/* Scales the hash down to the places, which need not be a power of two. */
+static uint32_t home_of(const struct table_part *part, uint16_t hash) {
+  return (uint32_t)((uint64_t)hash * part->places >> 16);
+}
+
+static uint32_t next_place(const struct table_part *part, uint32_t at) {
+  return at + 1 < part->places ? at + 1 : 0;
+}
+
+static uint32_t steps_between(const struct table_part *part, uint32_t from, uint32_t to) {
+  return from <= to ? to - from : part->places - from + to;
+}
+
+/* The place of a record that is in the part; for NULL, the first free place. */
+static uint32_t place_of(const struct table_part *part, uint16_t hash, const struct store_record *record) {
+  uint32_t at = home_of(part, hash);
+  for (; part->entries[at].record != record; at = next_place(part, at))
+    assert(part->entries[at].record != NULL);
+  return at;
+}
+
+static void put(struct table_part *part, struct table_entry entry) {
+  part->entries[place_of(part, entry.hash, NULL)] = entry;
+}
+
+/* Moves the entries to a new array that suits part->records. */
+static void resize(struct table_part *part) {
+  const struct table_part old = *part;
+  const uint64_t places = (uint64_t)part->records * 100 / FILLED_PERCENT_RESIZED;
+  assert(places <= UINT32_MAX);
+  part->places = places > PLACES_MIN ? (uint32_t)places : PLACES_MIN;
+  part->entries = memory_zalloc(part->places * sizeof *part->entries);
+  for (uint32_t at = 0; at < old.places; at++)
+    if (old.entries[at].record != NULL) put(part, old.entries[at]);
+  free(old.entries);
+}
+
+/* ---- Records ---- */
+
+struct store_record *table_find(const struct table *t, uint64_t hash, struct slice collection,
+                                struct slice id) {
+  const struct table_part *part = &t->parts[part_of(hash)];
+  if (part->records == 0) return NULL;
+  for (uint32_t at = home_of(part, (uint16_t)hash);; at = next_place(part, at)) {
+    struct store_record *record = part->entries[at].record;
+    if (record == NULL) return NULL;
+    if (part->entries[at].hash == (uint16_t)hash && slice_equal(store_record_id(record), id) &&
+        slice_equal(store_record_collection(record), collection))
+      return record;
+  }
+}
+
+void table_insert(struct table *t, uint64_t hash, struct store_record *record) {
+  struct table_part *part = &t->parts[part_of(hash)];
+  t->records++;
+  part->records++;
+  if ((uint64_t)part->records * 100 > (uint64_t)part->places * FILLED_PERCENT_MAX) resize(part);
+  put(part, (struct table_entry){(uint16_t)hash, record});
+}
+
+void table_replace(struct table *t, uint64_t hash, const struct store_record *old,
+                   struct store_record *record) {
+  struct table_part *part = &t->parts[part_of(hash)];
+  part->entries[place_of(part, (uint16_t)hash, old)].record = record;
+}
+
+void table_remove(struct table *t, uint64_t hash, const struct store_record *record) {
+  struct table_part *part = &t->parts[part_of(hash)];
+  uint32_t gap = place_of(part, (uint16_t)hash, record);
+
+  /* A search would end at the gap. So each entry that was pushed past it moves into it, and leaves the next
+   * gap. */
+  for (uint32_t at = next_place(part, gap); part->entries[at].record != NULL; at = next_place(part, at)) {
+    const uint32_t home = home_of(part, part->entries[at].hash);
+    if (steps_between(part, home, at) < steps_between(part, gap, at)) continue;
+    part->entries[gap] = part->entries[at];
+    gap = at;
+  }
+  part->entries[gap].record = NULL;
+
+  t->records--;
+  part->records--;
+  if (part->places > PLACES_MIN &&
+      (uint64_t)part->records * 100 < (uint64_t)part->places * FILLED_PERCENT_MIN)
+    resize(part);
+}
