@@ -146,6 +146,17 @@ static size_t child_for(const struct index_node *node, const struct index_key *k
   return n > 0 ? n - 1 : 0;
 }
 
+/* The entry of a node that leads to a record of the index. A leaf is searched for the pointer: comparing keys
+ * would read other records, which are seldom in the cache. */
+static size_t entry_of(const struct index_node *node, const struct store_record *record,
+                       const struct index_key *key) {
+  if (node->height > 0) return child_for(node, key);
+  size_t i = 0;
+  while (i < node->n && node->first[i] != record) i++;
+  assert(i < node->n);
+  return i;
+}
+
 size_t index_run_after(const struct index *index, const struct index_key *key,
                        struct store_record *const **records) {
   const struct index_node *node = index->root;
@@ -319,10 +330,9 @@ void index_replace(struct index *index, struct store_record *old, struct store_r
   assert(index->root != NULL);
   for (;;) {
     struct index_node *node = own(reference);
-    size_t i = child_for(node, &key);
+    size_t i = entry_of(node, old, &key);
     if (node->first[i] == old) node->first[i] = record;
     if (node->height == 0) {
-      assert(node->first[i] == record);
       store_record_unref(old);
       return;
     }
@@ -354,9 +364,8 @@ static void merge(struct index_node *node, size_t i) {
 
 /* May leave the node itself empty. */
 static void remove_below(struct index_node *node, struct store_record *record, const struct index_key *key) {
-  size_t i = child_for(node, key);
+  size_t i = entry_of(node, record, key);
   if (node->height == 0) {
-    assert(i < node->n && node->first[i] == record);
     close_entry(node, i);
     store_record_unref(record);
     return;
