@@ -287,24 +287,31 @@ static void set_child(struct index_node *node, size_t at, struct index_node *chi
 
 /* ---- Inserting and replacing ---- */
 
+/* As entries_until(). Ids are often made in ascending order, and an image has them so: at the end of the
+ * index one comparison is tried first. */
+static size_t entries_before_new(const struct index_node *node, const struct index_key *key, bool last) {
+  if (last && node->n > 0 && !is_after(node->first[node->n - 1], key)) return node->n;
+  return entries_until(node, key);
+}
+
 /* Returns the node that was split off to the right of this one, or NULL. `last` as in open_entry(). The node
  * is safe to change. */
 static struct index_node *insert(struct index_node *node, struct store_record *record,
                                  const struct index_key *key, bool last) {
+  size_t at = entries_before_new(node, key, last);
   if (node->height == 0) {
-    size_t at = entries_until(node, key);
     struct index_node *right = open_entry(&node, &at, last);
     node->first[at] = record;
     return right;
   }
 
-  size_t i = child_for(node, key);
+  const size_t i = at > 0 ? at - 1 : 0;
   struct index_node *child = own(&node->children[i].node);
   struct index_node *split_off = insert(child, record, key, last && i + 1 == node->n);
   set_child(node, i, child);
   if (split_off == NULL) return NULL;
 
-  size_t at = i + 1;
+  at = i + 1;
   struct index_node *right = open_entry(&node, &at, last);
   set_child(node, at, split_off);
   return right;
