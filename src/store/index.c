@@ -308,9 +308,13 @@ static struct index_node *insert(struct index_node *node, struct store_record *r
   const size_t i = at > 0 ? at - 1 : 0;
   struct index_node *child = own(&node->children[i].node);
   struct index_node *split_off = insert(child, record, key, last && i + 1 == node->n);
-  set_child(node, i, child);
-  if (split_off == NULL) return NULL;
+  if (split_off == NULL) {
+    node->first[i] = child->first[0];
+    node->children[i].records++;
+    return NULL;
+  }
 
+  set_child(node, i, child);
   at = i + 1;
   struct index_node *right = open_entry(&node, &at, last);
   set_child(node, at, split_off);
@@ -384,7 +388,8 @@ static void remove_below(struct index_node *node, struct store_record *record, c
     free_node(child);
     close_entry(node, i);
   } else {
-    set_child(node, i, child);
+    node->first[i] = child->first[0];
+    node->children[i].records--;
   }
   merge(node, i);
   if (i > 0) merge(node, i - 1);
