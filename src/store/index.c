@@ -131,6 +131,9 @@ static size_t entries_until(const struct index_node *node, const struct index_ke
   size_t low = 0, high = node->n;
   while (low < high) {
     size_t middle = low + (high - low) / 2;
+    /* Records are seldom in the cache. Both that may come next are fetched while this one is compared. */
+    __builtin_prefetch(node->first[low + (middle - low) / 2]->data);
+    __builtin_prefetch(node->first[middle + (high - middle) / 2]->data);
     if (is_after(node->first[middle], key))
       high = middle;
     else
