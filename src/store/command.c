@@ -159,17 +159,17 @@ static void read_type(struct reader *r, struct command *c) {
   if (c->type != COMMAND_PUT || c->lasts_ms == 0) r->failed = true;
 }
 
-/* Reads all that follows the type. */
+/* Reads all that follows the type. False: it is cut off. The caller checks the rules. */
 static bool read_document_command(struct reader *r, struct command *c) {
   c->condition = get_u8(r);
   c->revision = get_u64(r);
   c->collection = get_string8(r);
   c->id = read_slice(r, get_u16(r));
   c->body = read_slice(r, reader_left(r));
-  return reader_ok(r) && document_command_is_valid(c);
+  return reader_ok(r);
 }
 
-/* Takes the next operation off the front of *encoded. False: it is cut off, or not valid. */
+/* Takes the next operation off the front of *encoded. False: it is cut off. The caller checks the rules. */
 static bool read_operation(struct slice *encoded, struct command *operation) {
   struct reader r = reader_of(encoded->at, encoded->n);
   const struct slice bytes = read_slice(&r, get_u32(&r));
@@ -189,7 +189,7 @@ static bool read_operations(struct reader *r, struct command *c, bool *lasts) {
   struct slice left = c->encoded_operations;
   struct command operation;
   for (size_t i = 0; i < c->operations_n; i++) {
-    if (!read_operation(&left, &operation)) return false;
+    if (!read_operation(&left, &operation) || !document_command_is_valid(&operation)) return false;
     if (operation.lasts_ms != 0) *lasts = true;
   }
   return left.n == 0;
@@ -223,7 +223,7 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   switch (c.type) {
   case COMMAND_PUT:
   case COMMAND_DELETE:
-    is_valid = read_document_command(&r, &c) && lasts == has_clock;
+    is_valid = read_document_command(&r, &c) && document_command_is_valid(&c) && lasts == has_clock;
     break;
   case COMMAND_TRANSACTION:
   case COMMAND_BATCH:
