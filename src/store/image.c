@@ -15,6 +15,8 @@ _Static_assert((int)IMAGE_KEY_BYTES == (int)KEY_BYTES, "keys are kept as they st
 
 /* ---- Writing ---- */
 
+enum { RECORDS_AHEAD = 8 }; /* of the position, a record is fetched into the cache */
+
 /* The beginning of a record in the image. */
 struct place {
   uint64_t offset;                   /* of its head */
@@ -107,6 +109,8 @@ static void advance(struct image_encoder *e) {
   e->at = (struct place){.offset = end_of_record(e), .before = e->records[0]};
   e->records++;
   if (--e->records_n == 0) go_to(e, e->at);
+  /* Records that follow each other lie anywhere in memory, unless they were written in this order. */
+  if (e->records_n > RECORDS_AHEAD) __builtin_prefetch(e->records[RECORDS_AHEAD]);
 
   if (e->at.offset < e->checkpoints[e->checkpoints_n - 1].offset + IMAGE_CHECKPOINT_BYTES) return;
   if (e->checkpoints_n == e->checkpoints_max) {
