@@ -280,8 +280,8 @@ bool document_id_is_valid(struct slice id) {
   if (id.n == 0 || id.n > DOCUMENT_ID_BYTES_MAX || is_dots(id)) return false;
   while (id.n > 0) {
     uint8_t c = (uint8_t)id.at[0];
-    bool valid;
-    const size_t n = utf8_take(id.at, id.n, &valid);
+    bool valid = true;
+    const size_t n = c < 0x80 ? 1 : utf8_take(id.at, id.n, &valid);
     if (!valid || c < 0x20 || c == 0x7f) return false;
     id.at += n;
     id.n -= n;
