@@ -29,9 +29,17 @@ struct index_node {
   struct index_child children[]; /* ENTRIES_MAX in an inner node; a leaf is allocated without them */
 };
 
+static size_t node_bytes(uint16_t height) {
+  return sizeof(struct index_node) + (height > 0 ? ENTRIES_MAX * sizeof(struct index_child) : 0);
+}
+
+static void free_node(struct index_node *node) {
+  slots_free(SLOTS_DOCUMENTS, node, node_bytes(node->height));
+}
+
+/* Nodes lie with the documents: they share their huge pages, and go back to the system as they do. */
 static struct index_node *new_node(uint16_t height) {
-  size_t children = height > 0 ? ENTRIES_MAX : 0;
-  struct index_node *node = memory_alloc(sizeof *node + children * sizeof node->children[0]);
+  struct index_node *node = slots_alloc(SLOTS_DOCUMENTS, node_bytes(height));
   node->references = 1;
   node->n = 0;
   node->height = height;
@@ -90,7 +98,7 @@ static bool node_unref_some(struct index_node *node, size_t *records) {
       --*records;
     }
   }
-  free(node);
+  free_node(node);
   return true;
 }
 
@@ -123,6 +131,9 @@ static size_t entries_until(const struct index_node *node, const struct index_ke
   size_t low = 0, high = node->n;
   while (low < high) {
     size_t middle = low + (high - low) / 2;
+    /* Records are seldom in the cache. Both that may come next are fetched while this one is compared. */
+    __builtin_prefetch(node->first[low + (middle - low) / 2]->data);
+    __builtin_prefetch(node->first[middle + (high - middle) / 2]->data);
     if (is_after(node->first[middle], key))
       high = middle;
     else
@@ -136,6 +147,17 @@ static size_t entries_until(const struct index_node *node, const struct index_ke
 static size_t child_for(const struct index_node *node, const struct index_key *key) {
   size_t n = entries_until(node, key);
   return n > 0 ? n - 1 : 0;
+}
+
+/* The entry of a node that leads to a record of the index. A leaf is searched for the pointer: comparing keys
+ * would read other records, which are seldom in the cache. */
+static size_t entry_of(const struct index_node *node, const struct store_record *record,
+                       const struct index_key *key) {
+  if (node->height > 0) return child_for(node, key);
+  size_t i = 0;
+  while (i < node->n && node->first[i] != record) i++;
+  assert(i < node->n);
+  return i;
 }
 
 size_t index_run_after(const struct index *index, const struct index_key *key,
@@ -268,24 +290,35 @@ static void set_child(struct index_node *node, size_t at, struct index_node *chi
 
 /* ---- Inserting and replacing ---- */
 
+/* As entries_until(). Ids are often made in ascending order, and an image has them so: at the end of the
+ * index one comparison is tried first. */
+static size_t entries_before_new(const struct index_node *node, const struct index_key *key, bool last) {
+  if (last && node->n > 0 && !is_after(node->first[node->n - 1], key)) return node->n;
+  return entries_until(node, key);
+}
+
 /* Returns the node that was split off to the right of this one, or NULL. `last` as in open_entry(). The node
  * is safe to change. */
 static struct index_node *insert(struct index_node *node, struct store_record *record,
                                  const struct index_key *key, bool last) {
+  size_t at = entries_before_new(node, key, last);
   if (node->height == 0) {
-    size_t at = entries_until(node, key);
     struct index_node *right = open_entry(&node, &at, last);
     node->first[at] = record;
     return right;
   }
 
-  size_t i = child_for(node, key);
+  const size_t i = at > 0 ? at - 1 : 0;
   struct index_node *child = own(&node->children[i].node);
   struct index_node *split_off = insert(child, record, key, last && i + 1 == node->n);
-  set_child(node, i, child);
-  if (split_off == NULL) return NULL;
+  if (split_off == NULL) {
+    node->first[i] = child->first[0];
+    node->children[i].records++;
+    return NULL;
+  }
 
-  size_t at = i + 1;
+  set_child(node, i, child);
+  at = i + 1;
   struct index_node *right = open_entry(&node, &at, last);
   set_child(node, at, split_off);
   return right;
@@ -311,10 +344,9 @@ void index_replace(struct index *index, struct store_record *old, struct store_r
   assert(index->root != NULL);
   for (;;) {
     struct index_node *node = own(reference);
-    size_t i = child_for(node, &key);
+    size_t i = entry_of(node, old, &key);
     if (node->first[i] == old) node->first[i] = record;
     if (node->height == 0) {
-      assert(node->first[i] == record);
       store_record_unref(old);
       return;
     }
@@ -339,16 +371,15 @@ static void merge(struct index_node *node, size_t i) {
   struct index_node *left = own(&node->children[i].node), *right = own(&node->children[i + 1].node);
   move_entries(left, left->n, right, 0, right->n);
   left->n = (uint16_t)(left->n + right->n);
-  free(right);
+  free_node(right);
   close_entry(node, i + 1);
   set_child(node, i, left);
 }
 
 /* May leave the node itself empty. */
 static void remove_below(struct index_node *node, struct store_record *record, const struct index_key *key) {
-  size_t i = child_for(node, key);
+  size_t i = entry_of(node, record, key);
   if (node->height == 0) {
-    assert(i < node->n && node->first[i] == record);
     close_entry(node, i);
     store_record_unref(record);
     return;
@@ -357,10 +388,11 @@ static void remove_below(struct index_node *node, struct store_record *record, c
   struct index_node *child = own(&node->children[i].node);
   remove_below(child, record, key);
   if (child->n == 0) {
-    free(child);
+    free_node(child);
     close_entry(node, i);
   } else {
-    set_child(node, i, child);
+    node->first[i] = child->first[0];
+    node->children[i].records--;
   }
   merge(node, i);
   if (i > 0) merge(node, i - 1);
@@ -374,7 +406,7 @@ void index_remove(struct index *index, struct store_record *record) {
   while (index->root->height > 0 && index->root->n == 1) {
     struct index_node *root = index->root;
     index->root = root->children[0].node;
-    free(root);
+    free_node(root);
   }
   if (index->root->n == 0) index_close(index);
 }
