@@ -176,7 +176,7 @@ void consensus_flush(struct node *node) {
   const uint64_t now_ms = node->outbox.now_ms;
   if (storage_is_behind(&node->storage))
     replica_refuse(node->replica);
-  else
+  else if (now_ms >= replica_flush_due_ms(node->replica))
     replica_flush(node->replica, now_ms, &effects);
   if (effects != NULL) carry_out(node, effects);
   replica_flush_reads(node->replica, now_ms, &effects);
@@ -578,6 +578,6 @@ bool consensus_settle(struct node *node) {
     effect->n = load.bytes_max;
     node->is_loading = true;
   }
-  return any || replica_has_proposals(node->replica) || replica_has_transfer(node->replica) ||
-         replica_has_reads(node->replica, node->outbox.now_ms);
+  return any || node->outbox.now_ms >= replica_flush_due_ms(node->replica) ||
+         replica_has_transfer(node->replica) || replica_has_reads(node->replica, node->outbox.now_ms);
 }

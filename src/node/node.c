@@ -156,9 +156,10 @@ static void end_stream(struct node *node, struct node_stream *stream) {
   outbox_stream_close(&node->outbox, stream);
 }
 
-/* Requests only queue what they want, so those that come one after the other share one view. */
+/* Requests only queue what they want, so those that come one after the other share one view. Only a request
+ * for a transfer of leadership changes it: writes wait from then on. */
 static const struct api_view *view_for_requests(struct node *node) {
-  if (!node->view_is_shared) node_view(node);
+  if (!node->view_is_shared || replica_begins_transfer(node->replica)) node_view(node);
   node->view_is_shared = true;
   return &node->view;
 }
@@ -403,6 +404,7 @@ void node_step(struct node *node, const struct node_event *event) {
 static void set_wake(struct node *node) {
   uint64_t at_ms = smaller_of(node->raft_wakeup_ms, join_wakeup_ms(node->join));
   if (node->drain_deadline_ms != 0) at_ms = smaller_of(at_ms, node->drain_deadline_ms);
+  at_ms = smaller_of(at_ms, replica_flush_due_ms(node->replica));
   at_ms = smaller_of(at_ms, replica_reads_wakeup_ms(node->replica));
   at_ms = smaller_of(at_ms, replica_expiry_wakeup_ms(node->replica));
   at_ms = smaller_of(at_ms, clients_wakeup_ms(node->clients));

@@ -210,8 +210,10 @@ struct replica {
   size_t work_left, bytes_left; /* that may be applied in this turn */
   uint64_t established_by;      /* index of the last entry that establishes the cluster; 0: none does */
   struct queue queued;          /* of struct waiter: not yet proposed */
+  size_t queued_bytes;          /* of their entries */
   struct queue waiting;         /* of struct waiter: in the log */
   struct queue results;         /* of struct replica_result */
+  uint64_t flushed_index, flushed_ms; /* the end of the last batch in this term, and when it was proposed */
   uint64_t pending_bytes;       /* growth of the queued and waiting requests */
   struct reads reads;
   struct snapshots snapshots;
@@ -225,6 +227,7 @@ struct replica {
   bool has_tokens;       /* the store has tokens, or has had some since the start */
   uint64_t tokens_until; /* index of the last entry before the restart that has changed tokens; 0: none */
   bool transfers;                    /* leadership is to be handed on */
+  bool has_last_batch;               /* commands were queued before that, and are still proposed */
   uint64_t transfer_to;              /* to this voter; 0: to the best */
   struct replica_order *order;       /* NULL: none; not owned */
   struct coracle_raft_entry **batch; /* scratch of replica_flush(); owned */

@@ -84,6 +84,7 @@ static void lose_waiting(struct replica *r) {
 }
 
 static void refuse_queued(struct replica *r, enum replica_verdict verdict) {
+  r->queued_bytes = 0;
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL;) {
     coracle_raft_entry_unref(waiter->entry);
     answer(r, &r->queued, &(struct replica_result){.verdict = verdict});
@@ -122,6 +123,7 @@ size_t replica_waiting(const struct replica *r) {
 void replica_propose(struct replica *r, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *tag) {
   *(struct waiter *)queue_push(&r->queued) =
       (struct waiter){.tag = tag, .entry = entry, .growth_bytes = growth_bytes};
+  r->queued_bytes += entry->bytes;
   r->pending_bytes += growth_bytes;
 }
 
@@ -129,15 +131,25 @@ uint64_t replica_pending_bytes(const struct replica *r) {
   return r->pending_bytes;
 }
 
-bool replica_has_proposals(const struct replica *r) {
-  return r->queued.n > 0;
+uint64_t replica_flush_due_ms(const struct replica *r) {
+  enum {
+    GATHER_MS = 3,         /* at most, so that several batches are under way where a commit takes long */
+    GATHER_BEHIND_MIN = 4, /* requests in the log; fewer cost little, and are answered sooner if none waits */
+    GATHER_BYTES_MAX = 64 * 1024, /* a larger batch costs more by its bytes than by its messages */
+  };
+  if (r->queued.n == 0) return UINT64_MAX;
+  const bool gathers = r->flushed_index > r->committed && r->waiting.n >= GATHER_BEHIND_MIN &&
+                       r->queued_bytes < GATHER_BYTES_MAX && !r->transfers;
+  return gathers ? r->flushed_ms + GATHER_MS : 0;
 }
 
 void replica_flush(struct replica *r, uint64_t now_ms, const struct coracle_raft_effects **effects) {
   const size_t n = r->queued.n;
   *effects = NULL;
   if (n == 0) return;
-  if (r->transfers) {
+  const bool is_refused = r->transfers && !r->has_last_batch;
+  r->has_last_batch = false;
+  if (is_refused) {
     refuse_queued(r, REPLICA_BUSY);
     return;
   }
@@ -154,6 +166,9 @@ void replica_flush(struct replica *r, uint64_t now_ms, const struct coracle_raft
     refuse_queued(r, error == CORACLE_RAFT_ENOTLEADER ? REPLICA_NOT_LEADER : REPLICA_BUSY);
     return;
   }
+  r->queued_bytes = 0;
+  r->flushed_index = r->batch[n - 1]->index;
+  r->flushed_ms = now_ms;
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL; queue_pop(&r->queued)) {
     struct waiter *waits = queue_push(&r->waiting);
     *waits = (struct waiter){.tag = waiter->tag,
@@ -319,6 +334,7 @@ void replica_carry_out(struct replica *r) {
   if (effects->role_changed) {
     struct coracle_raft_status status;
     coracle_raft_status(r->raft, 0, &status);
+    r->flushed_index = 0;
     r->expiry.leads_term = status.role == CORACLE_RAFT_LEADER ? status.term : 0;
     if (status.role != CORACLE_RAFT_LEADER) lose_uncommitted(r);
   }
@@ -425,8 +441,13 @@ bool replica_is_behind(const struct replica *r) {
 /* ---- Handing leadership on ---- */
 
 void replica_transfer(struct replica *r, uint64_t peer) {
+  r->has_last_batch = r->queued.n > 0 && (r->has_last_batch || !r->transfers);
   r->transfers = true;
   r->transfer_to = peer;
+}
+
+bool replica_begins_transfer(const struct replica *r) {
+  return r->transfers;
 }
 
 bool replica_hands_on(const struct replica *r, const struct coracle_raft_status *status) {

@@ -1,8 +1,8 @@
 /* The replicated state machine as a whole: the consensus core, the store that it feeds, and the requests that
  * wait for a log index.
  *
- * Commands proposed in one turn enter the log together in replica_flush(): one batch, one frame to each
- * follower. Committed entries are applied in log order at the end of the step that committed them. Where
+ * Commands that were proposed meanwhile enter the log together in replica_flush(): one batch, one frame to
+ * each follower. Committed entries are applied in log order at the end of the step that committed them. Where
  * there are very many, each turn applies some. Each request gets exactly one result. Results of requests in
  * the log come in the order of the proposals; refused requests get theirs at once.
  *
@@ -154,8 +154,10 @@ bool replica_knows_tokens(const struct replica *);
 void replica_propose(struct replica *, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *waiter);
 /* The growth of all proposals that are not applied yet. */
 uint64_t replica_pending_bytes(const struct replica *);
-/* Whether replica_flush() has something to do. */
-bool replica_has_proposals(const struct replica *);
+/* When to call replica_flush(); UINT64_MAX: it has nothing to do. A small batch waits a moment for the commit
+ * of the one before it, and grows meanwhile. It would wait for the disks in any case, and each batch costs
+ * every node messages and a sync. */
+uint64_t replica_flush_due_ms(const struct replica *);
 /* Proposes all queued commands. When the core refuses, the result of each says why. */
 void replica_flush(struct replica *, uint64_t now_ms, const struct coracle_raft_effects **effects);
 
@@ -260,11 +262,13 @@ void replica_expect_state(struct replica *, const struct replica_state *);
 /* ---- Handing leadership on ---- */
 
 /* Leadership is to go to that voter; 0: to the one that is given to replica_flush_transfer(). Proposals are
- * refused from now on. When no request waits for one any more, that function asks the core, which gives up
- * after an election timeout. */
+ * refused after the batch that is queued now. When no request waits for one any more, that function asks the
+ * core, which gives up after an election timeout. */
 void replica_transfer(struct replica *, uint64_t peer);
 /* Takes proposals again, unless the core has been asked already. */
 void replica_give_up_transfer(struct replica *);
+/* Whether a transfer is wanted, and the core is yet to be asked. */
+bool replica_begins_transfer(const struct replica *);
 /* Whether a transfer is under way. */
 bool replica_hands_on(const struct replica *, const struct coracle_raft_status *);
 /* Whether replica_flush_transfer() has something to do. */

@@ -124,7 +124,7 @@ static const struct coracle_raft_effects *flush(struct replica *r) {
   const struct coracle_raft_effects *effects;
   replica_flush(r, NOW_MS, &effects);
   note_persist(effects);
-  assert_false(replica_has_proposals(r));
+  assert_int_equal(replica_flush_due_ms(r), UINT64_MAX);
   return effects;
 }
 
@@ -168,7 +168,7 @@ static void a_turn_is_one_batch(void **state) {
   replica_propose(r, put_entry("a", "{}"), 0, waiter(0));
   replica_propose(r, put_entry("b", "{\"n\":1}"), 0, waiter(1));
   replica_propose(r, put_entry("a", "[2]"), 0, waiter(2));
-  assert_true(replica_has_proposals(r));
+  assert_int_equal(replica_flush_due_ms(r), 0);
   assert_int_equal(replica_waiting(r), 3);
   const struct coracle_raft_effects *effects = flush(r);
   assert_non_null(effects);
@@ -350,7 +350,7 @@ static void abandoned_waiters_get_their_results(void **state) {
   replica_propose(r, put_entry("c", "1"), 0, waiter(2));
   assert_int_equal(replica_waiting(r), 3);
   replica_abandon(r);
-  assert_false(replica_has_proposals(r));
+  assert_int_equal(replica_flush_due_ms(r), UINT64_MAX);
   take(r, waiter(0), REPLICA_APPLIED);
   take(r, waiter(1), REPLICA_UNKNOWN);
   take(r, waiter(2), REPLICA_NOT_LEADER);
@@ -562,9 +562,54 @@ static void what_is_not_applied_yet_is_unknown_to_who_leads_no_more(void **state
   replica_free(r);
 }
 
+static void propose_some(struct replica *r, size_t n) {
+  for (size_t i = 0; i < n; i++) replica_propose(r, put_entry("a", "{}"), 0, NULL);
+}
+
+static void a_small_batch_gathers_behind_a_busy_log(void **state) {
+  (void)state;
+  struct replica *r = lead_alone(new_replica_of(0));
+  propose_some(r, 3);
+  flush(r);
+  propose_some(r, 1);
+  assert_int_equal(replica_flush_due_ms(r), 0); /* few are under way */
+  flush(r);
+  propose_some(r, 1);
+  assert_int_equal(replica_flush_due_ms(r), NOW_MS + 3);
+  persist(r);
+  assert_int_equal(replica_flush_due_ms(r), 0); /* they are committed */
+
+  propose_some(r, 3);
+  flush(r);
+  size_t gathered = 0;
+  for (; replica_flush_due_ms(r) != 0; gathered++) propose_some(r, 1);
+  assert_in_range(gathered, 1000, 64 * 1024); /* until it is large */
+  replica_free(r);
+}
+
+static void a_batch_that_gathers_goes_before_a_transfer(void **state) {
+  (void)state;
+  struct replica *r = founder();
+  propose_some(r, 4);
+  flush(r);
+  replica_propose(r, put_entry("b", "{}"), 0, waiter(0));
+  replica_transfer(r, 0);
+  assert_int_equal(replica_flush_due_ms(r), 0);
+  assert_non_null(flush(r));
+  replica_propose(r, put_entry("c", "{}"), 0, waiter(1));
+  replica_transfer(r, 0);
+  assert_null(flush(r));
+  take(r, waiter(1), REPLICA_BUSY);
+  persist(r);
+  take(r, waiter(0), REPLICA_APPLIED);
+  replica_free(r);
+}
+
 UNIT(proposals) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_turn_is_one_batch),
+      cmocka_unit_test(a_small_batch_gathers_behind_a_busy_log),
+      cmocka_unit_test(a_batch_that_gathers_goes_before_a_transfer),
       cmocka_unit_test(results_come_in_the_order_of_the_proposals),
       cmocka_unit_test(a_waiter_waits_for_its_own_entry),
       cmocka_unit_test(a_follower_applies_what_is_committed),
