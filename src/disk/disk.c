@@ -65,16 +65,90 @@ static int take_identity(struct disk *disk, const struct batch_step *step, const
   return error == 0 ? log_clear(disk->log, fault) : error;
 }
 
-/* ---- Images ---- */
+/* ---- Files that are not needed any more ---- */
 
-/* Removes the segments that were kept for disk_load() alone, since something has found no room. Returns 0 if
- * that may be tried again. CORACLE_EFULL, with the fault as it was: there are none. */
-static int give_up_trail(struct disk *disk, struct disk_fault *fault) {
-  if (disk->trails == 0) return CORACLE_EFULL;
-  const int error = log_remove(disk->log, disk->trails, 0, fault);
+static void close_removed(struct disk *disk) {
+  if (disk->removed_bytes > 0) disk->files->close(disk->files->context, disk->removed);
+  disk->removed_bytes = 0;
+}
+
+/* Removes all that the newest snapshot has made needless, but for the trailing segments. */
+static int remove_needless(struct disk *disk, struct disk_fault *fault) {
+  close_removed(disk);
+  if (disk->removable == 0) return 0;
+  int error = snapshot_remove_others(disk->files, disk->removable, false, fault);
+  if (error == 0) error = log_remove(disk->log, disk->removable, disk->trailing, fault);
+  if (error != 0) return error;
+  disk->trails = disk->trailing > 0 ? disk->removable : 0;
+  disk->removable = 0;
+  return 0;
+}
+
+/* Removes the trailing segments too, since something has found no room. Returns 0 if that may be tried again.
+ * CORACLE_EFULL, with the fault as it was: there was nothing to remove. */
+static int make_room(struct disk *disk, struct disk_fault *fault) {
+  if (disk->removable == 0 && disk->removed_bytes == 0 && disk->trails == 0) return CORACLE_EFULL;
+  int error = remove_needless(disk, fault);
+  if (error == 0 && disk->trails > 0) error = log_remove(disk->log, disk->trails, 0, fault);
   if (error == 0) disk->trails = 0;
   return error;
 }
+
+/* Removes one needless file, and keeps it open as disk->removed. *is_any: there was one. */
+static int remove_one(struct disk *disk, bool *is_any, struct disk_fault *fault) {
+  const struct files *files = disk->files;
+  const size_t segments = log_needless(disk->log, disk->removable);
+  char name[FILES_NAME_BYTES_MAX];
+  uint64_t *snapshots;
+  size_t n;
+  int error = snapshot_list(files, &snapshots, &n, fault);
+  const uint64_t snapshot = error == 0 && n > 0 && snapshots[0] < disk->removable ? snapshots[0] : 0;
+  free(snapshots);
+  *is_any = snapshot != 0 || segments > disk->trailing;
+  if (error != 0 || !*is_any) return error;
+  if (snapshot != 0)
+    snapshot_name(snapshot, name);
+  else
+    log_name(disk->log->segments[0].number, name);
+
+  /* A file that cannot be kept open is released at once. */
+  disk->removed = files->open(files->context, name, FILES_UPDATE);
+  if (disk->removed >= 0) {
+    const int64_t bytes = files->size(files->context, disk->removed);
+    disk->removed_bytes = bytes > 0 ? (uint64_t)bytes : 1;
+  }
+  error = snapshot != 0 ? io_remove(files, name, fault)
+                        : log_remove(disk->log, disk->removable, segments - 1, fault);
+  if (error != 0) close_removed(disk);
+  return error;
+}
+
+int disk_tidy(struct disk *disk, struct disk_fault *fault) {
+  int error = remove_needless(disk, fault);
+  if (error != 0 || log_number(disk->log) == 0) return error;
+  do error = log_make_spare(disk->log, fault);
+  while (error == CORACLE_EFULL && (error = make_room(disk, fault)) == 0);
+  return error;
+}
+
+int disk_tidy_some(struct disk *disk, uint64_t bytes, bool *is_done, struct disk_fault *fault) {
+  const struct files *files = disk->files;
+  bool is_any = disk->removed_bytes > 0;
+  /* The next segment comes first. Where there is no room for it, all is released at once. */
+  int error = log_number(disk->log) > 0 ? log_make_spare(disk->log, fault) : 0;
+  if (error == 0 && !is_any && disk->removable > 0) error = remove_one(disk, &is_any, fault);
+  *is_done = error != 0 || !is_any;
+  if (*is_done) return error == 0 || error == CORACLE_EFULL ? disk_tidy(disk, fault) : error;
+
+  if (disk->removed_bytes > bytes && files->shorten != NULL &&
+      files->shorten(files->context, disk->removed, disk->removed_bytes - bytes) == 0)
+    disk->removed_bytes -= bytes;
+  else
+    close_removed(disk);
+  return 0;
+}
+
+/* ---- Images ---- */
 
 /* Steps of an image for which there was no room are passed over. */
 static bool is_refused(const struct disk *disk, const struct batch_step *step) {
@@ -90,7 +164,7 @@ static int write_chunk(struct disk *disk, const struct batch_step *step, const u
     disk->refused_index = 0;
     int error;
     do error = snapshot_writer_new(disk->files, &disk->meta.stamp, snapshot, &disk->writer, fault);
-    while (error == CORACLE_EFULL && (error = give_up_trail(disk, fault)) == 0);
+    while (error == CORACLE_EFULL && (error = make_room(disk, fault)) == 0);
     if (error == CORACLE_EFULL && step->own_image) {
       disk->refused_index = snapshot->index;
       disk->image_refused = true;
@@ -236,10 +310,10 @@ static int write_steps(struct disk *disk, const struct batch *batch, struct disk
   return noted;
 }
 
-/* Trailing segments, and then the spare one, give up their room for steps that are under way. */
+/* Files that are not needed, and then the spare segment, give up their room for steps that are under way. */
 int disk_write(struct disk *disk, struct batch *batch, struct disk_fault *fault) {
   int error = write_steps(disk, batch, fault);
-  if (error == CORACLE_EFULL && (error = give_up_trail(disk, fault)) == 0)
+  if (error == CORACLE_EFULL && (error = make_room(disk, fault)) == 0)
     error = write_steps(disk, batch, fault);
   if (error == CORACLE_EFULL && log_give_up_spare(disk->log)) error = write_steps(disk, batch, fault);
   if (error == 0) disk->step = 0;
@@ -260,21 +334,6 @@ uint64_t disk_snapshot_index(const struct disk *disk) {
   return disk->meta.snapshot;
 }
 
-int disk_tidy(struct disk *disk, struct disk_fault *fault) {
-  if (disk->removable > 0) {
-    int error = snapshot_remove_others(disk->files, disk->removable, false, fault);
-    if (error == 0) error = log_remove(disk->log, disk->removable, disk->trailing, fault);
-    if (error != 0) return error;
-    disk->trails = disk->trailing > 0 ? disk->removable : 0;
-    disk->removable = 0;
-  }
-  if (log_number(disk->log) == 0) return 0;
-  int error;
-  do error = log_make_spare(disk->log, fault);
-  while (error == CORACLE_EFULL && (error = give_up_trail(disk, fault)) == 0);
-  return error;
-}
-
 int disk_load(struct disk *disk, struct coracle_raft_position first, size_t bytes_max, struct bytes *loaded,
               struct disk_fault *fault) {
   return log_load(disk->log, first, bytes_max, loaded, fault);
@@ -282,6 +341,7 @@ int disk_load(struct disk *disk, struct coracle_raft_position first, size_t byte
 
 void disk_free(struct disk *disk) {
   if (disk == NULL) return;
+  close_removed(disk);
   if (disk->commit_state == COMMIT_OPEN) disk->files->close(disk->files->context, disk->commit_file);
   snapshot_writer_free(disk->writer);
   log_free(disk->coming);

@@ -158,6 +158,10 @@ MUST_CHECK int disk_note_commit(struct disk *, const struct disk_commit *, struc
  * batch, and now and then while it gives CORACLE_EFULL: then the directory has no room for another segment,
  * and the node should take no more writes. CORACLE_EIO. */
 MUST_CHECK int disk_tidy(struct disk *, struct disk_fault *);
+/* The same in steps, between which batches can be written: a file system takes milliseconds to release some
+ * megabytes. Each call releases about `bytes`, and *is_done tells whether disk_tidy() has nothing more to do.
+ */
+MUST_CHECK int disk_tidy_some(struct disk *, uint64_t bytes, bool *is_done, struct disk_fault *);
 /* The segment that is written now, such as "log/0000000000000001"; NULL: there is none. */
 const char *disk_segment_name(const struct disk *);
 /* The snapshot that a start would need; 0: none. */

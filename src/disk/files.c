@@ -150,6 +150,17 @@ static int real_remove(void *context, const char *name) {
   return unlinkat(directory_of(context), name, 0) == 0 ? 0 : -errno;
 }
 
+/* A backup may have linked the file, or be reading it. The system grants a lease only if nobody else has it
+ * open; and without a name nobody can open it later. */
+static int real_shorten(void *context, int file, uint64_t bytes) {
+  struct stat status;
+  (void)context;
+  if (fstat(file, &status) != 0 || status.st_nlink > 0 || fcntl(file, F_SETLEASE, F_WRLCK) != 0)
+    return -EBUSY;
+  fcntl(file, F_SETLEASE, F_UNLCK);
+  return ftruncate(file, (off_t)bytes) == 0 ? 0 : -errno;
+}
+
 static int real_make_directory(void *context, const char *name) {
   return mkdirat(directory_of(context), name, 0700) == 0 ? 0 : -errno;
 }
@@ -209,6 +220,7 @@ int files_open(const char *path, struct files *files) {
       .sync = real_sync,
       .rename = real_rename,
       .remove = real_remove,
+      .shorten = real_shorten,
       .make_directory = real_make_directory,
       .sync_directory = real_sync_directory,
       .list = real_list,

@@ -44,6 +44,9 @@ struct files {
   int (*sync)(void *context, int file);
   int (*rename)(void *context, const char *from, const char *to); /* replaces `to` */
   int (*remove)(void *context, const char *name);
+  /* Cuts a file that was removed, and is still open, to so many bytes. -EBUSY: it has another name, or
+   * somebody else reads it. May be NULL. */
+  int (*shorten)(void *context, int file, uint64_t bytes);
   int (*make_directory)(void *context, const char *name); /* -EEXIST if it is there */
   /* Makes its entries durable. "": the data directory itself. */
   int (*sync_directory)(void *context, const char *name);

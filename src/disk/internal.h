@@ -258,8 +258,9 @@ uint64_t log_last_index(const struct log *); /* of the log, or of the snapshot b
  * are acknowledged. */
 uint64_t log_number(const struct log *);
 
-/* Removes segments that a snapshot of that index, which is in place, makes needless; never the newest.
- * The last `kept` of them stay. */
+/* How many segments a snapshot of that index, which is in place, makes needless; never the newest. */
+size_t log_needless(const struct log *, uint64_t index);
+/* Removes them, but for the last `kept`. */
 MUST_CHECK int log_remove(struct log *, uint64_t index, size_t kept, struct disk_fault *);
 /* Notes a record of the frame at that offset of the newest segment, so that its entry can be found again. */
 void log_mark(struct log *, const struct log_record *, uint64_t offset);
@@ -383,6 +384,8 @@ struct disk {
   uint64_t removable; /* a snapshot of this index has made others, and segments, needless; 0: none has */
   size_t trailing;    /* so many of those segments stay all the same */
   uint64_t trails;    /* some are left before the snapshot of this index; 0: none is */
+  int removed;        /* a file without a name, which is released in steps; open if it has bytes */
+  uint64_t removed_bytes;
   size_t step;        /* of the batch under way: those before are durable */
 
   enum commit_state commit_state;

@@ -441,13 +441,17 @@ bool log_can_begin(uint64_t last_index, uint64_t last_term, uint64_t snapshot_in
   return last_index == 0 || last_term != 0;
 }
 
-/* No sync comes between, so a crash may leave any of them. That is no damage: a start, too, goes by
- * log_can_begin(), and removes the segments before the one that it begins with. */
-int log_remove(struct log *log, uint64_t index, size_t kept, struct disk_fault *fault) {
+size_t log_needless(const struct log *log, uint64_t index) {
   size_t n = 0;
   for (size_t i = 1; i < log->segments_n; i++)
     if (log_can_begin(log->segments[i].last_index, log->segments[i].last_term, index)) n = i;
-  n = n > kept ? n - kept : 0;
+  return n;
+}
+
+/* No sync comes between, so a crash may leave any of them. That is no damage: a start, too, goes by
+ * log_can_begin(), and removes the segments before the one that it begins with. */
+int log_remove(struct log *log, uint64_t index, size_t kept, struct disk_fault *fault) {
+  const size_t needless = log_needless(log, index), n = needless > kept ? needless - kept : 0;
   for (size_t i = 0; i < n; i++) {
     char name[FILES_NAME_BYTES_MAX];
     log_name(log->segments[i].number, name);

@@ -41,6 +41,7 @@ enum {
   /* Tidying may take a while, so it waits for a pause. But it comes after so many bytes, half a segment, in
    * any case: the next segment should be there before it is needed. */
   UNTIDIED_BYTES_MAX = 8 * 1024 * 1024,
+  TIDIED_BYTES_MIN = 2 * 1024 * 1024, /* at a time: a batch that comes meanwhile waits about a millisecond */
   /* How far the log is committed is noted when no batch has come for PAUSE_MS. Under load every batch has
    * news of it, and each note takes as long as a small write: then it is noted every NOTES_APART_MS. */
   PAUSE_MS = 2,
@@ -334,6 +335,7 @@ static void run(void *argument) {
   struct disk_thread *t = argument;
   struct disk_fault fault = {0};
   int error;
+  bool is_tidy;
   pthread_setname_np(pthread_self(), "coracle-disk");
   for (bool goes_on = true; goes_on;) {
     switch (wait_for_work(t)) {
@@ -356,12 +358,16 @@ static void run(void *argument) {
       look_at_room(t);
       break;
     case WORK_TIDY:
-      error = t->forgets ? 0 : disk_tidy(t->disk, &fault);
+      /* Files are released faster than they are written, however seldom there is a pause. */
+      is_tidy = true;
+      error = t->forgets
+                  ? 0
+                  : disk_tidy_some(t->disk, TIDIED_BYTES_MIN + 2 * t->untidied_bytes, &is_tidy, &fault);
       if (error != 0 && error != CORACLE_EFULL) heed_failure(t, &fault);
       set_full(t, error == CORACLE_EFULL,
                &fault); /* full until another segment has room, not only the one in use */
       t->untidied_bytes = 0;
-      t->tidy_due = false;
+      t->tidy_due = !is_tidy;
       break;
     case WORK_END:
       goes_on = false;

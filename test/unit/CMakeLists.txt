@@ -79,7 +79,7 @@ coracle_unit(ROOM peers
   ROOMS peers join raft base)
 coracle_unit(ROOM disk
   GROUPS acknowledged commit data_dir disk frame load log log_crash log_damage log_foreign meta meta_crash read secret
-    segment snapshot_file vectors
+    segment snapshot_file tidy vectors
   SUPPORT log_case.c log_fixture.c segment_case.c ../offline/offline_scene.c
   ROOMS disk store raft base
   LIBRARIES coracle_fake_files PkgConfig::libxxhash)
