@@ -44,6 +44,13 @@ void memory_keep_released(void) {
 #endif
 }
 
+void memory_return_released(void) {
+#ifdef __GLIBC__
+  mallopt(M_MMAP_THRESHOLD, SLOTS_BYTES_MAX);
+  mallopt(M_TOP_PAD, 0);
+#endif
+}
+
 /* ---- Huge pages ---- */
 
 enum {
@@ -133,7 +140,7 @@ struct spans {
 
 static struct {
   struct spans spans[SLOTS_KINDS][SIZES];
-  struct span *empty;         /* only the page with its head still has memory */
+  struct span *empty[SLOTS_KINDS]; /* only the page with its head still has memory */
   struct reserve small, huge; /* by the pages that are wanted there */
   uint64_t used_bytes[SLOTS_KINDS];
   uint64_t touched_bytes; /* of slots that were ever used, and of huge pages */
@@ -197,12 +204,15 @@ static void reserve_more(struct reserve *reserve) {
   reserve->end = reserve->at + RESERVED_BYTES;
 }
 
-/* Takes an empty span, or the next one of the addresses reserved; reserves more where there are none. */
-static struct span *new_span(uint32_t slot_bytes, bool wants_huge) {
-  struct span *span = slots.empty;
+/* Takes an empty span, or the next one of the addresses reserved; reserves more where there are none. Spans
+ * that the log has left lie in small pages. A start leaves many, and documents would all get those. */
+static struct span *new_span(enum slots_kind kind, uint32_t slot_bytes, bool wants_huge) {
+  const enum slots_kind other = kind == SLOTS_LOG ? SLOTS_DOCUMENTS : SLOTS_LOG;
+  struct span **empty = &slots.empty[slots.empty[kind] != NULL || wants_huge ? kind : other];
+  struct span *span = *empty;
   bool is_huge = false;
   if (span != NULL) {
-    slots.empty = span->next;
+    *empty = span->next;
   } else {
     struct reserve *reserve = wants_huge ? &slots.huge : &slots.small;
     if (reserve->at == reserve->end) reserve_more(reserve);
@@ -221,7 +231,7 @@ static struct span *new_span(uint32_t slot_bytes, bool wants_huge) {
 }
 
 /* Gives the memory of an empty span back to the system, but for the page with its head. */
-static void give_back(struct span *span) {
+static void give_back(enum slots_kind kind, struct span *span) {
   const size_t page = (size_t)sysconf(_SC_PAGESIZE);
   uint8_t *rest = (uint8_t *)span + page;
   slots.touched_bytes -= span->is_huge ? SPAN_BYTES : (uint64_t)span->touched * span->slot_bytes;
@@ -229,8 +239,8 @@ static void give_back(struct span *span) {
    * keeps the whole page until it runs out of memory. */
   if (span->is_huge) madvise(rest, page, MADV_FREE);
   madvise(rest, SPAN_BYTES - page, MADV_DONTNEED);
-  span->next = slots.empty;
-  slots.empty = span;
+  span->next = slots.empty[kind];
+  slots.empty[kind] = span;
 }
 
 void *slots_alloc(enum slots_kind kind, size_t bytes) {
@@ -241,7 +251,7 @@ void *slots_alloc(enum slots_kind kind, size_t bytes) {
   if (spans->with_room == NULL) {
     const bool wants_huge =
         kind == SLOTS_DOCUMENTS && slots.used_bytes[kind] >= HUGE_FROM_BYTES && spans->n >= HUGE_FROM_SPANS;
-    put_in(&spans->with_room, new_span(slot_bytes, wants_huge));
+    put_in(&spans->with_room, new_span(kind, slot_bytes, wants_huge));
     spans->n++;
   }
   struct span *span = spans->with_room;
@@ -279,7 +289,7 @@ void slots_free(enum slots_kind kind, void *p, size_t bytes) {
   if (span->used > 0 || (span->next == NULL && span->previous == NULL)) return;
   take_out(&spans->with_room, span);
   spans->n--;
-  give_back(span);
+  give_back(kind, span);
 }
 
 uint64_t slots_used_bytes(void) {

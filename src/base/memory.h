@@ -23,6 +23,9 @@ __attribute__((malloc, returns_nonnull)) char *memory_strndup(const char *s, siz
  * longer than the work with them. */
 enum { MEMORY_KEPT_BYTES = 32 * 1024 * 1024 };
 void memory_keep_released(void);
+/* The opposite, until that is called: each piece that is too large for a slot goes back to the system when it
+ * is released. For the log that a start reads, which would leave a hole in the heap for good. */
+void memory_return_released(void);
 
 /* The number of huge pages that the kernel can give without compacting memory, by a file like
  * /proc/buddyinfo; 0 if there is no such file. */

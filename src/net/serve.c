@@ -347,8 +347,10 @@ int serve(const struct serve_options *given) {
   }
   log_init(&start.log, options.log_level, start.name);
   start.log.format = options.log_format;
+  memory_return_released();
   if (recovery_open(&start.recovery, (const char *)start.home.path.data, options.settings.compact_bytes,
                     &start.log, start.why, sizeof start.why) == 0) {
+    memory_keep_released();
     status = run(&start, listener);
     recovery_close(&start.recovery);
   } else {

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from client import document_path
+from client import document_path, wait_until
 from documents import wait_same
 
 DOCUMENT_BYTES = 100_000
@@ -62,10 +62,18 @@ def test_a_damaged_segment_ends_nothing(trio):
 
 
 def test_the_log_does_not_stay_in_memory(make_cluster):
-    """Goal: 50 MB of log, which is not compacted yet, leave a node with one document small."""
+    """Goal: 50 MB of log, which is not compacted yet, leave a node with one document small; also after a start."""
     node, _ = make_cluster(1).start().wait_formed()
     if "san.so" in Path(f"/proc/{node.pid}/maps").read_text():
         pytest.skip("sanitizers keep memory that was released")
     write(node, ["one"] * 500)
-    status = Path(f"/proc/{node.pid}/status").read_text()
-    assert int(status.split("RssAnon:")[1].split()[0]) < 20 * 1024
+
+    def is_small():
+        return int(Path(f"/proc/{node.pid}/status").read_text().split("RssAnon:")[1].split()[0]) < 20 * 1024
+
+    assert is_small()
+    node.kill()
+    node.start()
+    node.wait_logged("leading term")
+    write(node, ["one"])
+    wait_until("the log that the start has read is released", is_small)
