@@ -109,6 +109,21 @@ class Run:
     def writes(self) -> None:
         self.requests(["write"], self.options.connections)
 
+    def way(self) -> None:
+        """Means, since they add up. A connection has one write under way, so the rate tells the client's mean."""
+        with self.started(self.contestants("coracle")) as coracles:
+            for coracle in coracles:
+                coracle.fill(self.options.few_documents)
+            for coracle in in_turns(coracles, self.options.rounds):
+                before = coracle.timings()
+                load = coracle.load("write", CONNECTIONS, self.options.seconds)
+                stages = {"client": (CONNECTIONS * load.seconds, float(load.requests))}
+                for stage, (seconds, n) in coracle.timings().items():
+                    stages[stage] = (seconds - before[stage][0], n - before[stage][1])
+                means = {stage: 1e6 * seconds / (n or math.nan) for stage, (seconds, n) in stages.items()}
+                per_sync = load.requests / (stages["leader_sync"][1] or math.nan)
+                self.figures.add(report.WAY, coracle.name, per_sync=per_sync, **means)
+
     def reads(self) -> None:
         self.requests(["stale", "linearizable"], self.options.connections)
 
@@ -248,6 +263,7 @@ def is_taking_snapshot(files: list[list[str]]) -> bool:
 
 PARTS = {
     "writes": Run.writes,
+    "way": Run.way,
     "reads": Run.reads,
     "lists": Run.lists,
     "changes": Run.changes,
@@ -257,7 +273,7 @@ PARTS = {
     "failover": Run.failover,
     "kills": Run.kills,
 }
-PARTS_WITH_WRK = ("writes", "reads", "lists", "overwrite")
+PARTS_WITH_WRK = ("writes", "way", "reads", "lists", "overwrite")
 OTHERS = ("ceiling", "redis", "etcd")
 
 

@@ -141,6 +141,25 @@ class Coracle(Contestant):
             raise Failure("the leader changed under load, and wrk takes a redirect for a success")
         return load
 
+    def timings(self) -> dict[str, tuple[float, float]]:
+        """The seconds and the count of each stage of writes so far, from the nodes' own metrics."""
+        leader, followers = self.roles("write")
+
+        def total(node: Process, histogram: str, label: str = "") -> tuple[float, float]:
+            lines = [line for line in get(node, "/metrics")[1].decode().splitlines() if label in line]
+            seconds, count = (
+                sum(float(line.split()[-1]) for line in lines if line.startswith(f"coracle_{histogram}_seconds_{part}"))
+                for part in ("sum", "count")
+            )
+            return seconds, count
+
+        return {
+            "request": total(leader, "http_request_duration", 'method="PUT"'),
+            "commit": total(leader, "commit_duration"),
+            "leader_sync": total(leader, "disk_wal_fsync_duration"),
+            "follower_sync": total(followers[0], "disk_wal_fsync_duration"),
+        }
+
     def settle(self) -> None:
         commit = view_of(self.roles("write")[0])["commit"]
         wait(

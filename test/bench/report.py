@@ -18,6 +18,7 @@ BEGIN, END = "<!-- make bench: begin -->", "<!-- make bench: end -->"
 
 MILLION = 1_000_000
 CONNECTIONS = 64  # of the parts that use one number of them only
+WAY_US_A_MARK, WAY_MARKS_MAX = 50, 60
 UNMEASURED = "not measured"
 
 # ---- rows
@@ -25,6 +26,7 @@ UNMEASURED = "not measured"
 KINDS = {"write": "write", "stale": "stale read", "linearizable": "linearizable read", "list": "list of 100"}
 CHANGES = "change, to a follower's stream"
 IMPORT = "import, documents"
+WAY = "the way of a write"
 DURING_SNAPSHOT, WITHOUT_SNAPSHOT = "during a snapshot", "without a snapshot"
 
 
@@ -121,6 +123,25 @@ def failover_section(figures: Figures) -> list[str]:
     return ["### Failover", table(head, lines)] if lines else []
 
 
+def way_section(figures: Figures) -> list[str]:
+    """A bar for each stage, on one scale. A stage lies within the one above it; where in it is not measured."""
+    stages = {
+        "client": "client: sent, until the answer is read",
+        "request": "  leader: read, until answered",
+        "commit": "    proposed, until a majority has it",
+        "leader_sync": "      leader: write and sync",
+        "follower_sync": "      a follower: write and sync",
+    }
+    lines = []
+    for name, of in figures.rows.get(WAY, {}).items():
+        lines.append(f"{name}: {with_spread(of['per_sync'])} writes in a sync")
+        for stage, label in stages.items():
+            bar = "#" * round(statistics.median(known(of[stage]) or [0]) / WAY_US_A_MARK)
+            lines.append(f"{label:40}{with_spread(of[stage]) + ' µs':26}{bar[:WAY_MARKS_MAX]}")
+    title = f"### The way of a write at {CONNECTIONS} connections, in means"
+    return [title, "\n".join(["```text", *lines, "```"])] if lines else []
+
+
 # ---- targets
 
 
@@ -201,6 +222,7 @@ def text(figures: Figures, options: argparse.Namespace, versions: list[str], fol
     return "\n\n".join([
         "\n".join(notes),
         *section(figures, "Rates, and processor time for each request", rates, rate_ratios),
+        *way_section(figures),
         *section(figures, "Resident memory", memory, {"leader_mib": "Coracle's leader, of this"}),
         *section(figures, f"Writes at {CONNECTIONS} connections to {options.documents:,} documents", tails, {}),
         *failover_section(figures),
