@@ -25,7 +25,7 @@ static inline uint64_t trailing_bytes_of(uint64_t compact_bytes) {
 enum node_log_level { NODE_LOG_ERROR, NODE_LOG_WARN, NODE_LOG_INFO, NODE_LOG_DEBUG };
 
 /* How a node's disk and memory are. A follower reports the first five to its leader, by these numbers
- * (docs/wire-format.md).
+ * (docs/internals/wire-format.md).
  *
  * Each shortage of memory adds to the one before. Refusing begins early, since more than documents is to
  * come: the log until the next snapshot, the memory of that snapshot, and requests under way. */

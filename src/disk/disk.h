@@ -1,5 +1,5 @@
 /* The data directory of a node: what a start finds in it, and the writer that makes batches durable while the
- * node runs. docs/disk-format.md has every file byte by byte.
+ * node runs. docs/internals/disk-format.md has every file byte by byte.
  *
  *   lock          held by the process that uses the directory
  *   meta-1, -2    identity, start number, term and vote

@@ -12,7 +12,7 @@
  * for a cluster and then founds one; a voter that wins it campaigns; a node that follows a leader releases
  * it. Across hosts (options.peers) every node keeps an election address of its own and there is nothing to
  * win. Only one node may found then, after all others have said in one round that they are fresh.
- * docs/election.md has the whole story.
+ * docs/internals/joining.md has the whole story.
  *
  * `situation` is the state of the consensus core at the moment of the call. Call join_tick() after anything
  * that may have changed it: a role, a configuration, a stream. */
@@ -25,7 +25,8 @@
 
 /* ---- Messages of the handshake ---- */
 
-/* The bodies of the datagrams, as join_message_encode() writes them. docs/wire-format.md has every byte.
+/* The bodies of the datagrams, as join_message_encode() writes them. docs/internals/wire-format.md has every
+ * byte.
  *
  *   ACCEPT       card                        step 4: the sender accepts any leader
  *   CREDENTIALS  card, u8 1 and token, or 0  steps 5 and 6; without a token a leader announces itself

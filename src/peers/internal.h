@@ -7,7 +7,7 @@
  *   wire.c       the bytes of datagrams, frames and messages
  *   seal.c       keys, nonces and encryption, and the guard against copied datagrams
  *
- * docs/wire-format.md has every byte. In all of them `p` is the struct peers. */
+ * docs/internals/wire-format.md has every byte. In all of them `p` is the struct peers. */
 #ifndef CORACLE_PEERS_INTERNAL_H
 #define CORACLE_PEERS_INTERNAL_H
 

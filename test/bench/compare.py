@@ -257,7 +257,7 @@ class Run:
 
 
 def is_taking_snapshot(files: list[list[str]]) -> bool:
-    """The names are those of docs/disk-format.md. A second snapshot is the old one, which is about to go."""
+    """The names are those of docs/internals/disk-format.md. A second snapshot is the old one, which is about to go."""
     return any("incoming" in names or len(names) > 1 for names in files)
 
 

@@ -1,4 +1,4 @@
-"""What version 0.1.0 did to some snapshots: see docs/disk-format.md, "Snapshots"."""
+"""What version 0.1.0 did to some snapshots: see docs/internals/disk-format.md, "Snapshots"."""
 
 import json
 import struct

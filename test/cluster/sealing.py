@@ -1,4 +1,4 @@
-"""Datagrams as nodes make them, in Python: written after docs/wire-format.md, and so a check of it. Needs
+"""Datagrams as nodes make them, in Python: written after docs/internals/wire-format.md, and so a check of it. Needs
 PyNaCl (Debian: python3-nacl)."""
 
 import hashlib

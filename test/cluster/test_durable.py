@@ -26,7 +26,7 @@ XXHASH = ctypes.CDLL("libxxhash.so.0")
 XXHASH.XXH3_64bits.restype = ctypes.c_uint64
 
 
-# ---- Meta files: see docs/disk-format.md
+# ---- Meta files: see docs/internals/disk-format.md
 
 
 def newest_meta(node):

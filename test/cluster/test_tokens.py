@@ -594,7 +594,7 @@ def test_a_closed_node_tells_nothing(guarded):
         assert answer.status < 300
 
     def notes_commit():
-        """Then the node can judge by its own log (docs/disk-format.md, "Commit file")."""
+        """Then the node can judge by its own log (docs/internals/disk-format.md, "Commit file")."""
         noted = (node.data_dir / "commit").read_bytes()[40:48]
         return int.from_bytes(noted, "little") >= int(answer.header("coracle-revision"))
 

@@ -4,7 +4,7 @@
 
 #include <xxhash.h>
 
-/* By docs/disk-format.md, not by the code under test. */
+/* By docs/internals/disk-format.md, not by the code under test. */
 enum { LENGTH_OFFSET = 80, MEMBERS_OFFSET = 84, CHECKSUM_BYTES = 8, BLOCK_BYTES = 262144 };
 
 bool fake_snapshot_lose_members(struct fake_files *files, const char *name, struct slice instead) {

@@ -309,7 +309,7 @@ static void names_that_are_not(void **state) {
   }
 }
 
-/* Its layout is the same on all nodes, whatever their version: docs/wire-format.md. */
+/* Its layout is the same on all nodes, whatever their version: docs/internals/wire-format.md. */
 static void keys(void **state) {
   (void)state;
   struct host_names names = {0};

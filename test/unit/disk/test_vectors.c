@@ -1,6 +1,6 @@
 /* Goal: a data directory with one of everything has the bytes that disk_vectors.h gives, written by this
  * code, and is read from them. The same bytes are read by an implementation in Python, from
- * docs/disk-format.md alone. */
+ * docs/internals/disk-format.md alone. */
 #include "disk_vectors.h"
 
 #include "disk/disk.h"

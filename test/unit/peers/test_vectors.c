@@ -1,6 +1,6 @@
 /* Goal: each datagram and each frame that there is has the bytes that wire_vectors.h gives, sealed and plain,
  * and is read back from them. The same vectors are made by an implementation in Python, from
- * docs/wire-format.md alone. */
+ * docs/internals/wire-format.md alone. */
 #include "wire_vectors.h"
 
 #include "golden.h"

@@ -1,6 +1,6 @@
 /* Every datagram and every frame there is, byte for byte: one of each, with fixed keys and nonces
- * (docs/wire-format.md says which). A change of these bytes is a change of the format: nodes of before and
- * after it do not understand each other.
+ * (docs/internals/wire-format.md says which). A change of these bytes is a change of the format: nodes of
+ * before and after it do not understand each other.
  *
  * VECTOR(name, the body or payload, the whole as it is sent). test_vectors.c holds the code to them. */
 #ifndef CORACLE_TEST_WIRE_VECTORS_H
