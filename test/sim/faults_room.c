@@ -78,7 +78,10 @@ static unsigned hamper_some(struct sim *s) {
   struct join_situation led;
   unsigned hampered = 0;
   node_situation(world_node(s->world, leader), &led);
-  const uint32_t most = (coracle_raft_configuration_voters(led.configuration) - 1) / 2;
+  /* A smaller size may be in the log already, and the voters go after it. */
+  const uint32_t voters = coracle_raft_configuration_voters(led.configuration),
+                 size = join_size(node_join(world_node(s->world, leader)), &led);
+  const uint32_t most = ((size > 0 && size < voters ? size : voters) - 1) / 2;
   uint32_t n = most > 0 ? 1 + (uint32_t)sim_dice(s, most) : 0;
   for (size_t i = 0; i < led.raft.peers_n; i++)
     if (led.raft.peers[i].voter && node_of(s, led.raft.peers[i].id) < 0) return 0;
