@@ -1,5 +1,5 @@
-"""docs/operations.md as it stands, and then docs/security.md: their shell commands are run, in order, on hosts that are
-addresses of loopback.
+"""docs/operations.md and docs/security.md as they stand: their shell commands are run on hosts that are addresses of
+loopback. Each section gets a cluster of its own, made by the section "Set up", so a reader can begin anywhere.
 
 Where a command is typed is in the paragraph before its block: "On db2", "On every host" (db1, db2 and db3); else it
 is db1. What the page says of hosts is replaced in one way, by place(): db1 is 127.0.0.1, db2 is 127.0.0.2, and so on;
@@ -11,6 +11,7 @@ other pages it is only read: every command of Coracle that is named anywhere mus
 and make's targets."""
 
 import functools
+import json
 import re
 import subprocess
 import time
@@ -33,6 +34,7 @@ STANDINS = {
         unset CORACLE_TOKEN
         if [ "$1" = -u ]; then shift 2; fi
         if [ "$1 $2" != "coracle serve" ]; then export CORACLE_SECRET_FILE=$HERE/etc/coracle/secret; fi
+        if [ "$1 $2" = "coracle remove" ]; then export CORACLE_WAIT_MS=0; fi  # no successor will come
         exec "$@\"""",
     "scp": 'exec cp "$@"',
     "chgrp": "true",
@@ -52,7 +54,7 @@ STANDINS = {
           set -a; . "$HERE/etc/coracle/coracle.env"
           coracle serve >>"$HERE/log" 2>&1 &
           echo $! >"$HERE/pid"
-          curl -s -o /dev/null --retry 50 --retry-delay 1 --retry-connrefused "http://$HOST:8001/livez" ;;
+          until curl -s -o /dev/null "http://$HOST:8001/livez"; do kill -0 $!; sleep 0.02; done ;;
         reload)
           said=$(grep -c 'secret file .* has changed' "$HERE/log" || :)
           kill -HUP "$(cat "$HERE/pid")"
@@ -129,18 +131,30 @@ class Hosts:
             time.sleep(0.1)
 
 
-def test_the_page(tmp_path):
+def sections():
+    """{heading: [(Shown, its hosts)]}. The repairs are one section: each starts where another has ended. So is
+    all of security.md, whose later examples use the token of the first."""
+    found = {}
+    for page, heading in ((PAGE, "## "), (SECURITY, "# ")):
+        lines = page.read_text().splitlines()
+        for step in steps(page):
+            title = [line for line in lines[: step.number] if line.startswith(heading)][-1].removeprefix(heading)
+            found.setdefault(title, []).append((step, hosts_of(lines, step.number)))
+    return found
+
+
+@pytest.mark.parametrize("section", [title for title in sections() if title != "Set up"])
+def test_the_page(tmp_path, section):
     """Goal: whoever types what the page says, where it says so, has a cluster that does what the page shows, and in the
     end, after all that was lost and replaced, the document that was written first."""
     with open_terminal(tmp_path / "hosts") as terminal:
         hosts = Hosts(terminal, tmp_path / "hosts")
-        for page in (PAGE, SECURITY):
-            lines = page.read_text().splitlines()
-            for step in steps(page):
-                for host in hosts_of(lines, step.number):
-                    hosts.follow(step, host)
+        for step, names in sections()["Set up"] + sections()[section]:
+            for host in names:
+                hosts.follow(step, host)
         items = "curl -s --retry 20 %s http://db3:8001/v1/collections/items"
-        assert '"id":"oar"' in hosts.type("db1", items % '-H "Authorization: Bearer $CORACLE_TOKEN"')
+        documents = hosts.type("db1", items % '-H "Authorization: Bearer $CORACLE_TOKEN"')
+        assert json.loads(documents) == [{"id": "oar", "price": 12.5}]
         assert '"token_needed"' in hosts.type("db1", items % "")
 
 
@@ -164,6 +178,12 @@ def test_targets_are_there(page):
     """Goal: the same of what is made with `make`."""
     targets = re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.M)
     assert set(re.findall(r"(?:`|^    |sudo )make ([a-z-]+)", page.read_text(), re.M)) <= set(targets)
+
+
+def test_all_commands_are_listed():
+    """Goal: the table at the head of docs/options.md has the commands of `coracle help`, and no others."""
+    listed = re.findall(r"^\| `(\w+)` \|", (ROOT / "docs/options.md").read_text(), re.M)
+    assert listed[1:] == re.findall(r"^  (\w+) ", help_of(), re.M)
 
 
 def test_variables_are_there():
