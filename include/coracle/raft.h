@@ -25,7 +25,7 @@
  * nothing. A struct coracle_raft is used by one thread at a time, and so are all servers that share entries:
  * references are counted without locks. Pointers that are given must not be NULL, unless it says so.
  *
- * docs/library.md tells how to embed it; docs/examples/counter.c does. */
+ * docs/library.md tells how to embed it; docs/examples/counter.c and ledger.c do. */
 #ifndef CORACLE_RAFT_H
 #define CORACLE_RAFT_H
 
@@ -460,11 +460,11 @@ void coracle_raft_hold_back(struct coracle_raft *, bool holds_back);
  * far as they are committed and durable here, but for the newest `kept_bytes` of them, and configurations.
  * Like a step, it ends the life of the last effects. Without memory it evicts fewer. */
 void coracle_raft_evict(struct coracle_raft *, uint64_t applied, uint64_t kept_bytes);
-/* An application that evicts asks this after each step, as a part of its effects, and answers each request
- * with a LOADED. Returns their number; they are borrowed until the next step. */
 struct coracle_raft_entry_request {
   uint64_t peer, index; /* that peer needs the log from this evicted entry on */
 };
+/* An application that evicts asks this after each step, as a part of its effects, and answers each request
+ * with a LOADED. Returns their number; they are borrowed until the next step. */
 size_t coracle_raft_entry_requests(const struct coracle_raft *, const struct coracle_raft_entry_request **);
 /* The part of status.log_bytes that is not in memory. */
 uint64_t coracle_raft_evicted_bytes(const struct coracle_raft *);
