@@ -1,10 +1,12 @@
-# The consensus core as others embed it: its symbols, its header, and the example in docs/, built in the tree, against
+# The consensus core as others embed it: its symbols, its header, and the examples in docs/, built in the tree, against
 # what `cmake --install` put into a folder below the build's, and in projects that have the source in them.
 
 foreach(kind static shared)
-  add_executable(counter_${kind} ${PROJECT_SOURCE_DIR}/docs/examples/counter.c)
-  target_link_libraries(counter_${kind} PRIVATE CoracleRaft::raft_${kind})
-  coracle_compile(counter_${kind})
+  foreach(example counter ledger)
+    add_executable(${example}_${kind} ${PROJECT_SOURCE_DIR}/docs/examples/${example}.c)
+    target_link_libraries(${example}_${kind} PRIVATE CoracleRaft::raft_${kind})
+    coracle_compile(${example}_${kind})
+  endforeach()
 endforeach()
 
 set(environment
@@ -17,8 +19,10 @@ set(environment
   "SANITIZE=${CORACLE_SANITIZE}"
   "COVERAGE=$<BOOL:${CORACLE_COVERAGE}>"
   "EXAMPLES=$<TARGET_FILE:counter_static>:$<TARGET_FILE:counter_shared>"
+  "LEDGERS=$<TARGET_FILE:ledger_static>:$<TARGET_FILE:ledger_shared>"
   "PYTHONDONTWRITEBYTECODE=1")
-foreach(test symbols header cplusplus in_tree install pkg_config find_package add_subdirectory fetch_content alone)
+foreach(test symbols header cplusplus in_tree ledger_crashes ledger_syncs install pkg_config find_package
+    add_subdirectory fetch_content alone)
   coracle_test(NAME library_${test} LABEL library COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/library.py ${test})
   set_tests_properties(library_${test} PROPERTIES SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
 endforeach()

@@ -10,8 +10,10 @@ import os
 import pathlib
 import re
 import shutil
+import struct
 import subprocess
 import sys
+import tempfile
 
 SOURCE, BUILD = (pathlib.Path(os.environ[name]) for name in ("SOURCE", "BUILD"))
 CC, CMAKE, NM, PKG_CONFIG = (os.environ[name] for name in ("CC", "CMAKE", "NM", "PKG_CONFIG"))
@@ -19,6 +21,7 @@ SANITIZE, COVERAGE = os.environ["SANITIZE"], os.environ["COVERAGE"] == "1"
 
 HEADER = SOURCE / "include/coracle/raft.h"
 EXAMPLE = SOURCE / "docs/examples/counter.c"
+LEDGER = SOURCE / "docs/examples/ledger.c"
 WORK = BUILD / "library"
 STAGE = WORK / "stage"
 
@@ -95,7 +98,7 @@ def same(what, found, expected):
         fail(f"{what}: not expected {sorted(found - expected)}, missing {sorted(expected - found)}")
 
 
-# ---- The example ----
+# ---- The examples ----
 
 
 def output_in_the_documentation():
@@ -114,6 +117,38 @@ def check_example(program, **environment):
         fail(f"{program} with seed 1 is not what it is without:\n{seeds[0]}")
     if len(set(seeds)) < 2:
         fail(f"{program} does the same whatever the seed is")
+
+
+def check_ledger(program, **environment):
+    """The documentation's commands, typed in an empty folder, print what it says."""
+    text = (SOURCE / "docs/library.md").read_text()
+    block = re.search(r"^    \$ \./ledger .*\n(?:    .*\n)+", text, re.M).group()
+    with tempfile.TemporaryDirectory() as folder:
+        pathlib.Path(folder, "ledger").symlink_to(program)
+        for command, output in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", re.sub(r"(?m)^    ", "", block), re.M):
+            printed = run("sh", "-c", f'cd "$0" && {command}', folder, **environment)
+            if printed != output:
+                fail(f"{command} printed\n{printed}\nbut docs/library.md says\n{output}")
+
+
+def ledger_on(folder, content, *numbers, before=()):
+    """Runs the ledger, on a file of that content unless it is None: exit status, output, and the file afterwards."""
+    file = folder / "ledger.log"
+    if content is not None:
+        file.write_bytes(content)
+    words = [*before, os.environ["LEDGERS"].split(":")[0], *numbers]
+    done = subprocess.run(words, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    return done.returncode, done.stdout, file.read_bytes()
+
+
+def ledger_frame(offset, term, truncate_from, entries):
+    """A frame by the comment in ledger.c; entries are (index, number)."""
+    body = b"".join(struct.pack("<4QB", index, term, 3, 1, number) for index, number in entries)
+    rest = struct.pack("<4Q", 48 + len(body), term, 1, truncate_from) + body
+    checksum = 0xCBF29CE484222325
+    for byte in rest:
+        checksum = (checksum ^ byte) * 0x100000001B3 % 2**64
+    return struct.pack("<2Q", 0x0A7265676465EC89 ^ offset, checksum) + rest
 
 
 # ---- The tests ----
@@ -174,9 +209,60 @@ def cplusplus():
 
 
 def in_tree():
-    """Goal: the example keeps its counts with both libraries as they are built."""
+    """Goal: the examples keep their counts with both libraries as they are built."""
     for program in os.environ["EXAMPLES"].split(":"):
         check_example(program)
+    for program in os.environ["LEDGERS"].split(":"):
+        check_ledger(program)
+
+
+def ledger_crashes():
+    """Goal: the ledger loses a torn frame and nothing else, and leaves a damaged file alone. Method: its file, as a
+    crash or damage would leave it."""
+    folder = fresh_folder(WORK / "ledger_crashes")
+    whole = ledger_on(folder, None, "1", "2", "4")[2]
+    last = len(whole) - 81  # a frame with one number
+    if whole[last:] != ledger_frame(last, 1, 0, [(5, 4)]):
+        fail("the last frame is not as ledger.c describes it")
+
+    def expect(what, content, total, torn):
+        """With one more number, and again after a restart, which finds nothing torn."""
+        for numbers, cuts in ((["8"], torn), ([], False)):
+            status, output, content = ledger_on(folder, content, *numbers)
+            if status != 0 or not output.endswith(f"the sum is {total + 8}\n") or ("torn" in output) != cuts:
+                fail(f"{what}: status {status}, and not the sum {total + 8}:\n{output}")
+
+    for n in (1, 8, 47, 48, 80):
+        expect(f"{n} bytes of the last frame", whole[:last + n], 3, True)
+    expect("zeros for the last frame", whole[:last] + bytes(81), 3, True)
+    expect("zeros for its head", whole[:last] + bytes(48) + whole[last + 48:], 3, True)
+    expect("zeros for its entry", whole[:last + 48] + bytes(33), 3, True)
+    expect("a torn first frame", whole[:50], 0, True)
+    expect("replaced entries", whole + ledger_frame(len(whole), 2, 4, [(4, 100)]), 101, False)
+    for at in range(0, last, 7):
+        damaged = whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:]
+        status, output, after = ledger_on(folder, damaged, "8")
+        if status != 1 or "damaged" not in output or after != damaged:
+            fail(f"damage at {at}: status {status}, file {'kept' if after == damaged else 'changed'}:\n{output}")
+
+
+def ledger_syncs():
+    """Goal: the ledger syncs file and directory at its start, and each frame before the next; it ends at a sync that
+    fails. Method: strace."""
+    folder = fresh_folder(WORK / "ledger_syncs")
+    if SANITIZE:
+        leave_out("sanitizers do not work under strace")
+    strace = ["strace", "-o", str(folder / "trace"), "-e", "trace=pwrite64,fsync,fdatasync"]
+    if shutil.which("strace") is None or subprocess.run([*strace, "true"]).returncode != 0:
+        leave_out("strace is missing, or may not trace")
+    ledger_on(folder, None, "1")
+    status, output, _ = ledger_on(folder, None, "2", before=strace)
+    calls = " ".join(re.findall(r"^(\w+)\(", (folder / "trace").read_text(), re.M))
+    if status != 0 or not re.fullmatch(r"pwrite64 fsync fsync( pwrite64 fdatasync){2,}", calls):
+        fail(f"status {status} after {calls}:\n{output}")
+    status, output, _ = ledger_on(folder, None, "4", before=[*strace, "-e", "inject=fdatasync:error=EIO:when=1"])
+    if status != 1 or "the sum" in output:
+        fail(f"status {status} after a sync that failed:\n{output}")
 
 
 def install():
@@ -188,7 +274,7 @@ def install():
     same("headers installed", headers, {"include/coracle/raft.h", "include/coracle/version.h"})
     libraries = {path.name.partition(".so.")[0] for path in STAGE.rglob("lib*.*") if path.suffix != ".md"}
     same("libraries installed", libraries, {"libcoracle_raft.a", "libcoracle_raft.so", "libcoracle_raft"})
-    for name in ("README.md", "LICENSE", "library.md", "counter.c"):
+    for name in ("README.md", "LICENSE", "library.md", "counter.c", "ledger.c"):
         if not list((STAGE / "share/doc").rglob(name)):
             fail(f"{name} was not installed")
 
@@ -205,6 +291,8 @@ def pkg_config():
     for name, libraries in (("shared", ask("--libs")), ("static", [f"{libdir}/libcoracle_raft.a"])):
         run(CC, *ask("--cflags"), *instrumentation(), EXAMPLE, "-o", folder / name, *libraries)
         check_example(folder / name, LD_LIBRARY_PATH=libdir)
+        run(CC, *ask("--cflags"), *instrumentation(), LEDGER, "-o", folder / f"ledger_{name}", *libraries)
+        check_ledger(folder / f"ledger_{name}", LD_LIBRARY_PATH=libdir)
 
 
 def find_package():
@@ -216,6 +304,7 @@ def find_package():
             f"-DCMAKE_C_FLAGS={flags}", f"-DCoracleRaft_USE_STATIC_LIBS={kind}")  # fmt: skip
         run(CMAKE, "--build", folder)
         check_example(folder / "counter")
+        check_ledger(folder / "ledger")
         if ("libcoracle_raft.so" in run("readelf", "-d", folder / "counter")) != (kind == "OFF"):
             fail(f"CoracleRaft_USE_STATIC_LIBS={kind} was not heard")
 
@@ -283,6 +372,6 @@ def alone():
 
 
 if __name__ == "__main__":
-    tests = (symbols, header, cplusplus, in_tree, install, pkg_config, find_package)
+    tests = (symbols, header, cplusplus, in_tree, ledger_crashes, ledger_syncs, install, pkg_config, find_package)
     tests += (add_subdirectory, fetch_content, alone)
     {f.__name__: f for f in tests}[sys.argv[1]]()

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Puts known bugs back in, one at a time, and shows that the tests find each.
 
-    run.py BUILD                           all of them; exit 1 unless every one is caught
-    run.py BUILD NAME...                   these
-    run.py BUILD --write docs/testing.md   all, and the table too, between its markers; with names, their rows of it
-    run.py --check-applies                 builds nothing: does each mutant still fit the tree?
+    run.py BUILD                                  all of them; exit 1 unless every one is caught
+    run.py BUILD NAME...                          these
+    run.py BUILD --write test/mutants/README.md   all, and the table between its markers; with names, their rows of it
+    run.py --check-applies                        builds nothing: does each mutant still fit the tree?
 
 A mutant is a text in this folder. It says, a line each:
 
