@@ -1,5 +1,8 @@
 // The pages of this folder, and three Coracle nodes at the same address, so that the pages may use them: /v1/ is
 // their API, and /db/ their console. For `npx vite` and `npx vite preview`.
+//
+// For HTTPS take the // from the line `https`, and name your certificate. If the nodes' certificates are from an
+// authority of your own, name its file in NODE_EXTRA_CA_CERTS.
 
 import { Agent } from 'node:http';
 import { connect } from 'node:net'; // 'node:tls' for nodes that have certificates, and are on other hosts than this one

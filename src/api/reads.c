@@ -1,4 +1,4 @@
-/* When a read is answered, and from how old a state (docs/api.md, "Consistency").
+/* When a read is answered, and from how old a state (docs/consistency.md).
  *
  * This node answers a read from its store at once if the read may be stale, and asks for no revision that is
  * not here yet. Any other read waits: the parts of the request that its endpoint needs are kept, and the

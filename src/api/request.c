@@ -83,7 +83,7 @@ bool member_sends(const struct exchange *x) {
 /* ---- Origins ----
  *
  * A browser sends requests for any web page, with the reach of the person before it. Pages are recognised by
- * two headers that scripts cannot set (docs/api.md, "Browsers").
+ * two headers that scripts cannot set (docs/clients.md#browsers).
  *
  * The first is Host. A page may have its own name resolve to 127.0.0.1 (DNS rebinding), and then counts as
  * one of this node's pages. But its requests have that name in Host. The right names are known on loopback

@@ -47,7 +47,7 @@ enum query_operator {
       OPERATORS_N
 };
 
-/* MEMBER:OPERATOR=VALUE. docs/api.md says what each operator means for each type. */
+/* MEMBER:OPERATOR=VALUE. docs/lists.md says what each operator means for each type. */
 struct condition {
   enum query_operator op;
   size_t path;              /* number of the member's path in query->paths */

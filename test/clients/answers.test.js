@@ -2,15 +2,14 @@
 // headers that the file has for its operation, and its examples are answered with what it says.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { test } from 'node:test';
 import Ajv2020 from '@redocly/ajv/dist/2020.js';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
+import { described } from './lib/described.js';
 
 const cluster = withCluster(['--cors-origin', 'https://app.example', '--max-data-bytes', '1000000']);
-const file = JSON.parse(readFileSync(fileURLToPath(new URL('../../docs/openapi.json', import.meta.url))));
+const file = described();
 const ajv = new Ajv2020.default({ strict: false, validateFormats: false, allErrors: true });
 ajv.addSchema(file, 'openapi');
 

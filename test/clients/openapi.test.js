@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { createConfig, lint } from '@redocly/openapi-core';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
+import { described } from './lib/described.js';
 
 const cluster = withCluster();
 const FILE = fileURLToPath(new URL('../../docs/openapi.json', import.meta.url));
@@ -33,7 +34,7 @@ test('every node serves the file, byte for byte', async () => {
 });
 
 test('every path of the file is one of the server, with the methods that the file has', async () => {
-  const { paths } = JSON.parse(readFileSync(FILE));
+  const { paths } = described();
   for (const [template, operations] of Object.entries(paths)) {
     const path = template.replaceAll('{collection}', 'c').replaceAll('{id}', 'i');
     const methods = Object.keys(operations).filter((name) =>
@@ -44,14 +45,14 @@ test('every path of the file is one of the server, with the methods that the fil
     const allowed = answer.headers.allow.split(', ').map((name) => name.toLowerCase());
     for (const name of methods)
       assert.ok(allowed.includes(name), `${name} ${template}: only ${allowed} are allowed`);
-    for (const name of allowed.filter((one) => !['head', 'options'].includes(one))) {
+    for (const name of allowed) {
       assert.ok(methods.includes(name), `${name} ${template} is not in the file`);
     }
   }
 });
 
 test('a closed cluster refuses what the file has with 401, and nothing else', async () => {
-  const { paths, components } = JSON.parse(readFileSync(FILE));
+  const { paths, components } = described();
   const { token } = (await ask(cluster.leader, 'POST', '/v1/tokens', { body: { name: 'ops', may: 'manage' } })).json();
   assert.equal((await ask(cluster.leader, 'PUT', '/v1/tokens/anyone', { body: { may: 'nothing' } })).status, 200);
   for (const [template, operations] of Object.entries(paths)) {

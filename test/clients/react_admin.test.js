@@ -41,11 +41,9 @@ after(() => {
 
 const cluster = withCluster(origin.then((page) => ['--cors-origin', page]));
 
-/** The lines of docs/api.md that connect react-admin, with the URL of another node. */
+/** docs/examples/data_provider.js, with the URL of another node. */
 function linesOfTheDocs(url) {
-  const page = readFileSync(local('../../docs/api.md'), 'utf8');
-  const examples = [...page.matchAll(/^```js\n(.*?)^```$/gms)].map(([, lines]) => lines);
-  const lines = examples.find((example) => example.includes('jsonServerProvider'));
+  const lines = readFileSync(local('../../docs/examples/data_provider.js'), 'utf8');
   assert.ok(lines.includes(NODE_OF_THE_DOCS));
   return lines.replace(NODE_OF_THE_DOCS, url);
 }
@@ -54,7 +52,7 @@ async function bundle(url) {
   const docs = {
     name: 'docs',
     setup({ onResolve, onLoad }) {
-      onResolve({ filter: /^docs\/api\.md$/ }, ({ path }) => ({ path, namespace: 'docs' }));
+      onResolve({ filter: /^docs\/examples\/data_provider\.js$/ }, ({ path }) => ({ path, namespace: 'docs' }));
       onLoad({ filter: /./, namespace: 'docs' }, () => ({
         contents: linesOfTheDocs(url),
         resolveDir: local('.'),

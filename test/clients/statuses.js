@@ -2,12 +2,10 @@
 // (lib/observed.js), but for those below; and every status that was seen is documented. run.sh runs it last.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { test } from 'node:test';
+import { described } from './lib/described.js';
 import { observations } from './lib/observed.js';
 
-const FILE = fileURLToPath(new URL('../../docs/openapi.json', import.meta.url));
 const METHODS = ['get', 'head', 'post', 'put', 'patch', 'delete', 'options'];
 
 // Not to be had from outside, each for its reason.
@@ -29,7 +27,7 @@ const SELDOM = ['/', '/metrics', '/v1/cluster', '/v1/cluster/events', '/v1/chang
 // Of the protocol, for any path: the file has them as "default".
 const OF_THE_PROTOCOL = ['400', '404', '405', '408', '413', '414', '415', '417', '431', '501', '505'];
 
-const file = JSON.parse(readFileSync(FILE));
+const file = described();
 const templates = Object.keys(file.paths).map((template) => ({
   template,
   pattern: new RegExp(`^${template.replaceAll(/\{[^}]*\}/g, '[^/]+')}$`),

@@ -70,6 +70,7 @@ TRIED = {
     "Headers of a request": lambda size: headers(8192, size),
 }
 CONSTANTS = {
+    "Indexes of a collection": ("STORE_INDEXES_OF_ONE_MAX", 1),
     "Bytes of a transaction": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
     "Idempotency keys remembered": ("STORE_KEYS_MAX", 1),
     "Requests under way on a connection": ("PIPELINE_MAX", 1),

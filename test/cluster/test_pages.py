@@ -1,4 +1,4 @@
-"""The examples of docs/api.md, of docs/locks.md and of the README: each command line is run, in order, on a cluster of
+"""The examples of the pages about the API and of the README: each command line is run, in order, on a cluster of
 three at the pages' ports, and prints what is shown."""
 
 import re
@@ -25,7 +25,18 @@ def leads(terminal):
     return '"role":"leader"' in terminal.run("curl -s http://127.0.0.1:8001/")[0]
 
 
-@pytest.mark.parametrize(("page", "least"), [("api.md", 20), ("locks.md", 7)])
+@pytest.mark.parametrize(
+    ("page", "least"),
+    [
+        ("api.md", 23),
+        ("lists.md", 8),
+        ("changes.md", 5),
+        ("import-export.md", 8),
+        ("consistency.md", 2),
+        ("cluster-api.md", 6),
+        ("locks.md", 8),
+    ],
+)
 def test_page(tmp_path, page, least):
     """Goal: whoever types what a page about the API says sees what it shows, with `a` as the leader; where a
     slow machine has made another one lead, all is done again."""

@@ -24,7 +24,6 @@ PARAMETER = re.compile(r'^    \{"(\w+)", (PARAMETER_\w+), ', re.MULTILINE)
 PROBLEM = re.compile(r'X\(\w+, (\d+), "(\w+)",')
 TIMEOUT = re.compile(r'(408), "(\w+)",')  # the one problem that is made where the clock is
 ROW = re.compile(r"^\| ([\d, ]+) \| ((?:`\w+`(?:, )?)+) \|", re.MULTILINE)
-METHODS_OF_ALL = {"options"}
 
 
 def paths_of(text):
@@ -36,8 +35,8 @@ def paths_of(text):
 
 
 def routes_of(source):
-    """({path: {method: set of query parameters}}, {(path, method)} that need a right), of the route table; OPTIONS
-    everywhere, HEAD where there is GET."""
+    """({path: {method: set of query parameters}}, {(path, method)} that need a right), of the route table. It has
+    neither HEAD nor OPTIONS, which openapi.json states as a rule (test/clients/lib/described.js)."""
     text = (source / "src/api/routes.c").read_text()
     names = dict((bit, name) for name, bit in PARAMETER.findall((source / "src/api/parameters.c").read_text()))
     paths, sets = paths_of(text), {}
@@ -53,11 +52,9 @@ def routes_of(source):
     routes, guarded = {}, set()
     for words, method, need, expression in ROUTE.findall(text):
         path = "".join(paths.get(word, word.strip('"')) for word in words.split())
-        methods = routes.setdefault(path, {m: set() for m in METHODS_OF_ALL})
-        for name in ("get", "head") if method == "GET" else (method.lower(),):
-            methods[name] = parameters(expression)
-            if need != "NOTHING":
-                guarded.add((path, name))
+        routes.setdefault(path, {})[method.lower()] = parameters(expression)
+        if need != "NOTHING":
+            guarded.add((path, method.lower()))
     return routes, guarded
 
 
@@ -90,6 +87,8 @@ def check_routes(source, document):
     for path in sorted(routes.keys() | described.keys()):
         methods = routes.get(path, {})
         operations = {k: v for k, v in described.get(path, {}).items() if k not in ("parameters", "summary", "description")}
+        if methods and "options" in operations:  # every route takes it
+            methods = methods | {"options": set()}
         for method in sorted(methods.keys() - operations.keys()):
             yield f"docs/openapi.json: lacks {method.upper()} {path}"
         for method in sorted(operations.keys() - methods.keys()):

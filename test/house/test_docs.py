@@ -46,9 +46,9 @@ class Docs(unittest.TestCase):
         self.document = {
             "info": {"description": "`not_found`, `malformed_request` or `request_timeout`"},
             "paths": {
-                "/items": {"get": operation("limit"), "head": operation("limit"), "options": operation()},
-                "/items/{id}": {"put": operation(), "options": operation()},
-                "/items/{id}/lid": {method: {"responses": {}} for method in ("get", "head", "options")},
+                "/items": {"get": operation("limit")},
+                "/items/{id}": {"put": operation()},
+                "/items/{id}/lid": {"get": {"responses": {}}},
             },
             "components": {"schemas": {"ProblemCode": {"enum": ["not_found", "malformed_request", "request_timeout"]}}},
         }
@@ -71,8 +71,6 @@ class Docs(unittest.TestCase):
         del self.document["paths"]["/items"]
         self.expect(
             "docs/openapi.json: lacks GET /items",
-            "docs/openapi.json: lacks HEAD /items",
-            "docs/openapi.json: lacks OPTIONS /items",
             "docs/openapi.json: lacks PUT /items/{id}",
         )
 
@@ -85,10 +83,10 @@ class Docs(unittest.TestCase):
         )
 
     def test_a_right_that_is_not_told(self):
-        for path, method in (("/items", "head"), ("/items/{id}", "put")):
+        for path, method in (("/items", "get"), ("/items/{id}", "put")):
             del self.document["paths"][path][method]["responses"]["401"]
         self.expect(
-            "docs/openapi.json: HEAD /items needs a right, and is never 401",
+            "docs/openapi.json: GET /items needs a right, and is never 401",
             "docs/openapi.json: PUT /items/{id} needs a right, and is never 401",
         )
 

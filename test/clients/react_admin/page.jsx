@@ -1,5 +1,5 @@
 // A small back office, as a user of react-admin writes it: things, and the makers that they refer to. The
-// data provider is the example of docs/api.md, which react_admin.test.js puts in.
+// data provider is docs/examples/data_provider.js, which react_admin.test.js puts in.
 
 import { createRoot } from 'react-dom/client';
 import {
@@ -19,7 +19,7 @@ import {
   TextField,
   TextInput,
 } from 'react-admin';
-import { dataProvider } from 'docs/api.md';
+import { dataProvider } from 'docs/examples/data_provider.js';
 
 const filters = [
   <TextInput key="q" source="q" label="Search" alwaysOn />,

@@ -1,4 +1,4 @@
-/* Goal: each operator says of values of each type what the table in docs/api.md says; of any document the
+/* Goal: each operator says of values of each type what the table in docs/lists.md says; of any document the
  * same as a plain model on a tree of it; and the same in slices of any size. */
 #include <setjmp.h>
 #include <stdarg.h>

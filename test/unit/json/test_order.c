@@ -1,4 +1,4 @@
-/* Goal: values are in the order of the table in docs/api.md; the first ones of any number are those that
+/* Goal: values are in the order that docs/lists.md gives; the first ones of any number are those that
  * sorting all of them would give; and a place comes back from its text. */
 #include <setjmp.h>
 #include <stdarg.h>
