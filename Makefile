@@ -12,7 +12,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-program demo build install package everything check test test-clients lint asan tsan coverage mutants model fuzz torture torture-processes \
-  torture-locks torture-once torture-power torture-sim bench bench-absence bench-abuse bench-backup bench-failover bench-export bench-lists bench-page bench-restart bench-rolling bench-snapshot bench-streams bench-tls bench-tokens bench-turns bench-units format clean
+  torture-locks torture-once torture-power torture-sim bench bench-absence bench-abuse bench-backup bench-failover bench-export bench-lists bench-page bench-restart bench-rolling bench-snapshot bench-streams bench-tls bench-tokens bench-turns bench-units pictures format clean
 
 help:
 	@echo 'make demo            a cluster of three on this machine, shown around; ARGS=--once ends after the tour'
@@ -51,6 +51,7 @@ help:
 	@echo 'make bench-tokens    what a token costs each request'
 	@echo 'make bench-turns     what exports, imports, patches and drops cost the loop, with a million documents'
 	@echo 'make bench-units     what a unit of work is worth in nanoseconds, whatever is checked or patched'
+	@echo "make pictures        draws the manual's pictures again, in docs/pictures/"
 	@echo 'make format          clang-format on our C'
 	@echo 'make clean           removes what was built'
 	@echo
@@ -248,6 +249,9 @@ bench-turns: $(BUILD)/release/CTestTestfile.cmake
 bench-units: $(BUILD)/release/CTestTestfile.cmake
 	cmake --build $(BUILD)/release --target coracle-bench-units
 	$(BUILD)/release/coracle-bench-units
+
+pictures:
+	python3 -B docs/pictures/draw.py
 
 format:
 	clang-format -i $$(find src include test docs/examples -name '*.[ch]')

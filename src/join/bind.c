@@ -2,7 +2,10 @@
  *
  * The kernel lets one process bind the address. Fresh nodes and voters without a leader try; the leader tries
  * too, so that newcomers find it there. The holder may only ask first: a fresh node listens before it founds,
- * and a voter must still win Raft's vote. A node that follows a leader releases the address. */
+ * and a voter must still win Raft's vote. A node that follows a leader releases the address.
+ *
+ * When the leader's stream ends, followers try every millisecond for one heartbeat, because a dying process
+ * may free its port a little after its connections. Later they try every heartbeat. */
 #include "base/level.h"
 #include "join/internal.h"
 

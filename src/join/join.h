@@ -12,7 +12,7 @@
  * for a cluster and then founds one; a voter that wins it campaigns; a node that follows a leader releases
  * it. Across hosts (options.peers) every node keeps an election address of its own and there is nothing to
  * win. Only one node may found then, after all others have said in one round that they are fresh.
- * docs/internals/joining.md has the whole story.
+ * docs/internals/joining.md has the rules.
  *
  * `situation` is the state of the consensus core at the moment of the call. Call join_tick() after anything
  * that may have changed it: a role, a configuration, a stream. */

@@ -208,7 +208,8 @@ static void check_deadlines(struct node *node) {
 /* ---- SIGTERM ---- */
 
 /* The node will be restarted, so the cluster keeps the member. A leader hands leadership over, so that no
- * write waits for an election, and the requests under way are answered. */
+ * write waits for an election, and the requests under way are answered. For up to half a second each
+ * connection gets one more answer, which says that it closes. */
 void node_stop(struct node *node) {
   const struct coracle_raft *raft = replica_raft(node->replica);
   struct coracle_raft_status status;

@@ -9,7 +9,6 @@ from client import wait_until
 from pages import ULID, commands_of, open_terminal, run_page
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = [*ROOT.glob("*.md"), *(ROOT / "docs").glob("*.md")]
 TRIES = 3
 START = [
     "coracle serve --name a --http 127.0.0.1:8001 2>a.log &",
@@ -52,16 +51,35 @@ def prints(output, shown):
 
 
 def test_readme(tmp_path):
-    """Goal: the same of the first session in the README, which leaves some answers out."""
-    shown = [one for one in commands_of(ROOT / "README.md") if one.command.startswith("curl ")]
-    assert len(shown) > 1
+    """Goal: the same of the README, whose nodes have no options: first one alone, and then two more."""
+    lines = (ROOT / "README.md").read_text().splitlines()
+    serve = next(line.strip() for line in lines if line.startswith("    ") and line.endswith("coracle serve"))
+    shown, three = commands_of(ROOT / "README.md"), lines.index("## Three nodes")
+    ready = "curl -fs http://127.0.0.1:%d/readyz"
     with open_terminal(tmp_path / "here") as terminal:
-        for command in START:
-            terminal.run(command)
-        for one in shown:
-            output, status = terminal.run(one.command)
-            told = f"{one}\nprints\n{output}\nand the page has\n" + "\n".join(one.output)
-            assert status == 0 and prints(output, one.output), told
+        terminal.run('mkdir -p build/release && ln -s "$(command -v coracle)" build/release/')
+        for ports, part in (
+            ([8001], [one for one in shown if one.number < three]),
+            ([8002, 8003], [one for one in shown if one.number > three]),
+        ):
+            assert part
+            for port in ports:
+                terminal.run(f"{serve} 2>{port}.log &")
+                wait_until(f"{port} is ready", lambda: terminal.run(ready % port)[1] == 0)
+            for one in part:
+                output, status = terminal.run(one.command)
+                told = f"{one}\nprints\n{output}\nand the page has\n" + "\n".join(one.output)
+                assert status == 0 and prints(output, one.output), told
+        wait_until("all three vote", lambda: "3 voters" in terminal.run("coracle members")[0])
+
+
+def test_readme_docker():
+    """Goal: the README's Docker commands, which no engine runs here, are those that the Containerfile gives."""
+
+    def commands(name):
+        return [sorted(line.split()) for line in re.findall(r"^#? +(docker .*)", (ROOT / name).read_text(), re.M)]
+
+    assert commands("README.md") == commands("docs/containers/Containerfile") != []
 
 
 def test_the_background_between_two_commands(tmp_path):
@@ -71,19 +89,3 @@ def test_the_background_between_two_commands(tmp_path):
         (tmp_path / "here/go").touch()
         wait_until("it is said", (tmp_path / "here/gone").exists)
         assert terminal.run("echo next; false") == ("next\n", 1)
-
-
-def anchors(page):
-    """Of its headings, as GitHub makes them."""
-    headings = re.findall(r"^#+ (.*)$", page.read_text(), re.M)
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
-
-
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
-def test_links(page):
-    """Goal: no page leads to a file or a heading that is not there."""
-    for target in re.findall(r"\]\((?!https?:)([^)\s]+)\)", page.read_text()):
-        path, _, anchor = target.partition("#")
-        there = page.parent / path if path else page
-        assert there.exists(), target
-        assert not anchor or anchor in anchors(there), target

@@ -10,6 +10,13 @@ coracle_test(NAME house_docs LABEL house
   COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/docs.py ${PROJECT_SOURCE_DIR} $<TARGET_FILE:coracle>)
 coracle_test(NAME house_docs_finds_violations LABEL house
   COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/test_docs.py)
+# The links of all Markdown files, and the pictures that a script draws.
+coracle_test(NAME house_links LABEL house
+  COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/links.py ${PROJECT_SOURCE_DIR})
+coracle_test(NAME house_links_finds_violations LABEL house
+  COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_links.py)
+coracle_test(NAME house_pictures LABEL house
+  COMMAND ${CORACLE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_pictures.py)
 # How the program was compiled and what it loads, where it is one as users get it.
 if(CORACLE_HARDENING AND CMAKE_BUILD_TYPE MATCHES "^Rel" AND NOT CORACLE_SANITIZE)
   coracle_test(NAME house_program LABEL house

@@ -1,0 +1,95 @@
+"""Follows the relative links of all Markdown files, and prints each fault as FILE:LINE: what is wrong.
+
+    links.py SOURCE
+
+SOURCE is the project's folder. Every link leads to a file or folder of the project, and its anchor to a heading there.
+README.md links to every page outside test/ itself, and leads to those in test/ through other pages.
+Exit status: 0 all is well, 1 faults.
+"""
+
+import collections
+import pathlib
+import re
+import sys
+from collections.abc import Iterator
+from urllib.parse import unquote
+
+from house import files_of
+
+FENCED = re.compile(r"^ *(`{3,}|~{3,}).*?^ *\1", re.M | re.S)
+COMMENT = re.compile(r"<!--.*?-->", re.S)
+CODE = re.compile(r"(`+)(?:(?!\n\n).)+?\1", re.S)
+# [text](target "title"), [label]: target, and HTML's href="target" and src="target"
+LINK = re.compile(r'\]\(\s*<?([^)\s>]+)>?(?:\s+"[^"]*")?\s*\)|^\[[^]^]+\]: +(\S+)|\b(?:href|src)="([^"]+)"', re.M)
+ABSOLUTE = re.compile(r"[a-z][a-z0-9+.-]*:|//", re.I)
+
+
+def without(pattern: re.Pattern[str], text: str) -> str:
+    """Keeps the numbers of the lines."""
+    return pattern.sub(lambda match: "\n" * match[0].count("\n"), text)
+
+
+def prose_of(page: pathlib.Path) -> str:
+    return without(COMMENT, without(FENCED, page.read_text()))
+
+
+def anchors_of(page: pathlib.Path) -> set[str]:
+    """Those of its headings, as GitHub makes them: a heading that comes again gets -1, -2 and so on."""
+    anchors = set()
+    seen: collections.Counter[str] = collections.Counter()
+    for heading in re.findall(r"^#{1,6} +(.*?) *$", prose_of(page), re.M):
+        words = re.sub(r"\]\([^)]*\)", "", heading)
+        anchor = re.sub(r"[^\w -]", "", words.lower()).replace(" ", "-")
+        anchors.add(f"{anchor}-{seen[anchor]}" if seen[anchor] else anchor)
+        seen[anchor] += 1
+    return anchors
+
+
+def links_of(page: pathlib.Path) -> Iterator[tuple[int, str]]:
+    """(line, target) of its relative links and pictures."""
+    text = without(CODE, prose_of(page))
+    for match in LINK.finditer(text):
+        target = match[1] or match[2] or match[3]
+        if not ABSOLUTE.match(target):
+            yield text.count("\n", 0, match.start()) + 1, target
+
+
+def check(source: pathlib.Path) -> Iterator[str]:
+    anchors = {path: anchors_of(path) for path in files_of(source) if path.suffix == ".md"}
+    leads_to: dict[pathlib.Path, set[pathlib.Path]] = {page: set() for page in anchors}
+    for page in anchors:
+        for line, target in links_of(page):
+            path, _, anchor = unquote(target).partition("#")
+            there = (page.parent / path).resolve() if path else page
+            if not there.exists() or not there.is_relative_to(source):
+                yield f"{page.relative_to(source)}:{line}: {target}: no such file"
+            elif anchor and anchor not in anchors.get(there, ()):
+                yield f"{page.relative_to(source)}:{line}: {target}: no such heading"
+            if there in anchors:
+                leads_to[page].add(there)
+
+    readme = source / "README.md"
+    reached = {readme}
+    while more := set().union(*(leads_to[page] for page in reached)) - reached:
+        reached |= more
+    for page in anchors:
+        name = page.relative_to(source)
+        if page not in reached:
+            yield f"{name}:1: no links lead here from README.md"
+        elif name.parts[0] != "test" and page not in {readme, *leads_to[readme]}:
+            yield f"{name}:1: README.md does not link to this page"
+
+
+def main(arguments: list[str]) -> None:
+    if len(arguments) != 1:
+        sys.exit("usage: links.py SOURCE")
+    faults = list(check(pathlib.Path(arguments[0]).resolve()))
+    for fault in faults:
+        print(fault)
+    if faults:
+        sys.exit(f"{len(faults)} faults in links")
+    print("every link resolves, and README.md leads to every page")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

@@ -1,0 +1,49 @@
+"""The test of links.py: it must pass links that resolve, and find those that do not. Each case writes a few pages."""
+
+import pathlib
+import tempfile
+import unittest
+
+import links
+
+
+def faults(readme, others=None):
+    with tempfile.TemporaryDirectory() as folder:
+        source = pathlib.Path(folder).resolve()
+        for name, text in {"README.md": readme, **(others or {})}.items():
+            (source / name).parent.mkdir(parents=True, exist_ok=True)
+            (source / name).write_text(text)
+        return list(links.check(source))
+
+
+class Links(unittest.TestCase):
+    def test_good_links(self):
+        readme = "# Top\n[a](docs/a.md#the-etag-at-last) [again](docs/a.md#x-1) [b](docs/) [c](https://a.example/#b)"
+        page = "## The `ETag`, at [last](../README.md#top)\n## X\n## X\n[here](#x) ![a picture](a%20b.svg)"
+        self.assertEqual(faults(readme, {"docs/a.md": page, "docs/a b.svg": ""}), [])
+
+    def test_missing_files(self):
+        for link in ("[a](x)", "![a](x)", '[a](x "title")', "[a]: x", '<img src="x">', "[`a`](x)"):
+            with self.subTest(link):
+                self.assertEqual(faults(f"```\ncode\n```\n{link}\n"), ["README.md:4: x: no such file"])
+
+    def test_a_link_out_of_the_project(self):
+        self.assertEqual(faults("[a](..)"), ["README.md:1: ..: no such file"])
+
+    def test_a_comment_in_code_is_no_heading(self):
+        self.assertEqual(faults("[a](#x)\n```sh\n# x\n```\n"), ["README.md:1: #x: no such heading"])
+
+    def test_code_has_no_links(self):
+        self.assertEqual(faults("`f[0](x)`\n```c\nf[0](x);\n```\n<!-- [a](x) -->"), [])
+
+    def test_pages_that_only_link_to_each_other(self):
+        found = faults("", {"test/a.md": "[b](b.md)", "test/b.md": "[a](a.md)"})
+        self.assertEqual(found, [f"test/{name}.md:1: no links lead here from README.md" for name in "ab"])
+
+    def test_only_pages_of_tests_may_take_two_clicks(self):
+        found = faults("[a](a.md)", {"a.md": "[b](b.md) [c](test/c.md)", "b.md": "", "test/c.md": ""})
+        self.assertEqual(found, ["b.md:1: README.md does not link to this page"])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,47 @@
+"""The pictures in docs/pictures/ are what draw.py makes today, and draw.py reads the table of rooms correctly."""
+
+import pathlib
+import runpy
+import unittest
+from xml.etree import ElementTree
+
+import house
+
+FOLDER = pathlib.Path(__file__).resolve().parents[2] / "docs/pictures"
+DRAW = runpy.run_path(str(FOLDER / "draw.py"))
+TABLE = """| room | what it is for | what it may use |
+|---|---|---|
+| `base` | bytes | |
+| `low` | unlike `top` | `raft.h` |
+| `middle` | | `low` |
+| `top` | | `middle`, `low` |
+"""
+
+
+class Pictures(unittest.TestCase):
+    def test_committed_pictures_are_current(self):
+        made = DRAW["pictures"]()
+        self.assertEqual(sorted(made), sorted(path.name for path in FOLDER.glob("*.svg")))
+        for name, svg in made.items():
+            with self.subTest(name):
+                ElementTree.fromstring(svg)
+                self.assertTrue((FOLDER / name).read_text() == svg, f"{name} is out of date: run `make pictures`")
+
+    def test_the_table_has_the_rules_of_the_house(self):
+        rules = {room: used - {"base", house.RAFT_H} for room, used in house.MAY_USE.items() if room != "base"}
+        self.assertEqual(DRAW["read_rooms"](DRAW["ARCHITECTURE"].read_text()), rules)
+
+    def test_implied_arrows_are_left_out(self):
+        uses = DRAW["without_shortcuts"](DRAW["read_rooms"](TABLE))
+        self.assertEqual(uses, {"low": set(), "middle": {"low"}, "top": {"middle"}})
+        self.assertEqual(DRAW["rooms"](TABLE).count("<polyline"), 2)
+
+    def test_a_wrong_table_is_refused(self):
+        with self.assertRaisesRegex(ValueError, "no table"):
+            DRAW["rooms"]("# Architecture\n")
+        with self.assertRaisesRegex(ValueError, "no row for attic"):
+            DRAW["rooms"](TABLE + "| `roof` | | `attic` |\n")
+
+
+if __name__ == "__main__":
+    unittest.main()
