@@ -87,7 +87,7 @@ const char *backup_text_fault(int fd, uint64_t size, bool *is_cut) {
   const size_t first_n = first_end != NULL ? (size_t)(first_end - bytes) : (size_t)begin_n;
   if (!read_first((struct slice){bytes, first_n}, &ignored))
     return "is no backup: its first line is not that of one. An export of one collection is imported by a "
-           "POST to that, see \"Many at once\" in docs/api.md";
+           "POST to that, see docs/import-export.md";
 
   const ssize_t end_n =
       pread(fd, bytes, sizeof bytes, (off_t)(size > sizeof bytes ? size - sizeof bytes : 0));
