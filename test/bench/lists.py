@@ -34,8 +34,8 @@ PAGE = "select body from d where {} order by id limit 10"
 COUNT = "select count(*) from d where {}"
 ORDER = "select body from d order by json_extract(body, '$.price') desc, id limit 10"
 LEFT = "json_extract(body, '$.left') < 5"
-LIKE = "body like '%number 77777 %'"
-SEARCHED = "number%2077777%20"
+LIKE = "body like '%77777%'"
+SEARCHED = "77777"  # one word: several are looked for one by one, unlike in SQLite
 BEGIN = "id like 'd0077%'"
 EQUAL = "json_extract(body, '$.price') = 7.77"
 QUERIES = [  # for the node, for SQLite, and for json-server 0.17
