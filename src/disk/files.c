@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -155,6 +156,8 @@ static int real_remove(void *context, const char *name) {
 static int real_shorten(void *context, int file, uint64_t bytes) {
   struct stat status;
   (void)context;
+  /* An open that breaks the lease sends a signal. SIGIO would end the process, and SIGURG does nothing. */
+  if (fcntl(file, F_SETSIG, SIGURG) != 0) return -EBUSY;
   if (fstat(file, &status) != 0 || status.st_nlink > 0 || fcntl(file, F_SETLEASE, F_WRLCK) != 0)
     return -EBUSY;
   fcntl(file, F_SETLEASE, F_UNLCK);
