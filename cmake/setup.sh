@@ -50,6 +50,7 @@ wrk
 slowhttptest
 '
 package='
+file
 dpkg-dev
 '
 debian=$package'
