@@ -93,6 +93,9 @@ class Mutant:
 
     def fault(self, sources):
         """Why it does not fit, or None."""
+        for name in (look[-1] for look in self.looks if look[0] == "unit"):
+            if not re.fullmatch(r"test_[a-z]+_\w+", name):
+                return f"looks in {name}, which is no test_ROOM_GROUP"
         try:
             self.put_into(sources)
         except LookupError as fault:
