@@ -194,6 +194,37 @@ static void test_what_was_found_is_missed(void **state) {
   scene_close(&scene);
 }
 
+/* The same of a snapshot. The log still has all its entries, so only the meta files can miss it. */
+static void test_a_snapshot_that_was_found_is_missed(void **state) {
+  (void)state;
+  struct scene scene = scene_new(SCENE_LOG, 1);
+  const struct coracle_raft_snapshot snapshot = {.index = scene.last_index,
+                                                 .term = scene.term,
+                                                 .bytes = 1,
+                                                 .configuration_index = 1,
+                                                 .configuration = {1, {{.id = 1, .voter = true}}}};
+  struct disk_found found;
+  struct disk_fault fault;
+  struct snapshot_writer *writer;
+  char name[FILES_NAME_BYTES_MAX];
+  struct disk *disk = open_it(scene.files, &found);
+  disk_found_close(&found);
+  assert_int_equal(snapshot_writer_new(scene.table, &disk->meta.stamp, &snapshot, &writer, &fault), 0);
+  assert_int_equal(snapshot_writer_append(writer, "x", 1, &fault), 0);
+  assert_int_equal(snapshot_writer_finish(writer, &fault), 0);
+  snapshot_writer_free(writer);
+  disk_free(disk);
+
+  disk_free(open_it(scene.files, &found));
+  assert_int_equal(found.snapshot.index, snapshot.index);
+  disk_found_close(&found);
+  snapshot_name(snapshot.index, name);
+  fake_files_take(scene.files, name);
+  assert_int_equal(read_it(scene.files, &found, &fault), CORACLE_EDAMAGED);
+  assert_non_null(strstr(fault.text, name));
+  scene_close(&scene);
+}
+
 /* A first start makes one folder after the other. */
 static void test_a_first_start(void **state) {
   (void)state;
@@ -309,6 +340,7 @@ UNIT(read) {
       cmocka_unit_test(test_mends_may_be_cut_short),
       cmocka_unit_test(test_a_disk_that_cannot_be_read),
       cmocka_unit_test(test_what_was_found_is_missed),
+      cmocka_unit_test(test_a_snapshot_that_was_found_is_missed),
       cmocka_unit_test(test_a_first_start),
       cmocka_unit_test(test_any_bytes_may_stand_for_members),
       cmocka_unit_test(test_lost_members_are_in_the_log),
