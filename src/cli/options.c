@@ -430,7 +430,7 @@ static const struct option *find_meant(const struct option_command *command, con
   for (; *others != NULL; others++)
     if (strcmp(*others, rest) == 0) return NULL;
   for (size_t i = 0; i < command->options_n; i++) words[i] = command->options[i].name;
-  /* What other servers call it. */
+  /* The names that other servers have for the option. */
   static const char *const synonyms[][2] = {{"port", "http"}, {"listen", "http"},  {"bind", "http"},
                                             {"host", "http"}, {"address", "http"}, {"volume", "data-dir"}};
   const char *given = rest;

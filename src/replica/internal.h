@@ -93,6 +93,7 @@ struct snapshots {
   struct coracle_raft_snapshot own_snapshot; /* TO_STORE; index 0: not described yet */
   uint64_t own_written;                      /* TO_STORE: bytes given to storage */
   uint64_t refused_log_bytes; /* length of the log when there was no room for an image; 0: there is room */
+  uint64_t refused_ms;        /* when that was */
   uint64_t memory_bytes;   /* limit of what a snapshot would take out of the log, and of what images keep */
   uint64_t left_bytes;     /* of memory, for an image that comes in */
   uint64_t trailing_bytes; /* of the log that stay in it at a snapshot */

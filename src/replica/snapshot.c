@@ -138,6 +138,7 @@ void snapshots_tidy(struct replica *r) {
  * later. The log counts more where memory is short, also if it is evicted: a start reads all of it. Where a
  * peer waits for an image, or entries cannot be loaded, nothing else counts. */
 bool snapshots_are_due(const struct replica *r) {
+  enum { REFUSED_AGAIN_MS = 3000 }; /* a disk that had room for the log does not tell when it has more */
   const struct snapshots *s = &r->snapshots;
   struct coracle_raft_status status;
   struct coracle_raft_snapshot described;
@@ -145,8 +146,8 @@ bool snapshots_are_due(const struct replica *r) {
   if (s->own != OWN_NONE || s->incoming != NULL) return false;
   /* A voter without which nothing is committed may wait for an image, and the log does not grow then. So
    * another is tried whenever one asks, though there was no room for the last. */
-  const bool replaces_damage =
-      r->evicted.unreadable_index > coracle_raft_snapshot(r->raft)->index && s->refused_log_bytes == 0;
+  const bool replaces_damage = r->evicted.unreadable_index > coracle_raft_snapshot(r->raft)->index &&
+                               (s->refused_log_bytes == 0 || r->now_ms >= s->refused_ms + REFUSED_AGAIN_MS);
   if (!s->wanted && !replaces_damage) {
     coracle_raft_status(r->raft, 0, &status);
     if (s->refused_log_bytes > 0 && status.log_bytes <= s->refused_log_bytes + s->compact_bytes) return false;
@@ -216,6 +217,7 @@ bool replica_image_refused(struct replica *r) {
   if (s->own != OWN_TO_STORE || s->own_written == 0) return false;
   coracle_raft_status(r->raft, 0, &status);
   s->refused_log_bytes = status.log_bytes;
+  s->refused_ms = r->now_ms;
   drop_newest(r);
   return true;
 }

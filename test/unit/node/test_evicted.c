@@ -55,8 +55,7 @@ static void a_follower_catches_up_from_the_disk(void **state) {
   world_free(w);
 }
 
-static void a_follower_gets_a_snapshot_for_entries_that_are_damaged(void **state) {
-  (void)state;
+static void catch_up_over_damage(bool lacks_room) {
   struct world *w = three();
   const int leader = world_leader(w), away = (leader + 1) % 3;
   struct world_directory *directory = &w->processes[leader].disk.directory;
@@ -68,13 +67,29 @@ static void a_follower_gets_a_snapshot_for_entries_that_are_damaged(void **state
   assert_non_null(document);
   fake_files_flip(directory->files, "log/0000000000000001", (uint64_t)(document - segment.data), 1);
   directory->harmed = true;
+  if (lacks_room) world_limit_disk(w, leader, 0);
   world_start(w, away);
+  if (lacks_room) {
+    WORLD_UNTIL(w, world_has_logged(w, leader, "no room for a snapshot"), FORM_MS);
+    assert_false(world_has_logged(w, leader, "storage is full"));
+    world_limit_disk(w, leader, UINT64_MAX);
+  }
   WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
   assert_int_equal(world_leader(w), leader);
   assert_true(world_has_logged(w, away, "installed the leader's snapshot"));
   assert_answer(w, away, "GET", "/v1/collections/c/d30?consistency=stale", NULL, 200, "fifty");
   bytes_close(&segment);
   world_free(w);
+}
+
+static void a_follower_gets_a_snapshot_for_entries_that_are_damaged(void **state) {
+  (void)state;
+  catch_up_over_damage(false);
+}
+
+static void that_snapshot_is_tried_again_if_it_had_no_room(void **state) {
+  (void)state;
+  catch_up_over_damage(true);
 }
 
 /* Makes a long poll from the position of now. */
@@ -149,6 +164,7 @@ UNIT(evicted) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_follower_catches_up_from_the_disk),
       cmocka_unit_test(a_follower_gets_a_snapshot_for_entries_that_are_damaged),
+      cmocka_unit_test(that_snapshot_is_tried_again_if_it_had_no_room),
       cmocka_unit_test(a_reader_gets_old_changes_in_their_order),
       cmocka_unit_test(a_reader_does_not_wait_for_a_disk_that_hangs),
       cmocka_unit_test(evicted_entries_count_as_memory_that_a_start_needs),
