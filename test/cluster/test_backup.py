@@ -155,8 +155,11 @@ def check_tokens(old, new):
     tokens(leader, "PUT", "/anyone", {"may": "nothing"})
     saved = leader.request("GET", ALL + "?tokens=true", headers=admin | {"Accept": NDJSON})
     assert saved.status == 200 and saved.body.count(b'{"token":') == 2
-    status, answer = post_backup(follower, saved.body, "?existing=replace")
-    assert (status, answer["tokens"]) == (200, 2), answer
+    # 503 tells a client to try again; on a busy machine a follower or the leader may say so.
+    status, answer = wait_until(
+        "it is restored", lambda: (a := post_backup(follower, saved.body, "?existing=replace"))[0] != 503 and a
+    )
+    assert (status, answer.get("tokens")) == (200, 2), answer
     wait_until("it is logged", lambda: any(n.logged("somebody without a token restores 2 tokens") for n in new))
     for node in new:
         wait_until("it is closed", lambda n=node: n.get(ALL).status == 401)
