@@ -153,7 +153,7 @@ def test_the_page(tmp_path, section):
             for host in names:
                 hosts.follow(step, host)
         items = "curl -s --retry 20 %s http://db3:8001/v1/collections/items"
-        documents = hosts.type("db1", items % '-H "Authorization: Bearer $CORACLE_TOKEN"')
+        documents = hosts.type("db1", items % '-f -H "Authorization: Bearer $CORACLE_TOKEN"')
         assert json.loads(documents) == [{"id": "oar", "price": 12.5}]
         assert '"token_needed"' in hosts.type("db1", items % "")
 
@@ -178,6 +178,14 @@ def test_targets_are_there(page):
     """Goal: the same of what is made with `make`."""
     targets = re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.M)
     assert set(re.findall(r"(?:`|^    |sudo )make ([a-z-]+)", page.read_text(), re.M)) <= set(targets)
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+def test_curl_that_retries_prints_no_refusal(page):
+    """Goal: each curl with --retry has -f. Without it, the body of every 503 is printed before the answer, and ends
+    up in the reader's file. A run of the page shows that only when a node is slow to start."""
+    for options in re.findall(r"\bcurl( [^|\n]*--retry\b[^|\n]*)", page.read_text()):
+        assert re.search(r" -[a-zA-Z]*f| --fail\s", options), f"curl{options}"
 
 
 def test_all_commands_are_listed():
