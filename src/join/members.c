@@ -211,19 +211,26 @@ bool members_is_in_contact(const struct join *j, const struct join_situation *s,
   return status->link && !join_elapsed(j, status->last_contact_ms, j->options.election_timeout_ms);
 }
 
-/* To shrink the cluster around voters that cannot answer either would leave it without a majority even when
- * the removed one comes back. */
-bool members_can_do_without(const struct join *j, const struct join_situation *s,
-                            const struct coracle_raft_member *member) {
+/* Whether a majority of the other voters is in contact, and was heard at `since_ms` or later. */
+static bool others_are_majority(const struct join *j, const struct join_situation *s,
+                                const struct coracle_raft_member *member, uint64_t since_ms) {
   uint32_t voters = 0, there = 0;
   if (!member->voter) return true;
   for (uint32_t i = 0; i < s->configuration->members_n; i++) {
     const struct coracle_raft_member *other = &s->configuration->members[i];
     if (!other->voter || other->id == member->id) continue;
     voters++;
-    there += members_is_in_contact(j, s, other->id);
+    there += members_is_in_contact(j, s, other->id) &&
+             (other->id == j->options.id || members_status(s, other->id)->last_contact_ms >= since_ms);
   }
   return there > voters / 2;
+}
+
+/* To shrink the cluster around voters that cannot answer either would leave it without a majority even when
+ * the removed one comes back. */
+bool members_can_do_without(const struct join *j, const struct join_situation *s,
+                            const struct coracle_raft_member *member) {
+  return others_are_majority(j, s, member, 0);
 }
 
 bool members_await_successor(const struct join *j, const struct join_situation *s) {
@@ -280,7 +287,10 @@ static bool remove_dead(struct join *j, const struct join_situation *s,
     const bool may_come_back = !info.memory_storage || (entry != NULL && entry->vanished &&
                                                         !join_elapsed(j, entry->lost_ms, VANISHED_MS));
     if (successor == NULL && may_come_back) continue;
-    if (!members_can_do_without(j, s, &next->members[i])) continue;
+    /* A leader that is cut off loses all members, one a moment before the others. So the others count only if
+     * they were heard since this one has been dead. */
+    const uint64_t dead_since_ms = members_heard_ms(j, s, id) + j->options.election_timeout_ms;
+    if (!others_are_majority(j, s, &next->members[i], dead_since_ms)) continue;
     if (may_come_back && !has_answered(j, s, successor)) continue;
     if (successor != NULL) successor->succeeds = next->members[i].voter;
     bytes_printf(text, "membership: removing %s (%016" PRIx64 "): it is dead%s", info.name, id,

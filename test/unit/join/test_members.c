@@ -426,6 +426,22 @@ static void nobody_is_removed_whom_the_rest_cannot_do_without(void **state) {
   scene_close(&s);
 }
 
+/* A leader that is cut off loses all members, one a moment before the other. The first is not dead. */
+static void a_leader_that_is_cut_off_removes_nobody(void **state) {
+  (void)state;
+  struct scene s;
+  open_leader(&s, false);
+  scene_link(&s, 'c', false);
+  scene_run(&s, 2 * HEARTBEAT_MS);
+  s.silent = "b";
+  scene_run(&s, 2 * ELECTION_TIMEOUT_MS);
+  assert_script(&s, "");
+  s.silent = NULL; /* b answers again, and c does not */
+  scene_run(&s, HEARTBEAT_MS);
+  assert_logged(&s, "removing c");
+  scene_close(&s);
+}
+
 static void one_dead_member_goes_at_a_time(void **state) {
   (void)state;
   struct scene s;
@@ -514,6 +530,7 @@ UNIT(members) {
       cmocka_unit_test(a_late_datagram_of_a_dead_member_brings_nobody_back),
       cmocka_unit_test(a_restart_is_a_removal_and_an_addition),
       cmocka_unit_test(nobody_is_removed_whom_the_rest_cannot_do_without),
+      cmocka_unit_test(a_leader_that_is_cut_off_removes_nobody),
       cmocka_unit_test(one_dead_member_goes_at_a_time),
       cmocka_unit_test(streams_are_opened_to_the_living),
       cmocka_unit_test(a_blocked_promotion_is_named_once),
