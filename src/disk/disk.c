@@ -7,6 +7,7 @@
 #include "base/memory.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- Meta files ---- */
@@ -326,12 +327,12 @@ bool disk_image_refused(struct disk *disk) {
   return refused;
 }
 
-const char *disk_segment_name(const struct disk *disk) {
-  return disk->log->segments_n > 0 ? disk->log->name : NULL;
-}
-
-uint64_t disk_snapshot_index(const struct disk *disk) {
-  return disk->meta.snapshot;
+size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]) {
+  if (disk->log->segments_n == 0) return 0;
+  const char *const parts[DISK_PARTS_MAX] = {disk->log->name, meta_name(0), meta_name(1), SNAPSHOT_FOLDER};
+  for (size_t i = 0; i < DISK_PARTS_MAX; i++) snprintf(names[i], FILES_NAME_BYTES_MAX, "%s", parts[i]);
+  if (disk->meta.snapshot > 0) snapshot_name(disk->meta.snapshot, names[DISK_PARTS_MAX - 1]);
+  return DISK_PARTS_MAX;
 }
 
 int disk_load(struct disk *disk, struct coracle_raft_position first, size_t bytes_max, struct bytes *loaded,

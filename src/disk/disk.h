@@ -162,10 +162,10 @@ MUST_CHECK int disk_tidy(struct disk *, struct disk_fault *);
  * megabytes. Each call releases about `bytes`, and *is_done tells whether disk_tidy() has nothing more to do.
  */
 MUST_CHECK int disk_tidy_some(struct disk *, uint64_t bytes, bool *is_done, struct disk_fault *);
-/* The segment that is written now, such as "log/0000000000000001"; NULL: there is none. */
-const char *disk_segment_name(const struct disk *);
-/* The snapshot that a start would need; 0: none. */
-uint64_t disk_snapshot_index(const struct disk *);
+/* Names files that a start would need, relative to the directory: the segment that is written now, the meta
+ * files, and the snapshot or its folder. Returns how many; 0 until there is a segment. */
+enum { DISK_PARTS_MAX = 4 };
+size_t disk_parts(const struct disk *, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]);
 
 /* ---- Entries that have left the memory ---- */
 

@@ -148,14 +148,13 @@ static bool is_missing(const char *folder, const char *name) {
   return is;
 }
 
-/* Whether files were deleted, and their folders left. A directory that has a segment has all of these. */
+/* Whether files were deleted, and their folders left. */
 static bool lacks_part(const struct disk_thread *t, const char *path) {
-  const char *segment = disk_segment_name(t->disk);
-  const uint64_t index = disk_snapshot_index(t->disk);
-  char snapshot[FILES_NAME_BYTES_MAX] = "snapshot";
-  if (index > 0) snapshot_name(index, snapshot);
-  return segment != NULL && (is_missing(path, segment) || is_missing(path, "meta-1") ||
-                             is_missing(path, "meta-2") || is_missing(path, snapshot));
+  char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX];
+  const size_t n = disk_parts(t->disk, names);
+  for (size_t i = 0; i < n; i++)
+    if (is_missing(path, names[i])) return true;
+  return false;
 }
 
 /* The files that are open live on when the directory is deleted, moved or unmounted, so no write fails. It

@@ -96,13 +96,9 @@ int disk_load(struct disk *disk, struct coracle_raft_position first, size_t byte
   return 0;
 }
 
-const char *disk_segment_name(const struct disk *disk) {
+size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]) {
   (void)disk;
-  return NULL;
-}
-
-uint64_t disk_snapshot_index(const struct disk *disk) {
-  (void)disk;
+  (void)names;
   return 0;
 }
 
