@@ -71,9 +71,11 @@ void raft_snapshot_replace(struct coracle_raft *raft, const struct coracle_raft_
 int coracle_raft_describe_snapshot(const struct coracle_raft *raft, uint64_t index,
                                    struct coracle_raft_snapshot *snapshot) {
   if (index == 0 || index > raft->commit_index) return CORACLE_RAFT_EINVALID;
-  if (index <= coracle_raft_snapshot(raft)->index || index > raft->persisted_index) return CORACLE_RAFT_EBUSY;
+  if (index <= coracle_raft_snapshot(raft)->index) return CORACLE_RAFT_EBUSY;
   const struct raft_configuration_at configuration = raft_configuration_in_force_at(raft, index);
+  /* This comes first: waiting for the disk does not bring the members, and EBUSY means "try again". */
   if (configuration.value.members_n == 0) return CORACLE_RAFT_EINVALID;
+  if (index > raft->persisted_index) return CORACLE_RAFT_EBUSY;
   *snapshot = (struct coracle_raft_snapshot){.index = index,
                                              .term = raft_log_term(&raft->log, index),
                                              .configuration_index = configuration.index,

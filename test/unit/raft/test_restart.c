@@ -377,6 +377,37 @@ static void a_snapshot_without_members_is_gone_on_with(void **state) {
   end(&r);
 }
 
+/* EBUSY means "later", and the application keeps its image until then. But an index without members stays
+ * without them, so that image would wait for ever. */
+static void an_index_without_members_is_refused_before_it_is_durable(void **state) {
+  (void)state;
+  struct restoring r;
+  struct coracle_raft_effects effects;
+  struct coracle_raft_snapshot described;
+  begin(&r, 6, true);
+  r.snapshot.configuration.members_n = 0;
+  r.restored.commit_index = 9;
+  accepted(&r, 9);
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, 0);
+  entry->index = 10;
+  entry->term = 4;
+  const struct coracle_raft_message message = {
+      .type = CORACLE_RAFT_APPEND,
+      .from = 2,
+      .to = 1,
+      .term = 4,
+      .append = {.previous_index = 9, .previous_term = 3, .commit = 10, .entries = &entry, .entries_n = 1}};
+  const struct coracle_raft_event receive = {
+      .type = CORACLE_RAFT_RECEIVE, .now_ms = 5000, .message = &message};
+  struct coracle_raft_status status;
+  assert_int_equal(coracle_raft_step(r.raft, &receive, &effects), 0);
+  coracle_raft_entry_unref(entry);
+  coracle_raft_status(r.raft, 5000, &status);
+  assert_int_equal(status.commit_index, 10);
+  assert_int_equal(coracle_raft_describe_snapshot(r.raft, 10, &described), CORACLE_RAFT_EINVALID);
+  end(&r);
+}
+
 /* One founds or goes on, not both; a refused start may be followed by a better one, and then by none. */
 static void a_start_is_one_thing(void **state) {
   (void)state;
@@ -407,6 +438,7 @@ UNIT(restart) {
       cmocka_unit_test(a_log_that_cannot_be_is_refused),
       cmocka_unit_test(a_snapshot_that_cannot_be_is_refused),
       cmocka_unit_test(a_snapshot_without_members_is_gone_on_with),
+      cmocka_unit_test(an_index_without_members_is_refused_before_it_is_durable),
       cmocka_unit_test(a_start_is_one_thing),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
