@@ -193,7 +193,8 @@ static void happen(struct world *w, struct world_event *event) {
     if (w->holder == HOLDER_DYING && w->holder_incarnation == event->incarnation) process_free_address(w);
     return;
   case EVENT_LOAD:
-    if (!is_of_now(w, event)) return;
+    /* A load has a second event if its disk was healed while it hung. */
+    if (!is_of_now(w, event) || w->processes[event->node].disk.load.first.index == 0) return;
     w->processes[event->node].disk.load.is_done = true;
     process_poke(w, event->node);
     return;

@@ -253,12 +253,19 @@ void world_disk_is_done(struct world *w, int node, uint64_t batch) {
   if (world_is_running(w, node)) begin(w, node);
 }
 
+static void load_after(struct world *w, int node, uint64_t us) {
+  struct world_event *event = world_schedule(w, EVENT_LOAD, us);
+  event->node = node;
+  event->incarnation = w->processes[node].incarnation;
+}
+
 void world_heal_disks(struct world *w) {
   for (int i = 0; i < w->options.nodes; i++) {
     w->processes[i].disk.hangs_until_us = 0;
     w->processes[i].disk.ends = ENDS_NOT;
     directory_heal(&w->processes[i].disk.directory);
     if (w->processes[i].disk.writing_n > 0) finish_after(w, i, w->options.disk_us);
+    if (w->processes[i].disk.load.first.index != 0) load_after(w, i, w->options.disk_us);
   }
 }
 
@@ -283,9 +290,7 @@ void world_disk_load(struct world *w, int node, struct coracle_raft_position fir
   disk->load = (struct world_load){first, smaller_of(bytes_max, 1 + world_dice(w, SHORT_BYTES_MAX)), false};
   uint64_t us = world_dice(w, w->options.disk_us);
   if (disk->hangs_until_us > w->now_us) us += disk->hangs_until_us - w->now_us;
-  struct world_event *event = world_schedule(w, EVENT_LOAD, us);
-  event->node = node;
-  event->incarnation = w->processes[node].incarnation;
+  load_after(w, node, us);
 }
 
 /* An entry that the disk has must come back, unless reading fails, and as it was written. */
