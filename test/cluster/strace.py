@@ -9,6 +9,7 @@ must not look for leaks in there (ptrace stands in the way)."""
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -63,10 +64,6 @@ def was_injected(node):
     return "INJECTED" in trace_file(node).read_text(errors="replace")
 
 
-def injections(node):
-    return trace_file(node).read_text(errors="replace").count("INJECTED")
-
-
 def is_traced(pid):
     statuses = [task.read_text() for task in Path(f"/proc/{pid}/task").glob("*/status")]
     return statuses and all("TracerPid:\t0\n" not in status for status in statuses)
@@ -87,11 +84,17 @@ def detach(tracer):
 
 
 def detach_between_calls(node, tracer):
-    """Of a node that tries the same again every second: right after one of these calls. One that strace leaves in the
-    middle fails in another way than it should (ENOSYS)."""
-    before = injections(node)
-    wait_until(f"{node} tries again", lambda: injections(node) > before)
+    """Of a node whose calls are made to fail again and again. A call that strace leaves in the middle fails in another
+    way than it should (ENOSYS). So the node is stopped meanwhile: a thread stops only between two calls."""
+    threads = {task.name for task in Path(f"/proc/{node.pid}/task").iterdir()}
+
+    def stopped():
+        return set(re.findall(r"^(\d+) +--- stopped by SIGSTOP", trace_file(node).read_text(errors="replace"), re.M))
+
+    node.send_signal(signal.SIGSTOP)
+    wait_until(f"strace has seen all threads of {node} stop", lambda: threads <= stopped())
     detach(tracer)
+    node.resume()
 
 
 @contextlib.contextmanager
