@@ -317,6 +317,8 @@ void raft_receive_append(struct coracle_raft *raft, const struct coracle_raft_me
     return;
   }
   if (!raft_hear_leader(raft, append)) return;
+  /* Also if it is refused: an old snapshot may come next, and must not be taken for all that there is. */
+  if (append->append.commit > raft->leader_commit) raft->leader_commit = append->append.commit;
   if (append->append.previous_index > raft_log_last_index(&raft->log) ||
       (append->append.previous_index >= raft->log.first_index &&
        raft_log_term(&raft->log, append->append.previous_index) != append->append.previous_term)) {
@@ -328,7 +330,6 @@ void raft_receive_append(struct coracle_raft *raft, const struct coracle_raft_me
   store_entries(raft, append);
   uint64_t match = append->append.previous_index + append->append.entries_n;
   if (match > raft->agreed_index) raft->agreed_index = match;
-  if (append->append.commit > raft->leader_commit) raft->leader_commit = append->append.commit;
   raft_commit_to(raft, append->append.commit < match ? append->append.commit : match);
 
   struct coracle_raft_message *reply = append_reply(raft, append, true);

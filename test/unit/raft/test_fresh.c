@@ -71,6 +71,25 @@ static void what_is_missing_counts_from_when_it_was_heard_of(void **state) {
   cluster_free(c);
 }
 
+/* A new server refuses the leader's first append, and then gets a snapshot, which may be old. If no heartbeat
+ * comes between, that append alone has told how much is missing. */
+static void a_refused_append_tells_the_leaders_commit_index(void **state) {
+  (void)state;
+  struct cluster *c = cluster_of(3, 1);
+  cluster_run(c, 500);
+  const uint64_t commit = status_of(c, 2)->commit_index, term = status_of(c, 2)->term;
+  const struct coracle_raft_message probe = {
+      .type = CORACLE_RAFT_APPEND,
+      .from = 1,
+      .to = 2,
+      .term = term,
+      .append = {.previous_index = commit + 10, .previous_term = term, .commit = commit + 9}};
+  assert_int_equal(cluster_receive(c, 2, &probe), 0);
+  assert_int_equal(status_of(c, 2)->commit_index, commit);
+  assert_int_equal(status_of(c, 2)->leader_commit, commit + 9);
+  cluster_free(c);
+}
+
 /* A new leader may not know yet all that was committed before it. */
 static void a_leader_counts_once_it_has_committed_in_its_term(void **state) {
   (void)state;
@@ -120,6 +139,7 @@ UNIT(fresh) {
       cmocka_unit_test(nothing_is_known_before_the_first_heartbeat),
       cmocka_unit_test(a_follower_is_as_fresh_as_the_last_heartbeat),
       cmocka_unit_test(what_is_missing_counts_from_when_it_was_heard_of),
+      cmocka_unit_test(a_refused_append_tells_the_leaders_commit_index),
       cmocka_unit_test(a_leader_counts_once_it_has_committed_in_its_term),
       cmocka_unit_test(a_leader_is_as_fresh_as_its_majority),
       cmocka_unit_test(a_sole_voter_is_fresh),
