@@ -501,8 +501,12 @@ void faults_end(struct sim *s) {
   for (int i = 0; i < s->plan.nodes; i++) {
     s->storms_left[i] = 0;
     if (world_is_paused(w, i)) world_resume(w, i);
-    if (world_is_running(w, i) && !w->processes[i].stopping && (restart || (away >> i & 1) != 0))
+    /* A cluster with tokens is right to refuse an older node. So the operator upgrades it now. */
+    const bool is_too_old = s->counts[COUNT_TOKENS_CHANGED] > 0 && (w->options.older >> i & 1) != 0;
+    if (world_is_running(w, i) && !w->processes[i].stopping &&
+        (restart || is_too_old || (away >> i & 1) != 0))
       world_kill(w, i);
+    if (is_too_old && !world_is_running(w, i)) w->options.older &= ~(1u << i);
     s->restart_ms[i] = (away >> i & 1) != 0 ? 0 : world_now_ms(w) + 1 + sim_dice(s, 100);
     if (world_is_running(w, i) && !w->processes[i].stopping) s->restart_ms[i] = 0;
   }
