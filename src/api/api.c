@@ -393,8 +393,14 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   const struct route *route = call->route = x.route = find_route(&x);
   if (route == NULL || !https_admits(&x, arrival) || !content_is_plain(&x)) return API_RESPONDED;
   if (request_is_forwarded(request) && !member_sends(&x)) {
-    answer_problem(&x.answer, PROBLEM_TOKEN_WRONG,
-                   FORWARDED_BY " is for members of the cluster; leave the header out.");
+    /* An older follower forwards as soon as it has the token. That may be before this node's stream has told
+     * its version, or after this node has ceased to lead. Its client has done nothing wrong. */
+    if (authorization_of(api, request) == AUTHORIZATION_RIGHT)
+      answer_problem(&x.answer, PROBLEM_NOT_READY,
+                     "This node has no stream to the follower that passed the write on; try again.");
+    else
+      answer_problem(&x.answer, PROBLEM_TOKEN_WRONG,
+                     FORWARDED_BY " is for members of the cluster; leave the header out.");
     return API_RESPONDED;
   }
   if (!accept_choose(&x, route->produces)) return API_RESPONDED;

@@ -248,7 +248,7 @@ class TokenUser(threading.Thread):
                     break  # it is being upgraded
                 if answer.status in (200, 201):
                     self.done += 1
-                elif self.may_miss_leaders and (answer.status >= 500 or answer.code == "token_wrong"):
+                elif self.may_miss_leaders and answer.status >= 500:
                     break
                 else:
                     self.failed.append((method, self.nodes[turn % 3], answer))

@@ -288,13 +288,16 @@ static void a_leader_takes_what_was_forwarded_with_its_token(void **state) {
   client_close(&c);
 }
 
-/* When all followers have streams for their writes, the token alone opens nothing. */
+/* When no follower is known to be older, the token alone opens nothing. But an older one may be about to get
+ * its stream, so the refusal is one that clients try again after. */
 static void the_token_is_for_older_followers(void **state) {
   (void)state;
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   c.view.has_older_follower = false;
   write_number(&c, 1, FORWARDED "Authorization: Bearer " TOKEN "\r\n");
+  assert_problem(&c, 503, "not_ready");
+  write_number(&c, 1, FORWARDED "Authorization: Bearer 01\r\n");
   assert_problem(&c, 403, "token_wrong");
   write_number(&c, 1, "Origin: http://elsewhere.example\r\nAuthorization: Bearer " TOKEN "\r\n");
   assert_problem(&c, 403, "origin_not_allowed");
