@@ -4,14 +4,23 @@ import json
 import struct
 
 from checksums import BLOCK, u32, xxh3
+from client import wait_until
 
 MEMBERS_AT = 84
 
 
+def numbered(node, folder):
+    """The snapshots or the segments, oldest first. A file that is being written, or is spare, has a word for a name."""
+    return sorted((node.data_dir / folder).glob("[0-9a-f]" * 16))
+
+
 def lose_members(node):
-    """Of the newest snapshot."""
-    path = max((node.data_dir / "snapshot").iterdir())
-    data = path.read_bytes()
+    """Of every snapshot. A node that ends soon after it wrote one still has the older one, and would find them there."""
+    for path in numbered(node, "snapshot"):
+        path.write_bytes(without_members(path.read_bytes()))
+
+
+def without_members(data):
     at = MEMBERS_AT + u32(data, MEMBERS_AT - 4) + 8
     other = data[0:80] + struct.pack("<I", 21) + b'{"of a command": 17.0'
     seed = xxh3(other)
@@ -20,12 +29,15 @@ def lose_members(node):
         end = min(begin + BLOCK, len(data) - 8)
         block = data[begin:end]
         other += block + struct.pack("<Q", xxh3(block, seed + number))
-    path.write_bytes(other)
+    return other
 
 
-def write_a_segment(leader):
-    """More than a segment of the log has: the first entries, with the members, are gone then."""
+def write_a_segment(leader, nodes):
+    """Writes more than a segment of the log has, and waits until a snapshot has replaced the segments of before on each
+    node. The entries with the members are gone then."""
+    before = [segment for node in nodes for segment in numbered(node, "log")]
     large = json.dumps({"filler": "x" * 900_000})
     with leader.connect() as connection:
         puts = [("PUT", f"/v1/collections/items/{i % 20}", large if i % 10 == 0 else "{}", {}) for i in range(250)]
         assert {answer.status for answer in connection.pipeline(puts)} <= {200, 201}
+    wait_until("the earlier segments are gone", lambda: not any(segment.exists() for segment in before))

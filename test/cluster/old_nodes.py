@@ -381,7 +381,7 @@ def test_upgraded_without_members(make_cluster, tmp_path):
     hosts_of_one = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
     cluster = make_cluster.adopt(VersionedPeers(tmp_path / "peers", hosts_of_one, ["--compact-bytes", "4096"]))
     leader, (first, second) = cluster.start().wait_formed()
-    write_a_segment(leader)
+    write_a_segment(leader, cluster.nodes)
     wait_same(cluster.nodes)
     assert first.stop() == 0
     lose_members(first)
