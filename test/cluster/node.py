@@ -5,6 +5,7 @@ is not free for long. The process dies with the test's process (PDEATHSIG). Each
 for stdout and stderr; conftest.py prints them when a test fails."""
 
 import ctypes
+import fcntl
 import os
 import random
 import re
@@ -12,6 +13,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import tempfile
 from pathlib import Path
 
 import client
@@ -23,6 +25,9 @@ PR_SET_PDEATHSIG = 1
 LIBC = ctypes.CDLL(None)
 
 _ports_given = set()
+# Test files run side by side, each in a process. A port looks free while its node is down, so each process locks its
+# ports' bytes of this empty file until it ends.
+_port_locks = os.open(Path(tempfile.gettempdir()) / f"coracle-test-ports-{os.getuid()}", os.O_RDWR | os.O_CREAT, 0o600)
 
 
 def free_port():
@@ -34,6 +39,7 @@ def free_port():
         if port in _ports_given:
             continue
         try:
+            fcntl.lockf(_port_locks, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
             for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
                 with socket.socket(socket.AF_INET, kind) as probe:
                     probe.bind(("127.0.0.1", port))
