@@ -200,18 +200,26 @@ bool join_is_waiting(const struct join_situation *s) {
   return false;
 }
 
+/* The log says so, if the founder expected others from the start. But a package starts each node by itself,
+ * and it gets --peers only with a restart. Such a founder waits too while its cluster is empty, or each host
+ * would take writes and become a cluster that never merges with the others. */
+static bool awaits_first_voters(const struct join *j, const struct join_situation *s) {
+  if (join_is_waiting(s)) return true;
+  return j->options.expect > 1 && s->raft.voter && !s->established && size_awaited(j, s) > 1;
+}
+
 bool join_begins(const struct join *j, const struct join_situation *s) {
-  return s->member && join_is_waiting(s) && size_present(s) >= size_awaited(j, s);
+  return s->member && awaits_first_voters(j, s) && size_present(s) >= size_awaited(j, s);
 }
 
 const char *join_writes_stopped(struct join *j, const struct join_situation *s) {
   if (!s->member) return NULL;
-  if ((join_is_waiting(s) || !s->raft.committed_own_term) &&
+  if ((awaits_first_voters(j, s) || !s->raft.committed_own_term) &&
       links_reason(j, s, j->writes_stopped, sizeof j->writes_stopped))
     return j->writes_stopped;
   if (join_begins(j, s))
     return "all the voters that this cluster begins with are here: it takes writes in a moment";
-  if (join_is_waiting(s)) {
+  if (awaits_first_voters(j, s)) {
     snprintf(
         j->writes_stopped, sizeof j->writes_stopped,
         "%u of the %u voters that this cluster begins with are here: start the others, or this node with a "
@@ -367,7 +375,7 @@ uint32_t size_awaited(const struct join *j, const struct join_situation *s) {
 
 uint32_t join_voters_wanted(const struct join *j, const struct join_situation *s) {
   if (members_await_successor(j, s)) return coracle_raft_configuration_voters(s->configuration);
-  return s->member && join_is_waiting(s) ? size_awaited(j, s) : join_size(j, s);
+  return s->member && awaits_first_voters(j, s) ? size_awaited(j, s) : join_size(j, s);
 }
 
 uint32_t size_present(const struct join_situation *s) {

@@ -243,6 +243,34 @@ def test_writes_wait_for_the_voters_that_are_expected(make_peers):
     put_until_accepted([n for n in cluster.running], "another leader", "{}")
 
 
+def test_founders_that_get_their_peers_later(make_peers):
+    """Goal: the package starts a node on each host, and each founds a cluster. Restarted with --peers, none of them
+    takes a write before the three have met: it would keep that node from ever joining the others."""
+    cluster = make_peers("hosts")
+    everybody = cluster.lowest.peers
+    for node in cluster.nodes:
+        node.peers = [node.election]
+        cluster.wait_leader([node.start()])
+        assert node.stop() == 0
+        node.peers = everybody
+    for node in cluster.nodes:
+        cluster.wait_leader([node.start()])
+        answer = node.put("early", "{}")
+        assert answer.code == "writes_stopped" and "1 of the 3 voters" in answer.json()["detail"], answer
+        assert node.stop() == 0
+    cluster.start().wait_formed()
+    put_until_accepted(cluster.nodes, "late", "{}")
+    assert list(wait_same(cluster.nodes)) == [("items", "late")]
+
+
+def test_an_empty_node_that_is_resized_goes_on_writing(make_cluster):
+    """Goal: only --expect and --peers make a founder wait; a size that a person sets does not."""
+    (node,) = make_cluster(1).start().nodes
+    wait_until("it leads", lambda: node.get("/readyz").status == 200)
+    assert node.request("PUT", "/v1/cluster/size", '{"size": 3}').status == 200
+    assert node.put("alone", "{}").status == 201
+
+
 def test_expecting_fewer_than_there_are(make_peers):
     """Goal: --expect 1 lets the founder write alone."""
     cluster = make_peers(options=["--expect", "1"]).start()

@@ -96,6 +96,24 @@ static void once_they_have_come_writes_are_taken_for_good(void **state) {
   scene_close(&s);
 }
 
+/* It was founded without --peers, so its log does not say that it waits. */
+static void an_empty_founder_waits_once_it_has_peers(void **state) {
+  (void)state;
+  struct scene s;
+  open_member(&s);
+  scene_configure(&s, "a", "");
+  scene_lead(&s, 2);
+  assert_non_null(strstr(join_writes_stopped(s.join, &s.situation), "1 of the 3 voters"));
+  s.situation.established = true; /* it has documents, and its users go on writing */
+  assert_null(join_writes_stopped(s.join, &s.situation));
+  scene_configure(&s, "a", "bc");
+  scene_lead(&s, 2);
+  assert_true(join_begins(s.join, &s.situation));
+  scene_configure(&s, "abc", "");
+  assert_null(join_writes_stopped(s.join, &s.situation));
+  scene_close(&s);
+}
+
 static void another_number_may_be_expected(void **state) {
   (void)state;
   for (uint32_t expect = 1; expect <= 2; expect++) {
@@ -121,6 +139,7 @@ UNIT(expect) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_founder_waits_for_as_many_voters_as_peers),
       cmocka_unit_test(once_they_have_come_writes_are_taken_for_good),
+      cmocka_unit_test(an_empty_founder_waits_once_it_has_peers),
       cmocka_unit_test(another_number_may_be_expected),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
