@@ -8,6 +8,7 @@ option(CORACLE_INSTALL "Install what is built, with the project that this is par
 option(CORACLE_HARDENING "Harden the program as Debian does its own" ${PROJECT_IS_TOP_LEVEL})
 option(CORACLE_WERROR "Treat the compiler's warnings as errors" OFF)
 option(CORACLE_COVERAGE "Count the lines that are run, for gcov" OFF)
+option(CORACLE_JITTER "Make the program pause at random, to find races in its tests" OFF)
 option(CORACLE_FUZZ "Link the fuzz targets with libFuzzer, which clang has" OFF)
 set(CORACLE_SANITIZE "" CACHE STRING "Sanitizers to build with, such as address,undefined")
 

@@ -11,7 +11,7 @@ CTEST = ctest -j$$((2 * $(JOBS))) --output-on-failure --no-tests=error
 FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-program demo build install package everything check test test-clients lint asan tsan coverage mutants model fuzz torture torture-processes \
+.PHONY: help setup setup-program demo build install package everything check test test-clients lint asan tsan jitter coverage mutants model fuzz torture torture-processes \
   torture-locks torture-once torture-power torture-sim bench bench-absence bench-abuse bench-backup bench-failover bench-export bench-lists bench-page bench-restart bench-rolling bench-snapshot bench-streams bench-tls bench-tokens bench-turns bench-units pictures format clean
 
 help:
@@ -25,6 +25,7 @@ help:
 	@echo 'make lint            clang-tidy, shellcheck and flake8 over the files that are newer than they are here'
 	@echo 'make asan            all tests with the address and undefined-behaviour sanitizers'
 	@echo 'make tsan            the tests with processes and threads under ThreadSanitizer'
+	@echo 'make jitter          the tests with processes, on nodes that pause at random; ARGS go to ctest'
 	@echo 'make coverage        which lines of the consensus core and the joining the tests run'
 	@echo 'make mutants         puts known bugs back in and shows that the tests find them'
 	@echo 'make model           the models of founding, joining and membership, searched to the end with Spin'
@@ -137,6 +138,10 @@ TSAN_LEFT_OUT = torture|power|disk_calls|connections|export|hosts|memory|snapsho
 tsan: $(BUILD)/tsan/CTestTestfile.cmake
 	cmake --build $(BUILD)/tsan --target thread_tests coracle-linearize
 	$(FIXED_ADDRESSES) $(CTEST) --test-dir $(BUILD)/tsan -L 'threads|cluster' -E 'cluster_($(TSAN_LEFT_OUT))'
+
+jitter: $(BUILD)/jitter/CTestTestfile.cmake
+	cmake --build $(BUILD)/jitter --target coracle coracle-linearize
+	$(CTEST) --test-dir $(BUILD)/jitter -L cluster $(ARGS)
 
 # What the tests without processes leave untried of the rooms that decide what is lost.
 COVERED = --filter src/raft/ --filter src/join/
@@ -257,4 +262,4 @@ format:
 	clang-format -i $$(find src include test docs/examples -name '*.[ch]')
 
 clean:
-	rm -rf $(BUILD)/release $(BUILD)/debug $(BUILD)/asan $(BUILD)/tsan $(BUILD)/fuzz $(BUILD)/coverage $(BUILD)/mutants
+	rm -rf $(BUILD)/release $(BUILD)/debug $(BUILD)/asan $(BUILD)/tsan $(BUILD)/jitter $(BUILD)/fuzz $(BUILD)/coverage $(BUILD)/mutants

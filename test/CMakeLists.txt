@@ -49,6 +49,10 @@ pkg_check_modules(libcrypto REQUIRED IMPORTED_TARGET libcrypto>=3.0) # makes cer
 # Version 2 has new names for some assertions, which version 1 lacks.
 target_compile_definitions(PkgConfig::cmocka INTERFACE CMOCKA_DISABLE_DEPRECATION_WARNINGS)
 
+if(CORACLE_JITTER)
+  target_sources(coracle PRIVATE jitter/jitter.c)
+endif()
+
 add_subdirectory(sim)
 add_subdirectory(unit)
 add_subdirectory(scenario)
