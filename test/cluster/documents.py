@@ -44,13 +44,16 @@ def documents(node, stale=False):
 
 def wait_same(nodes, deadline_s=DEADLINE_S):
     """Waits until the nodes have applied equally far and nothing is on its way; then their documents must be
-    equal. Returns them."""
+    equal. Returns them. A node applies what the others have committed before its own disk has it, and a kill would
+    take that from it: so this waits for the disks too, of which the leader knows."""
 
     def level():
         views = [n.view() for n in nodes]
-        return len({v["applied"] for v in views} | {v["commit"] for v in views}) == 1
+        ids = {v["self"] for v in views}
+        stored = {m["match"] for v in views for m in v["members"] if m["id"] in ids} - {None}
+        return len({v["applied"] for v in views} | {v["commit"] for v in views} | stored) == 1
 
-    wait_until(f"{nodes} have applied the same", level, deadline_s)
+    wait_until(f"{nodes} have applied and stored the same", level, deadline_s)
     first, *others = [documents(n, stale=True) for n in nodes]
     for node, other in zip(nodes[1:], others):
         differing = sorted(set(first.items()) ^ set(other.items()))

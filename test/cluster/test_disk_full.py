@@ -171,14 +171,14 @@ def test_all_are_full(make_cluster, tmp_path, measured, end):
     with cluster_on_disks(make_cluster, tmp_path, (0, 1, 2)) as (cluster, disks):
         leader, _ = cluster.wait_formed()
         acknowledged = fill(leader)
-        leader = cluster.wait_leader()  # it had room for a little longer
         for disk in disks.values():
             disk.take_the_rest()
+        while len(full_ones(leader := cluster.wait_leader())) < 3:  # the next leader may have room for a little longer
+            acknowledged += fill(leader, first=len(acknowledged))
         check_reads(cluster.nodes, acknowledged)
         for method, path, body in WRITES:
             answer = leader.request(method, path.replace("{id}", acknowledged[0]), body)
             assert (answer.status, answer.code) == (507, "disk_full"), (method, path, answer)
-        wait_until("all say so", lambda: len(full_ones(leader)) == 3)
 
         for node in cluster.nodes:
             if end == "SIGKILL":

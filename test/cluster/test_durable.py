@@ -135,7 +135,8 @@ def test_a_lost_majority_comes_back(trio):
     kept = wait_same(trio.nodes)
     kill_at_once([leader, followers[0]])
     survivor = followers[1]
-    wait_until("it misses them", lambda: survivor.put("x", "{}").code == "no_leader")
+    # By a read: it may have been elected between the two kills, and would keep a write in its log.
+    wait_until("it misses them", lambda: survivor.get("/v1/collections").code == "no_leader")
     assert documents(survivor, stale=True) == kept
     leader.start()
     followers[0].start()
@@ -356,7 +357,9 @@ def test_a_second_process(trio):
     node = trio.nodes[0]
     double = trio.new_node("double", folder=trio.folder / "double")
     double.data_dir = node.data_dir
+    node.pause()  # or it may write, and the directory is to stay as it is
     assert "is in use by another process" in start_refused(double)
+    node.resume()
     trio.wait_formed()
 
 

@@ -228,13 +228,16 @@ def test_the_leader_is_lost_and_the_user_stops(make_cluster, tmp_path):
     assert (command.returncode, output) == (0, counts(created=count)), error
     assert ticks("killed") == list(range(count))
 
-    command = begin(followers[0], "ended")
-    command.send_signal(signal.SIGINT)
-    output, error = command.communicate(timeout=DEADLINE_S)
-    assert command.returncode == -signal.SIGINT and len(ticks("ended")) < count
+    for ended in (f"ended{i}" for i in range(10)):  # on a busy machine the import may be faster than this test
+        command = begin(followers[0], ended)
+        command.send_signal(signal.SIGINT)
+        output, error = command.communicate(timeout=DEADLINE_S)
+        if len(ticks(ended)) < count:
+            break
+    assert command.returncode == -signal.SIGINT and len(ticks(ended)) < count
     done = subprocess.CompletedProcess([], 0, output, error)
     subprocess.run(told_command(done), cwd=tmp_path, stdin=subprocess.DEVNULL, capture_output=True, check=True)
-    assert ticks("ended") == list(range(count))
+    assert ticks(ended) == list(range(count))
 
     followers[1].kill()
     done = run(followers[0], tmp_path / "ticks.ndjson", "--new-ids", "--collection=none")
