@@ -74,6 +74,14 @@ static void fill_member(struct node *node, const struct coracle_raft_status *sta
 
 /* ---- Room for writes ---- */
 
+/* A new leader needs a moment to open its streams, and takes no voter for absent meanwhile. A leader without
+ * room hands over, and its successor would otherwise refuse the first writes. */
+static bool is_away(const struct node *node, const struct coracle_raft_status *status,
+                    const struct coracle_raft_peer_status *peer) {
+  return !peer->link &&
+         node->outbox.now_ms >= status->leader_since_ms + node->options.settings.election_timeout_ms;
+}
+
 /* A sentence for clients, if there is no room on this leader's disk, or on so many that the other voters are
  * no majority; else NULL. A voter out of contact does not count as one with room once another is full: the
  * writes that were taken could not be committed. node->members is filled. */
@@ -94,7 +102,7 @@ static const char *shortage_of_disks(struct node *node, const struct coracle_raf
     if (member->self && is_full) self_full = true;
     if (!member->voter) continue;
     voters++;
-    if (!is_full && (member->self || status->peers[i].link)) roomy++;
+    if (!is_full && (member->self || !is_away(node, status, &status->peers[i]))) roomy++;
     if (!is_full) continue;
     n += (size_t)snprintf(node->disk_full + n, sizeof node->disk_full - n, "%s%s",
                           full++ == 0 ? "There is no room for writes on the disk of " : ", ", member->name);
@@ -121,7 +129,7 @@ static bool writes_meet(const struct node *node, const struct coracle_raft_statu
     if (!status->peers[i].voter) continue;
     voters++;
     full += is_full;
-    roomy += !is_full && status->peers[i].link;
+    roomy += !is_full && !is_away(node, status, &status->peers[i]);
   }
   return node->memory >= memory || (full > 0 && roomy <= voters / 2);
 }
@@ -142,7 +150,7 @@ static enum storage_condition shortage_of_memory(struct node *node,
   }
   /* Voters out of contact could take the place of those without memory. */
   for (size_t i = 0; i < status->peers_n && node->memory == STORAGE_FINE; i++) {
-    if (!status->peers[i].voter || status->peers[i].link) continue;
+    if (!status->peers[i].voter || !is_away(node, status, &status->peers[i])) continue;
     n += (size_t)snprintf(text + n, size - n, ", %s is out of contact", node->texts[i].name);
     away++;
   }

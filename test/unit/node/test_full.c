@@ -187,7 +187,7 @@ static void a_voter_that_is_away_has_no_room(void **state) {
   set_full(w, full, true);
   assert_taken(w, leader);
   world_kill(w, away);
-  world_run(w, NEWS_MS);
+  world_run(w, ELECTION_TIMEOUT_MS); /* a new leader takes nobody for absent */
   assert_refused(w, leader, name_of(full));
   assert_readable(w);
   world_start(w, away);

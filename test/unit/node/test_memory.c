@@ -139,6 +139,21 @@ static void a_majority_needs_room(void **state) {
   world_free(w);
 }
 
+/* The former leader has no room, and the stream to the third voter is slow to open. */
+static void a_new_leader_takes_nobody_for_absent_at_first(void **state) {
+  (void)state;
+  struct world *w = formed(1);
+  const int former = world_leader(w), b = (former + 1) % 3, c = (former + 2) % 3;
+  world_block(w, b, c, false, true);
+  world_block(w, c, b, false, true);
+  set_left(w, former, LITTLE_LEFT);
+  WORLD_CHECK(w, world_leader(w) == b || world_leader(w) == c);
+  assert_answer(w, world_leader(w), "POST", COLLECTION, "{}", 201, NULL);
+  world_run(w, ELECTION_TIMEOUT_MS);
+  assert_answer(w, world_leader(w), "POST", COLLECTION, "{}", 507, "is out of contact");
+  world_free(w);
+}
+
 /* The others are a majority, and go on. */
 static void a_follower_takes_no_more_than_it_can(void **state) {
   (void)state;
@@ -188,6 +203,7 @@ UNIT(memory) {
       cmocka_unit_test(documents_may_not_grow),
       cmocka_unit_test(nor_be_replaced_without_any_room),
       cmocka_unit_test(a_majority_needs_room),
+      cmocka_unit_test(a_new_leader_takes_nobody_for_absent_at_first),
       cmocka_unit_test(a_follower_takes_no_more_than_it_can),
       cmocka_unit_test(older_leaders_hear_of_a_full_disk),
   };
