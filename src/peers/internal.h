@@ -444,6 +444,9 @@ bool writes_next(struct peers *, struct node_stream *, struct peers_event *);
 void writes_end(struct peers *, struct node_stream *);
 /* Closes all streams with that follower, which is gone. */
 void writes_close(struct peers *, uint64_t peer);
+/* Closes those that were opened with another token. Nothing is sent over a spare stream, so it stays open
+ * here when the follower's host loses its power, and the follower would get no new one. */
+void writes_close_former(struct peers *, uint64_t peer, const uint8_t *token);
 /* Closes the streams to followers that are not open yet: this node does not lead any more. */
 void writes_close_unopened(struct peers *);
 

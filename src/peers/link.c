@@ -451,10 +451,10 @@ bool peers_ended(struct peers *p, struct node_stream *stream, bool refused, stru
 }
 
 bool peers_end_former(struct peers *p, uint64_t peer, const uint8_t *token, struct peers_event *event) {
+  writes_close_former(p, peer, token);
   for (struct link *link = NULL; (link = link_next(&p->links, link)) != NULL;)
     if (is_to(link, peer) && memcmp(link->token, token, sizeof link->token) != 0 &&
         end_follower(p, link, "it was started anew", event)) {
-      writes_close(p, peer);
       event->is_expected = true;
       return true;
     }

@@ -57,9 +57,13 @@ static bool is_right(const struct peers *p, const struct link *link, const struc
   if (!p->is_member || memcmp(hello->cluster, join_cluster(p->join), CLUSTER_ID_BYTES) != 0) return false;
   if (link->stream->kind == STREAM_FOLLOWER)
     return peers_node_leads(p) && hello->from == link->peer && hello->to == 0;
-  /* The follower accepts one leader: the one whose log it takes. */
+  /* The follower accepts one leader: the one whose log it takes. That stream outlasts the leader's term until
+   * the leader hears of the next. If this node is the successor, it would take the former leader's stream for
+   * a spare one of its own, and offer it none. */
+  struct coracle_raft_status status;
+  peers_status(p, &status);
   return p->leader != NULL && hello->from == p->leader->peer && hello->term == p->leader->peer_term &&
-         hello->to == join_id(p->join);
+         hello->term >= status.term && hello->to == join_id(p->join);
 }
 
 /* Seals the output, which is about to leave. The frames at its front are sealed already. All bytes after them
@@ -155,6 +159,12 @@ void writes_end(struct peers *p, struct node_stream *stream) {
 void writes_close(struct peers *p, uint64_t peer) {
   for (const struct link *link = NULL; (link = link_next(&p->writes, link)) != NULL;)
     if (link->peer == peer) outbox_stream_close(p->outbox, link->stream);
+}
+
+void writes_close_former(struct peers *p, uint64_t peer, const uint8_t *token) {
+  for (const struct link *link = NULL; (link = link_next(&p->writes, link)) != NULL;)
+    if (link->peer == peer && memcmp(link->token, token, sizeof link->token) != 0)
+      outbox_stream_close(p->outbox, link->stream);
 }
 
 void writes_close_unopened(struct peers *p) {

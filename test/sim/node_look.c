@@ -32,6 +32,10 @@ uint64_t node_applied_shown(struct node *node) {
   return node_view(node)->applied;
 }
 
+bool node_can_forward(struct node *node) {
+  return node_view(node)->leader_takes;
+}
+
 const char *node_older_members(struct node *node) {
   return node_view(node)->older_members;
 }

@@ -247,6 +247,19 @@ static void read_everywhere(struct sim *s) {
   }
 }
 
+/* Each follower has a way to pass writes on. Clients would hide its lack: they go to another node. */
+static void forward_everywhere(struct sim *s) {
+  struct world *w = s->world;
+  for (int i = 0; i < s->plan.nodes; i++) {
+    const uint64_t end_ms = world_now_ms(w) + READ_MS;
+    while (world_is_running(w, i) && i != world_leader(w) && !node_can_forward(world_node(w, i))) {
+      if (world_now_ms(w) >= end_ms)
+        world_fail(w, "%d ms after all was healed %c has no stream for writes", READ_MS, 'a' + i);
+      run_until(s, world_now_ms(w) + 10);
+    }
+  }
+}
+
 /* An index is declared or removed, if the leader is sure that all know what that is. All nodes must then have
  * the same, by the log or by an image, and go on building it whatever comes. */
 static void change_index(struct sim *s, const char *method) {
@@ -327,6 +340,7 @@ void sim_run(uint64_t seed, struct sim_result *result) {
   converge(s);
   accept_a_write(s);
   read_everywhere(s);
+  forward_everywhere(s);
   answer_all(s);
   converge(s);
   if (sim_dice(s, 2) == 0) serve_with_the_rest(s);

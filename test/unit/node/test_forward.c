@@ -184,6 +184,44 @@ static void it_sends_on_to_every_new_leader(void **state) {
   }
 }
 
+/* The former leader hears late of its successor, and opens another stream for writes to it meanwhile. */
+static void a_former_leader_sends_on_to_its_successor(void **state) {
+  (void)state;
+  for (uint64_t seed = 1; seed <= 10; seed++) {
+    struct world *w = formed_with(seed, API_FORWARD_WRITES);
+    const int former = world_leader(w), successor = a_follower(w);
+    assert_answer(w, former, "PUT", "/v1/collections/c/x", "{}", 201, NULL);
+    world_run(w, HEARTBEAT_MS);
+    for (int other = 1; other < 3; other++) world_block(w, (former + other) % 3, former, true, false);
+    WORLD_CHECK(w, world_transfer(w, former, successor));
+    world_run(w, 2 * HEARTBEAT_MS);
+    world_unblock_all(w);
+    WORLD_UNTIL(w, world_is_formed(w) && world_leader(w) == successor, 1000);
+    assert_answer(w, former, "PUT", "/v1/collections/c/x", "{}", 200, NULL);
+    world_free(w);
+  }
+}
+
+/* The leader loses the replication stream before it hears of the restart, and nothing ends the spare one. */
+static void it_sends_on_after_a_power_cut(void **state) {
+  (void)state;
+  for (uint64_t seed = 1; seed <= 10; seed++) {
+    struct world *w = formed_of(
+        (struct world_options){.seed = seed, .durable = true, .follower_writes = API_FORWARD_WRITES});
+    const int leader = world_leader(w), follower = a_follower(w);
+    world_run(w, HEARTBEAT_MS);
+    world_cut_power(w, follower);
+    world_block(w, follower, leader, true, false);
+    world_start(w, follower);
+    assert_answer(w, leader, "PUT", "/v1/collections/c/x", "{}", 201, NULL);
+    world_run(w, 2 * HEARTBEAT_MS);
+    world_unblock_all(w);
+    WORLD_UNTIL(w, world_is_formed(w), 1000);
+    assert_answer(w, follower, "PUT", "/v1/collections/c/x", "{}", 200, NULL);
+    world_free(w);
+  }
+}
+
 /* ---- The leader vanishes ---- */
 
 /* It is killed while the connection to it is being made: nothing was sent, so it goes to the next leader. One
@@ -407,6 +445,8 @@ UNIT(forward) {
       cmocka_unit_test(an_idle_connection_to_the_leader_stays),
       cmocka_unit_test(an_idle_connection_to_an_older_leader_ends),
       cmocka_unit_test(it_sends_on_to_every_new_leader),
+      cmocka_unit_test(a_former_leader_sends_on_to_its_successor),
+      cmocka_unit_test(it_sends_on_after_a_power_cut),
       cmocka_unit_test(what_was_not_sent_goes_to_the_next_leader),
       cmocka_unit_test(a_write_with_a_key_is_sent_again),
       cmocka_unit_test(what_is_refused_for_an_old_token_is_sent_again),
