@@ -511,6 +511,10 @@ bool directory_lose_members(struct world *w, int node) {
   char name[FILES_NAME_BYTES_MAX], other[200];
   const size_t n = (size_t)world_dice(w, sizeof other);
   if (index == 0) return false;
+  /* A node without the list takes itself for a member. One whose joining was undone is then told that it was
+   * removed, and waits for a person. */
+  const struct world_disk *disk = &w->processes[node].disk;
+  if (coracle_raft_configuration_find(&disk->snapshot.configuration, disk->id) == NULL) return false;
   WORLD_CHECK(w, d->writer == NULL);
   for (size_t i = 0; i < n; i++) other[i] = (char)(random_next(&w->random) | 0x80);
   snapshot_name(index, name);
