@@ -1,6 +1,7 @@
-/* Linked into the program by the preset "jitter". These functions replace the C library's, and make the node start
- * late, wait for its disk and lose the processor, each at random. A test that only wins a race on a quiet machine then
- * fails in a few runs, not in one of a hundred. No pause comes near an election timeout. */
+/* Linked into the program by the preset "jitter". These functions replace the C library's, and make the node
+ * start late, wait for its disk and lose the processor, each at random. A test that only wins a race on a
+ * quiet machine then fails in a few runs, not in one of a hundred. No pause comes near an election timeout.
+ */
 
 #include <errno.h>
 #include <stdint.h>
@@ -19,7 +20,9 @@ static void hesitate(uint32_t one_in, uint32_t longest_ms) {
   errno = error;
 }
 
-__attribute__((constructor)) static void start_late(void) { hesitate(3, 150); }
+__attribute__((constructor)) static void start_late(void) {
+  hesitate(3, 150);
+}
 
 int fsync(int fd) {
   hesitate(2, 80);
