@@ -4,7 +4,7 @@ another one."""
 import json
 import subprocess
 
-from client import DEADLINE_S, Connection, request_bytes
+from client import DEADLINE_S, Connection, request_bytes, wait_until
 
 EVENTS, LINES = {"Accept": "text/event-stream"}, {"Accept": "application/x-ndjson"}
 CHANGES = "/v1/changes"
@@ -115,6 +115,7 @@ def test_another_node_goes_on(trio):
     assert leader.request("DELETE", "/v1/collections/resumed/a").status == 204
     last = put(leader, "b", "resumed")
     followers[0].start()
+    wait_until("it listens", followers[0].about)
     for node in (followers[1], leader, followers[0]):
         with Stream(node, "?since=0", {**EVENTS, "Last-Event-ID": position}) as stream:
             found = []

@@ -143,7 +143,8 @@ def test_the_power_at_the_founding(make_cluster, tmp_path, measured):
 @pytest.mark.skipif(strace.why_not() is not None, reason=str(strace.why_not()))
 def test_without_fsync_it_is_seen(make_cluster, tmp_path, measured):
     """Goal: this test can fail. Method: strace sees to it that no sync of the nodes is carried out from some
-    moment on; then acknowledged writes must be missing after the cut."""
+    moment on; then acknowledged writes must be missing after the cut. If a snapshot or a segment was begun since that
+    moment, a node may find it damaged instead."""
     with mounts.Ext4(tmp_path / "disk", 384) as disk, cluster_on(make_cluster, [disk]) as cluster:
         strace.without_leak_check(cluster.nodes)
         with Load(cluster.nodes, seed=SEED) as load:
@@ -155,7 +156,12 @@ def test_without_fsync_it_is_seen(make_cluster, tmp_path, measured):
             for tracer in tracers:
                 strace.detach(tracer)
             cluster.start()
-            cluster.wait_formed()
+            try:
+                cluster.wait_formed()
+            except RuntimeError:  # one has ended
+                cluster.kill_all()
+                assert any(node.logged("coracle serve: .* is (damaged|missing)") for node in cluster.nodes)
+                return
             faults = load.faults(wait_same(cluster.nodes))
     assert faults, "nothing was lost"
     measured(f"without fsync {len(faults)} of {sum(len(c.documents) for c in load.clients)} documents were lost")

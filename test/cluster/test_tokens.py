@@ -573,11 +573,12 @@ class Visitor(threading.Thread):
     def is_told(self, route, answer):
         """A browser has to know the members' addresses, so the page has them in its policy. A node that lost its disk
         belongs to no cluster until it is taken in again. Until then it answers as a new one, and may tell its own name,
-        but nothing of the others or their documents."""
+        but nothing of the others or their documents. If that takes long, it says why, and names the leader."""
         text = repr([answer.header(name) for name in answer.headers if name != "content-security-policy"])
         text += answer.body.decode()
         if answer.header("coracle-term") == "0":
-            return any(name in text for name in NAMES if name != self.node.name) or "x" * 50 in text
+            names = any(name in text for name in NAMES if name != self.node.name)
+            return (names and not self.node.logged("HTTP open on .*: no leader yet")) or "x" * 50 in text
         if any(name in text for name in NAMES) or "coracle-node" in answer.headers:
             return True
         return route in NEEDS and NEEDS[route][0] != "nothing" and answer.status not in (401, 503)
