@@ -200,7 +200,7 @@ def test_nodes_that_are_lost(make_cluster, tmp_path):
             ) == {restless.address: str(n)}, every_s=0.1)  # fmt: skip
         for _ in range(3):
             for node in (*followers, leader):
-                told = cluster.wait_leader().request("POST", "/v1/cluster/leader", '{"name":"%s"}' % node.name)
+                told = cluster.wait_formed()[0].request("POST", "/v1/cluster/leader", '{"name":"%s"}' % node.name)
                 assert told.status == 200, told
         prometheus.wait_fires("CoracleTwoClusters", of=["coracle"])
         prometheus.wait_fires("CoracleRestarts", of=[restless.address])

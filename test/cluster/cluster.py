@@ -59,7 +59,7 @@ class Cluster:
 
     def formed(self, nodes):
         """(leader, followers) when these nodes, and no others, are the voters of one cluster and agree on its
-        leader, who serves; else why not."""
+        leader, who serves and has a stream to each; else why not."""
         abouts = [n.about() for n in nodes]
         leaders = [n for n, about in zip(nodes, abouts) if about["role"] == "leader"]
         if len(leaders) != 1:
@@ -79,6 +79,8 @@ class Cluster:
             members = sorted((m["name"], m["http"], m["id"], m["role"]) for m in view["members"])
             if members != expected:
                 return None, f"members {members}"
+        if away := [m["name"] for m in views[nodes.index(leaders[0])]["members"] if m.get("up") is False]:
+            return None, f"the leader has no stream to {away}"
         return (leaders[0], [n for n in nodes if n is not leaders[0]]), "formed"
 
     def wait_formed(self, nodes=None, deadline_s=DEADLINE_S):

@@ -73,6 +73,7 @@ def test_leadership_is_handed_on(make_cluster, patience, tmp_path):
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.startswith(f"{followers[1].name} leads now, after ")
     check(run(tmp_path, "lead", followers[1].name, *node), 0, f"{followers[1].name} leads already\n")
+    cluster.wait_formed()
     done = run(tmp_path, "lead", *node, "--output", "json")
     next_leader = json.loads(done.stdout)["leader"]
     assert next_leader in {leader.name, followers[0].name}
