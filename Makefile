@@ -25,7 +25,7 @@ help:
 	@echo 'make lint            clang-tidy, shellcheck and flake8 over the files that are newer than they are here'
 	@echo 'make asan            all tests with the address and undefined-behaviour sanitizers'
 	@echo 'make tsan            the tests with processes and threads under ThreadSanitizer'
-	@echo 'make jitter          the tests with processes, on nodes that pause at random; ARGS go to ctest'
+	@echo 'make jitter          the tests with processes, while nodes and tests pause at random; ARGS go to ctest'
 	@echo 'make coverage        which lines of the consensus core and the joining the tests run'
 	@echo 'make mutants         puts known bugs back in and shows that the tests find them'
 	@echo 'make model           the models of founding, joining and membership, searched to the end with Spin'
@@ -141,7 +141,7 @@ tsan: $(BUILD)/tsan/CTestTestfile.cmake
 
 jitter: $(BUILD)/jitter/CTestTestfile.cmake
 	cmake --build $(BUILD)/jitter --target coracle coracle-linearize
-	$(CTEST) --test-dir $(BUILD)/jitter -L cluster $(ARGS)
+	PYTHONPATH=$(abspath test/jitter) PYTEST_PLUGINS=pauses $(CTEST) --test-dir $(BUILD)/jitter -L cluster $(ARGS)
 
 # What the tests without processes leave untried of the rooms that decide what is lost.
 COVERED = --filter src/raft/ --filter src/join/

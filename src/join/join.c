@@ -200,9 +200,9 @@ bool join_is_waiting(const struct join_situation *s) {
   return false;
 }
 
-/* The log says so, if the founder expected others from the start. But a package starts each node by itself,
- * and it gets --peers only with a restart. Such a founder waits too while its cluster is empty, or each host
- * would take writes and become a cluster that never merges with the others. */
+/* A founder that expects others from the start notes in the log that it waits. But the package starts each
+ * node by itself, and the node gets --peers only with a restart. Such a founder waits too while its cluster
+ * is empty. Otherwise each host would take writes, and become a cluster that never merges with the others. */
 static bool awaits_first_voters(const struct join *j, const struct join_situation *s) {
   if (join_is_waiting(s)) return true;
   return j->options.expect > 1 && s->raft.voter && !s->established && size_awaited(j, s) > 1;
