@@ -15,7 +15,7 @@ def numbered(node, folder):
 
 
 def lose_members(node):
-    """Of every snapshot. A node that ends soon after it wrote one still has the older one, and would find them there."""
+    """Of every snapshot. A node that ends soon after it wrote one still has the older one, with the members."""
     for path in numbered(node, "snapshot"):
         path.write_bytes(without_members(path.read_bytes()))
 
