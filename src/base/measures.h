@@ -45,6 +45,7 @@ struct measures {
   uint64_t disk_bytes, disk_free_bytes;
 
   uint64_t certificate_until_s; /* when the certificate of the HTTP port expires, since 1970 */
+  uint64_t certificate_life_s;  /* how long it is valid in all */
 
   /* The process. */
   uint64_t started_wall_ms; /* since 1970 */

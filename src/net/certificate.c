@@ -60,6 +60,7 @@ static void take(struct shell *shell, struct tls_identity *identity, const char 
   c->identity = identity;
   c->expiry_told = 0;
   shell->measures.certificate_until_s = (uint64_t)tls_identity_until(identity);
+  shell->measures.certificate_life_s = (uint64_t)(tls_identity_until(identity) - tls_identity_from(identity));
   log_printf(&shell->log, NODE_LOG_INFO, "certificate %s %s: good until %s", c->file, verb,
              tls_date(tls_identity_until(identity), date));
   if (c->host != NULL && !tls_identity_is_for(identity, c->host))
