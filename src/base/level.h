@@ -1,4 +1,5 @@
-/* The level of a node says which messages it understands beyond those of the first release.
+/* The level of a node says which messages it understands beyond those of the first release. Users know
+ * it as the protocol version.
  *
  * Each side of a replication stream names its level in a header: the leader with the request for the upgrade,
  * the follower with its 101. Nodes of the first release end a stream at a frame that they do not know, but
@@ -38,7 +39,10 @@ enum {
    *   - It reads the data of a member that says that clients reach it by https. */
   LEVEL_FIFTH = 9,
 
-  LEVEL = LEVEL_FIFTH, /* of this program */
+  /* Version 0.2.0. The releases before it all call themselves 0.1.0. */
+  LEVEL_SIXTH = 10,
+
+  LEVEL = LEVEL_SIXTH, /* of this program */
 };
 
 #define LEVEL_HEADER "Coracle-Level"
