@@ -12,6 +12,21 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* Syncs the directory that holds this one: otherwise a power cut may take the name, and all files below it.
+ * Not every parent may be read, and not every file system syncs directories; only a failing disk counts. */
+static int sync_parent(const char *path) {
+  struct bytes name = {0};
+  bytes_printf(&name, "%s/..", path);
+  bytes_append(&name, "", 1);
+  const int parent = open((const char *)name.data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  bytes_close(&name);
+  if (parent < 0) return 0;
+  const bool has_failed = fsync(parent) != 0 && errno == EIO;
+  close(parent);
+  errno = EIO;
+  return has_failed ? -1 : 0;
+}
+
 int make_directories(const char *path, size_t n) {
   char *prefix = memory_strndup(path, n);
   int result = 0;
@@ -20,7 +35,11 @@ int make_directories(const char *path, size_t n) {
     at += strcspn(at, "/");
     const char separator = *at;
     *at = '\0';
-    if (mkdir(prefix, 0700) != 0 && errno != EEXIST) result = -1;
+    const bool is_made = mkdir(prefix, 0700) == 0;
+    if (!is_made && errno != EEXIST)
+      result = -1;
+    else if (is_made || separator == '\0')
+      result = sync_parent(prefix);
     *at = separator;
   }
   const int reason = errno;

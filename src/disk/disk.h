@@ -92,6 +92,7 @@ struct disk_found {
   uint64_t commit_index;                     /* at least so much is committed; 0: not known */
   struct coracle_raft_position acknowledged; /* that the log lacks; 0, 0: none is known */
   bool made;                                 /* the directory was empty */
+  bool commit_is_damaged;                    /* the file `commit`, which is then ignored */
   int damaged_n;                             /* harmless bad copies, to be reported */
   char cut[256];                             /* a sentence about a torn frame that was left out, or "" */
   uint64_t log_bytes;                        /* read */

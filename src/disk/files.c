@@ -12,6 +12,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -318,6 +319,23 @@ struct listing {
   struct disk_fault *fault;
 };
 
+bool files_is_system_name(const char *name) {
+  static const char *const names[] = {
+      "lost+found",
+      "Thumbs.db",
+      "desktop.ini",
+      "Icon\r",
+      "@eaDir",
+      "$RECYCLE.BIN",
+      "System Volume Information",
+  };
+  /* Hidden names are .DS_Store, .nfs0001 and many more. A hidden number is a copy that was not finished. */
+  if (name[0] == '.') return strspn(name + 1, "0123456789abcdef") < 16;
+  for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+    if (strcasecmp(name, names[i]) == 0) return true;
+  return false;
+}
+
 void numbered_name(const char *folder, uint64_t number, char name[FILES_NAME_BYTES_MAX]) {
   snprintf(name, FILES_NAME_BYTES_MAX, "%s/%016" PRIx64, folder, number);
 }
@@ -331,7 +349,7 @@ static int list_entry(void *argument, const char *name) {
     listing->numbers[listing->n++] = number;
     return 0;
   }
-  if (strcmp(name, listing->other) == 0 || listing->is == NULL) return 0;
+  if (strcmp(name, listing->other) == 0 || listing->is == NULL || files_is_system_name(name)) return 0;
   disk_fault_set(listing->fault, "%s/%s is %s", listing->folder, name, listing->is);
   return 1;
 }

@@ -60,6 +60,9 @@ struct files {
 MUST_CHECK int files_open(const char *path, struct files *);
 void files_close(struct files *);
 
+/* Tells whether operating systems, file systems or file managers leave such a name in any folder. */
+bool files_is_system_name(const char *name);
+
 /* The reason why something failed: one sentence for people, with file, offset and remedy. */
 struct disk_fault {
   char text[1024];

@@ -59,8 +59,8 @@ MUST_CHECK int io_sync_directory(const struct files *, const char *name, struct 
 /* Segments and snapshots have numbers for names: 16 lower-case hexadecimal digits, and not 0. */
 void numbered_name(const char *folder, uint64_t number, char name[FILES_NAME_BYTES_MAX]);
 /* Lists the numbers in a folder, ascending; *numbers freed with free(). A folder that does not exist has
- * none. Beside them there may be a file called `other`; any further name is CORACLE_EDAMAGED, and the fault
- * says what it `is`, a clause (NULL: it is passed over). CORACLE_EIO. */
+ * none. Beside them there may be a file called `other`, and names that systems leave. Any further name is
+ * CORACLE_EDAMAGED, and the fault says what it `is`, a clause (NULL: it is passed over). CORACLE_EIO. */
 MUST_CHECK int numbered_list(const struct files *, const char *folder, const char *other, const char *is,
                              uint64_t **numbers, size_t *n, struct disk_fault *);
 
@@ -72,7 +72,8 @@ static inline bool is_all_zero(const uint8_t *data, size_t n) {
 /* ---- data_dir.c ---- */
 
 /* mkdir(2) with mode 0700 for the first n bytes of the path, and for every missing parent; 0 or -1 with
- * errno. A name that exists is not looked at: opening the directory tells whether it is one. */
+ * errno. A name that exists is not looked at: opening the directory tells whether it is one. The new names
+ * are synced, and so is the last one, which somebody may have made a moment ago. */
 MUST_CHECK int make_directories(const char *path, size_t n);
 
 /* ---- meta.c ---- */
@@ -348,11 +349,11 @@ MUST_CHECK int snapshot_writer_append(struct snapshot_writer *, const void *data
 MUST_CHECK int snapshot_writer_finish(struct snapshot_writer *, struct disk_fault *);
 uint64_t snapshot_block_checksum(const void *block, size_t n, uint64_t seed, uint64_t number);
 
-/* Lists the indexes of the snapshots, ascending; *indexes freed with free(). Any other name in the folder but
- * that of SNAPSHOT_INCOMING is a fault: CORACLE_EDAMAGED. CORACLE_EIO. */
+/* Lists the indexes of the snapshots, ascending; *indexes freed with free(). Other names are passed over,
+ * so that they end no running node. CORACLE_EIO. */
 MUST_CHECK int snapshot_list(const struct files *, uint64_t **indexes, size_t *n, struct disk_fault *);
 /* Removes all of them but the one of that index (0: all), and SNAPSHOT_INCOMING if asked to. CORACLE_EIO,
- * CORACLE_EDAMAGED as above, and on file systems where removing takes room, CORACLE_EFULL. */
+ * and on file systems where removing takes room, CORACLE_EFULL. */
 MUST_CHECK int snapshot_remove_others(const struct files *, uint64_t index, bool incoming,
                                       struct disk_fault *);
 

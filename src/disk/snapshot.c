@@ -292,8 +292,7 @@ int snapshot_writer_finish(struct snapshot_writer *w, struct disk_fault *fault) 
 /* ---- The folder ---- */
 
 int snapshot_list(const struct files *files, uint64_t **indexes, size_t *n, struct disk_fault *fault) {
-  return numbered_list(files, SNAPSHOT_FOLDER, "incoming",
-                       "no snapshot, nor anything else of ours: take it away", indexes, n, fault);
+  return numbered_list(files, SNAPSHOT_FOLDER, "incoming", NULL, indexes, n, fault);
 }
 
 int snapshot_remove_others(const struct files *files, uint64_t index, bool incoming,

@@ -17,6 +17,7 @@ static const char *const folders[] = {LOG_FOLDER, SNAPSHOT_FOLDER};
 /* ---- The meta files ---- */
 
 static int found_entry(void *name_of_first, const char *name) {
+  if (files_is_system_name(name)) return 0;
   snprintf(name_of_first, FILES_NAME_BYTES_MAX, "%s", name);
   return 1;
 }
@@ -67,7 +68,8 @@ static int read_snapshot(struct disk *disk, struct disk_found *found, struct unb
   char name[FILES_NAME_BYTES_MAX];
   uint64_t *indexes;
   size_t n;
-  int error = snapshot_list(disk->files, &indexes, &n, fault);
+  int error = numbered_list(disk->files, SNAPSHOT_FOLDER, "incoming",
+                            "no snapshot, nor anything else of ours: take it away", &indexes, &n, fault);
   while (error == 0 && n > 0 && found->image == NULL) {
     const uint64_t index = indexes[--n];
     struct snapshot_reader *reader;
@@ -224,9 +226,13 @@ static int read_commit(const struct disk *disk, struct disk_found *found, struct
   struct stamp stamp;
   size_t n;
   const int error = read_small_file(disk, COMMIT_NAME, content, sizeof content, &n, fault);
+  found->commit_is_damaged = error == CORACLE_EDAMAGED;
   if (error == CORACLE_ENOTFOUND || error == CORACLE_EDAMAGED) return 0;
   if (error != 0) return error;
-  if (position_get(content, n, stamp_commit, COMMIT_NAME, &stamp, &last, &ignored) != 0) return 0;
+  const int decoded = position_get(content, n, stamp_commit, COMMIT_NAME, &stamp, &last, &ignored);
+  /* A power cut or a full disk may leave the file empty or zeroed. */
+  found->commit_is_damaged = decoded == CORACLE_EDAMAGED && !is_all_zero(content, n);
+  if (decoded != 0) return 0;
   if (!stamp_equal(&stamp, &disk->meta.stamp)) return 0;
   uint64_t term = 0;
   if (last.index == found->snapshot.index) {

@@ -470,8 +470,7 @@ done:
 
 static int found_entry(void *argument, const char *name) {
   (void)argument;
-  (void)name;
-  return 1;
+  return !files_is_system_name(name);
 }
 
 /* Tells whether the directory is missing or empty: the new node's files must not be mixed with others. */

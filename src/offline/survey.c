@@ -252,6 +252,9 @@ int survey_new(const struct files *files, const uint8_t key[STORE_HASH_KEY_BYTES
   survey->start_error = disk_read(files, &options, &disk, &survey->start, &survey->start_fault);
   if (survey->start_error == 0) {
     disk_free(disk);
+    if (survey->start.commit_is_damaged)
+      add_damage(survey,
+                 "commit is damaged. It does no harm: a start ignores the file, and you may delete it");
     survey->start_error = state_build(&survey->start, UINT64_MAX, key, &store, &survey->start_fault);
     if (survey->start_error == 0) {
       survey->rights = state_rights(store, read_rights);

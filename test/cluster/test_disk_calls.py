@@ -214,3 +214,12 @@ def test_under_load(make_cluster, size, effect, measured):
     cluster.start()
     cluster.wait_formed()
     torture(cluster, ROUNDS, SEED, strike_at_calls(effect), measured)
+
+
+def test_the_name_of_a_new_data_directory_is_synced(make_cluster):
+    """Goal: a power cut cannot take a new data directory away. Method: the sync of its parent fails."""
+    node = make_cluster(1).nodes[0]
+    with strace.started(node, "fsync:error=EIO", [node.data_dir.parent]):
+        node.expected_down = True
+        assert node.exit_status() != 0
+    assert re.search("cannot create data directory .*Input/output error", node.log()), node.log()

@@ -378,7 +378,7 @@ static void snapshots_are_listed_in_order(void **state) {
   fake_files_free(disk);
 }
 
-static void strangers_are_refused(void **state) {
+static void strangers_are_passed_over(void **state) {
   (void)state;
   static const char *const names[] = {
       "0000000000000000", "000000000000004D", "00000000000004d",  "00000000000000004d", "incoming2",
@@ -391,10 +391,11 @@ static void strangers_are_refused(void **state) {
     snprintf(name, sizeof name, "snapshot/%s", names[i]);
     fake_files_put(disk, "snapshot/0000000000000001", "", 0);
     fake_files_put(disk, name, "", 0);
-    assert_int_equal(snapshot_list(fake_files_table(disk), &indexes, &n, &fault), CORACLE_EDAMAGED);
-    assert_int_equal(snapshot_remove_others(fake_files_table(disk), 9, true, &fault), CORACLE_EDAMAGED);
-    if (i + 1 < sizeof names / sizeof names[0]) assert_non_null(strstr(fault.text, name));
-    for (const char *at = fault.text; *at != '\0'; at++) assert_true(*at >= ' '); /* safe to print */
+    assert_int_equal(snapshot_list(fake_files_table(disk), &indexes, &n, &fault), 0);
+    assert_true(n == 1 && indexes[0] == 1);
+    free(indexes);
+    assert_int_equal(snapshot_remove_others(fake_files_table(disk), 9, true, &fault), 0);
+    assert_false(fake_files_exists(disk, "snapshot/0000000000000001"));
     assert_true(fake_files_exists(disk, name));
     fake_files_free(disk);
   }
@@ -559,7 +560,7 @@ UNIT(snapshot_file) {
       cmocka_unit_test(an_impossible_header_is_refused),
       cmocka_unit_test(what_is_no_snapshot_is_refused),
       cmocka_unit_test(snapshots_are_listed_in_order),
-      cmocka_unit_test(strangers_are_refused),
+      cmocka_unit_test(strangers_are_passed_over),
       cmocka_unit_test(where_there_is_no_room_nothing_is_begun),
       cmocka_unit_test(an_image_beyond_all_measure_has_no_room),
       cmocka_unit_test(each_step_may_be_repeated_when_there_is_room_again),

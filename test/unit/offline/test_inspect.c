@@ -279,6 +279,48 @@ static void test_strange_names(void **state) {
   scene_close(&scene);
 }
 
+/* A start passes over the names that systems leave, in a new directory too. It refuses others, and prints
+ * them safely. */
+static void test_names_that_systems_leave(void **state) {
+  static const char *const left[] = {"snapshot/.DS_Store", "log/._0000000000000001", "log/lost+found",
+                                     "snapshot/Thumbs.db", "log/.nfs00000000000a1b2c00000001"};
+  static const char *const refused[][2] = {{"snapshot/notes.txt", "snapshot/notes.txt"},
+                                           {"snapshot/.000000000000004d.Xy12ab", ".000000000000004d.Xy12ab"},
+                                           {"snapshot/\033[2J\n", "snapshot/?[2J?"}};
+  (void)state;
+  struct scene scene = scene_new(SCENE_BOTH, 6);
+  struct name_list names;
+  struct disk_fault fault;
+  names.at = fake_files_names(scene.files, &names.n);
+  for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
+    fake_files_put(scene.files, refused[i][0], "x", 1);
+    assert_int_equal(start(scene.files, &fault), CORACLE_EDAMAGED);
+    assert_non_null(strstr(fault.text, refused[i][1]));
+    fake_files_take(scene.files, refused[i][0]);
+  }
+  for (size_t i = 0; i < sizeof left / sizeof left[0]; i++) fake_files_put(scene.files, left[i], "x", 1);
+  assert_int_equal(inspect_all_ways(scene.files), INSPECT_SOUND);
+  for (size_t i = 0; i < names.n; i++) fake_files_take(scene.files, names.at[i]);
+  assert_int_equal(start(scene.files, &fault), 0);
+  free_names(&names);
+  scene_close(&scene);
+}
+
+static void test_damaged_commit_file(void **state) {
+  static const uint8_t zeros[64];
+  (void)state;
+  struct scene scene = scene_new(SCENE_BOTH, 6);
+  struct disk_fault fault;
+  fake_files_put(scene.files, "commit", zeros, 0);
+  assert_int_equal(inspect_all_ways(scene.files), INSPECT_SOUND);
+  fake_files_put(scene.files, "commit", zeros, sizeof zeros);
+  assert_int_equal(inspect_all_ways(scene.files), INSPECT_SOUND);
+  fake_files_flip(scene.files, "commit", 41, 1);
+  assert_int_equal(inspect_all_ways(scene.files), INSPECT_DAMAGED);
+  assert_int_equal(start(scene.files, &fault), 0);
+  scene_close(&scene);
+}
+
 /* All of it, not the first of it only. */
 static void test_every_damaged_file_is_named(void **state) {
   (void)state;
@@ -414,6 +456,8 @@ UNIT(inspect) {
       cmocka_unit_test(test_damaged_bytes),
       cmocka_unit_test(test_files_cut_short_missing_doubled),
       cmocka_unit_test(test_strange_names),
+      cmocka_unit_test(test_names_that_systems_leave),
+      cmocka_unit_test(test_damaged_commit_file),
       cmocka_unit_test(test_every_damaged_file_is_named),
       cmocka_unit_test(test_errors_of_the_disk),
       cmocka_unit_test(test_the_log_is_chosen_by_index),
