@@ -84,6 +84,7 @@ struct api_member {
   bool up;
   enum storage_condition storage;
   enum api_voter_state voter_state;
+  uint64_t level; /* the protocol version that this node speaks with it (base/level.h); 0: unknown */
 };
 
 /* The beginning of that member's URL. */
