@@ -25,6 +25,7 @@ coracle_room(api
   restore.c
   routes.c
   sleepers.c
+  slots.c
   tokens.c
   transactions.c
   writes.c)

@@ -2,6 +2,7 @@
  * here. */
 #include <assert.h>
 #include <sodium.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "api/internal.h"
@@ -32,6 +33,8 @@ struct api *api_new(const struct api_options *options) {
   api->sleepers = sleepers_new(api->secret);
   for (size_t i = 0; i < IN_FLIGHT_BUCKETS; i++) list_init(&api->in_flight[i]);
   list_init(&api->proposed_tokens);
+  list_init(&api->displaced);
+  for (size_t i = 0; i < SLOT_KINDS; i++) list_init(&api->slots[i]);
   for (size_t i = 0; i < PROPOSED_BUCKETS; i++) list_init(&api->proposed_patches[i]);
   return api;
 }
@@ -274,31 +277,43 @@ enum api_place api_place_of(const struct api *api, const struct http_request *re
   if (authorization_of(api, request) == AUTHORIZATION_RIGHT) return API_PLACE_MEMBER;
   for (const struct route *route = api_routes; route < api_routes + api_routes_n; route++) {
     if (route->method != method || !matches(route->pattern, &x)) continue;
-    const bool is_of_documents =
-        route->responder == BY_READER || route->responder == BY_WRITER || route->endpoint == changes_get;
-    return is_of_documents ? API_PLACE_NEEDED : API_PLACE_SPARED;
+    if (route->endpoint == changes_get) return API_PLACE_STREAM;
+    if (route->responder != BY_READER && route->responder != BY_WRITER) return API_PLACE_SPARED;
+    return route->need == NEED_MANAGE ? API_PLACE_MANAGE : API_PLACE_NEEDED;
   }
   return API_PLACE_NEEDED;
 }
 
-bool api_refuse_connection(struct api *api, const struct api_view *view, const struct http_request *request,
-                           struct bytes *out) {
-  if (field_lists(http_request_header(request, HTTP_ACCEPT), slice_of("text/event-stream"))) return false;
+/* Answers a request that has no call, and closes the connection. */
+static void refuse_head(struct api *api, const struct api_view *view, const struct http_request *head,
+                        enum problem problem, const char *detail, struct bytes *out) {
   char *member_origin;
-  const char *origin = origin_of_page(api, view, request, &member_origin);
+  const char *origin = origin_of_page(api, view, head, &member_origin);
   const struct answer a = {.api = api,
                            .view = view,
-                           .head_only = request->method == HTTP_HEAD_,
+                           .head_only = head->method == HTTP_HEAD_,
                            .out = out,
                            .origin = origin,
                            .is_reserved = access_at_first(api, view)->may == RIGHT_NOTHING};
-  answer_problem(
-      &a, PROBLEM_TOO_MANY_CONNECTIONS,
-      "This node has %zu connections, and none is idle; nothing was done. Try again, or ask another "
-      "node. For more, start it with a greater --max-connections.",
-      view->connections_max);
+  answer_problem(&a, problem, "%s", detail);
   free(member_origin);
+}
+
+bool api_refuse_connection(struct api *api, const struct api_view *view, const struct http_request *request,
+                           struct bytes *out) {
+  char detail[PROBLEM_DETAIL_BYTES_MAX];
+  if (field_lists(http_request_header(request, HTTP_ACCEPT), slice_of("text/event-stream"))) return false;
+  snprintf(detail, sizeof detail,
+           "This node has all the connections that --max-connections (%zu) and its memory allow, and none is "
+           "idle; nothing was done. Try again, or ask another node.",
+           view->connections_max);
+  refuse_head(api, view, request, PROBLEM_TOO_MANY_CONNECTIONS, detail, out);
   return true;
+}
+
+void api_refuse_busy(struct api *api, const struct api_view *view, const struct http_request *head,
+                     const char *detail, struct bytes *out) {
+  refuse_head(api, view, head, PROBLEM_BUSY, detail, out);
 }
 
 /* ---- Large bodies ---- */
@@ -358,9 +373,10 @@ static enum api_action large_body_begin(struct exchange *x) {
 
 /* ---- A request comes ---- */
 
-enum api_action api_request(struct api *api, const struct api_view *view, struct replica *replica,
-                            const struct http_request *request, const struct api_arrival *arrival,
-                            struct api_call *call, void *waiter, struct bytes *out) {
+/* Fills in the call of a request that has come, and returns its first exchange. */
+static struct exchange exchange_first(struct api *api, const struct api_view *view, struct replica *replica,
+                                      const struct http_request *request, const struct api_arrival *arrival,
+                                      struct api_call *call, void *waiter, struct bytes *out) {
   char *member_origin;
   const char *origin = origin_of_page(api, view, request, &member_origin);
   grants_refresh(&api->grants, replica_store(replica));
@@ -389,22 +405,61 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
       .consistency = {.wait_ms = WAIT_DEFAULT_MS},
   };
   x.answer.clock_ms = replica_clock_ms(replica, view->now_ms);
-  if (!origin_admits(&x)) return API_RESPONDED;
-  const struct route *route = call->route = x.route = find_route(&x);
-  if (route == NULL || !https_admits(&x, arrival) || !content_is_plain(&x)) return API_RESPONDED;
-  if (request_is_forwarded(request) && !member_sends(&x)) {
+  return x;
+}
+
+/* Finds the route, and checks where the request comes from and what it may do. */
+static enum access check_head(struct exchange *x, const struct api_arrival *arrival) {
+  const struct http_request *request = x->request;
+  if (!origin_admits(x)) return ACCESS_REFUSED;
+  const struct route *route = x->call->route = x->route = find_route(x);
+  if (route == NULL || !https_admits(x, arrival) || !content_is_plain(x)) return ACCESS_REFUSED;
+  if (request_is_forwarded(request) && !member_sends(x)) {
     /* An older follower forwards as soon as it has the token. That may be before this node's stream has told
      * its version, or after this node has ceased to lead. Its client has done nothing wrong. */
-    if (authorization_of(api, request) == AUTHORIZATION_RIGHT)
-      answer_problem(&x.answer, PROBLEM_NOT_READY,
+    if (authorization_of(x->api, request) == AUTHORIZATION_RIGHT)
+      answer_problem(&x->answer, PROBLEM_NOT_READY,
                      "This node has no stream to the follower that passed the write on; try again.");
     else
-      answer_problem(&x.answer, PROBLEM_TOKEN_WRONG,
+      answer_problem(&x->answer, PROBLEM_TOKEN_WRONG,
                      FORWARDED_BY " is for members of the cluster; leave the header out.");
-    return API_RESPONDED;
+    return ACCESS_REFUSED;
   }
-  if (!accept_choose(&x, route->produces)) return API_RESPONDED;
-  const enum access access = access_judge(&x);
+  x->call->is_shared = request_is_forwarded(request) && !request->streams;
+  if (!accept_choose(x, route->produces)) return ACCESS_REFUSED;
+  return access_judge(x);
+}
+
+static enum api_action answer_nothing(struct exchange *x) {
+  (void)x;
+  return API_RESPONDED;
+}
+
+static void refuse_nothing(const struct exchange *x, enum replica_verdict verdict) {
+  (void)x, (void)verdict;
+}
+
+enum api_action api_request_head(struct api *api, const struct api_view *view, struct replica *replica,
+                                 const struct http_request *request, const struct api_arrival *arrival,
+                                 bool lacks_body, struct api_call *call, void *waiter, struct bytes *out) {
+  struct exchange x = exchange_first(api, view, replica, request, arrival, call, waiter, out);
+  char storage[HTTP_TOKEN_BYTES_MAX];
+  struct slice proof;
+  /* A proof of the secret covers the body. */
+  if (lacks_body && http_credentials(http_request_header(request, HTTP_AUTHORIZATION), storage, &proof) ==
+                        HTTP_SCHEME_PROOF)
+    return API_RESPONDED;
+  if (check_head(&x, arrival) != ACCESS_UNSETTLED || !lacks_body || view->leader == NULL)
+    return API_RESPONDED;
+  return reads_wait(&x, answer_nothing, refuse_nothing);
+}
+
+enum api_action api_request(struct api *api, const struct api_view *view, struct replica *replica,
+                            const struct http_request *request, const struct api_arrival *arrival,
+                            struct api_call *call, void *waiter, struct bytes *out) {
+  struct exchange x = exchange_first(api, view, replica, request, arrival, call, waiter, out);
+  const enum access access = check_head(&x, arrival);
+  const struct route *route = x.route;
   if (access == ACCESS_REFUSED) return API_RESPONDED;
   if (access == ACCESS_AWAITED) return API_LEADERLESS;
   /* Of a request that is passed on, the follower tells. */
@@ -508,6 +563,7 @@ bool work_try_propose(struct exchange *x, struct work *work, const struct comman
 static void work_close(struct replica *replica, struct api_call *call) {
   if (call->work != NULL) call->work->type->release(replica, call->work);
   call->work = NULL;
+  slot_release(call);
 }
 
 /* Releases a work that has responded. It may also have ended by itself, or begun another one. */
@@ -599,6 +655,12 @@ void api_abandoned(struct api *api, const struct api_view *view, const struct ap
   struct answer a = answer_to(api, view, call, out);
   a.keep_alive = false;
   leaderless_refuse(&a);
+}
+
+size_t api_call_bytes(const struct api_call *call) {
+  enum { SELECTION_GROWTH = 32 }; /* parsed conditions take up to so many times the bytes of their text */
+  return call->body.capacity + (call->work != NULL ? call->work->bytes : 0) +
+         (call->selection != NULL ? call->selection->link.n * SELECTION_GROWTH : 0);
 }
 
 void api_call_close(struct api_call *call) {

@@ -220,6 +220,7 @@ struct api_call {
   struct replica_read read;    /* of a read or a work that waits */
   struct command_once once;    /* of a write with an Idempotency-Key */
   struct list_link in_flight;  /* linked: the write has a key, and no answer yet */
+  struct list_link slot;       /* linked: it has a slot (api/slots.c), or has just lost it */
   struct bytes location;       /* path of the document that a POST with a key makes; owned */
   const char *origin;  /* scripts of this origin may read the answer, or NULL; the api's, or member_origin */
   char *member_origin; /* the origin of a page that another node of the cluster has served; owned, or NULL */
@@ -234,6 +235,7 @@ struct api_call {
   bool lacks_token;                /* there are tokens, and it came without one, as anyone still may */
   const char *notice;  /* the same as `warning`, for a change of the cluster that somebody asks for */
   const char *warning; /* one line for the node's log, or NULL; belongs to the api until the next request */
+  bool is_shared; /* a follower forwards it over the connection that all its clients share, which must stay */
   bool keep_alive;
   bool head_only;
   bool http_1_0;
@@ -268,6 +270,13 @@ struct api_arrival {
 enum api_action api_request(struct api *, const struct api_view *, struct replica *,
                             const struct http_request *, const struct api_arrival *, struct api_call *call,
                             void *waiter, struct bytes *out);
+/* Checks a request as far as its rights, and does nothing else. RESPONDED: `out` has the refusal, or nothing
+ * if there is none. WAITING, only if the body is still to come: the leader is asked for the newest tokens,
+ * and api_complete() responds likewise. The call is good for api_sender_of(), and is then closed. A request
+ * that was not refused is begun with api_request(), and with the `is_proven` of this call. */
+enum api_action api_request_head(struct api *, const struct api_view *, struct replica *,
+                                 const struct http_request *, const struct api_arrival *, bool lacks_body,
+                                 struct api_call *call, void *waiter, struct bytes *out);
 /* Notes whether there is a leader now. To be called once in a turn. */
 void api_look_for_leader(struct api *, const struct api_view *);
 /* Appends a sentence for the log when it becomes so that other hosts may do everything here without a token;
@@ -298,10 +307,31 @@ bool api_is_closed(const struct api *);
 void api_malformed(struct api *, const struct api_view *, const struct http_request *head,
                    const struct http_error *, struct bytes *out);
 
+/* ---- Sharing a node between tokens ---- */
+
+struct api_sender {
+  const char *name; /* of its token, or GRANT_ANYONE; empty: a command that has read the secret; borrowed */
+  bool manages;     /* it has shown the right to manage */
+};
+struct api_sender api_sender_of(const struct api_call *);
+/* Decides whether `holder` gives up one of its slots when all are taken. Each has so many of them. The right
+ * to manage comes first; equals share evenly. */
+bool api_gives_way(struct api_sender holder, size_t holder_n, struct api_sender asker, size_t asker_n);
+/* Returns the next request that has lost its slot to another token, or NULL. The caller ends it. */
+struct api_call *api_next_displaced(struct api *);
+/* Returns about how much memory the request holds beside its call and its answer. */
+size_t api_call_bytes(const struct api_call *);
+/* Answers with 503 a request that is ended to make room for others, and closes the connection. `head` has the
+ * headers that were read (http_parser_headers()). */
+void api_refuse_busy(struct api *, const struct api_view *, const struct http_request *head,
+                     const char *detail, struct bytes *out);
+
 /* ---- Requests over connections beyond --max-connections ---- */
 
 enum api_place {
   API_PLACE_NEEDED, /* the request is about documents, or unknown */
+  API_PLACE_STREAM, /* it follows changes, and may keep its place for ever */
+  API_PLACE_MANAGE, /* it is about tokens */
   API_PLACE_SPARED, /* it is about the node or its cluster, as those of probes: it may be answered without a
                        place, if the connection then ends */
   API_PLACE_MEMBER, /* another node sends it, which needs no place */

@@ -25,10 +25,7 @@
 #include "base/memory.h"
 #include "http/response.h"
 
-enum {
-  IMPORTS_MAX = 16,             /* at a time */
-  BODY_AHEAD_BYTES = 64 * 1024, /* that may wait behind a line of the greatest length */
-};
+enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
 
 /* ---- For imports and restores ---- */
 
@@ -40,12 +37,7 @@ bool imports_begin(struct exchange *x, size_t line_bytes_max) {
              "ids, and a repeated import finds them there.")) {
     return false;
   }
-  if (x->api->imports_n == IMPORTS_MAX) {
-    answer_problem(&x->answer, PROBLEM_BUSY,
-                   "%d imports are under way here; try again when one of them is done.", IMPORTS_MAX);
-    return false;
-  }
-  x->api->imports_n++;
+  if (!slot_take(x, SLOT_IMPORT)) return false;
   /* The body is read to its end, so the next request can come behind it. */
   x->call->keep_alive = x->request->keep_alive;
   x->call->body_bytes_max = line_bytes_max + BODY_AHEAD_BYTES;
@@ -540,6 +532,7 @@ static enum api_action go_on(struct exchange *x, struct work *work, size_t *budg
   struct import *i = CONTAINER_OF(work, struct import, work);
   const enum api_action action = take_lines(x, i, budget);
   import_reader_make_room(&i->reader, x->call, action == API_STARVED);
+  work->bytes = i->batch.text.capacity + i->large.capacity + i->change.capacity + i->again.capacity;
   return action;
 }
 
@@ -554,7 +547,6 @@ static void release(struct replica *replica, struct work *work) {
   bytes_close(&i->id);
   bytes_close(&i->change);
   bytes_close(&i->again);
-  i->api->imports_n--;
   free(i);
 }
 

@@ -1,4 +1,4 @@
-/* Shared by imports and restores: a limit on how many run at a time, and the batches in which their documents
+/* Shared by imports and restores: their beginning, and the batches in which their documents
  * go into the log. Private to import.c and restore.c. */
 #ifndef CORACLE_API_IMPORT_H
 #define CORACLE_API_IMPORT_H
@@ -10,8 +10,8 @@ enum {
   IMPORT_BATCH_BYTES = 256 * 1024, /* of lines; a longer line is a batch of its own */
 };
 
-/* Counts one more import. Its body has lines of at most so many bytes, and is then streamed. False: it is
- * refused, and answered. The caller subtracts it from api->imports_n at the end. */
+/* Takes the slot of an import. Its body has lines of at most so many bytes, and is then streamed. False: it
+ * is refused, and answered. */
 bool imports_begin(struct exchange *, size_t line_bytes_max);
 
 /* A line, whose parts are in the text of its batch from `at` on: the collection, the id, the document, and

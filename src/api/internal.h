@@ -73,6 +73,8 @@ struct date {
   char text[sizeof "Sun, 06 Nov 1994 08:49:37 GMT" + 8]; /* empty: none was written yet */
 };
 
+enum slot_kind { SLOT_EXPORT, SLOT_IMPORT, SLOT_FILTERED_LIST, SLOT_KINDS };
+
 struct api {
   char *name; /* owned */
   size_t document_bytes_max;
@@ -105,6 +107,8 @@ struct api {
   size_t patched_n;            /* patches that are being calculated */
   uint8_t secret[API_SECRET_BYTES]; /* of this process: keys the hashes of texts that clients choose */
   struct list in_flight[IN_FLIGHT_BUCKETS];       /* of api_call.in_flight: writes.c */
+  struct list slots[SLOT_KINDS];                  /* of api_call.slot, oldest first: slots.c */
+  struct list displaced;                          /* of api_call.slot: they have lost their slots */
   struct list proposed_tokens;                    /* of token_change.proposed: tokens.c */
   struct list proposed_patches[PROPOSED_BUCKETS]; /* of operation.proposed, by document */
 };
@@ -702,6 +706,12 @@ enum api_action follower_write(struct exchange *);
  * take effect. */
 void answer_outcome_unknown(const struct answer *);
 
+/* ---- Slots for long requests: slots.c ---- */
+
+/* Gives the request a slot, which it keeps until its work ends. False: there is none; answered with 503. */
+bool slot_take(struct exchange *, enum slot_kind);
+void slot_release(struct api_call *); /* fine if it has none */
+
 /* ---- Works: api.c ----
  *
  * A work is a request that takes longer than a turn of the loop, or more than one result of the replica: an
@@ -737,8 +747,9 @@ struct work_type {
   void (*release)(struct replica *replica, struct work *);
 };
 
-/* The functions below keep the fields. */
+/* The functions below keep the fields, except the first. */
 struct work {
+  size_t bytes; /* the work's large buffers, which count against the memory for clients; set by the work */
   const struct work_type *type;
   bool reads;           /* it waits for a read, and for no proposal */
   unsigned proposals_n; /* proposals without a result */

@@ -233,6 +233,7 @@ static enum api_action go_on(struct exchange *x, struct work *work, size_t *budg
   struct page *p = CONTAINER_OF(work, struct page, work);
   const struct selection *s = p->matches.selection;
   struct bytes *out = x->answer.out;
+  work->bytes = (p->best.capacity + (size_t)p->limit) * sizeof *p->rows + p->body.capacity;
   if (p->stage == PAGE_LOOKS) {
     if (!look(p, budget)) return API_WORKING;
     p->stage = PAGE_SORTS;

@@ -93,6 +93,8 @@ bool places_admit(struct clients *c, struct client *client) {
   }
   switch (api_place_of(c->api, client->request)) {
   case API_PLACE_NEEDED:
+  case API_PLACE_STREAM:
+  case API_PLACE_MANAGE:
     places_refuse(c, client);
     return false;
   case API_PLACE_SPARED:
