@@ -111,6 +111,7 @@ bool access_leads(const struct api_view *view, struct fault *fault) {
 static bool leader_takes_write(struct exchange *x) {
   struct fault fault;
   if (access_leads(x->view, &fault)) return true;
+  if (x->view->has_reserve && x->route->need == NEED_MANAGE) return true; /* a leaked token must end */
   /* A request with a key may be a retry of one that had room. The endpoint looks the key up, and then refuses
    * other requests with writes_have_room(). */
   if (fault.problem == PROBLEM_DISK_FULL && x->view->committed_own_term && idempotency_is_asked(x->request))
@@ -385,6 +386,7 @@ static struct exchange exchange_first(struct api *api, const struct api_view *vi
                         .head_only = request->method == HTTP_HEAD_,
                         .http_1_0 = request->http_1_0,
                         .grant = grant_ref(access_at_first(api, view)),
+                        .client = arrival->client,
                         .origin = origin,
                         .member_origin = member_origin,
                         .by_https = arrival->is_encrypted || (api->has_tls && request_is_forwarded(request))};

@@ -158,6 +158,7 @@ struct api_view {
   bool hands_on;             /* a leader that is transferring leadership: it takes no writes meanwhile */
   bool stops;                /* this node got SIGTERM, and only finishes requests that have begun */
   const char *disk_full;    /* one sentence, on a leader without room on its disk or its voters'; else NULL */
+  bool has_reserve;         /* only disk_full stops writes, and tokens may use the disk's reserve */
   const char *memory_short; /* one sentence, on a leader that must not let documents grow; else NULL */
   bool memory_full;         /* documents cannot be replaced either, until a snapshot was taken */
   const char *stays;        /* one sentence, on a leader that hands over in vain; else NULL */
@@ -232,6 +233,9 @@ struct api_call {
   uint8_t token[TOKEN_HASH_BYTES]; /* the hash of that */
   bool is_unsettled;               /* the leader has to be asked what that may do */
   bool is_proven;                  /* its client has read the cluster's secret */
+  bool needs_own_rights;           /* it gets 401 rather than the smaller answer that anyone would get */
+  bool offers_basic;               /* a 401 also asks for a password: its client is no browser */
+  struct address client;           /* for the log; family NONE: not known */
   bool lacks_token;                /* there are tokens, and it came without one, as anyone still may */
   const char *notice;  /* the same as `warning`, for a change of the cluster that somebody asks for */
   const char *warning; /* one line for the node's log, or NULL; belongs to the api until the next request */
@@ -262,6 +266,8 @@ struct api_arrival {
   bool by_follower; /* over a stream that only members of the cluster have: a follower forwards the request */
   bool is_encrypted; /* its client speaks TLS */
   bool is_local;     /* its client is on this host, and came over loopback */
+
+  struct address client; /* family NONE: not known */
 };
 
 /* Begins a request. It never fails: a mistake in the request gets an answer that says so. `call` is filled in

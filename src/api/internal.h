@@ -263,6 +263,7 @@ struct answer {
   bool stale;          /* the answer is to a stale read, and says how old the state is */
   const char *origin;  /* as in struct api_call */
   bool is_reserved;    /* the client may know nothing of this node: no Coracle headers */
+  bool offers_basic;   /* as in struct api_call */
   struct slice prefix; /* goes before each path of this node that the answer names: as in struct api_call */
   uint64_t clock_ms;   /* replica_clock_ms(), by which documents expire */
 };
@@ -679,11 +680,18 @@ bool access_holds(struct exchange *);
 void access_end(struct exchange *);
 /* The client may read, or write, in that collection, as far as it may do so at all. */
 bool access_sees(const struct exchange *, struct slice collection);
+/* Checks the rights for one part of a request; `collection` as in grant_allows(). False: the fault is filled
+ * in, and the refusal is logged. */
+bool access_check(const struct exchange *, enum need, struct slice collection, struct fault *);
 /* Fills in the fault of a request that is not allowed, for one of its parts. Returns false. */
 bool access_fault(const struct exchange *, enum need, struct fault *);
 /* Tells the node's log who asks for a change: "the token shop drops the collection items". Without tokens
  * everybody may, and nothing is told. */
 __attribute__((format(printf, 2, 3))) void access_note(struct exchange *, const char *format, ...);
+/* Logs that a token came unencrypted from another host. */
+void access_warn_exposed(struct exchange *, struct grant *);
+/* Writes the header FORWARDED_BY. */
+void access_write_sender(const struct api *, const struct api_call *, struct bytes *out);
 /* Writes the header FORWARDED_TOKEN. */
 void access_write_token(const struct api_call *, struct bytes *out);
 

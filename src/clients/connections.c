@@ -134,6 +134,7 @@ static void take_request(struct clients *c, struct client *client) {
                                       .by_follower = client->is_follower,
                                       .is_encrypted = client->stream->is_encrypted,
                                       .is_local = address_is_loopback(&client->stream->client),
+                                      .client = client->stream->client,
                                       .is_proven = client->is_proven,
                                       .is_turned_away = strangers_are_turned_away(c, client)};
   const enum api_action action =

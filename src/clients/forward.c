@@ -90,6 +90,11 @@ static size_t bytes_of(const struct http_request *request) {
 
 bool forward_submit(struct clients *c, struct call *call, const struct http_request *request) {
   if (c->view->leader == NULL || !c->view->leader_takes) return false;
+  /* While the secret is replaced, writes move to a new connection. The old one ends with its last answer. */
+  if (c->forward != NULL && c->forward->stream->is_outdated && find_offered(c, c->view->leader->id) != NULL) {
+    if (c->forward->calls.n == 0) forward_end(c, c->forward->stream);
+    c->forward = NULL;
+  }
   if (c->forward == NULL) c->forward = forward_open(c);
   struct forward *f = c->forward;
   if (f == NULL || f->calls.n >= FORWARDED_MAX) return false;
@@ -146,7 +151,7 @@ void forward_receive(struct clients *c, struct node_stream *stream, const uint8_
     }
     const bool keep_alive = response.keep_alive;
     http_response_close(&response);
-    if (!keep_alive) forward_end(c, stream);
+    if (!keep_alive || (f != c->forward && f->calls.n == 0)) forward_end(c, stream);
   }
   bytes_consume(&stream->in, used);
 }
@@ -358,11 +363,13 @@ static void submit_again(struct clients *c, struct call *call) {
                                       .by_follower = client->is_follower,
                                       .is_encrypted = client->stream->is_encrypted,
                                       .is_local = address_is_loopback(&client->stream->client),
+                                      .client = client->stream->client,
                                       .is_proven = call->api.is_proven};
   api_call_close(&call->api);
   if (c->draining) request->keep_alive = false;
   const enum api_action action =
       api_request(c->api, c->view, c->replica, request, &arrival, &call->api, call, &call->answer);
+  call_tell(c, call);
   turn_spend(c, call, REQUEST_UNITS, call->answer.n);
   assert(!is_late || (action != API_UPGRADE && action != API_LEADERLESS));
   if (action == API_LEADERLESS) {

@@ -43,6 +43,7 @@ struct node_stream {
   uint64_t deadline_ms; /* by when something must have come; UINT64_MAX: no hurry */
   uint64_t peer_level;  /* of the node at the other end of a replication stream: base/level.h */
   bool is_for_writes;   /* a leader has opened it for the writes that its follower passes on */
+  bool is_outdated;     /* it is for writes, and began with a secret that is being replaced */
   bool has_tokens;      /* a leader has opened it, and named TOKENS_HEADER */
   void *seal; /* of peers/, which seals the HTTP that clients/ speaks over such a stream; NULL: not sealed */
 };
