@@ -1,5 +1,5 @@
 /* The certificate that clients of the HTTP port see. Its files are read at the start, once a minute, and at
- * SIGHUP, so that a renewed one is used without a restart. A pair that is no good changes nothing.
+ * SIGHUP, so that a renewed one is used without a restart. A pair that clients would refuse changes nothing.
  *
  * Files may take long to read, so a thread of libuv's does it while the loop runs. */
 #include "net/internal.h"
@@ -68,6 +68,9 @@ static void take(struct shell *shell, struct tls_identity *identity, const char 
                "certificate %s is not for %s, by which others reach this node, so clients refuse it: get one "
                "with that name, or pass --advertise with the certificate's",
                c->file, c->host);
+  const struct tls_flaw *flaw = tls_identity_flaw(identity, now_s());
+  if (flaw != NULL)
+    log_printf(&shell->log, NODE_LOG_WARN, "certificate %s %s. %s", c->file, flaw->what, flaw->remedy);
   tell_expiry(shell);
 }
 
@@ -77,12 +80,17 @@ static void look(uv_work_t *request) {
   struct certificate *c = request->data;
   c->why[0] = '\0';
   c->found = tls_identity_read(c->file, c->key_file, c->why);
+  /* The loop replaces c->identity only after this look. */
+  if (c->found == NULL || tls_identity_equal(c->found, c->identity) ||
+      tls_identity_may_replace(c->found, c->identity, c->file, c->host, now_s(), c->why))
+    return;
+  tls_identity_free(c->found);
+  c->found = NULL;
 }
 
 static void on_looked(uv_work_t *request, int status) {
   struct certificate *c = request->data;
   struct shell *shell = request->loop->data;
-  char date[TLS_DATE_BYTES];
   struct tls_identity *found = c->found;
   const bool is_asked = c->is_asked;
   c->found = NULL;
@@ -94,12 +102,6 @@ static void on_looked(uv_work_t *request, int status) {
   if (found != NULL && tls_identity_equal(found, c->identity)) {
     if (is_asked) log_printf(&shell->log, NODE_LOG_INFO, "certificate %s is the same", c->file);
     c->told[0] = '\0';
-  } else if (found != NULL && tls_identity_until(found) <= now_s()) {
-    snprintf(c->why, sizeof c->why, "%s has expired on %s: renew it", c->file,
-             tls_date(tls_identity_until(found), date));
-  } else if (found != NULL && tls_identity_from(found) > now_s()) {
-    snprintf(c->why, sizeof c->why, "%s is good from %s on only: write it then, or set this host's clock",
-             c->file, tls_date(tls_identity_from(found), date));
   } else if (found != NULL) {
     take(shell, found, "has changed");
     c->told[0] = '\0';

@@ -59,7 +59,12 @@ static struct tls *connection_new(SSL_CTX *context) {
   struct tls *tls = memory_zalloc(sizeof *tls);
   BIO *bio = openssl->BIO_new(openssl->method);
   tls->ssl = openssl->SSL_new(context);
-  if (bio == NULL || tls->ssl == NULL) abort(); /* no memory */
+  if (bio == NULL || tls->ssl == NULL) {
+    openssl->BIO_free(bio);
+    tls->state = TLS_HAS_FAILED;
+    tls->why = openssl_reason();
+    return tls;
+  }
   openssl->BIO_set_data(bio, tls);
   openssl->BIO_set_init(bio, 1);
   openssl->SSL_set_bio(tls->ssl, bio, bio);
@@ -68,7 +73,7 @@ static struct tls *connection_new(SSL_CTX *context) {
 
 struct tls *tls_accept(const struct tls_identity *identity) {
   struct tls *tls = connection_new(identity->context);
-  openssl->SSL_set_accept_state(tls->ssl);
+  if (tls->state != TLS_HAS_FAILED) openssl->SSL_set_accept_state(tls->ssl);
   return tls;
 }
 
@@ -79,6 +84,7 @@ struct tls *tls_connect(const struct tls_authorities *authorities, const char *h
     const char *given;
     void *wanted;
   } name = {.given = host}; /* OpenSSL copies it, but has no const */
+  if (tls->state == TLS_HAS_FAILED) return tls;
   tls->is_client = true;
   openssl->SSL_set_connect_state(tls->ssl);
   if (inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1) {

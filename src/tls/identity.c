@@ -11,12 +11,19 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Makes a context with the settings that both sides have. */
-static SSL_CTX *context_new(const SSL_METHOD *method) {
+/* Makes a context with the settings that both sides have. NULL: `why` is a sentence. */
+static SSL_CTX *context_new(const SSL_METHOD *method, char why[TLS_WHY_BYTES]) {
+  openssl->ERR_clear_error();
   SSL_CTX *context = openssl->SSL_CTX_new(method);
-  if (context == NULL) abort(); /* no memory */
+  if (context == NULL) {
+    snprintf(why, TLS_WHY_BYTES, "OpenSSL cannot set up TLS (%s): see its configuration file, openssl.cnf",
+             openssl_reason());
+    return NULL;
+  }
   openssl->SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
-  openssl->SSL_CTX_ctrl(context, SSL_CTRL_SET_MIN_PROTO_VERSION, TLS1_2_VERSION, NULL);
+  /* The host's openssl.cnf may demand a newer version. */
+  if (openssl->SSL_CTX_ctrl(context, SSL_CTRL_GET_MIN_PROTO_VERSION, 0, NULL) < TLS1_2_VERSION)
+    openssl->SSL_CTX_ctrl(context, SSL_CTRL_SET_MIN_PROTO_VERSION, TLS1_2_VERSION, NULL);
   /* Of TLS 1.2, what protects recorded connections from a key that is stolen later, and has no padding to
    * guess at. */
   openssl->SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20");
@@ -54,29 +61,85 @@ static int64_t seconds_of(const ASN1_TIME *time) {
   return openssl->ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
 }
 
+bool text_contains(struct slice text, const char *part) {
+  return text.n > 0 && memmem(text.at, text.n, part, strlen(part)) != NULL;
+}
+
+/* Names the mistake in a file in which OpenSSL finds no certificate, or no key. */
+static const char *find_mistake(struct slice text, bool is_key) {
+  static const struct {
+    const char *sign, *mistake;
+  } signs[] = {
+      {"----------BEGIN", "a line break is missing between an END line and the next BEGIN line"},
+      {"-----\\n", "its line breaks are written as \\n; replace them by real ones"},
+      {" -----BEGIN", "its lines are indented; remove the spaces"},
+      {"LS0tLS1CRUdJTi", "it is encoded once more; decode it with 'base64 -d'"},
+      {"CERTIFICATE REQUEST-----",
+       "it is a signing request; use the certificate and the key that belong to it"},
+      {"BEGIN PKCS7", "it is PKCS #7; convert it with 'openssl pkcs7 -print_certs'"},
+      {"BEGIN OPENSSH", "it is a key for SSH; use the files that were made for TLS"},
+      {"PUBLIC KEY-----", "it is a public key; use the certificate and its private key"},
+  };
+  const char *const wanted = is_key ? "PRIVATE KEY-----" : "CERTIFICATE-----";
+  if (text.n == 0) return "the file is empty";
+  if (text.n >= 2 && memcmp(text.at, "\xff\xfe", 2) == 0) return "it is in UTF-16; save it as ASCII";
+  if (text.at[0] == '0' && memchr(text.at, '\x02', text.n) != NULL) /* an ASN.1 sequence with an integer */
+    return "it is binary (DER or PKCS #12); convert it to PEM with 'openssl x509', 'pkey' or 'pkcs12'";
+  for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++)
+    if (text_contains(text, signs[i].sign)) return signs[i].mistake;
+  if (text_contains(text, wanted)) return "it is cut short or damaged; copy it again";
+  if (text_contains(text, is_key ? "CERTIFICATE-----" : "PRIVATE KEY-----"))
+    return is_key ? "it has only certificates; pass the key's file as --tls-key"
+                  : "it has only a key; pass the certificate's file as --tls-cert";
+  return is_key ? "PEM is needed, which begins with -----BEGIN PRIVATE KEY-----"
+                : "PEM is needed, which begins with -----BEGIN CERTIFICATE-----";
+}
+
+static X509 *next_certificate(BIO *bio) {
+  bool is_locked; /* only a damaged certificate claims to have a passphrase */
+  return openssl->PEM_read_bio_X509(bio, NULL, refuse_passphrase, &is_locked);
+}
+
+/* Notes whether `candidate` has signed the node's certificate. */
+static void note_issuer(struct tls_identity *identity, X509 *candidate, X509 *own) {
+  const bool is_root = (openssl->X509_get_extension_flags(candidate) & EXFLAG_SI) != 0;
+  if (candidate == own ? !is_root : openssl->X509_check_issued(candidate, own) != X509_V_OK) return;
+  const int64_t until = seconds_of(openssl->X509_get0_notAfter(candidate));
+  identity->has_issuer = true;
+  if (!is_root && until > identity->intermediate_until) identity->intermediate_until = until;
+}
+
+static const char strong_enough[] = "without SHA-1, and without RSA keys of under 2048 bits";
+
 static bool take_certificates(struct tls_identity *identity, const struct tls_text *given,
                               char why[TLS_WHY_BYTES]) {
   BIO *bio = openssl->BIO_new_mem_buf(given->text.at, (int)given->text.n);
-  X509 *first = openssl->PEM_read_bio_X509(bio, NULL, NULL, NULL), *next;
+  X509 *first = next_certificate(bio), *next;
   bool is_taken = first != NULL && openssl->SSL_CTX_use_certificate(identity->context, first) == 1;
   if (first == NULL)
-    snprintf(
-        why, TLS_WHY_BYTES,
-        "%s has no whole certificate in it: PEM is needed, which begins with -----BEGIN CERTIFICATE-----",
-        given->file);
+    snprintf(why, TLS_WHY_BYTES, "%s has no whole certificate in it: %s", given->file,
+             find_mistake(given->text, false));
   else if (!is_taken)
-    snprintf(why, TLS_WHY_BYTES, "OpenSSL refuses the certificate in %s: %s", given->file, openssl_reason());
-  while (is_taken && (next = openssl->PEM_read_bio_X509(bio, NULL, NULL, NULL)) != NULL)
-    if (openssl->SSL_CTX_ctrl(identity->context, SSL_CTRL_CHAIN_CERT, 0, next) != 1)
-      abort(); /* it owns `next` */
+    snprintf(why, TLS_WHY_BYTES, "OpenSSL refuses the certificate in %s: %s; get one %s", given->file,
+             openssl_reason(), strong_enough);
+  for (int number = 2; is_taken && (next = next_certificate(bio)) != NULL; number++) {
+    note_issuer(identity, next, first);
+    is_taken = openssl->SSL_CTX_ctrl(identity->context, SSL_CTRL_CHAIN_CERT, 1, next) == 1; /* 1: shared */
+    if (!is_taken)
+      snprintf(why, TLS_WHY_BYTES, "OpenSSL refuses certificate %d in %s, an authority's: %s; get a chain %s",
+               number, given->file, openssl_reason(), strong_enough);
+    openssl->X509_free(next);
+  }
   /* Behind the last certificate there is no beginning of another. */
   const unsigned long error = openssl->ERR_peek_last_error();
   if (is_taken && ERR_GET_REASON(error) != PEM_R_NO_START_LINE) {
-    snprintf(why, TLS_WHY_BYTES, "%s breaks off in a certificate, or has a damaged one: copy it again",
-             given->file);
+    snprintf(why, TLS_WHY_BYTES, "%s breaks off in a certificate, or has a damaged one: %s", given->file,
+             find_mistake(given->text, false));
     is_taken = false;
   }
   if (is_taken) {
+    note_issuer(identity, first, first);
+    identity->has_names = openssl->X509_get_ext_by_NID(first, NID_subject_alt_name, -1) >= 0;
     identity->from = seconds_of(openssl->X509_get0_notBefore(first));
     identity->until = seconds_of(openssl->X509_get0_notAfter(first));
   }
@@ -85,27 +148,46 @@ static bool take_certificates(struct tls_identity *identity, const struct tls_te
   return is_taken;
 }
 
-static bool take_key(struct tls_identity *identity, const struct tls_text *given, char why[TLS_WHY_BYTES]) {
+/* Returns the number of the certificate that the key belongs to, from 1; 0: none in this text. */
+static int find_owner(struct slice text, EVP_PKEY *key) {
+  BIO *bio = openssl->BIO_new_mem_buf(text.at, (int)text.n);
+  X509 *certificate;
+  int owner = 0;
+  for (int number = 1; owner == 0 && (certificate = next_certificate(bio)) != NULL; number++) {
+    if (openssl->X509_check_private_key(certificate, key) == 1) owner = number;
+    openssl->X509_free(certificate);
+  }
+  openssl->BIO_free(bio);
+  return owner;
+}
+
+static bool take_key(struct tls_identity *identity, const struct tls_text *given,
+                     const struct tls_text *certificates, char why[TLS_WHY_BYTES]) {
   bool is_locked = false;
   BIO *bio = openssl->BIO_new_mem_buf(given->text.at, (int)given->text.n);
   EVP_PKEY *key = openssl->PEM_read_bio_PrivateKey(bio, NULL, refuse_passphrase, &is_locked);
+  const int owner = key != NULL ? find_owner(certificates->text, key) : 0;
   bool is_taken = false;
   if (is_locked)
     snprintf(why, TLS_WHY_BYTES,
              "the key in %s has a passphrase, which nobody can type when a node starts: write it without "
-             "one, with "
-             "'openssl pkey -in OLD -out NEW'",
+             "one, with 'openssl pkey -in OLD -out NEW'",
              given->file);
   else if (key == NULL)
-    snprintf(
-        why, TLS_WHY_BYTES,
-        "%s has no whole private key in it: PEM is needed, which begins with -----BEGIN PRIVATE KEY-----",
-        given->file);
-  else if (openssl->SSL_CTX_use_PrivateKey(identity->context, key) != 1 ||
-           openssl->SSL_CTX_check_private_key(identity->context) != 1)
+    snprintf(why, TLS_WHY_BYTES, "%s has no whole private key in it: %s", given->file,
+             find_mistake(given->text, true));
+  else if (owner == 0)
     snprintf(why, TLS_WHY_BYTES,
              "the key in %s is not that of the certificate: give the two that were made together",
              given->file);
+  else if (owner > 1)
+    snprintf(
+        why, TLS_WHY_BYTES,
+        "the key belongs to certificate %d in %s: put the node's certificate first, and the authorities' "
+        "behind it",
+        owner, certificates->file);
+  else if (openssl->SSL_CTX_use_PrivateKey(identity->context, key) != 1)
+    snprintf(why, TLS_WHY_BYTES, "OpenSSL refuses the key in %s: %s", given->file, openssl_reason());
   else
     is_taken = true;
   openssl->EVP_PKEY_free(key);
@@ -116,13 +198,16 @@ static bool take_key(struct tls_identity *identity, const struct tls_text *given
 struct tls_identity *tls_identity_new(const struct tls_text *certificates, const struct tls_text *key,
                                       char why[TLS_WHY_BYTES]) {
   if (!openssl_load(why)) return NULL;
+  SSL_CTX *context = context_new(openssl->TLS_server_method(), why);
+  if (context == NULL) return NULL;
   struct tls_identity *identity = memory_zalloc(sizeof *identity);
+  identity->context = context;
   openssl->ERR_clear_error();
-  identity->context = context_new(openssl->TLS_server_method());
   openssl->SSL_CTX_set_alpn_select_cb(identity->context, choose_protocol, NULL);
   openssl->SHA256((const uint8_t *)certificates->text.at, certificates->text.n, identity->texts_hash[0]);
   openssl->SHA256((const uint8_t *)key->text.at, key->text.n, identity->texts_hash[1]);
-  const bool is_whole = take_certificates(identity, certificates, why) && take_key(identity, key, why);
+  const bool is_whole =
+      take_certificates(identity, certificates, why) && take_key(identity, key, certificates, why);
   openssl->ERR_clear_error();
   if (is_whole) return identity;
   tls_identity_free(identity);
@@ -162,8 +247,10 @@ static bool is_address(const char *host) {
 
 bool tls_identity_is_for(const struct tls_identity *identity, const char *host) {
   X509 *certificate = openssl->SSL_CTX_get0_certificate(identity->context);
+  /* Beside subjectAltName, clients ignore the common name. */
+  const unsigned flags = identity->has_names ? X509_CHECK_FLAG_NEVER_CHECK_SUBJECT : 0;
   return is_address(host) ? openssl->X509_check_ip_asc(certificate, host, 0) == 1
-                          : openssl->X509_check_host(certificate, host, strlen(host), 0, NULL) == 1;
+                          : openssl->X509_check_host(certificate, host, strlen(host), flags, NULL) == 1;
 }
 
 /* ---- A client's ---- */
@@ -174,7 +261,8 @@ struct tls_authorities *tls_authorities_new(const char *file, char why[TLS_WHY_B
     snprintf(why, TLS_WHY_BYTES, "cannot read authorities' certificates in %s: %s", file, strerror(errno));
     return NULL;
   }
-  SSL_CTX *context = context_new(openssl->TLS_client_method());
+  SSL_CTX *context = context_new(openssl->TLS_client_method(), why);
+  if (context == NULL) return NULL;
   openssl->ERR_clear_error();
   openssl->SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
   if (file != NULL ? openssl->SSL_CTX_load_verify_file(context, file) != 1

@@ -1,6 +1,6 @@
 /* Reads a certificate and its key from their files. */
 #include "disk/secret.h"
-#include "tls/tls.h"
+#include "tls/internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,8 +11,7 @@
 enum { FILE_BYTES_MAX = 1 << 20 }; /* more than any chain has */
 
 static bool has_key(const struct bytes *text) {
-  static const char line[] = "PRIVATE KEY-----";
-  return memmem(text->data, text->n, line, sizeof line - 1) != NULL;
+  return text_contains(slice_of_bytes(text), "PRIVATE KEY-----");
 }
 
 /* Appends the file to `text`. A key must be known to its owner and a group alone, as the secret file. */
@@ -55,7 +54,9 @@ struct tls_identity *tls_identity_read(const char *file, const char *key_file, c
   struct tls_identity *identity = NULL;
   struct bytes text = {0}, key = {0};
   bool is_read = read_file(file, "certificate", &text, why);
-  if (is_read && key_file == NULL && !has_key(&text)) {
+  /* tls_identity_new() names the mistake in a file that is not PEM at all. */
+  if (is_read && key_file == NULL && text_contains(slice_of_bytes(&text), "CERTIFICATE-----") &&
+      !has_key(&text)) {
     snprintf(why, TLS_WHY_BYTES, "certificate %s has no private key with it: pass --tls-key", file);
     is_read = false;
   }

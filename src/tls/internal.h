@@ -3,6 +3,7 @@
  *   library.c        loads OpenSSL
  *   identity.c       certificates, keys and authorities
  *   identity_read.c  the files of a certificate and its key
+ *   flaws.c          why clients would refuse a certificate, or its renewal
  *   connection.c     handshakes, and what comes and goes behind them */
 #ifndef CORACLE_TLS_INTERNAL_H
 #define CORACLE_TLS_INTERNAL_H
@@ -20,6 +21,8 @@
 
 /* Each function of the library that this room calls, as `openssl->NAME()`. */
 #define OPENSSL_FUNCTIONS(X)                                                                                 \
+  X(ASN1_STRING_get0_data)                                                                                   \
+  X(ASN1_STRING_length)                                                                                      \
   X(ASN1_TIME_to_tm)                                                                                         \
   X(BIO_clear_flags)                                                                                         \
   X(BIO_free)                                                                                                \
@@ -37,11 +40,13 @@
   X(ERR_peek_last_error)                                                                                     \
   X(ERR_reason_error_string)                                                                                 \
   X(EVP_PKEY_free)                                                                                           \
+  X(GENERAL_NAMES_free)                                                                                      \
   X(OPENSSL_init_ssl)                                                                                        \
+  X(OPENSSL_sk_num)                                                                                          \
+  X(OPENSSL_sk_value)                                                                                        \
   X(PEM_read_bio_PrivateKey)                                                                                 \
   X(PEM_read_bio_X509)                                                                                       \
   X(SHA256)                                                                                                  \
-  X(SSL_CTX_check_private_key)                                                                               \
   X(SSL_CTX_ctrl)                                                                                            \
   X(SSL_CTX_free)                                                                                            \
   X(SSL_CTX_get0_certificate)                                                                                \
@@ -72,10 +77,17 @@
   X(TLS_server_method)                                                                                       \
   X(X509_VERIFY_PARAM_set1_ip_asc)                                                                           \
   X(X509_check_host)                                                                                         \
+  X(X509_check_ip)                                                                                           \
   X(X509_check_ip_asc)                                                                                       \
+  X(X509_check_issued)                                                                                       \
+  X(X509_check_private_key)                                                                                  \
+  X(X509_check_purpose)                                                                                      \
   X(X509_free)                                                                                               \
   X(X509_get0_notAfter)                                                                                      \
   X(X509_get0_notBefore)                                                                                     \
+  X(X509_get_ext_by_NID)                                                                                     \
+  X(X509_get_ext_d2i)                                                                                        \
+  X(X509_get_extension_flags)                                                                                \
   X(X509_verify_cert_error_string)
 
 struct openssl {
@@ -92,6 +104,9 @@ bool openssl_load(char why[TLS_WHY_BYTES]);
 /* Returns the library's last error, as a part of a sentence. */
 const char *openssl_reason(void);
 
+/* identity.c */
+bool text_contains(struct slice text, const char *part);
+
 /* connection.c */
 /* Fills in how connections read and write. */
 void connection_set_method(const struct openssl *, BIO_METHOD *);
@@ -100,6 +115,9 @@ struct tls_identity {
   SSL_CTX *context; /* owned */
   uint8_t texts_hash[2][SHA256_DIGEST_LENGTH];
   int64_t from, until;
+  bool has_names;             /* in subjectAltName */
+  bool has_issuer;            /* the file has the certificate that signed the node's, or that signed itself */
+  int64_t intermediate_until; /* when that issuer expires; 0: the file lacks it, or it is a root */
 };
 
 struct tls_authorities {

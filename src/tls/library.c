@@ -7,7 +7,10 @@
 
 const struct openssl *openssl;
 
-static const char library[] = "libssl.so.3"; /* it brings libcrypto along, in which dlsym() looks too */
+/* The version whose headers the program was built with. It brings libcrypto along, in which dlsym() looks
+ * too. */
+#define VERSION OPENSSL_MSTR(OPENSSL_SHLIB_VERSION)
+static const char library[] = "libssl.so." VERSION;
 
 static struct openssl functions;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -16,7 +19,8 @@ static char failure[TLS_WHY_BYTES];
 static bool find(void *handle, const char *name, void *function) {
   void *found = dlsym(handle, name);
   if (found == NULL)
-    snprintf(failure, sizeof failure, "TLS needs OpenSSL 3, and %s here lacks %s(): install Debian's libssl3",
+    snprintf(failure, sizeof failure,
+             "TLS needs OpenSSL " VERSION ", and %s here lacks %s(): install Debian's libssl" VERSION,
              library, name);
   memcpy(function, &found, sizeof found); /* ISO C has no cast from an object's pointer to a function's */
   return found != NULL;
@@ -26,7 +30,9 @@ static void load(void) {
   void *handle = dlopen(library, RTLD_NOW | RTLD_LOCAL);
   if (handle == NULL) {
     snprintf(failure, sizeof failure,
-             "TLS needs OpenSSL 3, which is not installed here (%s): install Debian's libssl3", library);
+             "TLS needs OpenSSL " VERSION
+             ", which is not installed here (%s): install Debian's libssl" VERSION,
+             library);
     return;
   }
 #define X(name)                                                                                              \

@@ -1,4 +1,4 @@
-/* TLS without a socket: bytes of one side go in, bytes for both sides come out. By OpenSSL 3, which is loaded
+/* TLS without a socket: bytes of one side go in, bytes for both sides come out. By OpenSSL, which is loaded
  * when the first certificate or list of authorities is read, so a process that has neither has nothing of it.
  *
  *     struct tls *tls = tls_accept(identity);
@@ -46,6 +46,18 @@ const char *tls_date(int64_t seconds, char text[TLS_DATE_BYTES]);
 /* Clients that ask for this host, a name or an IP address, accept the certificate. */
 bool tls_identity_is_for(const struct tls_identity *, const char *host);
 
+/* A reason why clients refuse a certificate, other than its dates and the hosts that it is for. */
+struct tls_flaw {
+  const char *what;   /* continues a sentence that begins with the file's name */
+  const char *remedy; /* a sentence */
+};
+/* Returns a static flaw, or NULL. `now` is in seconds since 1970. It takes as long as a handshake. */
+const struct tls_flaw *tls_identity_flaw(const struct tls_identity *, int64_t now);
+/* False: clients would refuse the renewed certificate, which is from `file`, and are better off with the
+ * current one; `why` is a sentence. They reach the node by `host`; NULL: not known. */
+bool tls_identity_may_replace(const struct tls_identity *renewed, const struct tls_identity *current,
+                              const char *file, const char *host, int64_t now, char why[TLS_WHY_BYTES]);
+
 /* The authorities that a client trusts. */
 struct tls_authorities;
 /* `file` has them in PEM; NULL: those of the system. NULL: `why` is a sentence. */
@@ -55,6 +67,7 @@ void tls_authorities_free(struct tls_authorities *); /* NULL is fine */
 /* ---- Connections ---- */
 
 struct tls;
+/* If OpenSSL cannot make a connection, its state is TLS_HAS_FAILED from the beginning. */
 struct tls *tls_accept(const struct tls_identity *);
 /* The server has to prove that it is this host, a name or an IP address. The handshake begins with the first
  * tls_receive(), which may be of no bytes. */

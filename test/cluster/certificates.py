@@ -59,15 +59,15 @@ class Authority:
             builder = builder.add_extension(extension, is_critical)
         return builder.sign(self.key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
-    def certify(self, *hosts, begins_in_s=-2 * 86400, ends_in_s=86400, name=None):
+    def certify(self, *hosts, begins_in_s=-2 * 86400, ends_in_s=86400, name=None, has_names=True):
         """Writes a certificate for these names and addresses, and its key; their paths. `name`: of the files, which
-        are written anew if they are there; the first host."""
+        are written anew if they are there; the first host. Without `has_names`, only the common name is set."""
         path = os.path.join(self.folder, name or hosts[0])
         key = ec.generate_private_key(ec.SECP256R1())
         subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, hosts[0])])
         certificate = self.sign(subject, key, ends_in_s, [
             (x509.SubjectAlternativeName([host(each) for each in hosts]), False),
-        ], begins_in_s)
+        ] if has_names else [], begins_in_s)
         pem = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8,
                                 serialization.NoEncryption())
         return write(path + ".pem", certificate), write(path + ".key", pem, 0o600)

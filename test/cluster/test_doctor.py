@@ -118,6 +118,9 @@ def test_certificates(host, tmp_path):
     authority.certify("192.0.2.2", ends_in_s=-60, name="127.0.0.2")
     os.chmod(key, 0o600)
     host.check_wrong("certificate", f"{certificate} has expired on ")
+    host.options["advertise"] = "127.0.0.2"
+    authority.certify("127.0.0.2", has_names=False)
+    host.check_wrong("certificate", f"{certificate} has no subjectAltName")
     del host.options["tls-key"]
     host.check_wrong("certificate", "pass --tls-key")
 

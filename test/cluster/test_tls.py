@@ -12,7 +12,7 @@ from http.client import HTTPSConnection
 
 import pytest
 
-from certificates import Authority
+from certificates import Authority, write
 from client import DEADLINE_S, JSON, LOOPBACK, document_path, wait_until
 
 RENEWALS = int(os.environ.get("CORACLE_RENEWALS", 3))
@@ -157,6 +157,7 @@ def test_what_is_no_good_changes_nothing(make_cluster, authority, context):
         (good[0], read(other_key), "is not that of the certificate"),
         (read(expired), read(expired_key), "has expired on .*: renew it"),
         (read(early), read(early_key), "is good from .* on only"),
+        (read(other), read(other_key), "has none of the names of the certificate in use"),
         (good[0][:-100], good[1], "has no whole certificate"),
         (good[0], b"", "has no whole private key"),
     ):
@@ -185,6 +186,31 @@ def test_a_start_without_a_good_pair(make_cluster, authority):
         node.expected_down = True
         assert node.exit_status() != 0
         assert re.search(why, node.log()), node.log()
+
+
+def start_with_openssl_cnf(make_cluster, authority, text):
+    certificate, key = authority.certify(LOOPBACK)
+    node = make_cluster(1, ["--tls-cert", certificate, "--tls-key", key]).nodes[0]
+    node.environment["OPENSSL_CONF"] = write(authority.folder + "/openssl.cnf", b"openssl_conf = init\n[init]\n" + text)
+    return node.start()
+
+
+def test_a_broken_openssl_cnf_is_named(make_cluster, authority):
+    """Goal: the node does not abort. Method: the host's configuration leaves OpenSSL without any cipher."""
+    node = start_with_openssl_cnf(make_cluster, authority, b"providers = all\n[all]\nbase = one\n[one]\nactivate = 1\n")
+    node.expected_down = True
+    assert node.exit_status() > 0
+    assert "openssl.cnf" in node.log()
+
+
+def test_the_hosts_lowest_version_is_kept(make_cluster, authority, context):
+    node = start_with_openssl_cnf(make_cluster, authority,
+                                  b"ssl_conf = ssl\n[ssl]\nsystem_default = all\n[all]\nMinProtocol = TLSv1.3\n")
+    node.wait_logged("HTTP open")
+    assert ask(connect(node, context), "GET", "/livez")[0] == 200
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    with pytest.raises(ssl.SSLError, match="PROTOCOL_VERSION"):
+        ask(connect(node, context), "GET", "/livez")
 
 
 def test_tls_to_a_node_without_a_certificate(make_cluster):

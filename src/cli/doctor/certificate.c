@@ -10,6 +10,7 @@ static void judge(struct examination *e, const struct tls_identity *identity) {
   static const char check[] = "certificate";
   const struct place *reached = e->advertise != NULL ? e->advertise : e->http;
   const int64_t now = time(NULL), from = tls_identity_from(identity), until = tls_identity_until(identity);
+  const struct tls_flaw *flaw = tls_identity_flaw(identity, now);
   char date[TLS_DATE_BYTES];
   if (until <= now)
     findings_add(&e->findings, VERDICT_WRONG, check, "Renew it: the node takes the new one within a minute.",
@@ -17,6 +18,8 @@ static void judge(struct examination *e, const struct tls_identity *identity) {
   else if (from > now)
     findings_add(&e->findings, VERDICT_WRONG, check, "Look at the clock of this host.",
                  "%s is good from %s on, so clients refuse the node", e->tls_cert, tls_date(from, date));
+  else if (flaw != NULL)
+    findings_add(&e->findings, VERDICT_WRONG, check, flaw->remedy, "%s %s", e->tls_cert, flaw->what);
   else if (until - now < (until - from) / 10)
     findings_add(&e->findings, VERDICT_LOOK, check, "Renew it: the node takes the new one within a minute.",
                  "%s expires on %s", e->tls_cert, tls_date(until, date));

@@ -11,6 +11,18 @@ struct certificate {
 
 /* For a host, a name or an address, from so many seconds from now until so many. */
 struct certificate certificate_make(const char *host, long from_s, long until_s);
+
+/* Any other certificate. It is valid from yesterday on. */
+struct certificate_order {
+  const char *subject;              /* the common name */
+  const char *names;                /* subjectAltName, such as "DNS:db1,IP:::1"; NULL: none */
+  const char *usage;                /* extendedKeyUsage; NULL: none */
+  const struct certificate *issuer; /* NULL: it signs itself */
+  long until_s;                     /* from now; 0: a day */
+  const char *curve;                /* of its key; NULL: P-256 */
+  unsigned rsa_bits;                /* 0: the key is on that curve */
+};
+struct certificate certificate_issue(struct certificate_order);
 void certificate_close(struct certificate *);
 
 #endif

@@ -54,6 +54,50 @@ static void faults(void **state) {
   certificate_close(&two);
 }
 
+static void mistakes_are_named(void **state) {
+  struct certificate weak = certificate_issue((struct certificate_order){.subject = "weak", .rsa_bits = 512}),
+                     one = certificate_make("db1.test", -DAY_S, DAY_S),
+                     two = certificate_make("db2.test", -DAY_S, DAY_S);
+  const char *text = (const char *)one.text.data, *key = (const char *)one.key.data;
+  const struct {
+    const char *parts[2];
+    size_t cut; /* bytes, from the end of the first part */
+    const char *why;
+  } cases[] = {
+      {{text, (const char *)weak.text.data},
+       0,
+       "OpenSSL refuses certificate 2 in server.pem, an authority's"},
+      {{(const char *)weak.text.data, ""}, 0, "OpenSSL refuses the certificate in server.pem"},
+      {{(const char *)two.text.data, text},
+       0,
+       "certificate 2 in server.pem: put the node's certificate first"},
+      {{text, key}, 1, "a line break is missing"},
+      {{text, ""}, 50, "cut short"},
+      {{"", ""}, 0, "the file is empty"},
+      {{key, ""}, 0, "it has only a key"},
+      {{"  ", text}, 0, "indented"},
+      {{"0\x82\x01\x7f\x02\x01", ""}, 0, "binary"},
+      {{"\xff\xfe-", ""}, 0, "UTF-16"},
+      {{"LS0tLS1CRUdJTiBDRVJU", ""}, 0, "base64 -d"},
+      {{"-----BEGIN CERTIFICATE-----\\nMIIB", ""}, 0, "line breaks are written as"},
+      {{"-----BEGIN CERTIFICATE REQUEST-----\n", ""}, 0, "signing request"},
+  };
+  (void)state;
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct bytes file = {0};
+    char why[TLS_WHY_BYTES];
+    bytes_append_string(&file, cases[i].parts[0]);
+    file.n -= cases[i].cut;
+    bytes_append_string(&file, cases[i].parts[1]);
+    assert_null(read_pair(slice_of_bytes(&file), slice_of(key), why));
+    if (strstr(why, cases[i].why) == NULL) fail_msg("case %zu: %s", i, why);
+    bytes_close(&file);
+  }
+  certificate_close(&weak);
+  certificate_close(&one);
+  certificate_close(&two);
+}
+
 /* A renewal may be read while it is written. */
 static void every_beginning(void **state) {
   struct certificate one = certificate_make("db1.test", -DAY_S, DAY_S);
@@ -89,6 +133,7 @@ static void what_it_says(void **state) {
 UNIT(identity) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(faults),
+      cmocka_unit_test(mistakes_are_named),
       cmocka_unit_test(every_beginning),
       cmocka_unit_test(what_it_says),
   };

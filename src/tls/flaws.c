@@ -1,0 +1,116 @@
+/* Finds the reasons why clients would refuse a certificate that OpenSSL loads. A server does not know which
+ * authorities its clients trust, so a renewal is compared with the certificate that they have accepted. */
+#include "tls/internal.h"
+
+#include <stdio.h>
+
+/* ---- One certificate ---- */
+
+/* Shakes hands with a client of this OpenSSL that trusts everybody. */
+static bool can_shake_hands(const struct tls_identity *identity) {
+  enum { FLIGHTS_MAX = 4 }; /* of each side */
+  const struct tls_authorities anybody = {openssl->SSL_CTX_new(openssl->TLS_client_method())};
+  if (anybody.context == NULL) return true; /* that says nothing of the certificate */
+  struct tls *client = tls_connect(&anybody, "localhost"), *server = tls_accept(identity);
+  struct bytes to_server = {0}, to_client = {0}, plain = {0};
+  for (int i = 0; i < FLIGHTS_MAX && tls_state(server) == TLS_SHAKES_HANDS; i++) {
+    to_server.n = 0;
+    tls_receive(client, to_client.data, to_client.n, &plain, &to_server);
+    to_client.n = 0;
+    tls_receive(server, to_server.data, to_server.n, &plain, &to_client);
+  }
+  const bool is_open = tls_state(server) == TLS_IS_OPEN;
+  bytes_close(&to_server);
+  bytes_close(&to_client);
+  bytes_close(&plain);
+  tls_free(client);
+  tls_free(server);
+  openssl->SSL_CTX_free(anybody.context);
+  return is_open;
+}
+
+static X509 *certificate_of(const struct tls_identity *identity) {
+  return openssl->SSL_CTX_get0_certificate(identity->context);
+}
+
+/* Returns a flaw for which every client refuses the certificate, or NULL. */
+static const struct tls_flaw *fatal_flaw(const struct tls_identity *identity, int64_t now) {
+  static const struct tls_flaw
+      purpose = {"is not for servers", "Get one with extendedKeyUsage=serverAuth, and not an authority's."},
+      issuer = {"has an intermediate authority that has expired",
+                "Put the authority's current certificate behind the node's."},
+      handshake = {"has a kind of key with which no handshake succeeds",
+                   "Get one with an RSA or a P-256 key, and check openssl.cnf."};
+  if (openssl->X509_check_purpose(certificate_of(identity), X509_PURPOSE_SSL_SERVER, 0) != 1) return &purpose;
+  if (identity->intermediate_until != 0 && identity->intermediate_until <= now) return &issuer;
+  return can_shake_hands(identity) ? NULL : &handshake;
+}
+
+/* curl still falls back on the common name; browsers and Go do not. */
+static const struct tls_flaw no_names = {"has no subjectAltName, which most clients demand",
+                                         "Get one with the node's name in subjectAltName."};
+
+const struct tls_flaw *tls_identity_flaw(const struct tls_identity *identity, int64_t now) {
+  const struct tls_flaw *flaw = fatal_flaw(identity, now);
+  return flaw != NULL || identity->has_names ? flaw : &no_names;
+}
+
+/* ---- A renewal ---- */
+
+/* `identity` is good for one of the names and addresses of `other`. */
+static bool covers_a_name(const struct tls_identity *identity, const struct tls_identity *other) {
+  GENERAL_NAMES *names = openssl->X509_get_ext_d2i(certificate_of(other), NID_subject_alt_name, NULL, NULL);
+  const OPENSSL_STACK *stack = (const OPENSSL_STACK *)names;
+  bool covers = false;
+  for (int i = 0; !covers && i < openssl->OPENSSL_sk_num(stack); i++) {
+    const GENERAL_NAME *name = openssl->OPENSSL_sk_value(stack, i);
+    if (name->type != GEN_DNS && name->type != GEN_IPADD) continue;
+    const ASN1_STRING *value = name->type == GEN_DNS ? name->d.dNSName : name->d.iPAddress;
+    const unsigned char *at = openssl->ASN1_STRING_get0_data(value);
+    const size_t n = (size_t)openssl->ASN1_STRING_length(value);
+    covers = name->type == GEN_DNS ? openssl->X509_check_host(certificate_of(identity), (const char *)at, n,
+                                                              X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1
+                                   : openssl->X509_check_ip(certificate_of(identity), at, n, 0) == 1;
+  }
+  openssl->GENERAL_NAMES_free(names);
+  return covers;
+}
+
+bool tls_identity_may_replace(const struct tls_identity *renewed, const struct tls_identity *current,
+                              const char *file, const char *host, int64_t now, char why[TLS_WHY_BYTES]) {
+  static const char restart[] = "or restart the node if that is intended";
+  char date[TLS_DATE_BYTES];
+  if (renewed->until <= now) {
+    snprintf(why, TLS_WHY_BYTES, "%s has expired on %s: renew it", file, tls_date(renewed->until, date));
+    return false;
+  }
+  if (renewed->from > now) {
+    snprintf(why, TLS_WHY_BYTES, "%s is good from %s on only: write it then, or set this host's clock", file,
+             tls_date(renewed->from, date));
+    return false;
+  }
+  /* Clients lose nothing if they refuse the current one already. */
+  if (current->until <= now || current->from > now || fatal_flaw(current, now) != NULL) return true;
+
+  const bool was_for_host = host != NULL && tls_identity_is_for(current, host),
+             is_for_host = host != NULL && tls_identity_is_for(renewed, host);
+  const struct tls_flaw *flaw = tls_identity_flaw(renewed, now);
+  if (flaw != NULL && (flaw != &no_names || current->has_names))
+    snprintf(why, TLS_WHY_BYTES, "%s %s. %s", file, flaw->what, flaw->remedy);
+  else if (was_for_host && !is_for_host)
+    snprintf(why, TLS_WHY_BYTES,
+             "%s is not for %s, by which others reach this node: get one with that name, %s", file, host,
+             restart);
+  else if (current->has_names && !is_for_host && !covers_a_name(renewed, current) &&
+           !covers_a_name(current, renewed))
+    snprintf(why, TLS_WHY_BYTES, "%s has none of the names of the certificate in use: get one with them, %s",
+             file, restart);
+  else if (current->intermediate_until != 0 && !renewed->has_issuer)
+    snprintf(why, TLS_WHY_BYTES,
+             "%s lacks the intermediate authority that signed it, and the file before had one: use the full "
+             "chain (fullchain.pem), %s",
+             file, restart);
+  else
+    return true;
+  return false;
+}
