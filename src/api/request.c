@@ -658,7 +658,7 @@ static void append_advice(const struct exchange *x, struct bytes *out) {
         out, "A collection is there once it has a document: POST that to /v1/collections/NAME. Here a "
              "backup is restored: ");
     append_import(x, "@FILE", out);
-  } else if (request->method == HTTP_PATCH_) {
+  } else if (field_lists(types_taken, slice_of("application/json-patch+json"))) {
     bytes_append_string(out, "Send the members to change with Content-Type: application/merge-patch+json (or "
                              "application/json), or a list of operations with application/json-patch+json.");
   } else if (i < MANY_N && many[i].is_table) {
