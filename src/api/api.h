@@ -221,7 +221,7 @@ struct api_call {
   struct replica_read read;    /* of a read or a work that waits */
   struct command_once once;    /* of a write with an Idempotency-Key */
   struct list_link in_flight;  /* linked: the write has a key, and no answer yet */
-  struct list_link slot;       /* linked: it has a slot (api/slots.c), or has just lost it */
+  struct slot *slot;           /* of an export, import or filtered list; owned, or NULL */
   struct bytes location;       /* path of the document that a POST with a key makes; owned */
   const char *origin;  /* scripts of this origin may read the answer, or NULL; the api's, or member_origin */
   char *member_origin; /* the origin of a page that another node of the cluster has served; owned, or NULL */
@@ -323,8 +323,9 @@ struct api_sender api_sender_of(const struct api_call *);
 /* Decides whether `holder` gives up one of its slots when all are taken. Each has so many of them. The right
  * to manage comes first; equals share evenly. */
 bool api_gives_way(struct api_sender holder, size_t holder_n, struct api_sender asker, size_t asker_n);
-/* Returns the next request that has lost its slot to another token, or NULL. The caller ends it. */
-struct api_call *api_next_displaced(struct api *);
+/* Returns the waiter of the next request that has lost its slot to another token, or NULL. The caller ends
+ * it. */
+void *api_next_displaced(struct api *);
 /* Returns about how much memory the request holds beside its call and its answer. */
 size_t api_call_bytes(const struct api_call *);
 /* Answers with 503 a request that is ended to make room for others, and closes the connection. `head` has the

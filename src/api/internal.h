@@ -107,8 +107,8 @@ struct api {
   size_t patched_n;            /* patches that are being calculated */
   uint8_t secret[API_SECRET_BYTES]; /* of this process: keys the hashes of texts that clients choose */
   struct list in_flight[IN_FLIGHT_BUCKETS];       /* of api_call.in_flight: writes.c */
-  struct list slots[SLOT_KINDS];                  /* of api_call.slot, oldest first: slots.c */
-  struct list displaced;                          /* of api_call.slot: they have lost their slots */
+  struct list slots[SLOT_KINDS];                  /* of struct slot, oldest first: slots.c */
+  struct list displaced;                          /* of struct slot: their requests are to end */
   struct list proposed_tokens;                    /* of token_change.proposed: tokens.c */
   struct list proposed_patches[PROPOSED_BUCKETS]; /* of operation.proposed, by document */
 };
