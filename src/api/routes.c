@@ -25,6 +25,7 @@ enum {
 /* Media types of bodies. */
 #define TYPE_JSON "application/json"
 #define TYPES_POSTED TYPE_JSON ", " API_STREAMED_TYPE
+#define TYPES_MERGED "application/merge-patch+json, " TYPE_JSON
 #define TYPES_OF_PATCHES "application/merge-patch+json, application/json-patch+json, " TYPE_JSON
 
 const struct route api_routes[] = {
@@ -63,6 +64,7 @@ const struct route api_routes[] = {
     {PATH_TOKENS, HTTP_GET_, BY_READER, NEED_MANAGE, READING, MEDIA_JSON, NULL, tokens_get},
     {PATH_TOKENS, HTTP_POST_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, TYPE_JSON, token_add},
     {PATH_TOKEN, HTTP_PUT_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, TYPE_JSON, token_set},
+    {PATH_TOKEN, HTTP_PATCH_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, TYPES_MERGED, token_set},
     {PATH_TOKEN, HTTP_POST_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, TYPE_JSON, token_renew},
     {PATH_TOKEN, HTTP_DELETE_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, NULL, token_remove},
     {PATH_TOKEN "/former", HTTP_DELETE_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, NULL,

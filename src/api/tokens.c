@@ -27,6 +27,9 @@ struct token_change {
   struct list_link proposed; /* in api->proposed_tokens, with a token that the store may not have yet */
   struct grant wanted; /* the name and, as far as the request has them, rights, collections and one token */
   char token[TOKEN_TEXT_BYTES]; /* to be shown; empty: the client has it */
+  bool is_patch;                /* rights that the request does not name stay as they are */
+  bool has_right;               /* the request has a "may" */
+  bool has_collections;         /* the request has "collections" */
   bool has_lasts;               /* the request has an expires_in */
   uint64_t lasts_ms;            /* 0: the token does not expire */
 };
@@ -96,7 +99,10 @@ static bool refuse(struct fault *fault, const char *detail) {
   return fault_set(fault, PROBLEM_INVALID_TOKEN, "%s", detail);
 }
 
-static bool read_collections(struct slice value, struct bytes *collections, struct fault *fault) {
+/* Leaves `collections` empty for all of them: null, or in a patch ["*"]. */
+static bool read_collections(struct slice value, bool is_patch, struct bytes *collections,
+                             struct fault *fault) {
+  if (json_type(value) == JSON_NULL) return true;
   struct slice element;
   struct bytes pattern = {0};
   size_t n = 0;
@@ -113,9 +119,14 @@ static bool read_collections(struct slice value, struct bytes *collections, stru
     bytes_append_slice(collections, slice_of_bytes(&pattern));
   }
   bytes_close(&pattern);
+  if (is_patch && n == 1 && slice_is(slice_of_bytes(collections), "*") &&
+      !json_next_element(&cursor, &element)) {
+    collections->n = 0;
+    return true;
+  }
   return (is_fine && n > 0) ||
          refuse(fault, "\"collections\" has 1 to 64 names of collections, or beginnings with * behind them: "
-                       "[\"items\", \"carts-*\"]. Leave it out for all collections.");
+                       "[\"items\", \"carts-*\"]. null stands for all collections.");
 }
 
 /* A token that was made elsewhere. */
@@ -153,12 +164,12 @@ static bool read_right(struct slice value, enum right *may, struct fault *fault)
          refuse(fault, "\"may\" is \"nothing\", \"watch\", \"read\", \"write\" or \"manage\".");
 }
 
-/* Reads the members that requests can have. `has_rights`: "may" is needed, and "collections" can be there. */
+/* Reads the members that requests can have. `has_rights`: "may" and "collections" can be there. */
 static bool read_members(struct slice object, struct token_change *c, bool has_name, bool has_rights,
                          struct fault *fault) {
   struct slice name, value;
   struct bytes text = {0};
-  bool has_right = false, is_fine = true;
+  bool is_fine = true;
   struct json_cursor cursor = json_open(object);
   while (is_fine && json_next_member(&cursor, &name, &value)) {
     if (has_name && json_strings_equal(name, slice_of("\"name\""))) {
@@ -166,9 +177,9 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
       read_name(slice_of_bytes(&text), &c->wanted);
       bytes_close(&text);
     } else if (has_rights && json_strings_equal(name, slice_of("\"may\""))) {
-      is_fine = has_right = read_right(value, &c->wanted.may, fault);
+      is_fine = c->has_right = read_right(value, &c->wanted.may, fault);
     } else if (has_rights && json_strings_equal(name, slice_of("\"collections\""))) {
-      is_fine = json_type(value) == JSON_NULL || read_collections(value, &c->wanted.collections, fault);
+      is_fine = c->has_collections = read_collections(value, c->is_patch, &c->wanted.collections, fault);
     } else if (json_strings_equal(name, slice_of("\"expires_in\""))) {
       c->has_lasts = true;
       is_fine = json_type(value) == JSON_NULL || expiry_read(value, &c->lasts_ms) ||
@@ -182,9 +193,10 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
     }
   }
   if (!is_fine) return false;
-  if (has_rights && !has_right)
+  if (has_rights && !c->has_right && !c->is_patch)
     return refuse(fault, "Say what the token may do: {\"may\": \"read\"}, or watch, write, manage, nothing.");
-  if (c->wanted.collections.n > 0 && c->wanted.may != RIGHT_READ && c->wanted.may != RIGHT_WRITE)
+  if (!c->is_patch && c->wanted.collections.n > 0 && c->wanted.may != RIGHT_READ &&
+      c->wanted.may != RIGHT_WRITE)
     return refuse(fault, "Only the rights to read and to write can be for some collections; leave "
                          "\"collections\" out.");
   return true;
@@ -224,6 +236,21 @@ static bool is_proposed(const struct api *api, const struct token_change *c) {
   return false;
 }
 
+/* A patch never widens a token unasked. A token that may do nothing keeps its collections, so that it has the
+ * same ones when it gets a right again. */
+static bool set_rights(const struct token_change *c, struct grant *grant, struct fault *fault) {
+  if (c->has_right) grant->may = c->wanted.may;
+  if (c->has_collections || !c->is_patch) {
+    grant->collections.n = 0;
+    bytes_append_slice(&grant->collections, slice_of_bytes(&c->wanted.collections));
+  }
+  if (grant->collections.n == 0 || (grant->may != RIGHT_WATCH && grant->may != RIGHT_MANAGE)) return true;
+  return fault_set(fault, PROBLEM_INVALID_TOKEN,
+                   "The right to %s cannot be limited to some collections. Send \"collections\": [\"*\"] "
+                   "with it, or take the right to read or write.",
+                   right_name(grant->may));
+}
+
 /* Makes the record of now into that which is wanted. `grant` has the one of now, if there is one. */
 static bool change_grant(const struct exchange *x, const struct token_change *c, bool is_there,
                          struct grant *grant, struct fault *fault) {
@@ -246,9 +273,8 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
   switch (c->kind) {
   case TOKEN_ADDED:
   case TOKEN_SET:
-    grant->may = wanted->may;
-    grant->collections.n = 0;
-    bytes_append_slice(&grant->collections, slice_of_bytes(&wanted->collections));
+    if (!is_there) grant->may = x->api->grants.anyone->may; /* only "anyone" has rights without a record */
+    if (!set_rights(c, grant, fault)) return false;
     break;
   case TOKEN_RENEWED:
     if (is_anyone) return refuse(fault, "\"anyone\" stands for requests without a token, and has none.");
@@ -380,6 +406,7 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
 
   struct token_change *c = memory_zalloc(sizeof *c);
   c->kind = kind;
+  c->is_patch = x->route->method == HTTP_PATCH_;
   bool is_fine = true;
   if (object.n > 0)
     is_fine = json_type(object) == JSON_OBJECT

@@ -46,8 +46,14 @@ struct token_options {
 /* Of names of tokens and of collections. */
 static const char NAME_CHARACTERS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
 
+/* The value of --collections names some collections, and not all. */
+static bool is_limited(const char *collections) {
+  return collections != NULL && strcmp(collections, "*") != 0;
+}
+
 static const char *refuse_collections(const void *field) {
   size_t collections_n = 0;
+  if (!is_limited(*(const char *const *)field)) return NULL;
   for (const char *at = *(const char *const *)field;; at++) {
     if (++collections_n > COLLECTIONS_MAX)
       return "has more than 64 names; take beginnings of names, such as 'carts-*'";
@@ -88,11 +94,15 @@ static bool check(const void *values, struct bytes *why) {
     fault = "the name is missing; 'coracle token --help' has examples";
   else if (options->name != NULL && options->name[strspn(options->name, NAME_CHARACTERS)] != '\0')
     fault = "a name has letters, digits, '-', '_' and '.' only";
-  else if (sets_rights && options->may == NOT_GIVEN)
+  else if (action == ADD && options->may == NOT_GIVEN)
     fault = "say what it may do: --may read, or watch, write, manage, nothing";
+  else if (action == SET && options->may == NOT_GIVEN && options->collections == NULL &&
+           options->expires_in == NULL)
+    fault = "say what to change: --may, --collections or --expires-in";
   else if (!sets_rights && (options->may != NOT_GIVEN || options->collections != NULL))
     fault = "--may and --collections are for add and set";
-  else if (options->collections != NULL && options->may != READ && options->may != WRITE)
+  else if (is_limited(options->collections) && options->may != READ && options->may != WRITE &&
+           options->may != NOT_GIVEN)
     fault = "--collections goes with --may read and --may write";
   else if (!sets_rights && !makes_token && options->expires_in != NULL)
     fault = "--expires-in is for add, set and renew";
@@ -123,10 +133,10 @@ static const struct option OPTIONS[] = {
         .kind = OPTION_TEXT,
         .offset = FIELD(collections),
         .value = "NAME,...",
-        .initial_help = "all",
+        .initial_help = "all for a new token, else as before",
         .min = 1,
         .max = 16 * 1024,
-        .allowed = "names, or beginnings of names with a * behind them: 'items,carts-*'",
+        .allowed = "names, or beginnings of names with a * behind them: 'items,carts-*'; or '*' for all",
         .refuse = refuse_collections,
         .help = "The only collections that can be read or written with the token, and seen.",
     },
@@ -179,8 +189,9 @@ static const struct option_action ACTIONS[] = {
     [LIST] = {"list", "", "Shows all names, and what they may do. No token is shown."},
     [ADD] = {"add", "NAME --may RIGHT",
              "Makes a token, and prints it, this once: 'coracle token add shop --may read >shop.token'."},
-    [SET] = {"set", "NAME --may RIGHT",
-             "Changes what a name may do; its token stays the same. 'coracle token set anyone --may nothing' "
+    [SET] = {"set", "NAME",
+             "Changes what --may, --collections and --expires-in name; all else stays, the token too. "
+             "'coracle token set anyone --may nothing' "
              "closes the cluster to all requests without a token."},
     [RENEW] = {"renew", "NAME",
                "Makes a second token for the name. Both are good until 'coracle token renew NAME --done' "
@@ -206,13 +217,13 @@ static const struct option_command COMMAND = {
 /* ---- Texts ---- */
 
 /* "items,carts-*", or as much of it as fits; nothing for all collections. */
-static void append_collections(const json_t *entry, struct bytes *out) {
+static void append_collections(const json_t *entry, size_t bytes_max, struct bytes *out) {
   const json_t *collection;
   const size_t begin = out->n;
   size_t i;
   json_array_foreach(json_object_get(entry, "collections"), i, collection) {
     if (i > 0) bytes_append_string(out, ",");
-    if (out->n - begin > COLLECTIONS_SHOWN_BYTES) {
+    if (out->n - begin > bytes_max) {
       bytes_append_string(out, "...");
       break;
     }
@@ -240,7 +251,7 @@ static void append_list(const json_t *tokens, struct bytes *out) {
     char *name = printable_copy(json_string_value(json_object_get(entry, "name")));
     char *may = printable_copy(json_string_value(json_object_get(entry, "may")));
     append_span(entry, tokens_n > 0 ? "never" : "", &span);
-    append_collections(entry, &collections);
+    append_collections(entry, COLLECTIONS_SHOWN_BYTES, &collections);
     table_cell(&table, "%s", name);
     table_cell(&table, "%s", may);
     table_cell(&table, "%d", (int)tokens_n);
@@ -262,6 +273,16 @@ static const char *text_of(const json_t *entry, const char *member) {
   return text != NULL ? text : "";
 }
 
+/* Returns the list's entry of that name, or NULL. */
+static json_t *find_entry(const json_t *tokens, const char *name) {
+  json_t *entry;
+  size_t i;
+  json_array_foreach(tokens, i, entry) {
+    if (strcmp(text_of(entry, "name"), name) == 0) return entry;
+  }
+  return NULL;
+}
+
 /* Whether there is another name that may read or write. */
 static bool has_reader(const json_t *tokens) {
   const json_t *entry;
@@ -280,6 +301,21 @@ static bool can_join_others(const struct cluster_view *view, const json_t *token
   const json_t *anyone = json_array_get(tokens, 0);
   return view->members_n == 1 && view->writes != CLUSTER_WRITES_REFUSED && view->data_bytes.n == 0 &&
          json_array_size(tokens) == 1 && strcmp(text_of(anyone, "may"), rights[MANAGE]) == 0;
+}
+
+/* The rights to watch and to manage are for all collections, so a limited token gets them only with
+ * --collections '*'. False: client->why says so. */
+static bool keeps_limits(struct client *client, const struct token_options *options, const json_t *entry) {
+  const char *may = options->may != NOT_GIVEN ? rights[options->may] : text_of(entry, "may");
+  const bool will_be_limited = options->collections != NULL ? is_limited(options->collections)
+                                                            : json_object_get(entry, "collections") != NULL;
+  if (options->action != SET || !will_be_limited ||
+      (strcmp(may, rights[WATCH]) != 0 && strcmp(may, rights[MANAGE]) != 0))
+    return true;
+  return client_refuse(client,
+                       "the right to %s cannot be limited to some collections: give %s --collections '*' "
+                       "with it, or --may read or --may write",
+                       may, options->name);
 }
 
 /* Tells what the change has in store, and asks. False: client->why says why it is not made, or the user was
@@ -307,13 +343,18 @@ static bool is_wanted(struct client *client, const struct token_options *options
 
 /* ---- Changes ---- */
 
-/* Returns the JSON for the request; the caller's to free. `token`: made elsewhere, or empty. */
-static char *make_body(const struct token_options *options, const char *token) {
+/* Returns the JSON for the request; the caller's to free. `token`: made elsewhere, or empty. `kept`: the
+ * entry that supplies the rights which no option names, or NULL. */
+static char *make_body(const struct token_options *options, const char *token, const json_t *kept) {
   json_t *object = json_object();
   uint64_t seconds;
+  if (kept != NULL) json_object_set(object, "may", json_object_get(kept, "may"));
+  if (kept != NULL && options->may != NOTHING) /* PUT takes no collections with that right */
+    json_object_set(object, "collections", json_object_get(kept, "collections"));
   if (options->action == ADD) json_object_set_new(object, "name", json_string(options->name));
   if (options->may != NOT_GIVEN) json_object_set_new(object, "may", json_string(rights[options->may]));
-  if (options->collections != NULL) {
+  if (options->collections != NULL) json_object_set_new(object, "collections", json_null());
+  if (is_limited(options->collections)) {
     json_t *collections = json_array();
     for (const char *at = options->collections; *at != '\0'; at += *at == ',') {
       const size_t n = strcspn(at, ",");
@@ -330,10 +371,13 @@ static char *make_body(const struct token_options *options, const char *token) {
   return text;
 }
 
-static bool send_change(struct client *client, const struct token_options *options, const char *token) {
-  static const char *const methods[] = {[ADD] = "POST", [SET] = "PUT", [RENEW] = "POST", [REMOVE] = "DELETE"};
+/* `entry`: of the name before the change, or NULL. */
+static bool send_change(struct client *client, const struct token_options *options, const char *token,
+                        const json_t *entry) {
+  static const char *const methods[] = {
+      [ADD] = "POST", [SET] = "PATCH", [RENEW] = "POST", [REMOVE] = "DELETE"};
   const char *method = options->done || options->undo ? "DELETE" : methods[options->action];
-  char *json = strcmp(method, "DELETE") != 0 ? make_body(options, token) : NULL;
+  char *json = strcmp(method, "DELETE") != 0 ? make_body(options, token, NULL) : NULL;
   struct bytes path = {0};
   bytes_append_string(&path, TOKENS_PATH);
   if (options->action != ADD) bytes_append_string(&path, "/");
@@ -341,7 +385,12 @@ static bool send_change(struct client *client, const struct token_options *optio
   if (options->done) bytes_append_string(&path, "/former");
   if (options->undo) bytes_append_string(&path, "/latter");
   bytes_append(&path, "", 1);
-  const bool is_done = client_ask(client, method, (const char *)path.data, json);
+  bool is_done = client_ask(client, method, (const char *)path.data, json);
+  if (options->action == SET && client->reply.status == 405) { /* an older node has only PUT */
+    free(json);
+    json = make_body(options, token, entry);
+    is_done = client_ask(client, "PUT", (const char *)path.data, json);
+  }
   bytes_close(&path);
   free(json);
   return is_done;
@@ -365,10 +414,13 @@ static void explain(const struct token_options *options, const json_t *entry, co
   } else {
     bytes_printf(&text, "%s may ", name);
     printable_append(&text, strcmp(may, rights[NOTHING]) == 0 ? "do nothing" : may);
-    if (json_object_get(entry, "collections") != NULL) bytes_append_string(&text, " in ");
-    append_collections(entry, &text);
+    if (json_object_get(entry, "collections") != NULL)
+      bytes_append_string(&text, " in ");
+    else if (strcmp(may, rights[READ]) == 0 || strcmp(may, rights[WRITE]) == 0)
+      bytes_append_string(&text, " in all collections");
+    append_collections(entry, SIZE_MAX, &text);
     if (json_object_get(entry, "expires_in") != NULL) bytes_append_string(&text, ", and expires in ");
-    append_span(entry, "", &text);
+    append_span(entry, strcmp(name, ANYONE) != 0 ? ", and does not expire" : "", &text);
     bytes_append_string(&text, ".\n");
   }
   if (json_object_get(entry, "token") != NULL) bytes_append_string(&text, "The token is shown this once.\n");
@@ -423,12 +475,13 @@ static int change(struct client *client, const struct token_options *options) {
   }
   before = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
   const json_t *tokens = json_object_get(before, "tokens");
+  const json_t *entry = find_entry(tokens, options->name);
   client->why.n = 0;
-  if (!is_wanted(client, options, &view, tokens)) {
+  if (!keeps_limits(client, options, entry) || !is_wanted(client, options, &view, tokens)) {
     if (client->why.n > 0) client_refused(client);
     goto done;
   }
-  if (!send_change(client, options, token)) {
+  if (!send_change(client, options, token, entry)) {
     client_refused(client);
     if (client->reply.status == 0 || client->reply.status == 504) tell_unseen(options);
     goto done;

@@ -13,7 +13,8 @@ const UNSEEN = {
   'GET /v1/replication 101':
     'takes the write token of a node, which only nodes tell each other (test_stream.py has it)',
   'PUT /v1/cluster/size 409': 'takes a node of an older version (old_nodes.py has it)',
-  'PUT /v1/tokens/{id} 409': 'takes a node of an older version, as do the next three',
+  'PUT /v1/tokens/{id} 409': 'takes a node of an older version, as do the next four',
+  'PATCH /v1/tokens/{id} 409': 'likewise',
   'DELETE /v1/tokens/{id} 409': 'likewise',
   'DELETE /v1/tokens/{id}/former 409': 'likewise',
   'DELETE /v1/tokens/{id}/latter 409': 'likewise',

@@ -59,7 +59,7 @@ class FakeNode:
                 self.end_headers()
                 self.wfile.write(data if self.command != "HEAD" else b"")
 
-            do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = answer
+            do_GET = do_HEAD = do_PUT = do_PATCH = do_POST = do_DELETE = answer
 
             def log_message(self, *_):
                 """Says nothing on stderr."""

@@ -37,9 +37,10 @@ WRITES_WITHOUT_KEYS = {
     "restore": lambda name=None: ("POST", ALL + "?existing=replace", BACKUP % '{"id":"r"}', NDJSON),
 }
 ALL_WRITES = {**WRITES, **WRITES_WITHOUT_KEYS}
-CHANGES_OF_TOKENS = [  # each succeeds after those before it, and not a second time, but for the second one
+CHANGES_OF_TOKENS = [  # each succeeds after those before it, and not a second time, but for PUT and PATCH
     ("POST", TOKENS, '{"name":"t","may":"read"}', 201, "token_exists"),
     ("PUT", TOKEN, '{"may":"write","collections":["items"]}', 200, None),
+    ("PATCH", TOKEN, '{"may":"read"}', 200, None),
     ("POST", TOKEN, '{"expires_in":3600}', 201, "token_exists"),
     ("DELETE", TOKEN + "/latter", None, 200, "token_not_found"),
     ("POST", TOKEN, None, 201, "token_exists"),

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from client import wait_until
-from fake_node import VIEW, FakeNode, ok, run
+from fake_node import VIEW, FakeNode, ok, problem, run
 from node import BINARY, LIBC, clean_environment
 from peers import PeerCluster
 from terminal import Terminal
@@ -156,6 +156,40 @@ def test_changes(shell, shop):
     assert "There is no token of that name" in shell.refused("token", "remove", "bot")
 
 
+def test_set_changes_only_what_is_named(shell, shop):
+    assert shop
+    shell.done("token", "add", "blog", "--may", "write", "--collections", "blog-*")
+    for words, result in (
+        ("--may read", "read in blog-*, and does not expire"),
+        ("--expires-in 90d", "read in blog-*, and expires in 90d"),
+        ("--may nothing --expires-in never", "do nothing in blog-*, and does not expire"),
+        ("--may write", "write in blog-*, and does not expire"),
+        ("--collections news", "write in news, and does not expire"),
+    ):
+        assert shell("token", "set", "blog", *words.split()).stderr == f"blog may {result}.\n"
+    for may in ("watch", "manage"):
+        assert "--collections '*'" in shell.refused("token", "set", "blog", "--may", may)
+    assert "may write in all collections" in shell("token", "set", "blog", "--collections", "*").stderr
+    shell.done("token", "remove", "blog")
+
+
+def test_set_at_a_node_without_patch(tmp_path):
+    node, shop = FakeNode("a"), {"name": "shop", "may": "write", "collections": ["shop-*"]}
+    node.replies["GET", VIEW] = ok(node.view([node.member()]))
+    node.replies["GET", "/v1/tokens?wait_ms=3000"] = ok({"tokens": [{"name": "anyone", "may": "nothing"}, shop]})
+    node.replies["PATCH", "/v1/tokens/shop"] = problem(405, "method_not_allowed", "No.")
+    node.replies["PUT", "/v1/tokens/shop"] = ok(shop)
+    for words, sent in (
+        ("--may read", '{"may":"read","collections":["shop-*"]}'),
+        ("--expires-in 60", '{"may":"write","collections":["shop-*"],"expires_in":60}'),
+        ("--collections *", '{"may":"write","collections":null}'),
+        ("--may nothing", '{"may":"nothing"}'),
+    ):
+        assert run(tmp_path, "token", "set", "shop", *words.split(), "--node", node.address).returncode == 0
+        assert node.asked[-1] == f"PUT /v1/tokens/shop {sent}"
+    node.close()
+
+
 def test_bad_lines(shell):
     """Each is refused before anything is sent, and the message says what to type."""
     for line, why in (
@@ -163,6 +197,7 @@ def test_bad_lines(shell):
         ("list shop", "leave the name out"),
         ("add --may read", "the name is missing"),
         ("add shop", "say what it may do: --may read"),
+        ("set shop", "say what to change"),
         ("add sh/op --may read", "a name has letters, digits, '-', '_' and '.' only"),
         ("add shop --may all", "--may all is not one of nothing|watch|read|write|manage"),
         ("add shop --may manage --collections items", "--collections goes with --may read and --may write"),
@@ -185,7 +220,7 @@ def test_one_that_is_alone(tmp_path):
     node = FakeNode("a")
     node.replies["GET", VIEW] = ok(node.view([node.member()], data_bytes=0))
     node.replies["GET", "/v1/tokens?wait_ms=3000"] = ok({"tokens": [{"name": "anyone", "may": "manage"}]})
-    node.replies["PUT", "/v1/tokens/anyone"] = ok({"name": "anyone", "may": "nothing"})
+    node.replies["PATCH", "/v1/tokens/anyone"] = ok({"name": "anyone", "may": "nothing"})
     words = "token", "set", "anyone", "--may", "nothing", "--node", node.address
     refused = run(tmp_path, *words)
     assert refused.returncode == 1
@@ -196,7 +231,7 @@ def test_one_that_is_alone(tmp_path):
     assert terminal.end(b"n\n")[0] == 1
     assert {asked.split()[0] for asked in node.asked} == {"GET"}
     assert run(tmp_path, *words, "--yes").returncode == 0
-    assert node.asked[-1] == 'PUT /v1/tokens/anyone {"may":"nothing"}'
+    assert node.asked[-1] == 'PATCH /v1/tokens/anyone {"may":"nothing"}'
     node.close()
 
 

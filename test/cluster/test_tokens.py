@@ -87,6 +87,7 @@ NEEDS = {
     "GET /v1/tokens": ("manage", "", None, None),
     "POST /v1/tokens": ("manage", "", "{}", JSON),
     "PUT /v1/tokens/{id}": ("manage", "", '{"may":"read"}', JSON),
+    "PATCH /v1/tokens/{id}": ("manage", "", '{"may":"read"}', JSON),
     "POST /v1/tokens/{id}": ("manage", "", None, None),
     "DELETE /v1/tokens/{id}": ("manage", "", None, None),
     "DELETE /v1/tokens/{id}/former": ("manage", "", None, None),

@@ -202,6 +202,46 @@ static void a_thousand_names(void **state) {
   client_close(&c);
 }
 
+/* ---- Changes ---- */
+
+static void a_patch_changes_only_what_it_names(void **state) {
+  static const struct {
+    const char *method, *body;
+    const char *rights; /* as the answer has them; NULL: 400 */
+  } steps[] = {
+      {"PATCH", "{\"collections\":[\"shop-*\"]}", "\"write\",\"collections\":[\"shop-*\"],"},
+      {"PATCH", "{\"may\":\"read\"}", "\"read\",\"collections\":[\"shop-*\"],"},
+      {"PATCH", "{\"may\":\"manage\"}", NULL},
+      {"PATCH", "{\"may\":\"watch\"}", NULL},
+      {"PATCH", "{\"may\":null}", NULL},
+      {"PATCH", "{\"collections\":[]}", NULL},
+      {"PATCH", "{\"collections\":[\"*\",\"a\"]}", NULL},
+      {"PATCH", "{\"may\":\"nothing\"}", "\"nothing\",\"collections\":[\"shop-*\"],"},
+      {"PATCH", "{\"may\":\"write\"}", "\"write\",\"collections\":[\"shop-*\"],"},
+      {"PATCH", "{\"expires_in\":60}", "\"write\",\"collections\":[\"shop-*\"],"},
+      {"PATCH", "{\"collections\":null}", "\"write\",\"tokens\""},
+      {"PUT", "{\"may\":\"read\",\"collections\":[\"a\"]}", "\"read\",\"collections\":[\"a\"],"},
+      {"PUT", "{\"may\":\"read\"}", "\"read\",\"tokens\""},
+      {"PATCH", "{\"may\":\"manage\",\"collections\":[\"*\"]}", "\"manage\",\"tokens\""},
+      {"PATCH", "{\"collections\":[\"a\"]}", NULL},
+      {"PATCH", "{}", "\"expires_in\":60}"},
+  };
+  struct client c;
+  (void)state;
+  client_open(&c, LEADER, API_REDIRECT);
+  add(&c, 1, "write");
+  for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+    ask(&c, steps[i].method, "/v1/tokens/n1", JSON, steps[i].body);
+    if (steps[i].rights == NULL)
+      assert_problem(&c, 400, "invalid_token");
+    else if (c.status != 200 || strstr(c.body, steps[i].rights) == NULL)
+      fail_msg("%s: %s", steps[i].body, c.body);
+  }
+  ask(&c, "PATCH", "/v1/tokens/anyone", "Content-Type: application/merge-patch+json\r\n", "{}");
+  assert_string_equal(c.body, "{\"name\":\"anyone\",\"may\":\"manage\"}");
+  client_close(&c);
+}
+
 /* ---- A follower ---- */
 
 /* The leader confirms one read, and with it the follower has all tokens. */
@@ -277,6 +317,7 @@ UNIT(grants) {
       cmocka_unit_test(patterns_are_those_of_the_model),
       cmocka_unit_test(a_record_is_read_as_it_was_written),
       cmocka_unit_test(a_thousand_names),
+      cmocka_unit_test(a_patch_changes_only_what_it_names),
       cmocka_unit_test(a_follower_asks_once),
       cmocka_unit_test(a_leader_that_hears_nobody_is_not_sure),
       cmocka_unit_test(a_follower_redirects_who_can_follow),
