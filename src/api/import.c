@@ -482,6 +482,8 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
       continue;
     }
     if (i->is_merging) {
+      /* A client that reads no results must not stop in the middle of a patch, for which others wait. */
+      if (x->answer.out->n > before) break;
       /* Of two lines for one document the second is merged into the result of the first. */
       for (size_t l = 0; l < i->batch.lines_n; l++)
         if (i->batch.lines[l].is_put &&

@@ -73,7 +73,7 @@ struct date {
   char text[sizeof "Sun, 06 Nov 1994 08:49:37 GMT" + 8]; /* empty: none was written yet */
 };
 
-enum slot_kind { SLOT_EXPORT, SLOT_IMPORT, SLOT_FILTERED_LIST, SLOT_KINDS };
+enum slot_kind { SLOT_EXPORT, SLOT_IMPORT, SLOT_FILTERED_LIST, SLOT_INDEX, SLOT_KINDS };
 
 struct api {
   char *name; /* owned */
@@ -105,6 +105,7 @@ struct api {
   size_t feeds_n;              /* requests that follow changes, under way */
   struct sleepers *sleepers;   /* those of them that sleep (api/sleepers.h); owned */
   size_t patched_n;            /* patches that are being calculated */
+  bool has_large_patch;        /* one of them is large */
   uint8_t secret[API_SECRET_BYTES]; /* of this process: keys the hashes of texts that clients choose */
   struct list in_flight[IN_FLIGHT_BUCKETS];       /* of api_call.in_flight: writes.c */
   struct list slots[SLOT_KINDS];                  /* of struct slot, oldest first: slots.c */
@@ -718,6 +719,9 @@ void answer_outcome_unknown(const struct answer *);
 
 /* Gives the request a slot, which it keeps until its work ends. False: there is none; answered with 503. */
 bool slot_take(struct exchange *, enum slot_kind);
+/* The request is about to declare a new index. False: its token has its share of the cluster's indexes;
+ * *fault says so, and nothing is answered. */
+bool slot_take_index(const struct exchange *, struct fault *);
 void slot_release(struct api_call *); /* fine if it has none */
 
 /* ---- Works: api.c ----

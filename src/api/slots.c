@@ -1,13 +1,20 @@
 /* Slots limit how many exports, imports and filtered lists a node runs at a time.
  *
  * One token may take all slots of a kind while nobody else wants one. When another token asks, the token that
- * has most loses its newest request (api_gives_way()). clients/ ends that request. */
+ * has most loses its newest request (api_gives_way()). clients/ ends that request.
+ *
+ * An index cannot be taken back in this way. So a token for some collections gets a share from the start. */
 #include <stdlib.h>
 
 #include "api/internal.h"
 #include "base/memory.h"
 
-enum { EXPORTS_MAX = 32, IMPORTS_MAX = 16, FILTERED_LISTS_MAX = 64 };
+enum {
+  EXPORTS_MAX = 32,
+  IMPORTS_MAX = 16,
+  FILTERED_LISTS_MAX = 64,
+  INDEXES_RESERVED = 4, /* for tokens that have all collections */
+};
 
 static const struct {
   size_t max;
@@ -60,11 +67,18 @@ static struct slot *find_displaced(const struct list *slots, struct api_sender a
   return found;
 }
 
+static void add_slot(const struct exchange *x, struct list *slots) {
+  struct slot *slot = x->call->slot = memory_alloc(sizeof *slot);
+  *slot = (struct slot){
+      .waiter = x->waiter, .manages = api_sender_of(x->call).manages, .is_shared = x->call->is_shared};
+  memcpy(slot->name, x->call->grant->name, sizeof slot->name);
+  list_append(slots, &slot->link);
+}
+
 bool slot_take(struct exchange *x, enum slot_kind kind) {
-  const struct api_sender asker = api_sender_of(x->call);
   struct list *slots = &x->api->slots[kind];
   if (count_slots_of(slots, NULL) == kinds[kind].max) {
-    struct slot *displaced = find_displaced(slots, asker);
+    struct slot *displaced = find_displaced(slots, api_sender_of(x->call));
     if (displaced == NULL) {
       answer_problem(&x->answer, PROBLEM_BUSY,
                      "%zu %s are under way here; try again when one of them is done.", kinds[kind].max,
@@ -74,10 +88,24 @@ bool slot_take(struct exchange *x, enum slot_kind kind) {
     list_remove(&displaced->link);
     list_append(&x->api->displaced, &displaced->link);
   }
-  struct slot *slot = x->call->slot = memory_alloc(sizeof *slot);
-  *slot = (struct slot){.waiter = x->waiter, .manages = asker.manages, .is_shared = x->call->is_shared};
-  memcpy(slot->name, x->call->grant->name, sizeof slot->name);
-  list_append(slots, &slot->link);
+  add_slot(x, slots);
+  return true;
+}
+
+bool slot_take_index(const struct exchange *x, struct fault *fault) {
+  struct list *declared = &x->api->slots[SLOT_INDEX]; /* in the log, but not in the store yet */
+  size_t own_n = count_slots_of(declared, x->call->grant->name), all_n = count_slots_of(declared, NULL);
+  struct store_index index;
+  if (x->call->grant->collections.n == 0) return true;
+  for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++, all_n++)
+    own_n += access_sees(x, index.collection);
+  if (all_n + own_n >= STORE_INDEXES_MAX || all_n + INDEXES_RESERVED >= STORE_INDEXES_MAX)
+    return fault_set(
+        fault, PROBLEM_TOO_MANY_INDEXES,
+        "A token for some collections can have half of the indexes that others leave, and this one "
+        "has %zu. DELETE one that no list needs, or declare it with a token for all collections.",
+        own_n);
+  if (x->call->slot == NULL) add_slot(x, declared);
   return true;
 }
 
