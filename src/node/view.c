@@ -70,6 +70,9 @@ static void fill_member(struct node *node, const struct coracle_raft_status *sta
   member->up = self || (peer->link && peer->last_contact_ms != 0 &&
                         member->last_contact_ms < node->options.settings.election_timeout_ms);
   member->voter_state = voters_judge(node, status, peer, member->up);
+  member->level = self    ? node->options.level
+                  : leads ? peers_follower_level(node->peers, peer->id)
+                          : peers_leader_level(node->peers, peer->id);
 }
 
 /* ---- Room for writes ---- */
