@@ -14,6 +14,9 @@
  * when it is restored. Indexes and then tokens come behind the first line. A backup without the last line was
  * cut off.
  *
+ * A client that may read only some collections gets a partial backup. Its first line also has
+ * "partial":true and "rights_of":"NAME". Commands of 0.1.0 read no more than 256 bytes of that line.
+ *
  * The line of a token has the record of the store (grant_encode()) in base64. That holds hashes, so nobody
  * can use a backup to come in.
  *

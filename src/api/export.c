@@ -7,6 +7,7 @@
  * members, and looks at each document. */
 #include <inttypes.h>
 #include <sodium.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "api/backup.h"
@@ -17,8 +18,9 @@
 #include "http/response.h"
 
 enum {
-  EXPORTS_MAX = 32,     /* at a time */
-  DOCUMENT_UNITS = 256, /* cost of finding the next document */
+  EXPORTS_MAX = 32,                      /* at a time */
+  DOCUMENT_UNITS = 256,                  /* cost of finding the next document */
+  COLLECTION_UNITS = 3 * DOCUMENT_UNITS, /* cost of finding the next collection, and counting it */
 };
 
 /* ---- Whole collections ---- */
@@ -39,7 +41,12 @@ struct export {
   const struct store_record *token; /* the token that is next; the view's; NULL: there are no more */
   bool as_text;                     /* this document stands as a string */
   uint64_t clock_ms;                /* replica_clock_ms() of the view */
-  uint64_t documents;               /* number of all documents */
+  uint64_t documents;               /* number of all documents; while counting, of those so far */
+  uint64_t revision;                /* of the view */
+  int version;                      /* of the format */
+  bool is_before_head;              /* the first line has yet to be written */
+  struct bytes indexes;             /* their lines, until the first line is written; owned */
+  char count_from[COLLECTION_BYTES_MAX + 2]; /* collections from this name on are not counted yet */
 };
 
 static void begin_document(struct export *e, const struct store_record *record) {
@@ -131,9 +138,41 @@ static void append_token(struct export *e, struct bytes *out) {
   e->token = store_view_after(e->view, slice_of(TOKENS_COLLECTION), id);
 }
 
+/* Counts the documents in the collections of a limited grant. False: the budget is used up. */
+static bool count_some(struct export *e, size_t *budget) {
+  struct store_record *const *records;
+  while (*budget > 0) {
+    const struct slice from = grant_from(e->grant, slice_of(e->count_from));
+    if (from.at == NULL || store_view_records_after(e->view, from, (struct slice){0}, &records) == 0)
+      return true;
+    const struct slice collection = store_record_collection(records[0]);
+    if (grant_sees(e->grant, collection)) e->documents += store_view_count(e->view, collection);
+    /* '-' is the first character that names may have, so no name lies between this one and it with a '-'. */
+    snprintf(e->count_from, sizeof e->count_from, "%.*s-", (int)collection.n, collection.at);
+    budget_spend(budget, COLLECTION_UNITS + 2 * e->grant->collections.n);
+  }
+  return false;
+}
+
+/* Appends the first line of a backup, and the lines of its indexes. */
+static void append_head(struct export *e, struct bytes *out) {
+  bytes_printf(out, "{\"coracle_backup\":%d", e->version);
+  member_u64(out, "revision", e->revision);
+  member_u64(out, "documents", e->documents);
+  if (e->grant->collections.n > 0) {
+    member_bool(out, "partial", true);
+    member_string(out, "rights_of", slice_of(e->grant->name));
+  }
+  bytes_append_string(out, "}\n");
+  bytes_append_slice(out, slice_of_bytes(&e->indexes));
+  e->is_before_head = false;
+}
+
 static enum api_action go_on(struct exchange *x, struct work *work, size_t *budget) {
   struct export *e = CONTAINER_OF(work, struct export, work);
   struct bytes *out = x->answer.out, text = {0};
+  if (e->is_before_head && e->grant->collections.n > 0 && !count_some(e, budget)) return API_WORKING;
+  if (e->is_before_head) append_head(e, &text);
   while (e->token != NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;
     append_token(e, &text);
@@ -142,7 +181,7 @@ static enum api_action go_on(struct exchange *x, struct work *work, size_t *budg
   while (e->token == NULL && e->record != NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
     const size_t before = text.n;
     append_some(e, API_STREAM_BYTES - out->n - text.n, &text);
-    budget_spend(budget, DOCUMENT_UNITS + text.n - before);
+    budget_spend(budget, DOCUMENT_UNITS + e->grant->collections.n + text.n - before);
   }
   const bool is_over = e->token == NULL && e->record == NULL;
   if (is_over && e->is_backup)
@@ -162,6 +201,7 @@ static void release(struct replica *replica, struct work *work) {
     store_view_free(e->view);
   e->api->exports_n--;
   grant_unref(e->grant);
+  bytes_close(&e->indexes);
   free(e);
 }
 
@@ -198,30 +238,9 @@ enum api_action collection_export(struct exchange *x) {
   return work_begin(x, &e->work, &export_type);
 }
 
-/* The number of documents in the collections that the client may see. */
-static uint64_t count_seen(const struct exchange *x, const struct store_view *view) {
-  /* '-' is the first character that names may have: no name comes before it, nor between a name and the same
-   * name with it. */
-  char next[COLLECTION_BYTES_MAX + 1] = "-";
-  size_t next_n = 1;
-  struct store_record *const *records;
-  uint64_t n = 0;
-  for (;;) {
-    const struct slice from = grant_from(x->call->grant, (struct slice){next, next_n});
-    if (from.at == NULL || store_view_records_after(view, from, (struct slice){0}, &records) == 0) return n;
-    const struct slice collection = store_record_collection(records[0]);
-    if (access_sees(x, collection)) n += store_view_count(view, collection);
-    memcpy(next, collection.at, collection.n);
-    next[collection.n] = '-';
-    next_n = collection.n + 1;
-    x->call->units += DOCUMENT_UNITS;
-  }
-}
-
 enum api_action backup_get(struct exchange *x) {
   const struct store *store = replica_store(x->replica);
   struct store_index index;
-  struct bytes first = {0};
   if (x->limit != UINT64_MAX || x->after.n > 0) {
     answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER,
                    "A backup has all documents; leave out limit and after, or export one collection.");
@@ -237,25 +256,24 @@ enum api_action backup_get(struct exchange *x) {
   if (e == NULL) return API_RESPONDED;
   if (x->with_tokens) e->token = store_view_after(e->view, slice_of(TOKENS_COLLECTION), (struct slice){0});
   e->clock_ms = x->answer.clock_ms;
-  e->documents = x->call->grant->collections.n > 0 ? count_seen(x, e->view) : store_view_total(e->view);
+  e->revision = x->view->applied;
+  e->is_before_head = true;
+  e->count_from[0] = '-';
+  if (e->grant->collections.n == 0) e->documents = store_view_total(e->view);
   /* The version must not tell what other collections have. */
   const bool may_expire =
       x->call->grant->collections.n > 0 || store_expiring(store) > store_expiring_tokens(store);
-  const int version = e->token != NULL                   ? BACKUP_VERSION_TOKENS
-                      : may_expire                       ? BACKUP_VERSION_EXPIRY
-                      : store_index_at(store, 0, &index) ? BACKUP_VERSION_INDEXES
-                                                         : 1;
-  bytes_printf(&first, "{\"coracle_backup\":%d,\"revision\":%" PRIu64 ",\"documents\":%" PRIu64 "}\n",
-               version, x->view->applied, e->documents);
+  e->version = e->token != NULL                   ? BACKUP_VERSION_TOKENS
+               : may_expire                       ? BACKUP_VERSION_EXPIRY
+               : store_index_at(store, 0, &index) ? BACKUP_VERSION_INDEXES
+                                                  : 1;
   for (size_t i = 0; store_index_at(store, i, &index); i++) {
     if (!access_sees(x, index.collection)) continue;
-    bytes_append_string(&first, "{");
-    member_string(&first, "collection", index.collection);
-    member_string(&first, "index", index.member);
-    bytes_append_string(&first, "}\n");
+    bytes_append_string(&e->indexes, "{");
+    member_string(&e->indexes, "collection", index.collection);
+    member_string(&e->indexes, "index", index.member);
+    bytes_append_string(&e->indexes, "}\n");
   }
-  http_response_chunk(x->answer.out, slice_of_bytes(&first), x->call->http_1_0);
-  bytes_close(&first);
   begin_document(e, take_next(e));
   return work_begin(x, &e->work, &export_type);
 }

@@ -7,6 +7,7 @@
 #include "cli/cli.h"
 #include "cli/client_command.h"
 #include "cli/internal.h"
+#include "http/response.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -26,15 +27,19 @@ static json_t *load_line(struct slice line) {
   return line.n > 0 ? json_loadb(line.at, line.n, 0, NULL) : NULL;
 }
 
-/* Reads the numbers of documents and of the revision. False: this is not the first line of a backup. */
+/* Reads what the first line says of the backup. False: this is no such line. */
 static bool read_first(struct slice line, struct backup_text *text) {
   json_t *first = load_line(line);
   const bool is_first = json_object_get(first, "coracle_backup") != NULL;
   if (is_first) {
     const json_int_t documents = json_integer_value(json_object_get(first, "documents"));
     const json_int_t revision = json_integer_value(json_object_get(first, "revision"));
+    const char *name = json_string_value(json_object_get(first, "rights_of"));
     text->documents = documents > 0 ? (uint64_t)documents : 0;
     text->revision = revision > 0 ? (uint64_t)revision : 0;
+    text->version = (uint64_t)json_integer_value(json_object_get(first, "coracle_backup"));
+    text->is_partial = json_is_true(json_object_get(first, "partial"));
+    text->is_of_token = name != NULL && strcmp(name, "anyone") != 0;
   }
   json_decref(first);
   return is_first;
@@ -206,6 +211,88 @@ static bool keep_file(struct file *file, struct bytes *why) {
   return is_kept;
 }
 
+/* ---- Partial backups ---- */
+
+/* Nodes of 0.1.0 do not mark a partial backup. They give it a certain version, which a whole one can have
+ * too, and they hide the size of the store from a limited client. Returns whether the backup may be partial.
+ */
+static bool find_whether_partial(struct client *client, struct backup_text *text) {
+  struct cluster_view view;
+  if (text->is_partial || text->version != BACKUP_TEXT_VERSION_LIMITED) return text->is_partial;
+  const bool is_answered = client_ask_view(client, "GET", "/v1/cluster", NULL, &view);
+  text->is_partial = is_answered && !view.data_bytes.known;
+  cluster_view_close(&view);
+  return text->is_partial || !is_answered;
+}
+
+/* A node may have ignored a bad token or proof, and sent what anyone may read. False: client->why says so. */
+static bool were_credentials_taken(struct client *client, const struct backup_text *text) {
+  const struct credentials *credentials = &client->credentials;
+  if (!text->is_partial || text->is_of_token) return true;
+  if (credentials->authorization[0] == '\0' && credentials->keys_n == 0) return true;
+  if (client_ask(client, "GET", "/v1/tokens", NULL))
+    return client_refuse(client, "%s sent only some collections, though you may read all; try again",
+                         client->at);
+  return client->reply.status == 403; /* the token is good, and limited */
+}
+
+/* Asks whether the client may read a collection of the file. False: client->why says that it may not. */
+static bool may_read(struct client *client, const char *file, const char *collection) {
+  struct bytes text = {0};
+  bytes_append_string(&text, "/v1/collections/");
+  percent_encode(&text, slice_of(collection));
+  bytes_append(&text, "?limit=1&consistency=stale", sizeof "?limit=1&consistency=stale");
+  const bool is_readable = client_ask(client, "GET", (const char *)text.data, NULL);
+  bytes_close(&text);
+  if (client->reply.status != 401 && client->reply.status != 403) return is_readable;
+  return client_refuse(client,
+                       "%s has the collection %s, which you may not read, so the file stays as it is. Name "
+                       "another file, or use a token for all collections",
+                       file, collection);
+}
+
+/* Adds the collections of a backup to `known`, an object that serves as a set. With `asks`, the client must
+ * be allowed to read each one that is new to it. False: client->why says why not. */
+static bool gather_collections(struct client *client, const char *name, bool asks, json_t *known) {
+  char *line = NULL, collection[128 + 1];
+  size_t capacity = 0;
+  bool is_fine = true;
+  FILE *file = fopen(name, "re");
+  if (file == NULL && errno == ENOENT) return true;
+  while (is_fine && file != NULL && getline(&line, &capacity, file) > 0) {
+    if (sscanf(line, " { \"collection\" : \"%128[^\"]", collection) != 1) continue;
+    if (json_object_get(known, collection) != NULL) continue;
+    json_object_set_new_nocheck(known, collection, json_true());
+    is_fine = !asks || may_read(client, name, collection);
+  }
+  if (is_fine && (file == NULL || !feof(file)))
+    is_fine = client_refuse(client, "cannot check that no collection of %s would be lost: %s", name,
+                            strerror(errno));
+  if (file != NULL) fclose(file);
+  free(line);
+  return is_fine;
+}
+
+/* A partial backup may replace a file only if the collections that it lacks are gone, and not hidden. False:
+ * client->why says why it may not. */
+static bool may_replace(struct client *client, const struct file *file) {
+  json_t *known = json_object();
+  const bool is_fine = gather_collections(client, file->temporary, false, known) &&
+                       gather_collections(client, file->name, true, known);
+  json_decref(known);
+  return is_fine;
+}
+
+static bool has_tokens(const char *name) {
+  char line[BACKUP_TEXT_LINE_MAX] = "";
+  struct backup_text text = {0};
+  FILE *file = fopen(name, "re");
+  if (file == NULL) return false;
+  if (fgets(line, sizeof line, file) != NULL) read_first(slice_of(line), &text);
+  fclose(file);
+  return text.version >= BACKUP_TEXT_VERSION_TOKENS;
+}
+
 /* ---- The command ---- */
 
 struct backup_options {
@@ -223,7 +310,8 @@ static const struct option OPTIONS[] = {
         .name = "overwrite",
         .kind = OPTION_FLAG,
         .offset = offsetof(struct backup_options, overwrite),
-        .help = "Replace FILE if it exists, once the new backup is whole.",
+        .help = "Replace FILE if it exists, once the new backup is whole. A FILE with collections that you "
+                "may not read is never replaced.",
     },
     {
         .name = "tokens",
@@ -276,6 +364,7 @@ static bool ask(struct client *client, struct sink *sink) {
   const struct http_client_stream stream = {
       .context = sink, .accept = "application/x-ndjson", .write = write_piece};
   client->stream = &stream;
+  client->credentials.is_needed = true; /* without them the node may send only what anyone may read */
   const bool is_answered = client_ask(client, "GET", sink->path, NULL);
   client->stream = NULL;
   return is_answered;
@@ -313,8 +402,8 @@ static bool fetch(struct client *client, struct sink *sink) {
 static int save(struct client *client, const struct backup_options *options) {
   struct sink sink = {.fd = STDOUT_FILENO,
                       .path = options->tokens ? "/v1/collections?tokens=true" : "/v1/collections"};
-  const struct backup_text *text = &sink.text;
-  struct file file;
+  struct backup_text *text = &sink.text;
+  struct file file = {.fd = -1};
   struct bytes line = {0};
   const bool to_output = options->file == NULL || strcmp(options->file, "-") == 0;
   client->why.n = 0;
@@ -322,14 +411,24 @@ static int save(struct client *client, const struct backup_options *options) {
     return client_refused(client);
   if (!to_output) sink.fd = file.fd;
   const bool is_fetched = fetch(client, &sink);
-  if (!is_fetched && !to_output) drop_file(&file);
-  if (!is_fetched) return client_refused(client);
+  const bool may_be_partial = is_fetched && find_whether_partial(client, text);
+  if (!is_fetched || !were_credentials_taken(client, text) ||
+      (may_be_partial && file.overwrites && !may_replace(client, &file))) {
+    drop_file(&file);
+    return client_refused(client);
+  }
+  const bool loses_tokens = file.overwrites && !options->tokens && has_tokens(file.name);
   client->why.n = 0;
   if (!to_output && !keep_file(&file, &client->why)) return client_refused(client);
 
+  if (text->is_partial)
+    fputs("coracle backup: this backup is partial: it has only the collections that you may read\n", stderr);
+  if (loses_tokens)
+    fputs("coracle backup: the file had the cluster's tokens, and now has none; --tokens saves them\n",
+          stderr);
   if (options->output == CLIENT_JSON) {
-    bytes_printf(&line, "{\"documents\":%" PRIu64 ",\"revision\":%" PRIu64 ",\"bytes\":%" PRIu64 "}\n",
-                 text->documents, text->revision, text->bytes);
+    bytes_printf(&line, "{\"documents\":%" PRIu64 ",\"revision\":%" PRIu64 ",\"bytes\":%" PRIu64 "%s}\n",
+                 text->documents, text->revision, text->bytes, text->is_partial ? ",\"partial\":true" : "");
   } else if (!to_output || isatty(STDERR_FILENO)) {
     progress_number(&line, text->documents);
     bytes_printf(&line, " documents as of revision %" PRIu64 " are saved: ", text->revision);

@@ -160,7 +160,7 @@ static void ask_with_proof(struct credentials *credentials, struct http_client *
 /* Gets a nonce with a request that needs the highest right. The reply has none if the node wants no
  * credentials. */
 static void get_nonce(struct credentials *credentials, struct http_client *http,
-                      const struct http_client_call *call, bool is_upload, struct http_client_reply *reply) {
+                      const struct http_client_call *call, struct http_client_reply *reply) {
   struct http_client_call probe = {.method = "GET", .timeout_ms = call->timeout_ms};
   struct http_url url;
   struct bytes text = {0};
@@ -170,7 +170,7 @@ static void get_nonce(struct credentials *credentials, struct http_client *http,
   http_node_url(node, "/v1/tokens", &text);
   probe.url = (const char *)text.data;
   exchange(http, &probe, reply);
-  if (is_upload && !credentials->is_proven && reply->nonce[0] != '\0') {
+  if (call->stream != NULL && !credentials->is_proven && reply->nonce[0] != '\0') {
     ask_with_proof(credentials, http, &probe, reply); /* finds the right secret */
     if (credentials->is_proven) exchange(http, &probe, reply);
   }
@@ -220,7 +220,7 @@ void credentials_ask(struct credentials *credentials, struct http_client *http,
     return;
   }
   if (gets_nonce) {
-    get_nonce(credentials, http, call, is_upload, reply);
+    get_nonce(credentials, http, call, reply);
     if (reply->status == 0) return;
   }
   if (!gets_nonce || reply->nonce[0] == '\0') exchange(http, call, reply);

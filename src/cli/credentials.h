@@ -28,7 +28,7 @@ struct credentials {
   uint8_t keys[CREDENTIALS_SECRETS_MAX][HTTP_PROOF_KEY_BYTES]; /* of the secrets, for proofs */
   size_t keys_n, key_at;                                       /* the next proof is made with key_at */
   bool is_proven;                                              /* a node has taken a proof with that key */
-  bool is_needed;                    /* a node has refused a request that had no credentials */
+  bool is_needed; /* a node has refused a request without credentials, or may answer it in part */
   char advice[CREDENTIALS_TEXT_MAX]; /* for a user whose request was refused */
 };
 

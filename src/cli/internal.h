@@ -8,6 +8,9 @@
 
 enum { BACKUP_TEXT_LINE_MAX = 256 }; /* bytes of its first line and of its last */
 
+/* Versions of the format (api/backup.h). */
+enum { BACKUP_TEXT_VERSION_LIMITED = 3, BACKUP_TEXT_VERSION_TOKENS = 4 };
+
 /* Counts the documents of a backup while it passes through a command, and checks that its last line has come.
  * The lines are described in docs/openapi.json. All zero to begin with. */
 struct backup_text {
@@ -15,6 +18,9 @@ struct backup_text {
   uint64_t lines;     /* that have ended */
   uint64_t documents; /* by the first line; 0: it has no such number */
   uint64_t revision;  /* likewise */
+  uint64_t version;   /* of the format; likewise */
+  bool is_partial;    /* it has only the collections that its client could read */
+  bool is_of_token;   /* a partial one says that it was made with the rights of a token, not of anyone */
   bool is_whole;      /* the newest complete line is the last line of a backup */
   size_t kept_n;
   char kept[BACKUP_TEXT_LINE_MAX]; /* the beginning of the line that is passing */

@@ -221,6 +221,10 @@ int restore_command(int argc, char **argv) {
   } else if (!is_wanted(&options, &client) || !restore_all(&client, &source, &options)) {
     status = 1;
   } else {
+    if (source.text.is_partial)
+      fputs(
+          "coracle restore: this backup is partial: it has only the collections that its token could read\n",
+          stderr);
     print_summary(&client, options.output);
     status = client_finish(&client);
   }

@@ -304,6 +304,32 @@ static void tokens_are_in_it_on_request(void **state) {
   client_close(&c);
 }
 
+/* A limited token's collections are counted one by one, and that must not take one long turn. */
+static void a_partial_one_says_so_and_is_counted_in_slices(void **state) {
+  (void)state;
+  enum { COLLECTIONS = 200 };
+  struct client c;
+  char shop[128] = "", headers[256], path[32];
+  client_open(&c, LEADER, API_REDIRECT);
+  make_token(&c, "{\"name\":\"shop\",\"may\":\"read\",\"collections\":[\"c-*\",\"e\"]}", shop);
+  for (int i = 0; i < COLLECTIONS; i++) {
+    snprintf(path, sizeof path, "c-%d/a", i);
+    put(&c, path, "{}");
+  }
+  put(&c, "d/hidden", "{}");
+  put(&c, "e/a", "{}");
+  put(&c, "e/b", "{}");
+  snprintf(headers, sizeof headers, ACCEPT "%s", shop);
+  c.budget = 1;
+  ask(&c, "GET", ALL, headers, NULL);
+  assert_true(c.slices >= (size_t)2 * COLLECTIONS); /* one to count each, and one to send it */
+  assert_non_null(strstr(c.body, ",\"documents\":202,\"partial\":true,\"rights_of\":\"shop\"}\n"));
+  assert_null(strstr(c.body, "hidden"));
+  restore(&c, "?existing=replace", c.body);
+  assert_string_equal(c.body, "{\"documents\":202,\"created\":0,\"replaced\":202}");
+  client_close(&c);
+}
+
 /* The client that restores comes without a token, and may do nothing when it gets its answer. */
 static void a_closed_cluster_is_closed_again(void **state) {
   (void)state;
@@ -488,6 +514,7 @@ UNIT(backup) {
       cmocka_unit_test(what_is_no_whole_backup_is_told),
       cmocka_unit_test(a_mistake_is_found),
       cmocka_unit_test(tokens_are_in_it_on_request),
+      cmocka_unit_test(a_partial_one_says_so_and_is_counted_in_slices),
       cmocka_unit_test(a_closed_cluster_is_closed_again),
       cmocka_unit_test(tokens_are_replaced_only_where_that_is_said),
       cmocka_unit_test(what_is_no_token_is_told),
