@@ -18,7 +18,6 @@
 #include "http/response.h"
 
 enum {
-  EXPORTS_MAX = 32,                      /* at a time */
   DOCUMENT_UNITS = 256,                  /* cost of finding the next document */
   COLLECTION_UNITS = 3 * DOCUMENT_UNITS, /* cost of finding the next collection, and counting it */
 };
@@ -27,7 +26,6 @@ enum {
 
 struct export {
   struct work work;
-  struct api *api;
   struct store_view *view;           /* owned */
   struct grant *grant;               /* owned: a reference */
   const struct store_record *record; /* the document that is being sent; the view's; NULL: that was all */
@@ -199,7 +197,6 @@ static void release(struct replica *replica, struct work *work) {
     replica_retire_view(replica, e->view);
   else
     store_view_free(e->view);
-  e->api->exports_n--;
   grant_unref(e->grant);
   bytes_close(&e->indexes);
   free(e);
@@ -210,19 +207,13 @@ static const struct work_type export_type = {.go_on = go_on, .release = release}
 /* Writes the answer up to its body, and takes the view. NULL: the request is answered. */
 static struct export *begin(struct exchange *x, bool is_backup) {
   const struct answer *a = &x->answer;
-  if (x->api->exports_n == EXPORTS_MAX && !a->head_only) {
-    answer_problem(a, PROBLEM_BUSY, "%d exports are under way here; try again when one of them is done.",
-                   EXPORTS_MAX);
-    return NULL;
-  }
+  if (!a->head_only && !slot_take(x, SLOT_EXPORT)) return NULL;
   answer_begin(a, 200, CACHE_NO_STORE);
   if (!is_backup)
     http_response_header_u64(a->out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));
   http_response_stream(a->out, media_name(MEDIA_NDJSON), a->keep_alive, x->call->http_1_0);
   if (a->head_only) return NULL;
   struct export *e = memory_zalloc(sizeof *e);
-  e->api = x->api;
-  e->api->exports_n++;
   e->view = store_view_take(replica_store(x->replica));
   e->grant = grant_ref(x->call->grant);
   e->left = x->limit;
@@ -325,6 +316,7 @@ static enum api_action selected_go_on(struct exchange *x, struct work *work, siz
   }
   http_response_chunk(out, slice_of_bytes(&text), x->call->http_1_0);
   bytes_close(&text);
+  work->bytes = e->line.capacity;
   if (!e->is_over) return API_WORKING;
   http_response_last_chunk(out, x->call->http_1_0);
   return API_RESPONDED;

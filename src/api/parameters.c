@@ -380,13 +380,7 @@ void selection_free(struct selection *s) {
 }
 
 enum api_action selection_get(struct exchange *x) {
-  if (x->api->selections_n == SELECTIONS_MAX) {
-    answer_problem(
-        &x->answer, PROBLEM_BUSY,
-        "%d lists with conditions or an order are under way here; try again when one of them is done.",
-        SELECTIONS_MAX);
-    return API_RESPONDED;
-  }
+  if (!slot_take(x, SLOT_FILTERED_LIST)) return API_RESPONDED;
   return x->media == MEDIA_NDJSON ? selection_export(x) : selection_page(x);
 }
 

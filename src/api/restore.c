@@ -683,6 +683,8 @@ static enum api_action go_on(struct exchange *x, struct work *work, size_t *budg
   }
   const enum api_action action = take_lines(x, r, budget);
   import_reader_make_room(&r->reader, x->call, action == API_STARVED);
+  work->bytes = r->document.text.capacity;
+  for (size_t i = 0; i < BATCHES_MAX; i++) work->bytes += r->batches[i].text.capacity;
   return action;
 }
 
@@ -702,7 +704,6 @@ static void release(struct replica *replica, struct work *work) {
     bytes_close(&r->tokens[i].record);
   }
   free(r->tokens);
-  r->api->imports_n--;
   free(r);
 }
 
