@@ -110,7 +110,8 @@ groups:
           description: "Its clients are refused then. Give them another one: coracle token renew {{ $labels.name }} --expires-in 90d"
 
       - alert: CoracleCertificateExpires
-        expr: coracle_certificate_expires_in_seconds < 7 * 86400
+        # Some certificates last only six days, and are renewed when a third of that is left.
+        expr: coracle_certificate_expires_in_seconds < 7 * 86400 unless coracle_certificate_expires_in_seconds > coracle_certificate_lifetime_seconds / 4
         labels:
           severity: warning
         annotations:

@@ -117,6 +117,10 @@ tests:
       - {series: 'coracle_token_expires_in_seconds{job="coracle", instance="b", name="shop"}', values: '864601-60x30'}
       - {series: 'coracle_certificate_expires_in_seconds{job="coracle", instance="a"}', values: '605340-60x30'}
       - {series: 'coracle_certificate_expires_in_seconds{job="coracle", instance="b"}', values: '6048000-60x30'}
+      - {series: 'coracle_certificate_expires_in_seconds{job="coracle", instance="c"}', values: '172800-60x30'}
+      - {series: 'coracle_certificate_lifetime_seconds{job="coracle", instance="c"}', values: '518400x30'}
+      - {series: 'coracle_certificate_expires_in_seconds{job="coracle", instance="d"}', values: '87000-60x30'}
+      - {series: 'coracle_certificate_lifetime_seconds{job="coracle", instance="d"}', values: '518400x30'}
     alert_rule_test:
       - eval_time: 10m
         alertname: CoracleCertificateExpires
@@ -124,6 +128,10 @@ tests:
           - exp_labels: {severity: warning, job: coracle, instance: a}
             exp_annotations:
               summary: The certificate of a expires in 6d 23h 59m 0s
+              description: Clients refuse the node then. Write a new one into its file; the node takes it within a minute.
+          - exp_labels: {severity: warning, job: coracle, instance: d}
+            exp_annotations:
+              summary: The certificate of d expires in 1d 0h 0m 0s
               description: Clients refuse the node then. Write a new one into its file; the node takes it within a minute.
       - eval_time: 25m
         alertname: CoracleRequestsRefused
