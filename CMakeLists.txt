@@ -1,5 +1,14 @@
 cmake_minimum_required(VERSION 3.25)
-project(Coracle VERSION 0.1.0 LANGUAGES C
+
+# A build in a folder of the source would overwrite the Makefile, and files of the console.
+if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR AND EXISTS "${CMAKE_BINARY_DIR}/CMakeLists.txt")
+  message(FATAL_ERROR "Coracle cannot be built in a folder of its source, because that would overwrite source files. "
+    "Remove CMake's cache, and use a build folder:\n"
+    "  rm -r '${CMAKE_BINARY_DIR}/CMakeCache.txt' '${CMAKE_BINARY_DIR}/CMakeFiles'\n"
+    "  cmake -S '${CMAKE_SOURCE_DIR}' -B '${CMAKE_SOURCE_DIR}/build'\n")
+endif()
+
+project(Coracle VERSION 0.2.0 LANGUAGES C
   DESCRIPTION "A small replicated store of JSON documents")
 
 # Inside another project (FetchContent, add_subdirectory) this is the library alone, docs/library.md.
@@ -21,6 +30,7 @@ if(PROJECT_IS_TOP_LEVEL)
 endif()
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
+set(CMAKE_REQUIRED_QUIET ON) # a compiler that lacks an optional flag has not "Failed"
 include(CoracleCompile)
 include(CoracleEmbed)
 include(CoracleJoin)
@@ -29,14 +39,8 @@ include(GNUInstallDirs)
 string(REGEX REPLACE "/Coracle$" "/coracle" CMAKE_INSTALL_DOCDIR "${CMAKE_INSTALL_DOCDIR}") # as the package is called
 
 if(CORACLE_PROGRAM)
-  find_package(PkgConfig REQUIRED)
-  pkg_check_modules(libuv REQUIRED IMPORTED_TARGET libuv>=1.44)
-  pkg_check_modules(jansson REQUIRED IMPORTED_TARGET jansson>=2.14)
-  pkg_check_modules(libsodium REQUIRED IMPORTED_TARGET libsodium>=1.0.18)
-  pkg_check_modules(libxxhash REQUIRED IMPORTED_TARGET libxxhash>=0.8)
-  pkg_check_modules(libutf8proc REQUIRED IMPORTED_TARGET libutf8proc>=2.5)
-  pkg_check_modules(libssl REQUIRED libssl>=3.0) # its headers
-  find_package(Llhttp 8.1 REQUIRED)
+  include(CoracleLibraries)
+  include(CoracleCommit)
 endif()
 
 configure_file(include/coracle/version.h.in include/coracle/version.h @ONLY)

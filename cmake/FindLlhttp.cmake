@@ -46,8 +46,7 @@ else()
 endif()
 find_package_handle_standard_args(Llhttp
   REQUIRED_VARS ${required}
-  VERSION_VAR Llhttp_VERSION
-  REASON_FAILURE_MESSAGE "Debian has it in libllhttp-dev, Debian 12 in node-llhttp")
+  VERSION_VAR Llhttp_VERSION)
 
 if(Llhttp_FOUND AND NOT TARGET Llhttp::llhttp)
   if(Llhttp_LIBRARY)

@@ -42,5 +42,6 @@ add_subdirectory(csv)
 add_executable(coracle main/file_commands.c main/main.c main/serve.c)
 target_link_libraries(coracle PRIVATE Coracle::api Coracle::base Coracle::cli Coracle::csv Coracle::disk Coracle::join Coracle::net Coracle::offline PkgConfig::libsodium)
 coracle_compile(coracle)
+add_dependencies(coracle_api coracle_commit) # and with it the program, which links that room
 set_target_properties(coracle PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}) # BUILD/coracle
 coracle_manual(coracle ${PROJECT_BINARY_DIR}/man)

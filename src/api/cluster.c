@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "api/internal.h"
+#include "base/commit.h"
 #include "coracle/version.h"
 #include "http/response.h"
 
@@ -26,6 +27,11 @@ enum api_action root_get(struct exchange *x) {
   bytes_append_string(&body, "{");
   member_string(&body, "name", slice_of("coracle"));
   member_string(&body, "version", slice_of(CORACLE_VERSION));
+  if (CORACLE_COMMIT[0] != '\0')
+    member_string(&body, "commit", slice_of(CORACLE_COMMIT));
+  else
+    member_null(&body, "commit");
+  member_u64(&body, "protocol_version", x->api->level);
   member_string(&body, "node", slice_of(x->api->name));
   member_node_id(&body, "id", x->view->id);
   member_role(&body, x->view);
@@ -79,6 +85,7 @@ static void append_member(struct bytes *out, const struct api_member *member, co
   member_url(out, "http", member);
   member_string(out, "role", slice_of(member->voter ? "voter" : "learner"));
   if (!member->voter && voteless != NULL) member_string(out, "waits_for", slice_of(voteless));
+  if (member->level != 0) member_u64(out, "protocol_version", member->level);
   member_u64_if(out, "match", member->match_known, member->match);
   member_u64_if(out, "last_contact_ms", member->contact_known, member->last_contact_ms);
   if (member->up_known)

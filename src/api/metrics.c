@@ -2,7 +2,10 @@
  * which a test holds against this file. All is known already when the request comes, so the answer takes
  * microseconds. */
 
+#include <inttypes.h>
+
 #include "api/internal.h"
+#include "base/commit.h"
 #include "base/measures.h"
 #include "base/memory.h"
 #include "coracle/version.h"
@@ -390,9 +393,12 @@ static void expose_documents(const struct exchange *x, struct bytes *out) {
 static void expose_process(const struct api_view *view, struct bytes *out) {
   const struct measures *measures = view->measures;
   const uint64_t now_s = view->wall_ms / 1000, until_s = measures->certificate_until_s;
-  if (until_s != 0)
+  if (until_s != 0) {
     gauge(out, "coracle_certificate_expires_in_seconds", "Until clients refuse the HTTP port's certificate.",
           until_s > now_s ? until_s - now_s : 0);
+    gauge(out, "coracle_certificate_lifetime_seconds", "How long that certificate is valid in all.",
+          measures->certificate_life_s);
+  }
   const uint64_t *longest_us = measures->turn_longest_us;
   gauge(out, "coracle_memory_limit_bytes", "What this process may use.", measures->memory_max_bytes);
   gauge(out, "coracle_memory_free_bytes", "Of that, what is left.", measures->memory_left_bytes);
@@ -415,8 +421,9 @@ enum api_action metrics_get(struct exchange *x) {
   const struct api_view *view = x->view;
   struct bytes text = {0};
   bytes_reserve(&text, TEXT_BYTES);
-  begin_metric(&text, "coracle_build_info", "gauge", "Always 1; the label is the version.");
-  append_value(&text, "coracle_build_info", slice_of("version=\"" CORACLE_VERSION "\""), 1);
+  begin_metric(&text, "coracle_build_info", "gauge", "Always 1; the labels say which program runs.");
+  bytes_printf(&text, "coracle_build_info{version=\"%s\",commit=\"%s\",protocol_version=\"%" PRIu64 "\"} 1\n",
+               CORACLE_VERSION, CORACLE_COMMIT, x->api->level);
   expose_consensus(view, &text);
   expose_peers(view, &text);
   expose_rights(x, &text);

@@ -37,6 +37,7 @@ static void read_member(const json_t *json, struct cluster_view *view) {
                                       : CLUSTER_CONTACT_SILENT,
       .silent_ms = number_of(json, "last_contact_ms"),
       .match = number_of(json, "match"),
+      .protocol = number_of(json, "protocol_version"),
       .storage = text_of(json, "storage"),
       .waits_for = text_of(json, "waits_for"),
       .why_not = text_of(json, "why_not"),

@@ -38,6 +38,7 @@ struct cluster_member {
   struct cluster_number match;     /* the last log entry known to be in its log */
   char *storage;                   /* "ok", "full", "hangs" or "memory" */
   char *waits_for;                 /* why it gets no vote, a sentence */
+  struct cluster_number protocol;  /* the version that the node speaks with it */
   bool counts;                     /* as a working voter, for `may_fail` */
   char *why_not;                   /* "memory_short" and the like; empty: it counts, or is a learner */
 };

@@ -62,7 +62,7 @@ void status_text(const struct survey *survey, const struct health *health, struc
   for (size_t i = 0; i < members_n; i++) {
     const struct standing standing = standing_of(survey, view, &view->members[i]);
     const struct survey_node *node = standing.node;
-    char uptime[CLUSTER_TEXT_SPAN_MAX] = "?";
+    char uptime[CLUSTER_TEXT_SPAN_MAX] = "?", version[SURVEY_VERSION_MAX];
     if (node != NULL && node->view.uptime_ms.known) cluster_text_span(node->view.uptime_ms.n, uptime);
     table_cell(&table, "%s", standing.member->name);
     table_cell(&table, "%s", cluster_text_role(standing.member));
@@ -73,7 +73,7 @@ void status_text(const struct survey *survey, const struct health *health, struc
     table_cell(&table, "%s", standing.storage[0] != '\0' ? standing.storage : "?");
     cluster_text_number(node != NULL ? node->documents : (struct cluster_number){0}, &table);
     table_cell(&table, "%s", uptime);
-    table_cell(&table, "%s", node != NULL && node->version[0] != '\0' ? node->version : "?");
+    table_cell(&table, "%s", node != NULL ? survey_version(survey, node, version) : "?");
   }
   table_end(&table, out);
   bytes_append(out, health->notes.data, health->notes.n);
@@ -114,6 +114,8 @@ static json_t *json_standing(const struct survey *survey, const struct standing 
   json_object_set_new(object, "documents", json_number(node != NULL ? node->documents : none));
   json_object_set_new(object, "uptime_ms", json_number(node != NULL ? node->view.uptime_ms : none));
   json_object_set_new(object, "version", json_text(node != NULL ? node->version : NULL));
+  json_object_set_new(object, "commit", json_text(node != NULL ? node->commit : NULL));
+  json_object_set_new(object, "protocol_version", json_number(survey_protocol(survey, member->id)));
   return object;
 }
 

@@ -43,6 +43,7 @@ struct round {
 static void close_node(struct survey_node *node) {
   free(node->fault);
   free(node->version);
+  free(node->commit);
   free(node->unready);
   cluster_view_close(&node->view);
 }
@@ -113,7 +114,11 @@ static void *ask_node(void *argument) {
   if (ask(&inquiry, "/", NODE_MS) && reply->status == 200) {
     json_t *about = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
     const char *version = json_string_value(json_object_get(about, "version"));
+    const char *commit = json_string_value(json_object_get(about, "commit"));
+    const json_int_t protocol = json_integer_value(json_object_get(about, "protocol_version"));
     if (version != NULL) node->version = printable_copy(version);
+    if (commit != NULL) node->commit = printable_copy(commit);
+    if (protocol > 0) node->protocol = (struct cluster_number){true, (uint64_t)protocol};
     json_decref(about);
   }
 
@@ -228,6 +233,30 @@ const struct survey_node *survey_find(const struct survey *survey, const char *i
     if (has_member(survey, &survey->nodes[i]) && strcmp(survey->nodes[i].view.self, id) == 0)
       return &survey->nodes[i];
   return NULL;
+}
+
+struct cluster_number survey_protocol(const struct survey *survey, const char *id) {
+  const struct survey_node *node = survey_find(survey, id);
+  if (node != NULL && node->protocol.known) return node->protocol;
+  for (size_t i = 0; i < survey->n; i++) {
+    const struct cluster_member *member = cluster_view_member(&survey->nodes[i].view, id);
+    if (member != NULL && member->protocol.known) return member->protocol;
+  }
+  return (struct cluster_number){0};
+}
+
+const char *survey_version(const struct survey *survey, const struct survey_node *node,
+                           char text[SURVEY_VERSION_MAX]) {
+  const struct cluster_number protocol = survey_protocol(survey, node->view.self);
+  const char *number = node->version[0] != '\0' ? node->version : "?";
+  if (!protocol.known)
+    snprintf(text, SURVEY_VERSION_MAX, "%s", number);
+  else if (node->commit == NULL)
+    snprintf(text, SURVEY_VERSION_MAX, "%s (protocol %" PRIu64 ")", number, protocol.n);
+  else
+    snprintf(text, SURVEY_VERSION_MAX, "%s (commit %s, protocol %" PRIu64 ")", number, node->commit,
+             protocol.n);
+  return text;
 }
 
 bool survey_take(struct survey *survey, const struct survey_address *addresses, size_t n, int interrupt_fd) {
@@ -447,17 +476,29 @@ static void note_options(const struct survey *survey, struct health *health) {
     note_option(survey, health, most->view.options[i].name);
 }
 
+/* Two nodes run different programs, as far as is known. A build without git does not know its commit. */
+static bool versions_differ(const struct survey *survey, const struct survey_node *a,
+                            const struct survey_node *b) {
+  const struct cluster_number one = survey_protocol(survey, a->view.self);
+  const struct cluster_number other = survey_protocol(survey, b->view.self);
+  return strcmp(a->version, b->version) != 0 || (one.known && other.known && one.n != other.n) ||
+         (a->commit != NULL && b->commit != NULL && strcmp(a->commit, b->commit) != 0);
+}
+
 static void note_versions(const struct survey *survey, struct health *health) {
-  const char *first = NULL;
+  const struct survey_node *nodes[SURVEY_NODES_MAX];
+  size_t n = 0;
   bool differ = false;
   struct bytes text = {0};
-  for (size_t i = 0; i < health->view->members_n; i++) {
+  for (size_t i = 0; i < health->view->members_n && n < SURVEY_NODES_MAX; i++) {
     const struct cluster_member *member = &health->view->members[i];
     const struct survey_node *node = survey_find(survey, member->id);
+    char version[SURVEY_VERSION_MAX];
     if (node == NULL || node->version[0] == '\0') continue;
-    if (first != NULL && strcmp(first, node->version) != 0) differ = true;
-    bytes_printf(&text, "%s%s has %s", first != NULL ? ", " : "", member->name, node->version);
-    if (first == NULL) first = node->version;
+    for (size_t before = 0; before < n; before++) differ |= versions_differ(survey, nodes[before], node);
+    bytes_printf(&text, "%s%s has %s", n > 0 ? ", " : "", member->name,
+                 survey_version(survey, node, version));
+    nodes[n++] = node;
   }
   if (differ)
     bytes_printf(&health->notes, "versions differ: %.*s; upgrade the older ones\n", (int)text.n,

@@ -32,6 +32,8 @@ struct survey_node {
   bool says_remedy;                /* there is none, and `fault` says what to do */
   struct cluster_view view;        /* empty without an answer, as are the fields below */
   char *version;                   /* empty: it did not say */
+  char *commit;                    /* of its program; NULL: it did not say */
+  struct cluster_number protocol;  /* its protocol version; nodes of 0.1.0 do not say */
   char *unready;                   /* why it would not answer a read now; NULL: it would */
   struct cluster_number documents; /* in all of its collections */
 };
@@ -53,6 +55,14 @@ void survey_close(struct survey *);
 const struct survey_node *survey_find(const struct survey *, const char *id);
 /* The answers from that address, perhaps of another node than expected; NULL: it was not asked. */
 const struct survey_node *survey_at(const struct survey *, const char *address);
+
+/* The member's protocol version: by its own answer, or else by a node that has a stream with it. */
+struct cluster_number survey_protocol(const struct survey *, const char *id);
+
+enum { SURVEY_VERSION_MAX = 128 };
+/* Writes the version of a node that has answered, as far as it is known: "0.2.0 (commit 1a2b3c4d, protocol
+ * 10)". Returns `text`. */
+const char *survey_version(const struct survey *, const struct survey_node *, char text[SURVEY_VERSION_MAX]);
 
 /* ---- Health ---- */
 

@@ -1,5 +1,7 @@
 /* The program: finds the subcommand and runs it. */
 #include "base/bytes.h"
+#include "base/commit.h"
+#include "base/level.h"
 #include "cli/cli.h"
 #include "cli/manual.h"
 #include "cli/options.h"
@@ -95,7 +97,8 @@ int main(int argc, char **argv) {
   }
   if (is_manual) return 0;
   if (strcmp(name, "version") == 0)
-    printf("coracle %s\n", CORACLE_VERSION);
+    printf("coracle %s (%sprotocol %d)\n", CORACLE_VERSION,
+           CORACLE_COMMIT[0] != '\0' ? "commit " CORACLE_COMMIT ", " : "", LEVEL);
   else
     print_usage(stdout);
   return 0;

@@ -44,7 +44,7 @@ foreach(kind static shared)
     EXPORT_NAME raft_${kind}
     LINKER_LANGUAGE C
     VERSION ${PROJECT_VERSION}
-    SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR} # while the first is 0, the second one breaks
+    SOVERSION 0.1 # the oldest version whose programs run with this library
     ARCHIVE_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib
     LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
   target_include_directories(coracle_raft_${kind} INTERFACE

@@ -39,7 +39,7 @@ def fail(text):
 
 
 def leave_out(reason):
-    print("left out:", reason)
+    print("SKIPPED [1]", reason)
     sys.exit(LEFT_OUT)
 
 
@@ -184,7 +184,7 @@ def cplusplus():
     """Goal: the header is C++17 as well, and the library links to it."""
     compiler = shutil.which("g++") or shutil.which("clang++")
     if compiler is None:
-        leave_out("there is neither g++ nor clang++")
+        leave_out("not installed: g++")
     if SANITIZE or COVERAGE:
         leave_out("the C++ compiler may not be of the kind that instrumented the library")
     folder = fresh_folder(WORK / "cplusplus")
@@ -253,8 +253,10 @@ def ledger_syncs():
     if SANITIZE:
         leave_out("sanitizers do not work under strace")
     strace = ["strace", "-o", str(folder / "trace"), "-e", "trace=pwrite64,fsync,fdatasync"]
-    if shutil.which("strace") is None or subprocess.run([*strace, "true"]).returncode != 0:
-        leave_out("strace is missing, or may not trace")
+    if shutil.which("strace") is None:
+        leave_out("not installed: strace")
+    if subprocess.run([*strace, "true"]).returncode != 0:
+        leave_out("strace may not trace here")
     ledger_on(folder, None, "1")
     status, output, _ = ledger_on(folder, None, "2", before=strace)
     calls = " ".join(re.findall(r"^(\w+)\(", (folder / "trace").read_text(), re.M))
@@ -336,7 +338,7 @@ def embed(name, lines):
         run(CMAKE, *with_ninja, "-S", folder, "-B", build, f"-DCMAKE_C_COMPILER={CC}", *WITHOUT_THE_PROGRAM, *options)
         run(CMAKE, "--build", build)
         check_example(build / "counter")
-        if run(build / "version").strip() != run(BUILD / "coracle", "--version").split()[-1]:
+        if run(build / "version").strip() != run(BUILD / "coracle", "--version").split()[1]:
             fail("coracle/version.h has another version than the program")
         if ("libcoracle_raft.so" in run("readelf", "-d", build / "counter")) != bool(options):
             fail(f"not the kind of library that {options or 'no option'} asks for")

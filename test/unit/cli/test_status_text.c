@@ -267,17 +267,47 @@ static void who_may_do_what(void **state) {
   }
 }
 
+/* The releases before 0.2.0 have one number, and tell no protocol version; a newer leader knows theirs. */
+static void versions_that_differ(void **state) {
+  (void)state;
+#define SPEAKS(id, name, protocol) MEMBER(id, name, "\"up\":true,\"protocol_version\":" protocol)
+  static const struct {
+    const char *leaders_view, *commits[3], *notes;
+  } cases[] = {
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "6") "," SPEAKS("3", "c", "10")),
+       {"aaaa", NULL, "aaaa"},
+       "versions differ: a has 1.2 (commit aaaa, protocol 10), b has 1.2 (protocol 6), "
+       "c has 1.2 (commit aaaa, protocol 10); upgrade the older ones\n"},
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "10") "," SPEAKS("3", "c", "10")),
+       {NULL, "bbbb", "cccc"},
+       "versions differ: a has 1.2 (protocol 10), b has 1.2 (commit bbbb, protocol 10), "
+       "c has 1.2 (commit cccc, protocol 10); upgrade the older ones\n"},
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "10") "," UP("3", "c")),
+       {"aaaa", NULL, "aaaa"},
+       ""},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct survey survey = {.cluster_id = "f"};
+    struct health health;
+    add(&survey, "h1:8001", cases[i].leaders_view, NULL, NULL);
+    add(&survey, "h2:8001", VIEW("2", LEADER, "", UP("2", "b")), NULL, NULL);
+    add(&survey, "h3:8001", VIEW("3", LEADER, "", UP("3", "c")), NULL, NULL);
+    for (size_t node = 0; node < 3; node++) survey.nodes[node].commit = copy(cases[i].commits[node]);
+    health_judge(&survey, &health);
+    bytes_append(&health.notes, "", 1);
+    assert_string_equal((const char *)health.notes.data, cases[i].notes);
+    health_close(&health);
+    survey_close(&survey);
+  }
+}
+
 UNIT(status_text) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(all_is_well),
-      cmocka_unit_test(two_that_do_not_answer),
-      cmocka_unit_test(one_without_memory),
-      cmocka_unit_test(a_follower_vouches_for_the_leader),
-      cmocka_unit_test(an_election),
-      cmocka_unit_test(another_cluster_at_a_members_address),
-      cmocka_unit_test(nobody_answers),
-      cmocka_unit_test(options_that_differ),
-      cmocka_unit_test(nodes_that_nobody_stopped),
+      cmocka_unit_test(all_is_well),          cmocka_unit_test(two_that_do_not_answer),
+      cmocka_unit_test(one_without_memory),   cmocka_unit_test(a_follower_vouches_for_the_leader),
+      cmocka_unit_test(an_election),          cmocka_unit_test(another_cluster_at_a_members_address),
+      cmocka_unit_test(nobody_answers),       cmocka_unit_test(options_that_differ),
+      cmocka_unit_test(versions_that_differ), cmocka_unit_test(nodes_that_nobody_stopped),
       cmocka_unit_test(who_may_do_what),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

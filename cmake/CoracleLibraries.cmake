@@ -1,0 +1,57 @@
+# Finds libraries, and notes all that are missing, so that one message can name them together.
+#
+#     coracle_find_library(libuv 1.44 libuv1-dev)   makes PkgConfig::libuv, or notes it with its Debian package
+#     coracle_note_missing(pytest python3-pytest)   notes anything else
+#     coracle_missing_text(text "The program")      the message; empty if nothing is missing
+
+macro(coracle_note_missing name package)
+  list(APPEND coracle_missing_names "${name}")
+  list(APPEND coracle_missing_packages ${package})
+endmacro()
+
+macro(coracle_find_library name version package)
+  if(PKG_CONFIG_FOUND)
+    pkg_check_modules(${name} QUIET IMPORTED_TARGET ${name}>=${version})
+  endif()
+  if(NOT ${name}_FOUND)
+    coracle_note_missing("${name} ${version} or later" ${package})
+  endif()
+endmacro()
+
+function(coracle_missing_text variable subject)
+  set(${variable} "" PARENT_SCOPE)
+  if(coracle_missing_names)
+    list(REMOVE_DUPLICATES coracle_missing_packages)
+    list(JOIN coracle_missing_names ", " names)
+    list(JOIN coracle_missing_packages " " packages)
+    # CMake wraps the lines of a message, except those that are indented.
+    set(${variable} "${subject} cannot be built without: ${names}.\nOn Debian, install them and run cmake again:
+  sudo apt-get install ${packages}\n" PARENT_SCOPE)
+  endif()
+endfunction()
+
+find_package(PkgConfig QUIET)
+if(NOT PKG_CONFIG_FOUND)
+  coracle_note_missing("pkg-config (which finds the libraries)" pkg-config)
+endif()
+coracle_find_library(libuv 1.44 libuv1-dev)
+coracle_find_library(jansson 2.14 libjansson-dev)
+coracle_find_library(libsodium 1.0.18 libsodium-dev)
+coracle_find_library(libxxhash 0.8 libxxhash-dev)
+coracle_find_library(libutf8proc 2.5 libutf8proc-dev)
+coracle_find_library(libssl 3.0 libssl-dev) # for its headers; the program loads it when it needs it
+
+find_package(Llhttp 8.1 QUIET)
+if(NOT Llhttp_FOUND)
+  cmake_host_system_information(RESULT release QUERY DISTRIB_VERSION_CODENAME)
+  if(release STREQUAL bookworm)
+    coracle_note_missing("llhttp 8.1 or later" node-llhttp)
+  else()
+    coracle_note_missing("llhttp 8.1 or later" libllhttp-dev)
+  endif()
+endif()
+
+coracle_missing_text(missing "The program")
+if(missing)
+  message(FATAL_ERROR "${missing}")
+endif()
