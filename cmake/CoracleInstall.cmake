@@ -12,8 +12,19 @@ set(config_folder ${CMAKE_INSTALL_LIBDIR}/cmake/CoracleRaft)
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME library)
 
-install(FILES README.md CHANGELOG.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
-install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
+# After `sudo make install` the manifest belongs to root. The owner of the build folder can remove it, but not write it.
+if(PROJECT_IS_TOP_LEVEL)
+  install(CODE "file(GLOB manifests \"${PROJECT_BINARY_DIR}/install_manifest*.txt\")
+    file(REMOVE \"${PROJECT_BINARY_DIR}/install_manifest.txt\" \${manifests})" ALL_COMPONENTS)
+endif()
+
+# Only listed files are installed: the manual's steps leave secrets beside them, such as docs/containers/.env.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS packaging/docs.txt)
+file(STRINGS packaging/docs.txt docs)
+foreach(file README.md CHANGELOG.md LICENSE ${docs})
+  get_filename_component(folder ${CMAKE_INSTALL_DOCDIR}/${file} DIRECTORY)
+  install(FILES ${file} DESTINATION ${folder} COMPONENT program)
+endforeach()
 
 if(CORACLE_PROGRAM)
   install(TARGETS coracle RUNTIME COMPONENT program)
@@ -36,7 +47,7 @@ install(EXPORT CoracleRaftTargets NAMESPACE CoracleRaft:: DESTINATION ${config_f
 configure_package_config_file(cmake/CoracleRaftConfig.cmake.in CoracleRaftConfig.cmake
   INSTALL_DESTINATION ${config_folder}
   NO_SET_AND_CHECK_MACRO)
-write_basic_package_version_file(CoracleRaftConfigVersion.cmake COMPATIBILITY SameMinorVersion)
+write_basic_package_version_file(CoracleRaftConfigVersion.cmake COMPATIBILITY SameMajorVersion)
 install(FILES
   ${PROJECT_BINARY_DIR}/CoracleRaftConfig.cmake ${PROJECT_BINARY_DIR}/CoracleRaftConfigVersion.cmake
   DESTINATION ${config_folder})

@@ -4,7 +4,7 @@
 
 set(CPACK_PACKAGE_NAME coracle)
 set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
-set(CPACK_PACKAGE_CONTACT "The Coracle authors <coracle@localhost>")
+set(CPACK_PACKAGE_CONTACT "The Coracle authors <authors@coracle.invalid>" CACHE STRING "The maintainer of the package")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "replicated store of JSON documents, behind plain HTTP")
 set(CPACK_PACKAGE_DESCRIPTION "Coracle keeps JSON documents on several hosts, or on one. Each node is one small
 process; they agree by Raft, and clients talk plain HTTP to any of them. Writes
@@ -39,5 +39,8 @@ if(TARGET llhttp AND EXISTS /usr/share/doc/node-llhttp/copyright)
   list(APPEND CPACK_CORACLE_LICENSES /usr/share/doc/node-llhttp/copyright)
 endif()
 set(CPACK_PRE_BUILD_SCRIPTS ${PROJECT_SOURCE_DIR}/cmake/DebianFiles.cmake)
+
+# The target package_source packs the whole folder, except for these.
+set(CPACK_SOURCE_IGNORE_FILES "/[.]git/" "/build/" "/[.]env$" "[.](key|token)$")
 
 include(CPack)

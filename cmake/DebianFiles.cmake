@@ -3,7 +3,14 @@
 file(GLOB_RECURSE pages ${CPACK_TEMPORARY_INSTALL_DIRECTORY}/*/usr/share/man/*.1)
 file(GLOB docs ${CPACK_TEMPORARY_INSTALL_DIRECTORY}/*/usr/share/doc/coracle)
 
-file(RENAME ${docs}/CHANGELOG.md ${docs}/changelog)
+# Debian's tools parse this file, so it has their format. The changes themselves stay in CHANGELOG.md.
+string(TIMESTAMP date "%a, %d %b %Y %H:%M:%S +0000" UTC) # or that of SOURCE_DATE_EPOCH
+file(WRITE ${docs}/changelog "coracle (${CPACK_PACKAGE_VERSION}) unstable; urgency=medium
+
+  * Version ${CPACK_PACKAGE_VERSION}. CHANGELOG.md lists the changes.
+
+ -- ${CPACK_PACKAGE_CONTACT}  ${date}
+")
 execute_process(COMMAND gzip -9nf ${pages} ${docs}/changelog COMMAND_ERROR_IS_FATAL ANY)
 
 file(REMOVE ${docs}/LICENSE)

@@ -1,7 +1,7 @@
 # Three nodes on one host, each with a volume of its own, as ports 8001, 8002 and 8003 of that host:
 #
 #     docker build -t coracle -f docs/containers/Containerfile .
-#     echo "CORACLE_SECRET=$(docker run --rm coracle coracle secret generate)" > docs/containers/.env
+#     (umask 077; echo "CORACLE_SECRET=$(docker run --rm coracle coracle secret generate)" > docs/containers/.env)
 #     docker compose -f docs/containers/compose.yaml up --detach
 #     curl http://127.0.0.1:8001/v1/cluster
 #
@@ -32,22 +32,22 @@ services:
     <<: *node
     environment: {<<: *environment, CORACLE_NAME: a, CORACLE_ELECTION: "a:8000", CORACLE_ADVERTISE: "a:8001"}
     ports: ["127.0.0.1:8001:8001"]
-    volumes: ["a:/var/lib/coracle"]
+    volumes: ["data-a:/var/lib/coracle"]
   b:
     <<: *node
     environment: {<<: *environment, CORACLE_NAME: b, CORACLE_ELECTION: "b:8000", CORACLE_ADVERTISE: "b:8001"}
     ports: ["127.0.0.1:8002:8001"]
-    volumes: ["b:/var/lib/coracle"]
+    volumes: ["data-b:/var/lib/coracle"]
   c:
     <<: *node
     environment: {<<: *environment, CORACLE_NAME: c, CORACLE_ELECTION: "c:8000", CORACLE_ADVERTISE: "c:8001"}
     ports: ["127.0.0.1:8003:8001"]
-    volumes: ["c:/var/lib/coracle"]
+    volumes: ["data-c:/var/lib/coracle"]
 
-volumes:
-  a:
-  b:
-  c:
+volumes: # Compose would take a name of one letter for a Windows drive
+  data-a:
+  data-b:
+  data-c:
 
 secrets:
   coracle:

@@ -72,7 +72,7 @@ KINDS = {
 }  # fmt: skip
 SERVICE = {
     "image": TEXT, "restart": "no|always|on-failure|unless-stopped", "stop_grace_period": "[0-9]+s", "secrets": [NAME],
-    "environment": {str: TEXT}, "ports": [r"[\d.]+:\d+:\d+"], "volumes": [f"{NAME}:/.+"],
+    "environment": {str: TEXT}, "ports": [r"[\d.]+:\d+:\d+"], "volumes": [f"[a-z]{NAME}:/.+"],
 }  # fmt: skip
 COMPOSE = {"services": {str: SERVICE}, "volumes": {str: None}, "secrets": {str: {"environment": r"\w+"}}}
 
