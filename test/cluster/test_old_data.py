@@ -6,12 +6,20 @@ import tarfile
 from pathlib import Path
 
 import pytest
-from client import document_path
-from documents import documents
+from client import document_path, wait_until
+from documents import documents, wait_same
 from node import BINARY
-from old_data.make import TOKEN, send
+from old_data.make import MANAGER, TOKEN, send, tls_options
 
 FOLDER = Path(__file__).parent / "old_data"
+
+
+def unpack(name, folder):
+    """Returns what was noted of the data then, and its documents as documents() gives them."""
+    with tarfile.open(FOLDER / f"{name}.tar.xz") as archive:
+        archive.extractall(folder)
+    then = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
+    return then, {(d["collection"], d["id"]): (d["body"].encode(), d["etag"]) for d in then["documents"]}
 
 
 def inspect(node):
@@ -39,10 +47,7 @@ def test_a_directory_of_an_older_version(make_cluster, name):
     node goes on writing, and finds all of it again at its next start."""
     cluster = make_cluster(1)
     (node,) = cluster.nodes
-    with tarfile.open(FOLDER / f"{name}.tar.xz") as archive:
-        archive.extractall(node.data_dir)
-    then = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
-    expected = {(d["collection"], d["id"]): (d["body"].encode(), d["etag"]) for d in then["documents"]}
+    then, expected = unpack(name, node.data_dir)
 
     found = inspect(node)
     if name != "log":
@@ -70,3 +75,26 @@ def test_a_directory_of_an_older_version(make_cluster, name):
     cluster.wait_formed()
     assert documents(node) == expected
     check_keys(node, then["keyed"])
+
+
+def test_a_closed_cluster_with_certificates(make_cluster, tmp_path):
+    """Goal: three directories are the same cluster again, still closed, with its tokens, index and documents."""
+    cluster = make_cluster(3, tls_options(tmp_path))
+    then, expected = unpack("closed", tmp_path / "old")
+    for node in cluster.nodes:
+        (tmp_path / "old" / node.name).rename(node.data_dir)
+        inspect(node)
+    cluster.start()
+
+    def status(node, path, token):
+        return node.get(f"/v1/collections/{path}", headers={"Authorization": f"Bearer {token}"}).status
+
+    for node in cluster.nodes:
+        wait_until(f"{node} serves", lambda node=node: status(node, "items/indexes/changed", TOKEN) == 200)
+        assert status(node, "imported", TOKEN) == 403 and node.get("/v1/collections/items").status == 401
+    opening = ("PUT", "/v1/tokens/anyone", '{"may": "manage"}', {"Authorization": f"Bearer {MANAGER}"})
+    wait_until("it is open", lambda: cluster.nodes[0].request(*opening).status == 200)
+    wait_until("all know that", lambda: all(node.get("/v1/cluster").status == 200 for node in cluster.nodes))
+    leader, _ = cluster.wait_formed()
+    assert wait_same(cluster.nodes) == expected
+    check_keys(leader, then["keyed"])

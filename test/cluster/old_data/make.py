@@ -12,6 +12,10 @@ Writes to this folder, of a node that was alone:
     expiring   of 69435ae: likewise, with documents that expire in ten years: the image is of version 4
     tokens     of the first version with tokens: likewise, with two names: the image is of version 5
 
+and of three nodes with certificates, each in a folder of its name:
+
+    closed     of e6aa1d38: all of the above, and requests without a token may do nothing
+
 A node of 69435ae that wrote snapshots under load left members_lost.tar.xz behind: see test_lost_members.py.
 
 NAME.tar.xz is the directory; NAME.json has each document with its bytes and ETag, and each write with an idempotency
@@ -26,15 +30,17 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 
-from client import JSON, Answer, document_path, wait_until  # noqa: E402
+from certificates import Authority  # noqa: E402
+from client import JSON, LOOPBACK, Answer, document_path, wait_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from documents import documents  # noqa: E402
+from documents import documents, wait_same  # noqa: E402
 from node import Node  # noqa: E402
 
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
-OPTIONS["tokens"] = SMALL_LOG
+OPTIONS["tokens"] = OPTIONS["closed"] = SMALL_LOG
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
+MANAGER = "made-elsewhere-to-manage-the-old-data"
 TEN_YEARS_S = 315_360_000
 FILLER = "x" * 400  # of documents that make the log long enough for a snapshot
 NDJSON = {"Content-Type": "application/x-ndjson"}
@@ -114,33 +120,43 @@ def write_until_snapshot(node: Node) -> None:
     wait_until("a snapshot", attempt)
 
 
+def tls_options(folder: Path) -> list[str]:
+    certificate, key = Authority(folder).certify(LOOPBACK)
+    return ["--tls-cert", certificate, "--tls-key", key]
+
+
 def make(name: str, folder: Path) -> None:
-    cluster = Cluster(folder, 1, OPTIONS[name])
-    (node,) = cluster.start().nodes
-    cluster.wait_formed()
+    is_closed = name == "closed"
+    cluster = Cluster(folder, 3 if is_closed else 1, OPTIONS[name] + (tls_options(folder) if is_closed else []))
+    node, _ = cluster.start().wait_formed()
     keyed = fill(node, "first")
-    if name == "indexes":
+    if name in ("indexes", "closed"):
         assert node.request("PUT", "/v1/collections/items/indexes/changed").status == 201
-    if name == "expiring":
+    if name in ("expiring", "closed"):
         for i in range(3):
             assert node.request("PUT", f"/v1/collections/sessions/{i}?expires_in={TEN_YEARS_S}", "{}").status == 201
-    if name == "tokens":
-        for entry in ({"name": "shop", "collections": ["items"], "token": TOKEN}, {"name": "other"}):
+    if name in ("tokens", "closed"):
+        other = {"may": "manage", "token": MANAGER} if is_closed else {}
+        for entry in ({"name": "shop", "collections": ["items"], "token": TOKEN}, {"name": "other", **other}):
             assert node.request("POST", "/v1/tokens", json.dumps({"may": "write", **entry})).status == 201
     if OPTIONS[name] == SMALL_LOG:
         write_until_snapshot(node)
-        node.stop()
-        node.options = [o for o in node.options if o not in OPTIONS[name]]  # the log goes on from here
-        node.start()
-        cluster.wait_formed()
+        for each in cluster.nodes:
+            each.stop()
+            each.options = [o for o in each.options if o not in OPTIONS[name]]  # the log goes on from here
+        node, _ = cluster.start().wait_formed()
         keyed += fill(node, "second")
+    wait_same(cluster.nodes)
     found: list[dict[str, object]] = [
         {"collection": collection, "id": document_id, "body": body.decode(), "etag": etag}
         for (collection, document_id), (body, etag) in documents(node).items()
     ]
-    assert node.stop() == 0
+    if is_closed:
+        assert node.request("PUT", "/v1/tokens/anyone", '{"may": "nothing"}').status == 200
+    assert cluster.shut_down() == []
     with tarfile.open(HERE / f"{name}.tar.xz", "w:xz", preset=9) as archive:
-        archive.add(node.data_dir, ".", filter=without_owner)
+        for each in cluster.nodes:
+            archive.add(each.data_dir, each.name if is_closed else ".", filter=without_owner)
     parts = [f' "{part}": [\n{rows(of)}\n ]' for part, of in (("documents", found), ("keyed", keyed))]
     (HERE / f"{name}.json").write_text("{\n" + ",\n".join(parts) + "\n}\n", encoding="utf-8")
 
