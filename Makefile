@@ -6,21 +6,27 @@ ARGS ?=
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
-CTEST = ctest -j$$((2 * $(JOBS))) --output-on-failure --no-tests=error
+CTEST_OPTIONS = -j$$((3 * $(JOBS))) --output-on-failure --no-tests=error
+# The tests find only the programs that the set-up installs. `-C all` adds the long tests.
+CTEST_QUICK = python3 test/programs.py tests ctest $(CTEST_OPTIONS)
+CTEST = python3 test/programs.py all ctest $(CTEST_OPTIONS) -C all
 # ThreadSanitizer ends at once where the kernel spreads addresses wider than it knows. setarch forbids that, if it may.
 FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup setup-program demo build install package everything check test test-clients lint asan tsan jitter coverage mutants model fuzz torture torture-processes \
+.PHONY: help setup setup-all setup-program demo build install uninstall package everything check test test-all test-release \
+  test-asan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture torture-processes \
   torture-locks torture-once torture-power torture-sim bench bench-absence bench-abuse bench-backup bench-failover bench-export bench-lists bench-page bench-restart bench-rolling bench-snapshot bench-streams bench-tls bench-tokens bench-turns bench-units pictures format clean
 
 help:
 	@echo 'make demo            a cluster of three on this machine, shown around; ARGS=--once ends after the tour'
 	@echo 'make build           the program alone, $(CORACLE), and what cmake --install takes'
 	@echo 'make install         installs it: PREFIX=/usr/local, and DESTDIR for those who build packages'
+	@echo 'make uninstall       removes that again, with the same PREFIX; data and the secret stay'
 	@echo 'make package         a Debian package, $(BUILD)/package/coracle_*.deb'
 	@echo "make check           the unit tests of one room of src/, in seconds: ROOM=raft"
-	@echo 'make test            all tests, and the unit tests with sanitizers too'
+	@echo 'make test            every kind of test once, in a few minutes'
+	@echo 'make test-all        these and the long tests, the models, and a part under sanitizers'
 	@echo "make test-clients    other people's clients, test suites and oracles; nginx and Chromium"
 	@echo 'make lint            clang-tidy, shellcheck and flake8 over the files that are newer than they are here'
 	@echo 'make asan            all tests with the address and undefined-behaviour sanitizers'
@@ -59,9 +65,12 @@ help:
 	@echo 'Whatever builds installs missing Debian packages first: it asks on a terminal (not with YES=1);'
 	@echo 'SETUP=no leaves that out. BUILD=FOLDER builds elsewhere than in build/.'
 
-# The packages: for all that is here, and for the program alone.
+# The packages: for `make test`, for the other tests and the benchmarks, and for the program alone.
 setup:
 	@sh cmake/setup.sh tests
+
+setup-all: setup
+	@sh cmake/setup.sh all
 
 setup-program:
 	@sh cmake/setup.sh program
@@ -84,8 +93,15 @@ build: $(BUILD)/release/build.ninja
 	cmake --build $(BUILD)/release --target coracle coracle_raft coracle_manual
 
 PREFIX ?= /usr/local
-install: build
+# Under sudo the user who owns the checkout builds, so that root leaves no files that the next build cannot replace.
+AS_OWNER = $$(test "$$(id -u)" = 0 -a "$$SUDO_UID" = "$$(stat -c %u .)" && echo "sudo -E -u $$SUDO_USER")
+install: setup-program
+	@$(AS_OWNER) $(MAKE) --no-print-directory build
 	DESTDIR=$(DESTDIR) cmake --install $(BUILD)/release --prefix $(PREFIX)
+
+uninstall: setup-program
+	@$(AS_OWNER) $(MAKE) --no-print-directory build
+	DESTDIR=$(DESTDIR) sh cmake/uninstall.sh $(BUILD)/release $(PREFIX)
 
 # Its libraries are those of the Debian that it is built on.
 package: build
@@ -106,14 +122,24 @@ check: $(BUILD)/release/CTestTestfile.cmake
 	cmake --build $(BUILD)/release --target unit_$(ROOM)
 	$(BUILD)/release/test/unit/unit_$(ROOM)
 
-# The unit tests under the sanitizers come first: they take little time, and find what a release build hides. So does a
-# minute of what has threads.
-test: everything $(BUILD)/asan/CTestTestfile.cmake $(BUILD)/tsan/CTestTestfile.cmake
+test: everything
+	$(CTEST_QUICK) --test-dir $(BUILD)/release
+
+# One stage after the other, also after a failure.
+test-all: setup-all
+	@$(MAKE) --no-print-directory -j1 --keep-going test-release test-asan test-tsan
+
+test-release: everything | setup-all
+	$(CTEST) --test-dir $(BUILD)/release
+
+# The sanitizers find what a release build hides. These two parts take little time; `make asan` and `make tsan` run all.
+test-asan: $(BUILD)/asan/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/asan --target unit_tests
 	$(CTEST) --test-dir $(BUILD)/asan -L unit
+
+test-tsan: $(BUILD)/tsan/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/tsan --target thread_tests
 	$(FIXED_ADDRESSES) $(CTEST) --test-dir $(BUILD)/tsan -L threads
-	$(CTEST) --test-dir $(BUILD)/release
 
 # Packages come with npm the first time, and when their list has changed. Nothing of them is run in installing.
 NODE_MODULES = test/clients/node_modules/.package-lock.json
@@ -129,23 +155,23 @@ lint: everything
 	@sh cmake/setup.sh lint
 	test/lint/run.sh $(BUILD)/release
 
-asan: $(BUILD)/asan/CTestTestfile.cmake
+asan: $(BUILD)/asan/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/asan
 	$(CTEST) --test-dir $(BUILD)/asan
 
 # Left out is what measures time or memory, of which the sanitizer takes many times as much.
 TSAN_LEFT_OUT = torture|power|disk_calls|connections|export|hosts|memory|snapshots
-tsan: $(BUILD)/tsan/CTestTestfile.cmake
+tsan: $(BUILD)/tsan/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/tsan --target thread_tests coracle-linearize
 	$(FIXED_ADDRESSES) $(CTEST) --test-dir $(BUILD)/tsan -L 'threads|cluster' -E 'cluster_($(TSAN_LEFT_OUT))'
 
-jitter: $(BUILD)/jitter/CTestTestfile.cmake
+jitter: $(BUILD)/jitter/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/jitter --target coracle coracle-linearize
 	PYTHONPATH=$(abspath test/jitter) PYTEST_PLUGINS=pauses $(CTEST) --test-dir $(BUILD)/jitter -L cluster $(ARGS)
 
 # What the tests without processes leave untried of the rooms that decide what is lost.
 COVERED = --filter src/raft/ --filter src/join/
-coverage: $(BUILD)/coverage/CTestTestfile.cmake
+coverage: $(BUILD)/coverage/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/coverage --target unit_tests coracle-scenario coracle-sim
 	find $(BUILD)/coverage -name '*.gcda' -delete
 	$(CTEST) --test-dir $(BUILD)/coverage -L 'unit|scenario|sim'
@@ -156,7 +182,7 @@ mutants: setup
 	python3 -B test/mutants/run.py $(BUILD)/mutants $(ARGS)
 
 # What is ours and not Raft's, as models: every state of them.
-model: setup
+model: setup-all
 	@sh test/model/run.sh
 
 # What is found stays in $(BUILD)/fuzz/found; the corpus, in $(BUILD)/fuzz/corpus, is gone on with the next time.
@@ -203,48 +229,48 @@ torture-power: everything
 torture-sim: everything
 	$(BUILD)/release/coracle-sim --minutes $(MINUTES) --jobs $(JOBS)
 
-bench: $(BUILD)/release/CTestTestfile.cmake
+bench: $(BUILD)/release/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/release --target coracle coracle-ceiling
 	python3 -B test/bench/compare.py $(CORACLE) $(BUILD)/release/coracle-ceiling $(ARGS)
 
-bench-abuse: build | setup
+bench-abuse: build | setup-all
 	python3 -B test/bench/abuse.py $(CORACLE) $(ARGS)
 
-bench-backup: build | setup
+bench-backup: build | setup-all
 	python3 -B test/bench/backup.py $(CORACLE) $(ARGS)
 
-bench-failover: build | setup
+bench-failover: build | setup-all
 	python3 test/bench/failover.py $(CORACLE) $(ARGS)
 
-bench-export: build | setup
+bench-export: build | setup-all
 	python3 -B test/bench/export.py $(CORACLE) $(ARGS)
 
-bench-lists: build | setup
+bench-lists: build | setup-all
 	python3 -B test/bench/lists.py $(CORACLE) $(ARGS)
 
 bench-page: everything $(NODE_MODULES)
 	test/clients/run.sh $(BUILD)/release page/first_view.js
 
-bench-restart: build | setup
+bench-restart: build | setup-all
 	python3 -B test/bench/restart.py $(CORACLE) $(ARGS)
 
-bench-absence: build | setup
+bench-absence: build | setup-all
 	PYTHONPATH=test/cluster /usr/bin/python3 -B test/bench/absence.py $(CORACLE) $(ARGS)
 
-bench-rolling: build | setup
+bench-rolling: build | setup-all
 	python3 -B test/bench/rolling.py $(CORACLE) $(ARGS)
 
-bench-streams: build | setup
+bench-streams: build | setup-all
 	python3 -B test/bench/streams.py $(CORACLE) $(ARGS)
 
 bench-snapshot: $(BUILD)/release/CTestTestfile.cmake
 	cmake --build $(BUILD)/release --target coracle-bench-snapshot
 	$(BUILD)/release/coracle-bench-snapshot $(ARGS)
 
-bench-tls: build | setup
+bench-tls: build | setup-all
 	/usr/bin/python3 -B test/bench/tls.py $(CORACLE) $(ARGS)
 
-bench-tokens: build | setup
+bench-tokens: build | setup-all
 	python3 -B test/bench/tokens.py $(CORACLE) $(ARGS)
 
 bench-turns: $(BUILD)/release/CTestTestfile.cmake

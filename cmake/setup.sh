@@ -2,12 +2,15 @@
 # Installs the Debian packages that are missing:
 #
 #     setup.sh program    to build the program, and to try it out
-#     setup.sh tests      that, and what the tests, benchmarks and models need
+#     setup.sh tests      that, and what `make test` needs
+#     setup.sh all        that, and what `make test-all`, the benchmarks and the models need
 #     setup.sh package    what `make package` needs beside
 #     setup.sh debian     what makes minimal systems, to try that package on
 #     setup.sh lint       the linters
 #     setup.sh clients    for `make test-clients`; content with any Node.js that is new enough
 #     setup.sh old        for the older version that `make test-clients` builds
+#
+# With --list behind that word it only prints the packages, a line for each need.
 #
 # Prints what is missing, asks first on a terminal (not with YES=1), and installs it with apt-get, through sudo where
 # the user is not root. Says nothing and takes no time when nothing is missing. On a system without apt it prints
@@ -31,6 +34,8 @@ libssl-dev
 curl
 '
 tests='
+make
+git
 libcmocka-dev
 python3
 python3-pytest
@@ -39,13 +44,18 @@ python3-cryptography
 python3-yaml
 groff-base
 jq
-gcovr
-spin
+openssl
 iproute2
 nftables
 btrfs-progs
 e2fsprogs
 strace
+'
+all='
+g++
+gcovr
+spin
+systemd
 wrk
 slowhttptest
 '
@@ -55,7 +65,9 @@ dpkg-dev
 '
 debian=$package'
 debootstrap
+git
 iproute2
+lintian
 '
 lint='
 git
@@ -64,6 +76,7 @@ shellcheck
 flake8
 '
 clients='
+openssl
 nginx
 chromium
 libnss3-tools
@@ -84,6 +97,7 @@ what=${1:-}
 case $what in
 program) needs=$program ;;
 tests) needs=$program$tests ;;
+all) needs=$program$tests$all ;;
 package) needs=$package ;;
 debian) needs=$debian ;;
 lint) needs=$lint ;;
@@ -95,10 +109,15 @@ clients)
   ;;
 old) needs=$old ;;
 *)
-  echo "usage: setup.sh program | tests | package | debian | lint | clients | old" >&2
+  echo "usage: setup.sh program | tests | all | package | debian | lint | clients | old" >&2
   exit 2
   ;;
 esac
+
+if [ "${2:-}" = --list ]; then
+  echo "$needs"
+  exit 0
+fi
 
 if [ "${SETUP:-}" = no ]; then
   exit 0

@@ -2,50 +2,94 @@
 # what reads the disk), sim (whole nodes in a simulated world), library (the consensus core as others embed it),
 # house (the shape of the tree), model (models of the joining, with Spin), cluster (real processes, pytest).
 
-# The first Python that can import pytest, PyNaCl and cryptography: the system's, which the set-up installs them for,
-# before any other.
+# The first Python that can import pytest, PyNaCl, cryptography and PyYAML: the system's, which the set-up installs them
+# for, before any other.
 if(NOT CORACLE_PYTHON)
   set(folders $ENV{PATH})
   string(REPLACE ":" ";" folders "${folders}")
   foreach(folder /usr/bin ${folders})
     if(EXISTS ${folder}/python3)
-      execute_process(COMMAND ${folder}/python3 -c "import pytest, nacl.bindings, cryptography"
+      execute_process(COMMAND ${folder}/python3 -c "import pytest, nacl.bindings, cryptography, yaml"
         RESULT_VARIABLE result OUTPUT_QUIET ERROR_QUIET)
       if(result EQUAL 0)
-        set(CORACLE_PYTHON ${folder}/python3 CACHE FILEPATH "A Python 3 that can import pytest, PyNaCl and cryptography")
+        set(CORACLE_PYTHON ${folder}/python3 CACHE FILEPATH "A Python 3 with the modules that the tests use")
         break()
       endif()
     endif()
   endforeach()
 endif()
 if(NOT CORACLE_PYTHON)
-  message(FATAL_ERROR "No python3 can import pytest, nacl and cryptography (Debian: python3-pytest, python3-nacl, "
-    "python3-cryptography). Install them, or configure with -DBUILD_TESTING=OFF.")
+  coracle_note_missing("a python3 with pytest, PyNaCl, cryptography and PyYAML"
+    "python3-pytest;python3-nacl;python3-cryptography;python3-yaml")
+endif()
+coracle_find_library(cmocka 1.1.5 libcmocka-dev)
+coracle_find_library(libcrypto 3.0 libssl-dev) # makes certificates for tests
+
+# The program is built all the same. Ctest then has one test, which fails with what is missing.
+coracle_missing_text(missing "The tests")
+if(missing)
+  message(STATUS "${missing}")
+  file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/missing.txt "\n${missing}")
+  add_test(NAME tests_are_built COMMAND ${CMAKE_COMMAND} -E false)
+  file(WRITE ${PROJECT_BINARY_DIR}/CTestCustom.cmake
+    "set(CTEST_CUSTOM_POST_TEST [[\"${CMAKE_COMMAND}\" -E cat test/missing.txt]])\n")
+  return()
 endif()
 message(STATUS "Tests run with ${CORACLE_PYTHON}")
+file(WRITE ${PROJECT_BINARY_DIR}/CTestCustom.cmake
+  "set(CTEST_CUSTOM_POST_TEST [[\"${CORACLE_PYTHON}\" \"${CMAKE_CURRENT_SOURCE_DIR}/skipped.py\" .]])\n")
 
-# These have the label "threads" too: `make test` runs them under ThreadSanitizer, for a minute. `make tsan` runs all
+# These have the label "threads" too: `make test-all` runs them under ThreadSanitizer, for a minute. `make tsan` runs all
 # tests with processes.
 set(CORACLE_THREAD_TESTS test_net_disk_thread test_net_serve test_cli_http_client test_cli_process
   cluster_threads cluster_documents cluster_status cluster_backup)
 
-# coracle_test(NAME name LABEL label COMMAND word...): a ctest entry. All tests are made with it, and so have one limit.
-# It ends those that hang, and judges none: no test takes a tenth of it, on a slow machine that others use too.
+# coracle_test(NAME name LABEL label [LONG] COMMAND word...): a ctest entry. All tests are made with it, and so have one
+# limit. It ends those that hang, and judges none: no test takes a tenth of it, on a slow machine that others use too.
+# A LONG test runs only with `ctest -C all`, and has the label "long" too. A test that exits with 77 was skipped.
 set(CORACLE_TEST_SECONDS_MAX 900)
 function(coracle_test)
-  cmake_parse_arguments(PARSE_ARGV 0 arg "" "NAME;LABEL" "COMMAND")
+  cmake_parse_arguments(PARSE_ARGV 0 arg "LONG" "NAME;LABEL" "COMMAND")
   if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_LABEL OR NOT arg_COMMAND)
-    message(FATAL_ERROR "coracle_test(NAME name LABEL label COMMAND word...)")
+    message(FATAL_ERROR "coracle_test(NAME name LABEL label [LONG] COMMAND word...)")
   endif()
-  add_test(NAME ${arg_NAME} COMMAND ${arg_COMMAND})
-  if(arg_NAME IN_LIST CORACLE_THREAD_TESTS)
+  if(arg_LONG)
+    set(configurations CONFIGURATIONS all)
+    list(APPEND arg_LABEL long)
+  endif()
+  add_test(NAME ${arg_NAME} ${configurations} COMMAND ${arg_COMMAND})
+  string(REGEX REPLACE "_long$" "" name ${arg_NAME})
+  if(name IN_LIST CORACLE_THREAD_TESTS)
     list(APPEND arg_LABEL threads)
   endif()
-  set_tests_properties(${arg_NAME} PROPERTIES LABELS "${arg_LABEL}" TIMEOUT ${CORACLE_TEST_SECONDS_MAX})
+  set_tests_properties(${arg_NAME} PROPERTIES
+    LABELS "${arg_LABEL}" TIMEOUT ${CORACLE_TEST_SECONDS_MAX} SKIP_RETURN_CODE 77)
 endfunction()
 
-pkg_check_modules(cmocka REQUIRED IMPORTED_TARGET cmocka>=1.1.5)
-pkg_check_modules(libcrypto REQUIRED IMPORTED_TARGET libcrypto>=3.0) # makes certificates for tests
+# coracle_pytest(NAME LABEL FILE [VARIABLE=VALUE...]): the entry NAME for the file's cases, and NAME_long for those that
+# are marked long. A file can mark all its cases, with a line `pytestmark = ...`.
+function(coracle_pytest name label file)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+  file(READ ${file} text)
+  set(names ${name})
+  if(text MATCHES "\npytestmark = [^\n]*pytest\\.mark\\.long")
+    set(names ${name}_long)
+  elseif(text MATCHES "pytest\\.mark\\.long")
+    list(APPEND names ${name}_long)
+  endif()
+  foreach(entry ${names})
+    set(command ${CORACLE_PYTHON} ${PROJECT_SOURCE_DIR}/test/run_pytest.py ${CMAKE_CURRENT_SOURCE_DIR}/${file}
+      --basetemp=${CMAKE_CURRENT_BINARY_DIR}/${entry})
+    if(entry STREQUAL name)
+      coracle_test(NAME ${entry} LABEL ${label} COMMAND ${command} -m "not long")
+    else()
+      coracle_test(NAME ${entry} LABEL ${label} LONG COMMAND ${command} -m long)
+    endif()
+    set_tests_properties(${entry} PROPERTIES
+      ENVIRONMENT "CORACLE_BIN=$<TARGET_FILE:coracle>;PYTHONDONTWRITEBYTECODE=1;${ARGN}")
+  endforeach()
+endfunction()
+
 # Version 2 has new names for some assertions, which version 1 lacks.
 target_compile_definitions(PkgConfig::cmocka INTERFACE CMOCKA_DISABLE_DEPRECATION_WARNINGS)
 

@@ -15,69 +15,10 @@ source=$(cd "$here/../.." && pwd)
 build=$(cd "$1" && pwd)
 old_program=$(realpath "$2")
 folder=$build/debian
-mkdir -p "$folder"
-sh "$source/cmake/setup.sh" debian
-
-# From where this machine has its own packages, and by the same settings.
-mirror=$(apt-get indextargets --format "\$(REPO_URI)" "Origin: Debian" "Label: Debian" "Created-By: Packages" | head -n 1)
-settings=$(apt-config dump | grep -E '^Acquire::(https?|Check-[A-Za-z-]+)\b.* "[^"]+";$' || :)
+# shellcheck source=test/debian/systems.sh
+. "$source/test/debian/systems.sh"
 # shellcheck disable=SC1091
 own_release=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
-
-# enter NETWORK ROOT COMMAND...: with a /proc and terminals of its own, which go when the command has ended.
-enter() {
-  network=$1
-  root=$2
-  shift 2
-  # shellcheck disable=SC2016,SC2086 # for the inner shell; nothing or one word
-  unshare --mount --pid --fork $network \
-    sh -c 'ip link set lo up && mount -t proc proc "$0/proc" &&
-      mount -t devpts -o newinstance,ptmxmode=666 devpts "$0/dev/pts" && exec chroot "$0" "$@"' "$root" \
-    env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"
-}
-run_in() { enter "" "$@"; }
-# The same with a network that nobody else has: a node's ports are those of every user.
-run_alone_in() { enter --net "$@"; }
-
-# boot ROOT: with its own systemd, in namespaces and a control group of its own, until that powers off.
-boot() {
-  group=$(findmnt --noheadings --output TARGET --types cgroup2 | head -n 1)/coracle-$$
-  mkdir "$group"
-  # shellcheck disable=SC2016 # for the inner shells
-  timeout -k 5 300 sh -c 'echo $$ >"$0/cgroup.procs" && exec "$@"' "$group" \
-    unshare --cgroup --mount --pid --net --uts --ipc --fork sh -c '
-      set -e
-      ip link set lo up
-      mount --bind "$0" "$0"
-      cd "$0"
-      mount -t proc proc proc
-      mount -t sysfs -o ro sysfs sys
-      mount -t cgroup2 cgroup2 sys/fs/cgroup
-      mount -t tmpfs tmpfs run
-      mount -t devpts -o newinstance,ptmxmode=666 devpts dev/pts
-      mkdir -p before
-      pivot_root . before
-      cd /
-      umount -l /before
-      exec env -i container=other PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd' "$1" \
-    >"$folder/boot.log" 2>&1 || : # it is ended by a signal when it powers off
-  find "$group" -depth -type d -exec rmdir {} \;
-}
-
-# copy_system RELEASE ROOT: a minimal system, as if it had just been installed.
-copy_system() {
-  if [ ! -e "$folder/$1.complete" ]; then
-    rm -rf "${folder:?}/$1"
-    debootstrap --variant=minbase "$1" "$folder/$1" "$mirror" >"$folder/$1.log" 2>&1 || {
-      tail "$folder/$1.log" >&2
-      exit 1
-    }
-    echo "$settings" >"$folder/$1/etc/apt/apt.conf.d/90host"
-    touch "$folder/$1.complete"
-  fi
-  rm -rf "$2"
-  cp -a "$folder/$1" "$2"
-}
 
 # package_of RELEASE: makes $folder/RELEASE.deb.
 package_of() {
@@ -121,10 +62,10 @@ old_package() {
 for release in ${RELEASES:-bookworm trixie}; do
   echo "== The package on Debian, $release"
   package_of "$release"
+  lintian --suppress-tags-from-file "$here/lintian_accepted.txt" --fail-on error,warning --allow-root "$folder/$release.deb"
   old_package "$release"
   root=$folder/$release-test
   copy_system "$release" "$root"
-  cp /etc/resolv.conf "$root/etc/"
   mkdir "$root/packages"
   cp "$folder/$release.deb" "$root/packages/new.deb"
   cp "$folder/$release-old.deb" "$root/packages/old.deb"
@@ -138,6 +79,10 @@ for release in ${RELEASES:-bookworm trixie}; do
   if [ ! -e "$root/packages/fine" ]; then
     cat "$folder/boot.log" "$root/packages/result" >&2
     exit 1
+  fi
+  if [ "$release" != bookworm ]; then # its docker-compose is of version 1, which has no secrets from variables
+    cp "$source/docs/containers/compose.yaml" "$here/compose.sh" "$root/packages/"
+    run_in "$root" sh /packages/compose.sh /packages/compose.yaml
   fi
   rm -rf "$root"
 done

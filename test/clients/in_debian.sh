@@ -185,6 +185,7 @@ use_service() {
   expect 201 PUT /v1/collections/boats/oar '{"name":"oar"}'
 
   before=$(pids)
+  quietly systemctl reload coracle
   quietly dpkg -i /packages/new.deb
   [ "$(pids | grep -cxF "$before")" = 0 ] || fail "the upgrade has not restarted all nodes"
   wait_for "the document is there after the upgrade" eval 'request GET /v1/collections/boats/oar | grep -q oar'

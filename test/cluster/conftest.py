@@ -35,7 +35,6 @@ _failed = pytest.StashKey()
 def pytest_configure(config):
     config.addinivalue_line("markers", "limit_s(seconds): how long the test may take before it is stopped")
     config.addinivalue_line("markers", "elections: leaders are lost, so followers wait no longer than by default")
-    config.addinivalue_line("markers", "long: left to `make test-all`")
     if not BINARY or not os.access(BINARY, os.X_OK):
         pytest.exit("set CORACLE_BIN to the coracle binary to test", returncode=2)
 

@@ -165,6 +165,7 @@ def lead(cluster, is_wanted):
 
 @needs_mounts
 @pytest.mark.parametrize("end", ["SIGKILL", "SIGTERM"])
+@pytest.mark.long
 def test_all_are_full(make_cluster, tmp_path, measured, end):
     """Goal: writes answer 507 and say why, reads go on, nothing is lost; it takes writes again as soon as there
     is room. The same when it is restarted while there is none."""
@@ -199,6 +200,7 @@ def test_all_are_full(make_cluster, tmp_path, measured, end):
 
 
 @needs_mounts
+@pytest.mark.long
 def test_a_follower_is_full(make_cluster, tmp_path, kind):
     """Goal: the others go on without it, under another leader too, whose term a btrfs has no room for; and it has
     everything when it has room again."""

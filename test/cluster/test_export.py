@@ -4,6 +4,7 @@ else notices."""
 import threading
 from pathlib import Path
 
+import pytest
 from client import DEADLINE_S, document_path, wait_until
 from lines import (
     NDJSON,
@@ -51,6 +52,7 @@ def test_there_and_back(stored_trio):
     assert b"".join(middle).startswith(export_lines(leader, "a", "after=009999&limit=100"))
 
 
+@pytest.mark.long
 def test_as_of_one_revision(trio):
     """Goal: an export that takes its time, while documents are replaced, created and deleted all the time, is exactly
     what the collection was at its Coracle-Revision."""
@@ -105,6 +107,7 @@ def test_as_of_one_revision(trio):
         assert headers["x-total-count"] == str(len(lines))
 
 
+@pytest.mark.long
 def test_slow_readers_and_those_that_go(trio):
     """Goal: thirty readers that take almost nothing cost the server little memory and nobody else anything; one more
     than there may be is told so; those that go in the middle make room; one that reads on gets all of it."""

@@ -138,6 +138,7 @@ def test_stop_and_wake_a_follower(trio):
     assert leader.about()["term"] == term
 
 
+@pytest.mark.long
 def test_short_stops_of_the_leader_lose_nothing(trio):
     """Goal: pauses around the election timeout, where a leader may or may not have been replaced, keep one
     leader per term and all acknowledged writes."""

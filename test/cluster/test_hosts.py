@@ -88,6 +88,7 @@ def test_a_minority_with_the_leader_is_cut_off(five, network):
 
 
 @pytest.mark.parametrize("protocol", ["udp", "tcp"])
+@pytest.mark.long
 def test_one_protocol_is_cut_and_healed(five, network, protocol):
     """Goal: a leader that a majority hears over one protocol only is replaced or goes on, but writes are
     accepted again in the end, and nothing acknowledged is lost."""
@@ -115,6 +116,7 @@ def answers_reads(node):
         return False
 
 
+@pytest.mark.long
 def test_a_host_loses_its_power(five, network, measured):
     """Goal: a follower that vanished without a word is taken in when it is back, also empty, though nothing is
     written and TCP notices nothing."""
@@ -136,6 +138,7 @@ def test_a_host_loses_its_power(five, network, measured):
     assert leader.logged(r"lost \w+: it fell silent")
 
 
+@pytest.mark.long
 def test_a_third_of_the_datagrams_is_lost(five, network, measured):
     """Goal: with 30 % loss of datagrams in every direction writes go on. (That nobody is elected for it, the unit
     tests of node/ show, which have a clock of their own.)"""
@@ -172,6 +175,7 @@ def kill_and_restart(five, network, dice):
     victim.start()
 
 
+@pytest.mark.long
 def test_what_clients_see_is_linearizable(five, network, tmp_path, measured):
     """Goal: every answer given during partitions and kills fits one order of all requests. Method: clients read
     and write through all nodes and record it; the checker looks for the order."""
@@ -203,6 +207,7 @@ def test_a_leader_that_nobody_reaches_hands_over(network, make_cluster, tmp_path
     network.heal()
 
 
+@pytest.mark.long
 def test_large_packets_are_lost(five, network):
     """Goal: who reads the log learns that, and how to find out; and not once a second. Nobody is said to have
     crashed."""

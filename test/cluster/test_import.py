@@ -31,6 +31,7 @@ MANY = 30_000
 LARGE = 100_000
 
 
+@pytest.mark.long
 def test_curl_imports_a_file(stored_trio, tmp_path, measured):
     """Goal: tens of thousands of lines in one request, over 100 Continue (curl waits for it, the file is large), each
     with its result in order and in little time; the documents are on every node, byte for byte."""
@@ -313,6 +314,7 @@ def check_not_tried_again(importer):
 
 
 @pytest.mark.parametrize("trouble", [kill, pause, leave_alone])
+@pytest.mark.long
 def test_the_lead_is_lost(make_cluster, trouble):
     """Goal: when the leader is killed, or stops for longer than an election takes, or loses both followers, in the
     middle of imports, every line that was answered 201 is there afterwards, on all nodes; a leader that lives on

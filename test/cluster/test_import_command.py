@@ -195,6 +195,7 @@ def test_at_a_terminal(shared_trio, tmp_path):
 
 
 @pytest.mark.elections
+@pytest.mark.long
 def test_the_leader_is_lost_and_the_user_stops(make_cluster, tmp_path):
     """Goal: documents without ids are stored once, though the leader is killed meanwhile, and though the user ends the
     import and goes on with the command that it tells."""

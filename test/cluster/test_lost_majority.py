@@ -85,6 +85,7 @@ def test_a_survivor_that_was_restarted_has_its_documents(make_cluster):
     assert survivor.get("/readyz").code == "no_leader"
 
 
+@pytest.mark.long
 def test_the_restarted_found_nothing_and_say_why(forgetful_trio, survivor_and_dead):
     """Goal: two fresh nodes are a majority of three, and yet must not found a second cluster beside the
     survivor's documents. They say what they wait for, in the log and to clients, for as long as it lasts;
@@ -138,6 +139,7 @@ def test_all_killed_and_restarted(forgetful_trio):
     assert sum("founded cluster" in n.log() for n in trio.nodes) == 1
 
 
+@pytest.mark.long
 def test_a_stopped_majority_comes_back(stored_trio):
     """Goal: a majority that only sleeps is not lost: when it wakes, the same cluster goes on with its
     documents."""

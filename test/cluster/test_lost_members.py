@@ -38,6 +38,7 @@ def test_one_that_was_written_so(make_cluster):
     assert len(documents(node)) == 39
 
 
+@pytest.mark.long
 def test_all_have_lost_their_members(make_cluster):
     """Goal: with a leader there, a node gets the list again and writes another snapshot. With none, each says what to
     do; `coracle recover` makes one of them the first of a new cluster, with every document, and others join that."""

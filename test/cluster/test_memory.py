@@ -117,6 +117,7 @@ def test_a_leader_short_of_memory_hands_over(make_cluster, tmp_path):
 
 
 @pytest.mark.parametrize("limit", ["--data=150000000", "--as=400000000"])
+@pytest.mark.long
 def test_limits_of_the_process_itself(make_cluster, limit):
     """Goal: under LimitDATA= or LimitAS= of systemd a node refuses documents before an allocation fails."""
     if b"san_init" in Path(BINARY).read_bytes():

@@ -440,6 +440,7 @@ def recover_killed_at(node, call, number):
 
 
 @pytest.mark.skipif(bool(strace.why_not()), reason=str(strace.why_not()))
+@pytest.mark.long
 def test_a_kill_at_any_step_leaves_one_or_the_other(left_alone):
     """Goal: whatever call it is killed in, the directory is sound, and holds what it held or what it is to hold;
     asked again, the recovery is finished, or says that it is."""

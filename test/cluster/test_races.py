@@ -67,6 +67,7 @@ def test_races(make_cluster, measured):
 
 
 @pytest.mark.limit_s(ROUND_LIMIT_S * RACES)
+@pytest.mark.long
 def test_races_with_the_winner_killed(make_cluster, measured):
     """Goal: one cluster in the end, every time, all three in it. Method: whoever holds the election address
     at a random moment of the first 300 ms (or is the first to hold it after that) is killed, and started

@@ -39,6 +39,7 @@ def check_voters(leader):
     "move, wait",
     [(same_place, "rejoined"), (same_place, "at once"), (new_port, "at once"), (new_port_and_name, "rejoined")],
 )
+@pytest.mark.long
 def test_restarts_of_a_follower(stored_trio, move, wait):
     """Goal: the cluster takes writes all the time, before every restart and after, and has three voters at
     the end. Method: SIGKILL and start, either when the node is a voter again or after a moment in which its
@@ -65,6 +66,7 @@ def test_restarts_of_a_follower(stored_trio, move, wait):
 
 
 @pytest.mark.parametrize("move", [same_place, new_port])
+@pytest.mark.long
 def test_restarts_of_whoever_leads(stored_trio, move):
     """Goal: the same with the leader: one killed after the other, each back as a follower before
     the next is killed, and nothing acknowledged lost."""

@@ -1,4 +1,4 @@
-"""A node's two threads: the loop, and the disk's. `make tsan` runs this under ThreadSanitizer, `make test` too."""
+"""A node's two threads: the loop, and the disk's. `make tsan` runs this under ThreadSanitizer, `make test-all` too."""
 
 import pytest
 from client import document_path

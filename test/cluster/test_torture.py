@@ -11,6 +11,8 @@ from torture import OPTIONS, torture
 ROUNDS = int(os.environ.get("CORACLE_TORTURE_ROUNDS", "8"))
 SEED = int(os.environ.get("CORACLE_TORTURE_SEED", "1"))
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.limit_s(120 + 20 * ROUNDS)
 @pytest.mark.parametrize("writes", ["redirect", "forward"])

@@ -8,12 +8,14 @@ import subprocess
 import threading
 import time
 
+import pytest
 from client import DEADLINE_S, wait_until
 from lines import NDJSON, ChunkedAnswer, check_created, chunk, collection_path, import_head, import_lines, make_lines
 
 LARGE = 64 << 20
 
 
+@pytest.mark.long
 def test_refused_in_the_middle_of_an_upload(trio, tmp_path):
     """Goal: a refusal reaches curl, which watches for it while it sends, and a library, which sends all of its body
     first; the body has 64 MiB and is sent without asking for leave."""
@@ -54,6 +56,7 @@ def test_refused_while_it_comes_slowly(trio):
     connection.close()
 
 
+@pytest.mark.long
 def test_a_node_that_stops(make_cluster):
     """Goal: with readers that read nothing, and imports that go on and on, a node ends all the
     same (and with status 0, which the fixture looks at); who is cut off sees that."""

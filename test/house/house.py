@@ -53,7 +53,8 @@ LIBRARIES = {
 }
 
 FILE_LINES_MAX = 1000  # a file that is longer has two subjects
-SKIPPED_FOLDERS = {"build", "__pycache__", "node_modules"}  # and hidden ones, but for SHOWN_FOLDERS
+SKIPPED_FOLDERS = {"build", "__pycache__", "node_modules", "CMakeFiles"}  # and hidden ones, but for SHOWN_FOLDERS
+SKIPPED_FILES = {".git", "CMakeCache.txt"}  # .git is a file in a work tree; a refused `cmake .` leaves its cache
 SHOWN_FOLDERS = {".ci"}
 SOURCE_SUFFIXES = {".c", ".h", ".in", ".py", ".sh", ".cmake"}
 INCLUDE = re.compile(r'\s*#\s*include\s*(?:"([^"]+)"|<([^>]+)>)')
@@ -100,7 +101,7 @@ def files_of(source):
             continue
         if path.is_dir() and not left_by_tools(path):
             yield from files_of(path)
-        elif path.is_file() and path.name != ".git":  # which it is in a work tree of git's
+        elif path.is_file() and path.name not in SKIPPED_FILES:
             yield path
 
 

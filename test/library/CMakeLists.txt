@@ -21,10 +21,16 @@ set(environment
   "EXAMPLES=$<TARGET_FILE:counter_static>:$<TARGET_FILE:counter_shared>"
   "LEDGERS=$<TARGET_FILE:ledger_static>:$<TARGET_FILE:ledger_shared>"
   "PYTHONDONTWRITEBYTECODE=1")
-foreach(test symbols header cplusplus in_tree ledger_crashes ledger_syncs install pkg_config find_package
-    add_subdirectory fetch_content alone)
-  coracle_test(NAME library_${test} LABEL library COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/library.py ${test})
-  set_tests_properties(library_${test} PROPERTIES SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
+function(library_test name) # LONG may follow
+  coracle_test(NAME library_${name} LABEL library ${ARGN}
+    COMMAND ${CORACLE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/library.py ${name})
+  set_tests_properties(library_${name} PROPERTIES ENVIRONMENT "${environment}")
+endfunction()
+foreach(name symbols header in_tree ledger_crashes ledger_syncs install pkg_config find_package add_subdirectory)
+  library_test(${name})
+endforeach()
+foreach(name cplusplus fetch_content alone)
+  library_test(${name} LONG)
 endforeach()
 set_tests_properties(library_install PROPERTIES FIXTURES_SETUP library_stage)
 set_tests_properties(library_pkg_config library_find_package PROPERTIES FIXTURES_REQUIRED library_stage)

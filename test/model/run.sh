@@ -22,6 +22,11 @@ all | quick) ;;
   ;;
 esac
 
+if ! command -v spin >/dev/null; then
+  echo "SKIPPED [1] not installed: spin"
+  exit 77
+fi
+
 here=$(cd "$(dirname "$0")" && pwd)
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -127,6 +127,7 @@ def test_another_prefix_and_a_second_time(tmp_path):
     assert (prefix / "etc/coracle/coracle.env").read_text() == "CORACLE_NAME=mine\n"
 
 
+@pytest.mark.long
 def test_systemd_takes_the_units(stage, tmp_path):
     """Goal: systemd knows every line of them, and finds little that they could still do."""
     if shutil.which("systemd-analyze") is None:

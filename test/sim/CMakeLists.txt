@@ -72,8 +72,9 @@ target_link_libraries(coracle-sim PRIVATE coracle_world coracle_linearize_check)
 coracle_compile(coracle-sim)
 set_target_properties(coracle-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
+coracle_test(NAME sim_first_seeds LABEL sim COMMAND coracle-sim --first 20 --jobs 1)
 # Every bug of test/mutants/ that the simulator finds, it finds within the first 200 seeds, but for one.
-coracle_test(NAME sim_seeds LABEL sim COMMAND coracle-sim --first 200 --jobs 2)
+coracle_test(NAME sim_seeds LABEL sim LONG COMMAND coracle-sim --first 200 --jobs 2)
 set_tests_properties(sim_seeds PROPERTIES PROCESSORS 2)
-coracle_test(NAME sim_same_seed_same_trace LABEL sim
+coracle_test(NAME sim_same_seed_same_trace LABEL sim LONG
   COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/same_seed.sh $<TARGET_FILE:coracle-sim>)

@@ -12,4 +12,11 @@
   int unit_##name(void);                                                                                     \
   int unit_##name(void)
 
+/* Skips a case, with a line that test/skipped.py reports. */
+#define SKIP(reason)                                                                                         \
+  do {                                                                                                       \
+    print_message("SKIPPED [1] %s\n", reason);                                                               \
+    skip();                                                                                                  \
+  } while (0)
+
 #endif

@@ -1,0 +1,50 @@
+#!/bin/sh
+# Runs the README's commands as a newcomer does, and prints how long each takes:
+#
+#     newcomer.sh BUILD RELEASE
+#
+# An ordinary user of a minimal Debian (bookworm or trixie) with git, make and sudo clones the last commit, and types
+# `make demo ARGS=--once` and `make test`. The user then installs the program, with sudo and without. The system is made
+# in BUILD/debian. Takes root, through sudo where one is not.
+set -eu
+
+if [ "$(id -u)" != 0 ]; then exec sudo "$0" "$@"; fi
+
+source=$(cd "$(dirname "$0")/../.." && pwd)
+mkdir -p "$1"
+folder=$(cd "$1" && pwd)/debian
+release=$2
+# shellcheck source=test/debian/systems.sh
+. "$source/test/debian/systems.sh"
+
+system=$folder/$release-newcomer
+copy_system "$release" "$system"
+git -c safe.directory="$source" -C "$source" bundle create --quiet "$system/srv/coracle.bundle" HEAD
+run_in "$system" sh -ec '
+  apt-get -qq update
+  apt-get -qq install --no-install-recommends git make sudo >/dev/null
+  chmod 644 /srv/coracle.bundle
+  useradd --create-home newcomer
+  echo "newcomer ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/newcomer'
+
+status=0
+times=
+# types COMMAND: the user types it in the clone, and answers yes. A failure does not keep the next command from running.
+types() {
+  begun=$(date +%s)
+  outcome=ok
+  run_in "$system" su --login newcomer --command "export YES=1 CORACLE_WERROR=ON; mkdir -p coracle && cd coracle && $1" \
+    </dev/null || { outcome=FAILED && status=1; }
+  times="$times
+$outcome after $(($(date +%s) - begun)) s: $1"
+}
+
+types 'git -c advice.detachedHead=false clone --quiet /srv/coracle.bundle .'
+types 'make demo ARGS=--once'
+types 'make test'
+types 'sudo make install >/dev/null && coracle version && sudo make uninstall >/dev/null && ! test -e /usr/local/bin/coracle'
+types 'make install PREFIX=~/.local >/dev/null && ~/.local/bin/coracle version'
+
+echo "== A newcomer on Debian, $release:$times"
+if [ $status = 0 ]; then rm -rf "$system"; fi
+exit $status

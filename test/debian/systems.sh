@@ -1,0 +1,72 @@
+# shellcheck shell=sh disable=SC2154
+# Minimal Debian systems in folders, for scripts that run as root. The script sets $source to the project's folder, and
+# $folder to where the systems are kept.
+
+mkdir -p "$folder"
+sh "$source/cmake/setup.sh" debian
+
+# From where this machine has its own packages, and by the same settings.
+mirror=$(apt-get indextargets --format "\$(REPO_URI)" "Origin: Debian" "Label: Debian" "Created-By: Packages" | head -n 1)
+settings=$(apt-config dump | grep -E '^Acquire::(https?|Check-[A-Za-z-]+)\b.* "[^"]+";$' || :)
+
+# For `sh -c` in a mount namespace of its own: makes the folder $0 the root, with a /proc and terminals of its own. A
+# chroot would not do, since it forbids user namespaces.
+# shellcheck disable=SC2016 # for that shell
+change_root='
+  set -e
+  mount --bind "$0" "$0"
+  cd "$0"
+  mount -t proc proc proc
+  mount -t sysfs -o ro sysfs sys
+  mount -t cgroup2 cgroup2 sys/fs/cgroup
+  mount -t tmpfs -o mode=755 tmpfs run
+  mount -t tmpfs tmpfs dev/shm
+  mount -t devpts -o newinstance,ptmxmode=666 devpts dev/pts
+  ip link set lo up
+  mkdir -p before
+  pivot_root . before
+  cd /
+  umount -l /before
+  exec "$@"'
+
+# enter NETWORK ROOT COMMAND...: what the command starts or mounts goes when it has ended.
+enter() {
+  network=$1
+  root=$2
+  shift 2
+  # shellcheck disable=SC2086 # nothing or one word
+  unshare --mount --pid --fork $network sh -c "$change_root" "$root" \
+    env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"
+}
+run_in() { enter "" "$@"; }
+# The same with a network that nobody else has: a node's ports are those of every user.
+run_alone_in() { enter --net "$@"; }
+
+# boot ROOT: with its own systemd, in namespaces and a control group of its own, until that powers off.
+boot() {
+  group=$(findmnt --noheadings --output TARGET --types cgroup2 | head -n 1)/coracle-$$
+  mkdir "$group"
+  # shellcheck disable=SC2016 # for the inner shell
+  timeout -k 5 300 sh -c 'echo $$ >"$0/cgroup.procs" && exec "$@"' "$group" \
+    unshare --cgroup --mount --pid --net --uts --ipc --fork sh -c "$change_root" "$1" \
+    env -i container=other PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd \
+    >"$folder/boot.log" 2>&1 || : # it is ended by a signal when it powers off
+  find "$group" -depth -type d -exec rmdir {} \;
+}
+
+# copy_system RELEASE ROOT: a minimal system, as if it had just been installed.
+copy_system() {
+  if [ ! -e "$folder/$1.complete" ]; then
+    rm -rf "${folder:?}/$1"
+    debootstrap --variant=minbase "$1" "$folder/$1" "$mirror" >"$folder/$1.log" 2>&1 || {
+      tail "$folder/$1.log" >&2
+      exit 1
+    }
+    echo "$settings" >"$folder/$1/etc/apt/apt.conf.d/90host"
+    touch "$folder/$1.complete"
+  fi
+  rm -rf "$2"
+  cp -a "$folder/$1" "$2"
+  cp /etc/resolv.conf "$2/etc/"
+  printf '127.0.0.1 localhost %s\n::1 localhost\n' "$(uname -n)" >"$2/etc/hosts"
+}

@@ -1,0 +1,158 @@
+"""Configuring, installing and the tests' own set-up, as a newcomer meets them. Method: the real tools run on a copy of
+the source, or with libraries hidden from pkg-config."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from test_packaging import SOURCE, run
+
+CMAKE, CTEST, BUILD = (os.environ[name] for name in ("CMAKE", "CTEST", "BUILD"))
+PARTS = ["CMakeLists.txt", "Makefile", "README.md", "CHANGELOG.md", "LICENSE", ".gitattributes", ".gitignore"]
+FOLDERS = ["cmake", "docs", "include", "packaging", "src"]
+AUTHOR = ["-c", "user.name=Test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"]
+
+
+@pytest.fixture
+def source(tmp_path):
+    """A copy of the source, without the tests and without git's folder."""
+    copy = tmp_path / "source"
+    for name in FOLDERS:
+        shutil.copytree(SOURCE / name, copy / name)
+    for name in PARTS:
+        shutil.copy(SOURCE / name, copy)
+    return copy
+
+
+def contents(folder):
+    return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def commit_all(folder):
+    run("git", "init", "--quiet", folder)
+    run("git", "-C", folder, "add", "--all")
+    run("git", "-C", folder, *AUTHOR, "commit", "--quiet", "--message", "All")
+    return run("git", "-C", folder, "rev-parse", "HEAD")[:8]
+
+
+def hiding(folder, *libraries):
+    """The environment in which pkg-config finds all libraries but these."""
+    folder.mkdir()
+    for place in run("pkg-config", "--variable=pc_path", "pkg-config").strip().split(":"):
+        for file in Path(place).glob("*.pc"):
+            if file.stem not in libraries:
+                shutil.copy(file, folder)
+    return {"PKG_CONFIG_LIBDIR": str(folder), "PKG_CONFIG_PATH": ""}
+
+
+# ---- Configuring
+
+
+@pytest.mark.parametrize("place", [".", "src", "../link"])
+def test_no_build_in_the_source(source, place):
+    """Goal: no file changes, and only CMake's own cache is new."""
+    (source.parent / "link").symlink_to(source)
+    before = contents(source)
+    assert "use a build folder" in " ".join(run(CMAKE, "-S", source, "-B", source / place, status=1).split())
+    after = {name: text for name, text in contents(source).items() if "CMakeCache" not in name}
+    assert {name: text for name, text in after.items() if "CMakeFiles" not in name} == before
+
+
+def test_all_missing_libraries_are_named(tmp_path):
+    environment = hiding(tmp_path / "libraries", "libuv", "libsodium", "libutf8proc")
+    printed = run(CMAKE, "-S", SOURCE, "-B", tmp_path / "build", status=1, **environment)
+    assert "sudo apt-get install libuv1-dev libsodium-dev libutf8proc-dev\n" in printed
+    assert "Failed" not in printed
+
+
+def test_without_what_the_tests_need(tmp_path):
+    """Goal: the program can be built, and ctest fails with what it lacks."""
+    environment = hiding(tmp_path / "libraries", "cmocka") | {"PYTHONPATH": str(tmp_path)}
+    (tmp_path / "pytest.py").write_text("raise ImportError")
+    run(CMAKE, "-S", SOURCE, "-B", tmp_path / "build", "-G", "Unix Makefiles", **environment)
+    assert "... coracle\n" in run(CMAKE, "--build", tmp_path / "build", "--target", "help")
+    printed = run(CTEST, "--test-dir", tmp_path / "build", status=8)
+    assert "apt-get install python3-pytest python3-nacl python3-cryptography python3-yaml libcmocka-dev\n" in printed
+
+
+def test_the_commit_is_known(source, tmp_path):
+    """Goal: a clone and an archive know their commit, a changed clone says so, and a mere copy names none."""
+
+    def commit_in(folder):
+        header = tmp_path / "commit.h"
+        run(CMAKE, f"-DSOURCE={folder}", f"-DOUTPUT={header}", "-P", folder / "cmake/CoracleCommit.cmake")
+        return header.read_text().split('"')[1]
+
+    if "$Format" not in (source / "cmake/CoracleCommit.cmake").read_text():
+        pytest.skip("the source is an archive, which has its commit already")
+    assert commit_in(source) == ""
+    commit = commit_all(source)
+    assert commit_in(source) == commit
+    run("git", "-C", source, "archive", "--output", tmp_path / "archive.tar", "HEAD", "cmake")
+    run("tar", "-C", tmp_path, "-xf", tmp_path / "archive.tar")
+    assert commit_in(tmp_path) == commit
+    (source / "README.md").write_text("changed")
+    assert commit_in(source) == f"{commit}-modified"
+
+
+# ---- Installing
+
+
+def test_secrets_stay_in_the_source(source, tmp_path):
+    """Goal: the secrets that the manual's steps make are neither committed nor installed, and all pages are."""
+    for name in ("docs/containers/.env", "docs/shop.token", "docs/proxies/db1.key"):
+        (source / name).write_text("secret")
+    commit_all(source)
+    pages = run("git", "-C", source, "ls-files", "docs").split()
+    (source / "docs/backup.ndjson").write_text("private")
+    run(CMAKE, "-S", source, "-B", tmp_path / "build", "-DCORACLE_PROGRAM=OFF")
+    run(CMAKE, "--install", tmp_path / "build", "--component", "program", "--prefix", tmp_path / "prefix", DESTDIR="")
+    installed = contents(tmp_path / "prefix/share/doc/coracle")
+    assert b"secret" not in installed.values()
+    assert set(installed) == {"README.md", "CHANGELOG.md", "LICENSE", *pages}, "packaging/docs.txt lists the pages"
+
+
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_uninstall(tmp_path, is_edited):
+    """Goal: all that was installed goes. Other programs' files, the secret and an edited configuration stay."""
+    prefix = tmp_path / "a prefix"
+    run(CMAKE, "--install", BUILD, "--prefix", prefix, DESTDIR="")
+    kept = ["bin/other", "etc/coracle/secret", *["etc/coracle/coracle.env"] * is_edited]
+    for name in kept:
+        (prefix / name).write_text("mine")
+    search = f"{Path(CMAKE).parent}:{os.environ['PATH']}"
+    run("sh", SOURCE / "cmake/uninstall.sh", BUILD, prefix, DESTDIR="", PATH=search)
+    left = {str(path.relative_to(prefix)) for path in prefix.rglob("*") if not path.is_dir() or "oracle" in path.name}
+    assert left == {*kept, "etc/coracle"}
+
+
+# ---- The tests' own set-up
+
+
+def test_skipped_cases_are_reported(tmp_path):
+    """Goal: a file that ran no case is skipped and not passed, and ctest's output has the reason. A missing program
+    fails the run, if the set-up should have installed it."""
+    (tmp_path / "test_none.py").write_text("import pytest\ndef test_it(): pytest.skip('not installed: oars')\n")
+    (tmp_path / "CTestTestfile.cmake").write_text(
+        f'add_test(none "{sys.executable}" -B "{SOURCE}/test/run_pytest.py" test_none.py)\n'
+        "set_tests_properties(none PROPERTIES SKIP_RETURN_CODE 77)\n"
+    )
+    shutil.copy(Path(BUILD, "CTestCustom.cmake"), tmp_path)
+    printed = run("env", "-u", "CORACLE_PROGRAMS", CTEST, "--test-dir", tmp_path)
+    assert "***Skipped" in printed and "1  not installed: oars: none\n" in printed
+    assert "does not install" in run(CTEST, "--test-dir", tmp_path, status=8, CORACLE_PROGRAMS="tests")
+
+
+@pytest.mark.skipif(shutil.which("dpkg-query") is None, reason="the system has no dpkg")
+def test_only_programs_of_the_setup_are_found():
+    """Goal: a program that is installed here is not found, if the list of packages does not bring it."""
+
+    def finds(packages, program):
+        command = [sys.executable, SOURCE / "test/programs.py", packages, "sh", "-c", f"command -v {program}"]
+        return subprocess.run(command, env=os.environ | {"SETUP": ""}, capture_output=True, check=False).returncode == 0
+
+    assert finds("tests", "jq") and finds("program", "awk")
+    assert not finds("program", "jq")

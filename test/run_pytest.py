@@ -1,0 +1,23 @@
+"""Runs pytest for ctest: run_pytest.py ARGUMENT...
+
+Pytest reports success when it has skipped every case. This exits with SKIPPED then, so that ctest says so.
+"""
+
+import sys
+
+import pytest
+
+SKIPPED = 77
+
+
+class Passes:
+    def __init__(self):
+        self.count = 0
+
+    def pytest_runtest_logreport(self, report):
+        self.count += report.when == "call" and report.passed
+
+
+passes = Passes()
+status = pytest.main(["-q", "-rfEs", "-p", "no:cacheprovider", *sys.argv[1:]], plugins=[passes])
+sys.exit(SKIPPED if status == pytest.ExitCode.OK and passes.count == 0 else status)

@@ -1,0 +1,42 @@
+"""Prints which cases a run of ctest has skipped, and why: skipped.py BUILD. Ctest runs this at its end.
+
+Under programs.py, a case that was skipped for a missing program fails the run, because the set-up should install it.
+"""
+
+import collections
+import os
+import re
+import sys
+from pathlib import Path
+
+TEST = re.compile(r"\d+/\d+ Test: (\S+)")
+# Pytest's line has a count, a place and the reason; the other tests write the same form.
+SKIPPED = re.compile(r"SKIPPED \[(\d+)\] (?:\S+\.py(?::\d+)?: )?(.*)")
+
+
+def skipped_cases(log):
+    """{reason: {test: number of cases}}"""
+    reasons = collections.defaultdict(collections.Counter)
+    for line in log.read_text(errors="replace").splitlines():
+        if match := TEST.fullmatch(line):
+            test = match[1]
+        elif match := SKIPPED.fullmatch(line):
+            reasons[match[2]][test] += int(match[1])
+    return reasons
+
+
+def main(build):
+    # Ctest gives the log its final name only after this has run.
+    log = max(Path(build, "Testing/Temporary").glob("LastTest.log*"), key=lambda path: path.stat().st_mtime_ns)
+    reasons = skipped_cases(log)
+    if reasons:
+        print(f"\nSkipped cases: {sum(sum(tests.values()) for tests in reasons.values())}")
+    for reason, tests in sorted(reasons.items()):
+        print(f"  {sum(tests.values()):3}  {reason}: {', '.join(sorted(tests))}")
+    missing = [reason for reason in reasons if reason.startswith("not installed")]
+    if missing and "CORACLE_PROGRAMS" in os.environ:
+        sys.exit(f"A test needs a program that cmake/setup.sh does not install; add its package. {'; '.join(missing)}")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])
