@@ -341,7 +341,7 @@ uint64_t handover_choose(struct node *node) {
   struct handover *h = &node->handover;
   struct coracle_raft_status status;
   const struct coracle_raft_peer_status *best = NULL;
-  bool best_can = false;
+  bool best_can = false, best_has_room = false;
   node_status(node, &status);
   h->is_own = h->is_under_way;
   h->is_under_way = false;
@@ -349,16 +349,19 @@ uint64_t handover_choose(struct node *node) {
   for (size_t i = 0; i < status.peers_n; i++) {
     const struct coracle_raft_peer_status *peer = &status.peers[i];
     if (!peer->voter || !peer->link || is_self(node, peer)) continue;
-    /* A voter that can take writes comes first, then the one with most of the log. Of two equal ones the last
-     * target comes second: it was tried in vain. */
-    const bool can = can_take_writes(node, peer);
+    /* A voter that can take writes comes first, then one with room, then the one with most of the log. Of two
+     * equal ones the last target comes second: it was tried in vain. */
+    const bool can = can_take_writes(node, peer),
+               has_room = peers_storage_of(node->peers, peer->id) == STORAGE_FINE;
     const bool is_better = best == NULL                 ? true
                            : can != best_can            ? can
+                           : has_room != best_has_room  ? has_room
                            : peer->match != best->match ? peer->match > best->match
                                                         : best->id == h->target;
     if (!is_better) continue;
     best = peer;
     best_can = can;
+    best_has_room = has_room;
   }
   if (best == NULL || (h->is_own && !best_can)) return 0;
   if (h->is_own) {

@@ -231,16 +231,15 @@ static void after_two_in_vain_it_stays(void **state) {
   world_free(w);
 }
 
-/* A person may have reasons of their own. */
+/* A hand-over that a person has asked for is not undone at once. */
 static void who_is_told_to_lead_does(void **state) {
   (void)state;
   struct world *w = formed(4, 3);
   const int leader = world_leader(w), full = (leader + 1) % 3;
   char body[32];
-  tell_full(w, full, true);
-  world_run(w, NEWS_MS);
   snprintf(body, sizeof body, "{\"name\":\"%c\"}", 'a' + full);
   assert_answer(w, leader, "POST", "/v1/cluster/leader", body, 200, NULL);
+  tell_full(w, full, true);
   assert_leads_on(w, full, APART_MS - 2 * NEWS_MS);
   world_free(w);
 }
