@@ -407,8 +407,8 @@ struct coracle_raft_options {
   uint32_t trailing_bytes;        /* of entries kept behind a snapshot; 0: 16 MiB */
   uint32_t chunk_bytes_max;       /* of an image in one message; 0: 256 KiB */
   uint32_t stall_timeout_ms; /* leader: its disk, or what a majority of the voters has, has not moved for so
-                                long with entries pending: it steps down, and rests for ten election timeouts;
-                                0: 5000 */
+                                long with entries pending: it steps down, and rests for ten election timeouts
+                                (a sole voter: until its disk is done); 0: 5000 */
 };
 
 /* Why a server last ceased to lead. */

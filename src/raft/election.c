@@ -155,6 +155,12 @@ void raft_election_timeout(struct coracle_raft *raft) {
 
 void raft_election_persisted(struct coracle_raft *raft) {
   if (raft->role == CORACLE_RAFT_CANDIDATE) count_votes(raft);
+  /* A rest leaves leading to others. A sole voter has none, so it leads again once its disk is done. */
+  const bool has_stalled = raft->role == CORACLE_RAFT_FOLLOWER && raft->resting_until_ms != 0;
+  if (has_stalled && raft->persisting_n == 0 && raft_is_voter(raft) && raft_quorum(raft) == 1) {
+    raft->resting_until_ms = 0;
+    raft_campaign(raft);
+  }
 }
 
 /* The no-op lets the new leader commit what its predecessors left (section 3.6.2, and 6.4 for reads). Its

@@ -218,14 +218,49 @@ static void an_image_on_its_way_is_no_stall(void **state) {
 
 /* ---- Resting ---- */
 
-/* A sole voter that is alone with a disk that hangs: it leads again when its rest is over, not before. */
+/* Nobody else could lead, however long its disk has hung. */
+static void a_sole_voter_leads_again_when_its_disk_is_done(void **state) {
+  (void)state;
+  for (uint64_t more_ms = 2 * HEARTBEAT_MS; more_ms < 2 * REST_MS; more_ms += REST_MS / 3) {
+    struct cluster *c = cluster_of(1, 1);
+    cluster_hold_disk(c, 1, true);
+    assert_int_equal(cluster_propose(c, 1, 10), 0);
+    cluster_run(c, STALL_TIMEOUT_MS + more_ms);
+    assert_false(leads(c, 1));
+    cluster_hold_disk(c, 1, false);
+    cluster_settle(c);
+    assert_true(leads(c, 1));
+    assert_int_equal(status_of(c, 1)->commit_index, status_of(c, 1)->last_index);
+    cluster_free(c);
+  }
+}
+
+/* One voter of three is down, and the disk of either other one hangs: the rest keeps nobody from leading. */
+static void two_of_three_go_on_when_the_disk_does(void **state) {
+  (void)state;
+  for (uint64_t hung = 1; hung <= 2; hung++) {
+    struct cluster *c = cluster_of(3, 1);
+    cluster_crash(c, 3);
+    cluster_hold_disk(c, hung, true);
+    run_with_proposals(c, 1, STALL_TIMEOUT_MS + 2 * HEARTBEAT_MS);
+    assert_false(leads(c, 1));
+    cluster_hold_disk(c, hung, false);
+    cluster_run(c, 3 * ELECTION_TIMEOUT_MS);
+    assert_int_not_equal(cluster_leader(c), 0);
+    cluster_free(c);
+  }
+}
+
+/* A voter whose disk hung campaigns again when its rest is over, not before. The other voter is down
+ * meanwhile. */
 static void whoever_rests_does_not_campaign(void **state) {
   (void)state;
-  struct cluster *c = cluster_of(1, 1);
+  struct cluster *c = cluster_of(2, 1);
   cluster_hold_disk(c, 1, true);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
   cluster_run(c, STALL_TIMEOUT_MS + 2 * HEARTBEAT_MS);
   assert_false(leads(c, 1));
+  cluster_crash(c, 2);
   cluster_hold_disk(c, 1, false);
   cluster_settle(c);
   const uint64_t until_ms = status_of(c, 1)->resting_until_ms;
@@ -235,10 +270,11 @@ static void whoever_rests_does_not_campaign(void **state) {
     assert_int_equal(status_of(c, 1)->role, CORACLE_RAFT_FOLLOWER);
   }
   assert_int_equal(term_of(c, 1), 1);
+  cluster_restart(c, 2);
   cluster_run(c, 1);
   assert_int_equal(cluster_campaign(c, 1), 0);
   assert_int_equal(status_of(c, 1)->resting_until_ms, 0);
-  cluster_settle(c);
+  cluster_run(c, HEARTBEAT_MS);
   assert_true(leads(c, 1));
   assert_int_equal(status_of(c, 1)->commit_index, status_of(c, 1)->last_index);
   cluster_free(c);
@@ -246,15 +282,17 @@ static void whoever_rests_does_not_campaign(void **state) {
 
 static void it_campaigns_by_itself_when_it_has_rested(void **state) {
   (void)state;
-  struct cluster *c = cluster_of(1, 1);
+  struct cluster *c = cluster_of(2, 1);
   cluster_hold_disk(c, 1, true);
   assert_int_equal(cluster_propose(c, 1, 10), 0);
   cluster_run(c, STALL_TIMEOUT_MS + 2 * HEARTBEAT_MS);
+  cluster_crash(c, 2);
   cluster_hold_disk(c, 1, false);
+  const uint64_t elections = status_of(c, 1)->counters.elections;
   cluster_run(c, REST_MS - 2 * HEARTBEAT_MS);
-  assert_false(leads(c, 1));
+  assert_int_equal(status_of(c, 1)->counters.elections, elections);
   cluster_run(c, 2 * ELECTION_TIMEOUT_MS + 2 * HEARTBEAT_MS);
-  assert_true(leads(c, 1));
+  assert_true(status_of(c, 1)->counters.elections > elections);
   cluster_free(c);
 }
 
@@ -295,6 +333,8 @@ UNIT(step_down) {
       cmocka_unit_test(a_leader_without_streams_steps_down),
       cmocka_unit_test(catching_up_is_no_stall),
       cmocka_unit_test(an_image_on_its_way_is_no_stall),
+      cmocka_unit_test(a_sole_voter_leads_again_when_its_disk_is_done),
+      cmocka_unit_test(two_of_three_go_on_when_the_disk_does),
       cmocka_unit_test(whoever_rests_does_not_campaign),
       cmocka_unit_test(it_campaigns_by_itself_when_it_has_rested),
       cmocka_unit_test(whoever_rests_votes),
