@@ -114,6 +114,7 @@ def survivors_documents(cluster):
 
 @pytest.mark.limit_s(900)
 @pytest.mark.parametrize("call, effect", [case for case in CASES if case[0] != "pread64"])  # nothing to read yet
+@pytest.mark.long
 def test_first_start(make_cluster, call, effect, measured):
     """Goal: a node that dies at any call of its first start can be started again, and has what it acknowledged
     before."""
@@ -205,6 +206,7 @@ def strike_at_calls(effect):
 @pytest.mark.limit_s(120 + 20 * ROUNDS)
 @pytest.mark.parametrize("effect", EFFECTS)
 @pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.long
 def test_under_load(make_cluster, size, effect, measured):
     """Goal: nothing acknowledged is lost, whatever call it is that nodes die at or fail at, all of them or
     some. Method: a few dozen calls of a kind that is frequent, or one of a kind that comes with a new segment
