@@ -66,6 +66,7 @@ enum api_voter_state {
   API_VOTER_DISK_HANGS,
   API_VOTER_MEMORY_SHORT,
   API_VOTER_STANDS_STILL, /* its log lacks entries, and gets none */
+  API_VOTER_CATCHING_UP,  /* it gets a snapshot, or is an election timeout behind */
 };
 
 struct api_member {
