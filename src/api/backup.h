@@ -6,7 +6,7 @@
  *     {"collection":"items","text":"{\n  \"id\": 17\n}"}
  *     {"collection":"items","expires_in":27,"document":{"id":"b"}}
  *     {"collection":"items","index":"price"}
- *     {"token":"shop","expires_in":7776000,"record":"AQQAAB..."}
+ *     {"token":"shop","expires_in":7776000,"expires_at_ms":1806000000000,"record":"AQQAAB..."}
  *     {"end":true,"documents":2}
  *
  * A document has its own bytes. A document that goes over several lines stands as a string, or it would lose
@@ -18,7 +18,8 @@
  * "partial":true and "rights_of":"NAME". Commands of 0.1.0 read no more than 256 bytes of that line.
  *
  * The line of a token has the record of the store (grant_encode()) in base64. That holds hashes, so nobody
- * can use a backup to come in.
+ * can use a backup to come in. Unlike a document, a token does not live longer for being restored: it ends at
+ * "expires_at_ms", in milliseconds since 1970. Version 0.1.0 neither writes nor reads that field.
  *
  * The number in the first line is the version of the newest kind of line that this backup has. A new kind of
  * line needs a new version, so that older readers refuse such backups before they have stored anything. */
@@ -53,6 +54,7 @@ struct backup_line {
   struct slice value; /* the document; of a TEXT, INDEX or TOKEN, the string, member or record in quotes */
   size_t value_at;    /* offset of the value in the text */
   struct slice expires_in; /* DOCUMENT, TEXT, TOKEN; n == 0: it stays */
+  uint64_t expires_at_ms;  /* TOKEN; 0: the line does not say it */
   uint64_t version;        /* FIRST */
   uint64_t documents;      /* FIRST, LAST; 0 if a FIRST does not say it */
 };

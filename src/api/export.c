@@ -39,6 +39,7 @@ struct export {
   const struct store_record *token; /* the token that is next; the view's; NULL: there are no more */
   bool as_text;                     /* this document stands as a string */
   uint64_t clock_ms;                /* replica_clock_ms() of the view */
+  uint64_t wall_ms;                 /* the same moment, since 1970 */
   uint64_t documents;               /* number of all documents; while counting, of those so far */
   uint64_t revision;                /* of the view */
   int version;                      /* of the format */
@@ -127,6 +128,7 @@ static void append_token(struct export *e, struct bytes *out) {
   bytes_append_string(out, "{");
   member_string(out, "token", id);
   if (expires_in > 0) member_u64(out, "expires_in", expires_in);
+  if (expires_in > 0) member_u64(out, "expires_at_ms", e->wall_ms + expires_in * 1000);
   member_name(out, "record");
   bytes_append_string(out, "\"");
   sodium_bin2base64((char *)bytes_reserve(out, text_bytes), text_bytes, (const uint8_t *)record.at, record.n,
@@ -247,6 +249,7 @@ enum api_action backup_get(struct exchange *x) {
   if (e == NULL) return API_RESPONDED;
   if (x->with_tokens) e->token = store_view_after(e->view, slice_of(TOKENS_COLLECTION), (struct slice){0});
   e->clock_ms = x->answer.clock_ms;
+  e->wall_ms = x->view->wall_ms;
   e->revision = x->view->applied;
   e->is_before_head = true;
   e->count_from[0] = '-';

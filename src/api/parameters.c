@@ -142,7 +142,7 @@ static bool read_parameter(struct exchange *x, size_t p, struct slice value) {
     is_right = x->creates || slice_is(value, "false");
     break;
   case PARAMETER_TOKENS:
-    if (x->media != MEDIA_NDJSON)
+    if (x->route->responder == BY_READER && x->media != MEDIA_NDJSON)
       return refuse(x, "tokens comes with a backup only (Accept: " API_STREAMED_TYPE "); leave it out.");
     x->with_tokens = slice_is(value, "true");
     is_right = x->with_tokens || slice_is(value, "false");

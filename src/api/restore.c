@@ -5,7 +5,8 @@
  * stay, and the answer has their number. No restore deletes anything, and it may be repeated.
  *
  * Without existing=replace nothing is overwritten. The store has to be empty at first; if others write to it
- * meanwhile, the restore ends where both have the same id.
+ * meanwhile, the restore ends where both have the same id. A token that was renewed or has expired since the
+ * backup stays so in either case.
  *
  * Several batches are in the log at a time, since each takes as long as the disks of a majority do. Results
  * do not say which batch they are for: a batch that was applied is found by its documents. Batches that are
@@ -38,10 +39,19 @@ enum {
 /* The meaning of the next result. */
 enum awaited { AWAITS_BATCHES, AWAITS_LOOK, AWAITS_ROOM, AWAITS_INDEX, AWAITS_TOKENS };
 
+/* What becomes of a token of the backup. Only the first two change the cluster. */
+enum token_outcome { TOKEN_ADDED, TOKEN_REPLACED, TOKEN_UNCHANGED, TOKEN_RENEWED, TOKEN_EXPIRED };
+static const char *const token_outcomes[] = {[TOKEN_ADDED] = "added",
+                                             [TOKEN_REPLACED] = "replaced",
+                                             [TOKEN_UNCHANGED] = "unchanged",
+                                             [TOKEN_RENEWED] = "renewed",
+                                             [TOKEN_EXPIRED] = "expired"};
+
 struct restore {
   struct work work;
   struct api *api;
   bool replaces;   /* ?existing=replace */
+  bool skips_tokens; /* ?tokens=false */
   bool has_looked; /* the store may take the backup */
   enum awaited awaited;
 
@@ -79,8 +89,11 @@ struct restore {
   struct restored_token {
     struct bytes name, record; /* owned */
     uint64_t lasts_ms;         /* as in struct command */
+    uint64_t expires_at_ms;    /* as in struct backup_line */
+    enum token_outcome outcome; /* once it is decided */
   } * tokens;                  /* owned */
-  size_t tokens_n, tokens_stored;
+  size_t tokens_n;
+  size_t tokens_done, tokens_proposed; /* done <= proposed <= n; those between wait for their result */
   size_t names_added; /* of tokens that are not there yet */
 
   /* The restore ends early, once the batches in the log have their results. */
@@ -149,6 +162,9 @@ void backup_line_read(struct slice text, const uint8_t seed[JSON_SEED_BYTES], st
   if (json_type(object) != JSON_OBJECT) return;
   if (json_member(object, "token", &line->name) && json_member(object, "record", &line->value)) {
     if (!json_member(object, "expires_in", &line->expires_in)) line->expires_in = (struct slice){0};
+    if (line->expires_in.n > 0 && json_member(object, "expires_at_ms", &value) &&
+        !slice_to_u64(value, &line->expires_at_ms))
+      return;
     line->kind = BACKUP_TOKEN;
     return;
   }
@@ -209,21 +225,63 @@ static bool takes_tokens(const struct exchange *x, struct fault *fault) {
          fault_set(fault, PROBLEM_CLUSTER_TOO_OLD, "Tokens %s", x->view->tokens_too_old);
 }
 
-/* Proposes the next tokens, as many as an entry takes. */
+/* The cluster's token is newer than the backup's, or a renewal that was under way then has ended since. */
+static bool was_renewed(const struct store_record *current, const struct restored_token *token) {
+  struct grant now = {0}, then = {0};
+  const bool is_known =
+      grant_decode(store_record_body(current), &now) && grant_decode(slice_of_bytes(&token->record), &then);
+  bytes_close(&now.collections);
+  bytes_close(&then.collections);
+  return is_known &&
+         (now.made_ms > then.made_ms || (now.made_ms == then.made_ms && now.tokens_n < then.tokens_n));
+}
+
+/* Decides what becomes of a token, and shortens its lifetime by the age of the backup. `current`: the
+ * cluster's record of that name, or NULL. */
+static enum token_outcome decide_token(const struct exchange *x, struct restored_token *token,
+                                       const struct store_record *current) {
+  const uint64_t wall_ms = x->view->wall_ms, saved_ms = token->lasts_ms;
+  if (current != NULL && was_renewed(current, token)) return TOKEN_RENEWED;
+  if (token->expires_at_ms != 0) {
+    if (token->expires_at_ms <= wall_ms) return current != NULL ? TOKEN_RENEWED : TOKEN_EXPIRED;
+    if (token->expires_at_ms - wall_ms < token->lasts_ms) token->lasts_ms = token->expires_at_ms - wall_ms;
+  }
+  if (current == NULL) return TOKEN_ADDED;
+  /* Lifetimes are in whole seconds, and the cluster's clock falls a little behind the time of day. */
+  const uint64_t slack_ms = 2000 + (saved_ms - token->lasts_ms) / 100;
+  const uint64_t left_ms = expiry_left_s(current, x->answer.clock_ms) * 1000;
+  const bool expires_alike = (left_ms == 0) == (token->lasts_ms == 0) &&
+                             left_ms < token->lasts_ms + slack_ms && token->lasts_ms < left_ms + slack_ms;
+  return expires_alike && slice_equal(store_record_body(current), slice_of_bytes(&token->record))
+             ? TOKEN_UNCHANGED
+             : TOKEN_REPLACED;
+}
+
+/* Decides on the next tokens, and proposes those that change, as many as an entry takes. API_WORKING: none of
+ * the remaining ones changes. */
 static enum api_action propose_tokens(struct exchange *x, struct restore *r) {
+  const struct slice collection = slice_of(TOKENS_COLLECTION);
   struct command commands[COMMAND_BATCH_MAX];
   struct fault fault;
   size_t n = 0, bytes = 0;
-  for (; r->tokens_stored + n < r->tokens_n && n < COMMAND_BATCH_MAX && bytes < IMPORT_BATCH_BYTES; n++) {
-    const struct restored_token *token = &r->tokens[r->tokens_stored + n];
+  for (r->tokens_proposed = r->tokens_done;
+       r->tokens_proposed < r->tokens_n && n < COMMAND_BATCH_MAX && bytes < IMPORT_BATCH_BYTES;) {
+    struct restored_token *token = &r->tokens[r->tokens_proposed++];
+    const struct slice name = slice_of_bytes(&token->name);
+    const struct store_record *current =
+        r->replaces ? store_get(replica_store(x->replica), collection, name) : NULL;
+    token->outcome = decide_token(x, token, current);
+    if (token->outcome != TOKEN_ADDED && token->outcome != TOKEN_REPLACED) continue;
     bytes += token->record.n;
-    commands[n] = (struct command){.type = COMMAND_PUT,
-                                   .condition = r->replaces ? COMMAND_ALWAYS : COMMAND_CREATE,
-                                   .collection = slice_of(TOKENS_COLLECTION),
-                                   .id = slice_of_bytes(&token->name),
-                                   .body = slice_of_bytes(&token->record),
-                                   .lasts_ms = token->lasts_ms};
+    commands[n++] = (struct command){.type = COMMAND_PUT,
+                                     .condition = current != NULL ? COMMAND_IF_REVISION : COMMAND_CREATE,
+                                     .revision = current != NULL ? current->revision : 0,
+                                     .collection = collection,
+                                     .id = name,
+                                     .body = slice_of_bytes(&token->record),
+                                     .lasts_ms = token->lasts_ms};
   }
+  if (n == 0) return API_WORKING;
   const struct command all = {.type = COMMAND_BATCH, .operations = commands, .operations_n = n};
   const bool is_fine = access_leads(x->view, &fault) &&
                        (work_try_propose(x, &r->work, &all, 0) ||
@@ -264,14 +322,23 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
     r->awaited = AWAITS_INDEX;
     return API_WAITING;
   }
-  if (r->tokens_n > 0 && r->tokens_stored == 0 && !takes_tokens(x, &fault)) return stop(x, r, 0, &fault);
-  if (r->tokens_stored < r->tokens_n) return propose_tokens(x, r);
+  if (r->tokens_n > 0 && r->tokens_done == 0 && !takes_tokens(x, &fault)) return stop(x, r, 0, &fault);
+  const enum api_action action = propose_tokens(x, r);
+  if (action != API_WORKING) return action;
   bytes_append_string(&body, "{");
   member_u64(&body, "documents", r->documents);
   member_u64(&body, "created", r->created);
   member_u64(&body, "replaced", r->replaced);
   if (r->tokens_n > 0) {
     member_u64(&body, "tokens", r->tokens_n);
+    member_name(&body, "token_outcomes");
+    bytes_append_string(&body, "{");
+    for (size_t i = 0; i < r->tokens_n; i++) {
+      if (i > 0) bytes_append_string(&body, ",");
+      json_append_string(&body, slice_of_bytes(&r->tokens[i].name));
+      bytes_printf(&body, ":\"%s\"", token_outcomes[r->tokens[i].outcome]);
+    }
+    bytes_append_string(&body, "}");
     access_note(x, "restores %zu tokens", r->tokens_n);
   }
   bytes_append_string(&body, "}");
@@ -370,7 +437,7 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
   if (!takes_tokens(x, fault)) return false;
   r->tokens = memory_realloc(r->tokens, (r->tokens_n + 1) * sizeof *r->tokens);
   struct restored_token *token = &r->tokens[r->tokens_n++];
-  *token = (struct restored_token){0};
+  *token = (struct restored_token){.expires_at_ms = line->expires_at_ms};
   const bool is_valid = read_token(line, token, &grant);
   bytes_close(&grant.collections);
   if (!is_valid)
@@ -386,7 +453,7 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
   if (is_there && !r->replaces)
     return fault_set(fault, PROBLEM_TOKEN_EXISTS,
                      "The cluster has a token %.*s already. With existing=replace it gets the rights and the "
-                     "text of the one in the backup.",
+                     "text of the one in the backup, unless it is newer; tokens=false leaves all tokens out.",
                      n, name.at);
   r->names_added += !is_there;
   if (grants->n + r->names_added > GRANTS_MAX)
@@ -418,7 +485,7 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
   case BACKUP_INDEX:
     return add_index(x, r, &line, fault);
   case BACKUP_TOKEN:
-    return add_token(x, r, &line, fault);
+    return r->skips_tokens || add_token(x, r, &line, fault);
   case BACKUP_LAST:
     r->has_ended = true;
     r->promised = line.documents;
@@ -561,12 +628,12 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
       return of->store.outcome != STORE_FULL || index_refuse_more(fault);
     }
     if (awaited == AWAITS_TOKENS) {
-      r->tokens_stored += of->store.operations_n;
+      r->tokens_done = r->tokens_proposed;
       for (size_t i = 0; i < of->store.operations_n; i++)
-        if (of->store.operations[i].outcome == STORE_EXISTS)
-          return fault_set(
-              fault, PROBLEM_TOKEN_EXISTS,
-              "Somebody else has made a token of the same name meanwhile, which is left as it is.");
+        if (of->store.operations[i].outcome != STORE_CREATED &&
+            of->store.operations[i].outcome != STORE_REPLACED)
+          return fault_set(fault, PROBLEM_TOKEN_EXISTS,
+                           "A token of the same name was made or changed meanwhile, and is left as it is.");
       return true;
     }
     *line = take_batch(r, &of->store);
@@ -590,7 +657,7 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
 
 /* Once a token is stored, the client's rights may have ended, and api_work() would end the restore. */
 static enum api_action go_on_behind_result(struct exchange *x, struct restore *r) {
-  return r->tokens_stored > 0 ? finish(x, r) : API_WORKING;
+  return r->tokens_done > 0 ? finish(x, r) : API_WORKING;
 }
 
 static enum api_action result(struct exchange *x, struct work *work, struct replica_result *of) {
@@ -713,5 +780,6 @@ enum api_action backup_post(struct exchange *x) {
   struct restore *r = memory_zalloc(sizeof *r);
   r->api = x->api;
   r->replaces = x->replaces;
+  r->skips_tokens = slice_is(http_request_parameter(x->request, "tokens"), "false");
   return work_begin(x, &r->work, &type);
 }

@@ -300,7 +300,8 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
     if (grants_find(&x->api->grants, wanted->tokens[0]) != NULL || is_proposed(x->api, c))
       return fault_set(fault, PROBLEM_TOKEN_EXISTS, "This token is in use already; make another one.");
     memcpy(grant->tokens[grant->tokens_n++], wanted->tokens[0], TOKEN_HASH_BYTES);
-    grant->made_ms = x->view->wall_ms;
+    /* A restore tells the newer token by this time, and the last leader's clock may have been ahead. */
+    grant->made_ms = x->view->wall_ms > grant->made_ms ? x->view->wall_ms : grant->made_ms + 1;
   }
   return true;
 }

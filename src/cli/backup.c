@@ -105,6 +105,17 @@ const char *backup_text_fault(int fd, uint64_t size, bool *is_cut) {
   return "is not whole: its last line is missing, so documents may be, too";
 }
 
+bool backup_file_has_tokens(const char *name) {
+  char line[BACKUP_TEXT_LINE_MAX] = "";
+  struct backup_text text = {0};
+  struct stat about;
+  FILE *file = stat(name, &about) == 0 && S_ISREG(about.st_mode) ? fopen(name, "re") : NULL;
+  if (file == NULL) return false;
+  if (fgets(line, sizeof line, file) != NULL) read_first(slice_of(line), &text);
+  fclose(file);
+  return text.version >= BACKUP_TEXT_VERSION_TOKENS;
+}
+
 /* ---- The file ---- */
 
 /* The file gets its name only when all of it is on the disk. Until then it has a temporary name beside it,
@@ -283,16 +294,6 @@ static bool may_replace(struct client *client, const struct file *file) {
   return is_fine;
 }
 
-static bool has_tokens(const char *name) {
-  char line[BACKUP_TEXT_LINE_MAX] = "";
-  struct backup_text text = {0};
-  FILE *file = fopen(name, "re");
-  if (file == NULL) return false;
-  if (fgets(line, sizeof line, file) != NULL) read_first(slice_of(line), &text);
-  fclose(file);
-  return text.version >= BACKUP_TEXT_VERSION_TOKENS;
-}
-
 /* ---- The command ---- */
 
 struct backup_options {
@@ -417,7 +418,7 @@ static int save(struct client *client, const struct backup_options *options) {
     drop_file(&file);
     return client_refused(client);
   }
-  const bool loses_tokens = file.overwrites && !options->tokens && has_tokens(file.name);
+  const bool loses_tokens = file.overwrites && !options->tokens && backup_file_has_tokens(file.name);
   client->why.n = 0;
   if (!to_output && !keep_file(&file, &client->why)) return client_refused(client);
 

@@ -33,6 +33,8 @@ uint64_t backup_text_documents(const struct backup_text *);
 /* Looks at the first and the last bytes of a file. Returns what is wrong with it: "is ...", static; NULL: it
  * can be a whole backup. *is_cut: only its end is missing. */
 const char *backup_text_fault(int fd, uint64_t size, bool *is_cut);
+/* False also for what is no plain file: a pipe can be read only once. */
+bool backup_file_has_tokens(const char *name);
 
 /* ---- The status page (status.c) ---- */
 

@@ -23,6 +23,7 @@ struct restore_options {
   struct client_options client;
   enum client_output output;
   enum existing existing;
+  bool without_tokens;
   bool yes;
   const char *file;
 };
@@ -38,6 +39,12 @@ static const struct option OPTIONS[] = {
         .initial = "fail",
         .help = "Whether a cluster that has documents is left as it is, or gets those of the backup in the "
                 "place of its own with the same ids. It keeps all others.",
+    },
+    {
+        .name = "without-tokens",
+        .kind = OPTION_FLAG,
+        .offset = offsetof(struct restore_options, without_tokens),
+        .help = "Leave the cluster's tokens as they are, even if the backup has tokens.",
     },
     {
         .name = "yes",
@@ -129,18 +136,25 @@ static bool is_wanted(const struct restore_options *options, const struct client
   if (options->existing != EXISTING_REPLACE || options->yes || strcmp(options->file, "-") == 0) return true;
   bytes_printf(&text, "Documents of the cluster at %s are overwritten where the backup has the same ids.\n",
                client->at);
+  if (!options->without_tokens && backup_file_has_tokens(options->file))
+    bytes_append_string(&text, "So are tokens and their rights, unless you give --without-tokens.\n");
   const bool is_wanted = client_may_go_on(client, &text);
   bytes_close(&text);
   return is_wanted;
 }
 
-static bool send_backup(struct client *client, struct source *source, enum existing existing) {
+static bool send_backup(struct client *client, struct source *source, const struct restore_options *options) {
+  const bool replaces = options->existing == EXISTING_REPLACE;
+  char path[64];
+  snprintf(path, sizeof path, "/v1/collections%s%s%s", replaces ? "?existing=replace" : "",
+           !options->without_tokens ? ""
+           : replaces               ? "&"
+                                    : "?",
+           options->without_tokens ? "tokens=false" : "");
   const struct http_client_stream stream = {
       .context = source, .type = "application/x-ndjson", .rewind = rewind_source, .read = read_source};
   client->stream = &stream;
-  const bool is_stored =
-      client_ask(client, "POST",
-                 existing == EXISTING_REPLACE ? "/v1/collections?existing=replace" : "/v1/collections", NULL);
+  const bool is_stored = client_ask(client, "POST", path, NULL);
   client->stream = NULL;
   progress_end(&source->progress);
   return is_stored;
@@ -158,7 +172,7 @@ static bool restore_all(struct client *client, struct source *source, const stru
   /* An earlier attempt may have stored documents. They may be overwritten only if the user has allowed that.
    */
   const bool may_repeat = source->is_file && options->existing == EXISTING_REPLACE;
-  bool is_stored = send_backup(client, source, options->existing);
+  bool is_stored = send_backup(client, source, options);
   for (int i = 1; !is_stored && may_repeat && source->error == 0 && i < ATTEMPTS_MAX; i++) {
     const int status = client->reply.status;
     const bool is_interrupted = status == 0 || status == 503 || status == 504;
@@ -166,7 +180,7 @@ static bool restore_all(struct client *client, struct source *source, const stru
     fprintf(stderr, "coracle restore: %.*s\nIt is sent again.\n", (int)client->why.n,
             (const char *)client->why.data);
     clock_pause_ms(NEXT_LEADER_MS);
-    if (look(client)) is_stored = send_backup(client, source, options->existing);
+    if (look(client)) is_stored = send_backup(client, source, options);
   }
   if (is_stored) return true;
   if (source->error != 0) {
@@ -174,12 +188,41 @@ static bool restore_all(struct client *client, struct source *source, const stru
             strerror(source->error));
   } else if (client->reply.status == 405) {
     fprintf(stderr, "coracle restore: the node at %s is too old for this command\n", client->at);
+  } else if (options->without_tokens && client_has_code(&client->reply, "invalid_parameter")) {
+    fprintf(stderr, "coracle restore: the leader is too old for --without-tokens; this does the same: grep "
+                    "-v '^{\"token\"' FILE | coracle restore -\n");
   } else {
     client_refused(client);
     if (client->reply.status == 0 && source->text.bytes > 0)
       fputs("Some documents may be stored. Restore the backup again with --existing replace.\n", stderr);
   }
   return false;
+}
+
+/* Appends a line for each outcome that some token had, with their names. Unchanged tokens are not named. */
+static void append_tokens(json_t *outcomes, struct bytes *out) {
+  static const struct {
+    const char *outcome, *heading;
+  } kinds[] = {
+      {"added", "Tokens added"},
+      {"replaced", "Tokens replaced by those of the backup"},
+      {"renewed", "Tokens left as they are, since they are newer than the backup"},
+      {"expired", "Tokens left out, since they have expired"},
+  };
+  for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    const size_t begin = out->n;
+    const char *name;
+    json_t *value;
+    json_object_foreach(outcomes, name, value) {
+      if (!json_is_string(value) || strcmp(json_string_value(value), kinds[i].outcome) != 0) continue;
+      if (out->n == begin)
+        bytes_printf(out, "%s: ", kinds[i].heading);
+      else
+        bytes_append_string(out, ", ");
+      printable_append(out, name);
+    }
+    if (out->n > begin) bytes_append_string(out, "\n");
+  }
 }
 
 static void print_summary(const struct client *client, enum client_output output) {
@@ -199,9 +242,11 @@ static void print_summary(const struct client *client, enum client_output output
     bytes_append_string(&line, " of them took the place of others");
   }
   bytes_append_string(&line, ".");
-  if (json_object_get(answer, "tokens") != NULL)
+  json_t *outcomes = json_object_get(answer, "token_outcomes");
+  if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* an older leader names none */
     bytes_append_string(&line, " So are tokens and rights: 'coracle token list' shows them.");
   bytes_append_string(&line, "\n");
+  append_tokens(outcomes, &line);
   client_print(&line);
   bytes_close(&line);
   json_decref(answer);

@@ -64,6 +64,23 @@ def test_a_partial_backup_replaces_only_what_it_sees(news, tmp_path):
     assert "had the cluster's tokens, and now has none" in news("backup", "--overwrite", whole).stderr
 
 
+def test_a_restore_names_the_tokens_that_it_changes(news, tmp_path):
+    for name in ("gone", "narrowed", "renewed", "same"):
+        assert news("token", "add", name, "--may", "write").returncode == 0
+    assert news("backup", "--tokens", tmp_path / "all").returncode == 0
+    for words in ("remove gone", "set narrowed --may read", "renew renewed"):
+        assert news("token", *words.split()).returncode == 0
+    restore = "restore", tmp_path / "all", "--existing", "replace"
+    before = news("token", "list").stdout
+    assert news(*restore, "--without-tokens").stdout.count("\n") == 1
+    assert news("token", "list").stdout == before
+    assert news(*restore).stdout.splitlines()[1:] == [
+        "Tokens added: gone",
+        "Tokens replaced by those of the backup: narrowed",
+        "Tokens left as they are, since they are newer than the backup: renewed",
+    ]
+
+
 def test_a_node_that_does_not_mark_a_partial_backup(tmp_path):
     """Goal: the command finds out by itself, as it has to with version 0.1.0."""
 

@@ -279,7 +279,7 @@ static void tokens_are_in_it_on_request(void **state) {
   assert_non_null(strstr(text, "{\"coracle_backup\":4,\"revision\":20,\"documents\":1}\n"
                                "{\"token\":\"admin\",\"record\":\""));
   assert_non_null(strstr(text, "\"}\n{\"token\":\"anyone\",\"record\":\""));
-  assert_non_null(strstr(text, "\"}\n{\"token\":\"shop\",\"expires_in\":500,\"record\":\""));
+  assert_non_null(strstr(text, "\"}\n{\"token\":\"shop\",\"expires_in\":500,\"expires_at_ms\":"));
   assert_non_null(strstr(text, "\"}\n{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n{\"end\""));
   assert_null(strstr(text, "cor_"));
 
@@ -343,7 +343,9 @@ static void a_closed_cluster_is_closed_again(void **state) {
     to.budget = budget;
     restore(&to, "", (const char *)lines.data);
     assert_int_equal(to.status, 200);
-    assert_string_equal(to.body, "{\"documents\":1,\"created\":1,\"replaced\":0,\"tokens\":3}");
+    assert_string_equal(to.body,
+                        "{\"documents\":1,\"created\":1,\"replaced\":0,\"tokens\":3,\"token_outcomes\":"
+                        "{\"admin\":\"added\",\"anyone\":\"added\",\"shop\":\"added\"}}");
     ask(&to, "GET", ALL "/items/a", NULL, NULL);
     assert_problem(&to, 401, "token_needed");
     ask(&to, "GET", ALL "/items/a", shop, NULL);
@@ -383,7 +385,9 @@ static void tokens_are_replaced_only_where_that_is_said(void **state) {
   snprintf(headers, sizeof headers, NDJSON "%s", other);
   snprintf(target, sizeof target, ALL "?existing=replace");
   ask(&to, "POST", target, headers, (const char *)lines.data);
-  assert_string_equal(to.body, "{\"documents\":1,\"created\":1,\"replaced\":0,\"tokens\":3}");
+  assert_string_equal(to.body,
+                      "{\"documents\":1,\"created\":1,\"replaced\":0,\"tokens\":3,\"token_outcomes\":"
+                      "{\"admin\":\"added\",\"anyone\":\"added\",\"shop\":\"replaced\"}}");
   ask(&to, "GET", ALL, other, NULL);
   assert_problem(&to, 401, "token_needed");
   ask(&to, "GET", ALL, shop, NULL);
@@ -411,6 +415,53 @@ static void tokens_are_replaced_only_where_that_is_said(void **state) {
   client_close(&to);
   bytes_close(&lines);
   client_close(&from);
+}
+
+/* Each case changes the token shop after the backup, and restores that a while later. */
+static void renewed_and_expired_tokens_stay_so(void **state) {
+  (void)state;
+  static const struct {
+    bool is_renewing; /* at the time of the backup */
+    const char *method, *path, *body;
+    uint64_t later_s;
+    const char *query, *answered, *listed; /* listed NULL: there is no such token */
+  } cases[] = {
+      {false, "POST", "", "{}", 0, "", "renewed", "\"tokens\":2"},
+      {true, "DELETE", "/former", NULL, 0, "", "renewed", "\"tokens\":1"},
+      {true, "DELETE", "/latter", NULL, 0, "", "renewed", "\"tokens\":1"},
+      {false, "PATCH", "", "{\"expires_in\":900}", 600, "", "renewed", "\"expires_in\":900"},
+      {false, "DELETE", "", NULL, 500, "", "expired", NULL},
+      {false, "DELETE", "", NULL, 200, "", "added", "\"expires_in\":300"},
+      {false, "PATCH", "", "{\"may\":\"write\"}", 0, "", "replaced", "\"may\":\"read\""},
+      {false, "PATCH", "", "{\"expires_in\":null}", 0, "", "replaced", "\"expires_in\":500"},
+      {false, "PATCH", "", "{}", 0, "", "unchanged", "\"expires_in\":500"},
+      {false, "DELETE", "", NULL, 0, "&tokens=false", NULL, NULL},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct client c;
+    struct bytes lines = {0};
+    char text[128] = "";
+    client_open(&c, LEADER, API_REDIRECT);
+    make_token(&c, "{\"name\":\"shop\",\"may\":\"read\",\"expires_in\":500}", text);
+    if (cases[i].is_renewing) ask(&c, "POST", "/v1/tokens/shop", JSON, "{}");
+    ask(&c, "GET", ALL "?tokens=true", ACCEPT, NULL);
+    bytes_append(&lines, c.body, c.body_bytes + 1);
+    snprintf(text, sizeof text, "/v1/tokens/shop%s", cases[i].path);
+    ask(&c, cases[i].method, text, JSON, cases[i].body);
+    assert_int_equal(c.status / 100, 2);
+    c.view.wall_ms += cases[i].later_s * 1000;
+    snprintf(text, sizeof text, "?existing=replace%s", cases[i].query);
+    restore(&c, text, (const char *)lines.data);
+    assert_int_equal(c.status, 200);
+    snprintf(text, sizeof text, "{\"shop\":\"%s\"}", cases[i].answered != NULL ? cases[i].answered : "");
+    if (cases[i].answered != NULL ? strstr(c.body, text) == NULL : strstr(c.body, "token") != NULL)
+      fail_msg("case %zu: %s", i, c.body);
+    ask(&c, "GET", "/v1/tokens", NULL, NULL);
+    if (cases[i].listed != NULL ? strstr(c.body, cases[i].listed) == NULL : strstr(c.body, "shop") != NULL)
+      fail_msg("case %zu: %s", i, c.body);
+    bytes_close(&lines);
+    client_close(&c);
+  }
 }
 
 #define NOTHING "AQAAAAAAAAAAAAAAAA==" /* a record that allows nothing, with no token */
@@ -517,6 +568,7 @@ UNIT(backup) {
       cmocka_unit_test(a_partial_one_says_so_and_is_counted_in_slices),
       cmocka_unit_test(a_closed_cluster_is_closed_again),
       cmocka_unit_test(tokens_are_replaced_only_where_that_is_said),
+      cmocka_unit_test(renewed_and_expired_tokens_stay_so),
       cmocka_unit_test(what_is_no_token_is_told),
       cmocka_unit_test(a_lost_leader_ends_it),
       cmocka_unit_test(a_busy_one_does_not),
