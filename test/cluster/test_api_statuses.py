@@ -189,6 +189,7 @@ class Hammer:
                 pass
 
 
+@pytest.mark.long
 def test_followers_that_hang(make_cluster):
     """Goal: while the followers of a leader do not answer, the same key is refused as under way; and what
     was proposed has an unknown outcome when the leader gives up."""
