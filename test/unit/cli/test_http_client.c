@@ -453,7 +453,7 @@ static void an_ipv6_address_in_brackets(void **state) {
   (void)state;
   struct sockaddr_in6 address = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
   close(listener);
-  if (!listen_at(AF_INET6, (struct sockaddr *)&address, sizeof address)) skip(); /* there is no IPv6 here */
+  if (!listen_at(AF_INET6, (struct sockaddr *)&address, sizeof address)) SKIP("there is no IPv6 here");
   set_url("[::1]", address.sin6_port);
   begin("GET", NULL);
   receive("\r\n\r\n");
@@ -466,7 +466,7 @@ static void an_ipv6_address_in_brackets(void **state) {
 static void a_name_with_several_addresses(void **state) {
   (void)state;
   struct addrinfo *found;
-  if (getaddrinfo("localhost", NULL, NULL, &found) != 0) skip(); /* no /etc/hosts */
+  if (getaddrinfo("localhost", NULL, NULL, &found) != 0) SKIP("localhost has no address here");
   freeaddrinfo(found);
   set_url("localhost", server_port);
   begin("GET", NULL);
