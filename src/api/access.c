@@ -1,5 +1,6 @@
 /* Judges requests: finds the grant with which a request comes, and refuses it if that does not allow as much.
  */
+#include <inttypes.h>
 #include <sodium.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -28,24 +29,50 @@ static bool is_host(const struct grant *grant) {
   return grant->name[0] == '\0';
 }
 
+/* Names a secret without giving it away. */
+static void hash_proof_key(const struct api *api, size_t i, uint8_t hash[TOKEN_HASH_BYTES]) {
+  token_hash((struct slice){(const char *)api->proof_keys[i], sizeof api->proof_keys[i]}, hash);
+}
+
 /* A command on the host of a node proves that it can read the cluster's secret. */
 static enum fault_of_token check_proof(struct exchange *x, struct slice proof) {
   struct api *api = x->api;
+  const struct http_request *request = x->request;
   char wanted[HTTP_PROOF_TEXT_BYTES];
   const char *colon = proof.n > 0 ? memchr(proof.at, ':', proof.n) : NULL;
   if (colon == NULL) return PROOF_FALSE;
-  const struct slice nonce = {proof.at, (size_t)(colon - proof.at)},
-                     given = {colon + 1, proof.n - nonce.n - 1};
-  bool is_right = false;
-  for (size_t i = 0; i < 2 && !is_right; i++) {
-    http_proof(api->proof_keys[i], x->request->method_name, x->request->target, nonce, wanted);
-    is_right = given.n == sizeof wanted - 1 && sodium_memcmp(given.at, wanted, given.n) == 0;
+  const struct slice claim = {proof.at, (size_t)(colon - proof.at)},
+                     given = {colon + 1, proof.n - claim.n - 1};
+  size_t key = 0;
+  for (; key < 2; key++) {
+    http_proof(api->proof_keys[key], request->method_name, request->target, claim, wanted);
+    if (given.n == sizeof wanted - 1 && sodium_memcmp(given.at, wanted, given.n) == 0) break;
   }
-  if (!is_right) return PROOF_FALSE;
+  if (key == 2) return PROOF_FALSE;
+
+  const char *dot = memchr(claim.at, '.', claim.n);
+  const struct slice nonce = {claim.at, dot != NULL ? (size_t)(dot - claim.at) : claim.n};
+  if (dot != NULL) {
+    http_proof_digest(request->body, wanted);
+    if (request->streams || !slice_is((struct slice){dot + 1, claim.n - nonce.n - 1}, wanted))
+      return PROOF_FALSE;
+  }
   /* A request that waits for a leader is begun again with the same proof. */
-  if (!x->is_proven && !nonce_use(&api->nonces, nonce, x->view->now_ms)) return PROOF_OLD;
+  if (!x->is_proven && !nonce_use(&api->nonces, nonce, x->view->now_ms | HTTP_NONCE_TAKES_DIGEST))
+    return PROOF_OLD;
   x->call->is_proven = true;
+  hash_proof_key(api, key, x->call->token);
   return TOKEN_GIVEN;
+}
+
+/* The request was let in by a proof of a secret that this node has dropped since. */
+static bool proved_dropped_secret(const struct exchange *x) {
+  uint8_t hash[TOKEN_HASH_BYTES];
+  for (size_t i = 0; i < 2 && x->call->is_proven; i++) {
+    hash_proof_key(x->api, i, hash);
+    if (memcmp(hash, x->call->token, sizeof hash) == 0) return false;
+  }
+  return x->call->is_proven;
 }
 
 /* A follower has judged the request, and says with what. */
@@ -53,11 +80,43 @@ static struct slice forwarded_token(const struct exchange *x) {
   return x->by_follower ? http_request_header(x->request, HTTP_CORACLE_FORWARDED_TOKEN) : (struct slice){0};
 }
 
+/* Takes the client's address from the end of FORWARDED_BY, if the follower has put it there. */
+static void read_sender(struct exchange *x) {
+  const struct slice value = http_request_header(x->request, HTTP_CORACLE_FORWARDED_BY);
+  const char *space = value.n > 0 ? memrchr(value.at, ' ', value.n) : NULL;
+  char text[ADDRESS_TEXT_MAX];
+  if (space == NULL) return;
+  snprintf(text, sizeof text, "%.*s", (int)(value.at + value.n - space - 1), space + 1);
+  if (address_parse(text, &x->call->client) != 0) x->call->client.family = ADDRESS_NONE;
+}
+
 static void hold(struct exchange *x, struct grant *grant) {
   struct grant *before = x->call->grant;
   x->call->grant = grant_ref(grant);
   grant_unref(before);
   x->answer.is_reserved = grant->may == RIGHT_NOTHING;
+}
+
+/* The answer leaves out the collections that the grant does not see, and does not say so. */
+static bool spans_collections(const struct exchange *x) {
+  const struct http_request *request = x->request;
+  if (x->route->endpoint == cluster_get) return true; /* it has the size of all documents */
+  if (x->route->need != NEED_READ || x->collection.at != NULL) return false;
+  for (size_t i = 0; i < request->parameters_n; i++)
+    if (slice_is(request->parameters[i].name, "collection")) return false;
+  return true;
+}
+
+/* The value of Authorization has a word that begins as Coracle's tokens do, with or without a scheme. Other
+ * credentials may be meant for a proxy. */
+static bool mentions_token(struct slice value) {
+  const char *at = memmem(value.at, value.n, TOKEN_PREFIX, strlen(TOKEN_PREFIX));
+  return at != NULL && (at == value.at || strchr(HTTP_TOKEN_CHARACTERS, at[-1]) == NULL);
+}
+
+/* The client counts on rights of its own, and would take anyone's part of the data for all of it. */
+static bool would_get_less(const struct api_call *call) {
+  return call->needs_own_rights && is_anyone(call->grant) && call->grant->collections.n > 0;
 }
 
 /* Sets the call's grant, which is that of anyone so far, if the request has another; and its token. */
@@ -70,6 +129,7 @@ static enum fault_of_token find_grant(struct exchange *x) {
   struct slice token = {0};
   bool is_of_host = false;
   if (forwarded.at != NULL) {
+    read_sender(x);
     is_of_host = slice_is(forwarded, FORWARDED_TOKEN_HOST);
     if (!is_of_host &&
         sodium_hex2bin(call->token, sizeof call->token, forwarded.at, forwarded.n, NULL, NULL, NULL) != 0)
@@ -77,8 +137,11 @@ static enum fault_of_token find_grant(struct exchange *x) {
   } else {
     const struct slice value = http_request_header(request, HTTP_AUTHORIZATION);
     if (value.at == NULL) return TOKEN_LACKING;
-    if (http_request_header_count(request, HTTP_AUTHORIZATION) > 1) return TOKEN_TWICE;
+    const bool is_twice = http_request_header_count(request, HTTP_AUTHORIZATION) > 1;
     const enum http_scheme scheme = http_credentials(value, storage, &token);
+    call->needs_own_rights = spans_collections(x) && (is_twice || scheme == HTTP_SCHEME_PROOF ||
+                                                      token_is_ours(token) || mentions_token(value));
+    if (is_twice) return TOKEN_TWICE;
     /* A browser sends the password that somebody once typed with the requests of all pages. */
     if (scheme == HTTP_SCHEME_NONE ||
         (scheme == HTTP_SCHEME_BASIC && http_request_header(request, HTTP_SEC_FETCH_SITE).at != NULL))
@@ -88,25 +151,33 @@ static enum fault_of_token find_grant(struct exchange *x) {
       if (fault != TOKEN_GIVEN) return fault;
       is_of_host = true;
     }
-    /* A follower asks its leader how the cluster does, with the leader's write token. */
-    if (x->route->need == NEED_STATUS && authorization_of(x->api, request) == AUTHORIZATION_RIGHT)
-      is_of_host = true;
     if (!is_of_host) token_hash(token, call->token);
   }
   call->has_token = !is_of_host;
   struct grant *found = is_of_host ? grants->host : grants_find(grants, call->token);
   if (found == NULL) return token_is_ours(token) && !token_is_whole(token) ? TOKEN_CUT_OFF : TOKEN_UNKNOWN;
+  call->needs_own_rights = spans_collections(x); /* the token may end while the request waits */
   hold(x, found);
   return TOKEN_GIVEN;
 }
 
 /* ---- Refusals ---- */
 
+/* A browser that is asked for a password opens a dialog, and then sends the password for every page. Over
+ * plain HTTP it sends no Sec-Fetch-Site, but every browser's User-Agent has the word Gecko. */
+static bool is_browser(const struct http_request *request) {
+  const struct slice agent = http_request_header(request, HTTP_USER_AGENT);
+  return http_request_header(request, HTTP_SEC_FETCH_SITE).at != NULL ||
+         http_request_header(request, HTTP_ORIGIN).at != NULL ||
+         (agent.n > 0 && memmem(agent.at, agent.n, "Gecko", strlen("Gecko")) != NULL);
+}
+
 void access_challenge(const struct answer *a) {
   char nonce[NONCE_TEXT_BYTES], challenge[NONCE_TEXT_BYTES + 40];
-  nonce_make(&a->api->nonces, a->view->now_ms, nonce);
+  nonce_make(&a->api->nonces, a->view->now_ms | HTTP_NONCE_TAKES_DIGEST, nonce);
   snprintf(challenge, sizeof challenge, HTTP_PROOF_SCHEME " nonce=\"%s\"", nonce);
   http_response_header(a->out, "WWW-Authenticate", slice_of("Bearer realm=\"coracle\""));
+  if (a->offers_basic) http_response_header(a->out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
   http_response_header(a->out, "WWW-Authenticate", slice_of(challenge));
 }
 
@@ -143,15 +214,66 @@ static const char *wanted_right(enum need need) {
   return texts[need];
 }
 
-bool access_fault(const struct exchange *x, enum need need, struct fault *fault) {
+/* Logs ten refusals of a token in a row, and then one a minute. */
+static void log_refusal(const struct exchange *x, struct slice collection, const char *may) {
+  enum { EACH_MS = 60000, IN_A_ROW = 10 };
+  struct api_call *call = x->call;
+  struct grant *grant = call->grant;
+  const uint64_t now_ms = x->view->now_ms;
+  if (grant->logged_until_ms < now_ms) grant->logged_until_ms = now_ms;
+  if (grant->logged_until_ms - now_ms > (uint64_t)(IN_A_ROW - 1) * EACH_MS) {
+    grant->unlogged_n++;
+    return;
+  }
+  grant->logged_until_ms += EACH_MS;
+
+  const char *method, *pattern;
+  char address[ADDRESS_TEXT_MAX] = "an unknown address";
+  struct bytes line = {0};
+  api_call_route(call, &method, &pattern);
+  if (call->client.family != ADDRESS_NONE) *strrchr(address_format(&call->client, address), ':') = '\0';
+  bytes_printf(&line, "a request with the token %s from %s was refused: %s %s", grant->name, address, method,
+               pattern);
+  /* A name that is not valid may have any bytes. */
+  if (collection.at != NULL && collection_name_is_valid(collection))
+    bytes_printf(&line, ", for the collection %.*s", (int)collection.n, collection.at);
+  if (grant->unlogged_n > 0) bytes_printf(&line, " (and %" PRIu64 " more before it)", grant->unlogged_n);
+  grant->unlogged_n = 0;
+  snprintf(x->api->warnings.text, sizeof x->api->warnings.text, "%.*s; the token %s", (int)line.n,
+           (const char *)line.data, may);
+  call->warning = x->api->warnings.text;
+  bytes_close(&line);
+}
+
+void access_warn_exposed(struct exchange *x, struct grant *grant) {
+  enum { EACH_MS = 60 * 60 * 1000 };
+  if (grant->exposed_ms != 0 && x->view->now_ms - grant->exposed_ms < EACH_MS) return;
+  grant->exposed_ms = x->view->now_ms;
+  snprintf(x->api->warnings.text, sizeof x->api->warnings.text,
+           "the token %s came unencrypted from another host: replace it ('coracle token renew %s')",
+           grant->name, grant->name);
+  x->call->warning = x->api->warnings.text;
+}
+
+/* Fills in the fault, and logs the refusal of a token. Returns false. */
+static bool deny(const struct exchange *x, enum need need, struct slice collection, struct fault *fault) {
   const struct grant *grant = x->call->grant;
   char may[400];
   describe(grant, may, sizeof may);
   if (is_anyone(grant)) /* a token may help */
     return fault_set(fault, PROBLEM_TOKEN_NEEDED, "A request without a token %s; this needs %s.", may,
                      wanted_right(need));
+  log_refusal(x, collection, may);
   return fault_set(fault, PROBLEM_NOT_ALLOWED, "The token %s %s; this needs %s.", grant->name, may,
                    wanted_right(need));
+}
+
+bool access_check(const struct exchange *x, enum need need, struct slice collection, struct fault *fault) {
+  return grant_allows(x->call->grant, need, collection) || deny(x, need, collection, fault);
+}
+
+bool access_fault(const struct exchange *x, enum need need, struct fault *fault) {
+  return deny(x, need, (struct slice){0}, fault);
 }
 
 /* Refuses the request: 401 without a token that counts, or 429 after too many of these, 403 with one. The
@@ -171,11 +293,8 @@ static void refuse(struct exchange *x, enum need need, enum fault_of_token fault
     answer_unauthorized(x, fault);
     return;
   }
-  access_fault(x, need, &not_allowed);
+  deny(x, need, x->collection, &not_allowed);
   answer_fault(&x->answer, &not_allowed);
-  api_warn(x, "a request with the token %s was refused: it %s", grant->name,
-           grant->may >= RIGHT_READ && need <= NEED_WRITE ? "may not do that in this collection"
-                                                          : "may not do that");
 }
 
 /* Tokens in URLs stand in the logs of proxies and browsers. */
@@ -211,6 +330,21 @@ static bool knows_all(const struct api_view *view) {
          view->staleness_ms <= view->election_timeout_ms;
 }
 
+/* A follower whose data directory is gone asks its leader whether a voter may fail, with the leader's write
+ * token. That token travels unencrypted, so it opens this one number only. True: answered. */
+static bool answers_follower(struct exchange *x) {
+  struct bytes body = {0};
+  if (x->route->endpoint != cluster_get || !x->view->may_fail_known ||
+      authorization_of(x->api, x->request) != AUTHORIZATION_RIGHT)
+    return false;
+  bytes_append_string(&body, "{");
+  member_u64(&body, "may_fail", x->view->may_fail);
+  bytes_append_string(&body, "}");
+  answer_begin(&x->answer, 200, CACHE_NO_STORE);
+  answer_end_json(&x->answer, &body);
+  return true;
+}
+
 enum access access_judge(struct exchange *x) {
   const enum need need = x->media == MEDIA_PAGE ? NEED_NOTHING : x->route->need;
   if (has_token_in_url(x)) {
@@ -233,11 +367,14 @@ enum access access_judge(struct exchange *x) {
                    "This node does not know yet which tokens there are; ask another one, or try again.");
     return ACCESS_REFUSED;
   }
+  if (fault != TOKEN_GIVEN && api_is_closed(x->api))
+    x->call->offers_basic = x->answer.offers_basic = !is_browser(x->request);
   /* The endpoint judges the collections that the path does not name. */
   const bool judges_more = x->collection.at == NULL && x->call->grant->collections.n > 0 &&
                            (need == NEED_READ || need == NEED_WRITE);
-  const bool is_allowed = grant_allows(x->call->grant, need, x->collection);
+  const bool is_allowed = grant_allows(x->call->grant, need, x->collection) && !would_get_less(x->call);
   if (is_allowed && (fault != TOKEN_UNKNOWN || !judges_more || knows_all(x->view))) return ACCESS_ADMITTED;
+  if (answers_follower(x)) return ACCESS_REFUSED;
   /* The leader is not asked about each token that somebody guesses. A good one is unknown here only for the
    * moment after it was made. */
   const bool is_guess = fault == TOKEN_UNKNOWN && x->is_turned_away;
@@ -257,8 +394,8 @@ enum access access_judge(struct exchange *x) {
 static struct grant *grant_of_now(const struct exchange *x, enum fault_of_token *fault) {
   const struct grants *grants = &x->api->grants;
   const struct api_call *call = x->call;
-  *fault = TOKEN_LACKING;
-  if (!call->has_token) return is_anyone(call->grant) ? grants->anyone : call->grant;
+  *fault = proved_dropped_secret(x) ? PROOF_FALSE : TOKEN_LACKING;
+  if (!call->has_token) return is_anyone(call->grant) || *fault == PROOF_FALSE ? grants->anyone : call->grant;
   struct grant *now = grants_find(grants, call->token);
   *fault = now != NULL ? TOKEN_GIVEN : TOKEN_UNKNOWN;
   return now != NULL ? now : grants->anyone;
@@ -268,15 +405,18 @@ bool access_settle(struct exchange *x) {
   enum fault_of_token fault;
   hold(x, grant_of_now(x, &fault));
   x->call->is_unsettled = false;
-  if (grant_allows(x->call->grant, x->call->route->need, x->collection)) return true;
+  if (grant_allows(x->call->grant, x->call->route->need, x->collection) && !would_get_less(x->call))
+    return true;
   refuse(x, x->call->route->need, fault);
   return false;
 }
 
 bool access_holds(struct exchange *x) {
   enum fault_of_token fault;
-  if (!x->call->grant->has_ended) return true;
+  if (!x->call->grant->has_ended && !proved_dropped_secret(x)) return true;
   struct grant *now = grant_of_now(x, &fault);
+  /* A reader of changes would never learn that its token has ended. */
+  if (x->call->follows && is_anyone(now) && !is_anyone(x->call->grant)) return false;
   if (!grant_covers(now, x->call->grant)) return false;
   hold(x, now);
   return true;
@@ -328,6 +468,17 @@ void access_note(struct exchange *x, const char *format, ...) {
   vsnprintf(text + n, size - (size_t)n, format, arguments);
   va_end(arguments);
   x->call->notice = text;
+}
+
+void access_write_sender(const struct api *api, const struct api_call *call, struct bytes *out) {
+  char address[ADDRESS_TEXT_MAX];
+  bytes_append_string(out, FORWARDED_BY ": ");
+  bytes_append_string(out, api->name);
+  /* The leader needs the address only to log a refusal. Older leaders do not read the value. */
+  if (call->client.family != ADDRESS_NONE && call->has_token &&
+      (call->is_unsettled || call->grant->collections.n > 0))
+    bytes_printf(out, " for %s", address_format(&call->client, address));
+  bytes_append_string(out, "\r\n");
 }
 
 void access_write_token(const struct api_call *call, struct bytes *out) {

@@ -51,6 +51,11 @@ struct grant {
   uint64_t revision;                   /* 0: there is no record */
   uint8_t tokens[GRANT_TOKENS_MAX][TOKEN_HASH_BYTES]; /* the older one first */
   size_t tokens_n;
+
+  /* Each name has its own share of this node's log, so that no client can crowd out another. */
+  uint64_t logged_until_ms; /* each logged refusal moves it on */
+  uint64_t unlogged_n;      /* refusals since the last one that was logged */
+  uint64_t exposed_ms;      /* when the log last said that the token came unencrypted; 0: never */
 };
 
 struct grant *grant_ref(struct grant *);

@@ -108,6 +108,7 @@ struct answer answer_to(struct api *api, const struct api_view *view, const stru
                          .out = out,
                          .origin = call->origin,
                          .is_reserved = call->grant != NULL && call->grant->may == RIGHT_NOTHING,
+                         .offers_basic = call->offers_basic,
                          .prefix = slice_of_bytes(&call->prefix)};
 }
 
@@ -313,12 +314,11 @@ void api_malformed(struct api *api, const struct api_view *view, const struct ht
                            .is_reserved = access_at_first(api, view)->may == RIGHT_NOTHING};
   const bool is_too_large = error->status == 413;
   struct bytes body = {0};
-  char too_large[240];
-  snprintf(
-      too_large, sizeof too_large,
-      "%s Many documents, of any size together, are imported: send them a line each as " API_STREAMED_TYPE
-      ".",
-      error->detail);
+  char too_large[320];
+  snprintf(too_large, sizeof too_large,
+           "%s That is --max-document-bytes, which holds for a transaction too. Many documents, of any size "
+           "together, are imported: send them a line each as " API_STREAMED_TYPE ".",
+           error->detail);
   open_object(&body, error->status, error->code, http_reason(error->status),
               is_too_large ? too_large : error->detail);
   if (is_too_large) member_u64(&body, "limit", api->document_bytes_max);

@@ -51,6 +51,11 @@ void tail_close(struct tail *t) {
   t->walk = NULL;
 }
 
+void tail_reset(struct tail *t) {
+  tail_close(t);
+  t->resets = true;
+}
+
 void tail_rest(struct tail *t) {
   t->entry = NULL;
   if (t->walk != NULL) t->walk->run_n = 0;
@@ -127,8 +132,7 @@ static enum tail_result walk_next(struct tail *t, const struct replica *replica,
   const struct deletions *deletions = store_deletions(store);
   struct deletion d;
   if (!t->walk->resets && t->walk->deletion < deletions->first) { /* forgotten since the walk began */
-    free(t->walk);
-    t->resets = true;
+    tail_reset(t);
     begin_walk(t, replica);
   }
   struct walk *walk = t->walk;

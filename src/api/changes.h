@@ -58,6 +58,8 @@ struct tail {
 /* Begins behind the entry `index`; `resets`: with a reset and all documents. */
 void tail_open(struct tail *, struct slice collections, uint64_t index, bool resets);
 void tail_close(struct tail *);
+/* Continues with a reset and all documents. */
+void tail_reset(struct tail *);
 
 enum tail_result {
   TAIL_CHANGE, /* *change is the next one */

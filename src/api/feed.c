@@ -14,6 +14,7 @@
 #include "api/internal.h"
 #include "base/address.h"
 #include "base/bytes.h"
+#include "base/codec.h"
 #include "base/memory.h"
 #include "http/response.h"
 #include "json/order.h"
@@ -35,7 +36,12 @@ enum {
 #define RETRY "retry: 1000\n"
 
 /* A position in the changes of a cluster. Clients keep it as CLUSTER-REVISION, with the cluster's id in
- * hexadecimal digits, since revisions begin again in another cluster. */
+ * hexadecimal digits, since revisions begin again in another cluster.
+ *
+ * A reader's rights may choose its collections. A hash of them, the scope, is then mixed into the end of the
+ * id. So a position of other rights gets a reset, as one of another cluster does, from older nodes too. */
+enum { SCOPE_BYTES = 4, SCOPE_AT = CLUSTER_ID_BYTES - SCOPE_BYTES };
+
 struct position {
   enum { POSITION_NOW, POSITION_START, POSITION_OF_CLUSTER } type;
   uint8_t cluster[CLUSTER_ID_BYTES]; /* only OF_CLUSTER, like the revision */
@@ -56,6 +62,8 @@ struct feed {
   struct position since;
   bool reads; /* `tail` is open */
   struct tail tail;
+  uint32_t scope;          /* of what the tail has told; 0: rights leave nothing out */
+  uint64_t grant_revision; /* of the grant that has this scope */
 
   struct store_record *record; /* the document that is being sent; a reference; NULL: there is none */
   bool is_first;               /* as in struct change */
@@ -72,6 +80,48 @@ struct feed {
   uint64_t until_ms;          /* the end of a long poll; UINT64_MAX: it is a stream */
   struct bytes followed;      /* names of collections, as in sleepers.h; empty: all */
 };
+
+/* ---- Rights ---- */
+
+/* The scope is the same on every node, and for every order of the grant's collections. */
+static uint32_t scope_of(const struct grant *grant) {
+  struct slice rest = slice_of_bytes(&grant->collections), pattern;
+  uint32_t scope = 0;
+  if (rest.n == 0) return 0;
+  while (http_list_next(&rest, &pattern)) {
+    uint8_t hash[crypto_generichash_BYTES_MIN];
+    crypto_generichash(hash, sizeof hash, (const uint8_t *)pattern.at, pattern.n, NULL, 0);
+    struct reader r = reader_of(hash, sizeof hash);
+    scope += get_u32(&r);
+  }
+  return scope != 0 ? scope : 1;
+}
+
+static const uint8_t *scoped_id(const struct api_view *view, uint32_t scope, uint8_t id[CLUSTER_ID_BYTES]) {
+  memcpy(id, view->cluster, CLUSTER_ID_BYTES);
+  for (size_t i = 0; i < SCOPE_BYTES; i++) id[SCOPE_AT + i] ^= (uint8_t)(scope >> 8 * i);
+  return id;
+}
+
+/* The position is of this cluster, and the reader sees the collections that it saw there. */
+static bool may_continue(const struct exchange *x, const struct feed *f) {
+  const struct grant *grant = x->call->grant;
+  uint8_t id[CLUSTER_ID_BYTES];
+  if (memcmp(f->since.cluster, scoped_id(x->view, scope_of(grant), id), sizeof id) == 0) return true;
+  /* Older nodes give positions without a scope, and so do readers of named collections. */
+  return memcmp(f->since.cluster, x->view->cluster, sizeof id) == 0 &&
+         (f->followed.n > 0 || f->since.revision >= grant->revision);
+}
+
+/* Gives the tail the reader's grant. If that has other collections now, all documents are told again. */
+static void follow_grant(const struct exchange *x, struct feed *f) {
+  f->tail.grant = x->call->grant;
+  if (f->followed.n > 0 || f->grant_revision == f->tail.grant->revision) return;
+  const uint32_t scope = scope_of(f->tail.grant);
+  if (scope != f->scope) tail_reset(&f->tail);
+  f->scope = scope;
+  f->grant_revision = f->tail.grant->revision;
+}
 
 /* ---- Events ---- */
 
@@ -262,8 +312,10 @@ static bool begin_reading(const struct exchange *x, struct feed *f) {
   const uint64_t applied = replica_applied(x->replica);
   bool resets = since->type == POSITION_START;
   if (since->type == POSITION_OF_CLUSTER) {
-    resets = memcmp(since->cluster, view->cluster, CLUSTER_ID_BYTES) != 0;
-    if (!resets && since->revision > applied) {
+    /* A node that is behind may not know the rights of that position yet. */
+    if (memcmp(since->cluster, view->cluster, SCOPE_AT) != 0 || since->revision <= applied) {
+      resets = !may_continue(x, f);
+    } else {
       /* Once the node has all that was committed when the request came, the position is of no log that there
        * is. */
       uint64_t settled_ms = SETTLED_HEARTBEATS * view->heartbeat_ms;
@@ -276,6 +328,8 @@ static bool begin_reading(const struct exchange *x, struct feed *f) {
             resets);
   f->tail.sleepers = f->api->sleepers;
   f->tail.sleeper = &f->sleeper;
+  f->scope = f->followed.n == 0 ? scope_of(x->call->grant) : 0;
+  f->grant_revision = x->call->grant->revision;
   return f->reads = true;
 }
 
@@ -313,10 +367,11 @@ static enum api_action wait_for_node(struct exchange *x, struct feed *f) {
 static enum api_action wait_for_changes(struct exchange *x, struct feed *f, struct bytes *text) {
   const uint64_t now_ms = x->view->now_ms;
   uint64_t until_ms = f->until_ms;
+  uint8_t id[CLUSTER_ID_BYTES];
   if (f->is_stream) {
     const bool is_quiet = f->has_position && !f->has_news;
     if (!is_quiet || now_ms >= f->told_ms + QUIET_MS) {
-      tell_position(f, x->view->cluster, f->tail.index, text);
+      tell_position(f, scoped_id(x->view, f->scope, id), f->tail.index, text);
       f->has_position = true;
       f->has_news = false;
       f->told_ms = now_ms;
@@ -325,7 +380,7 @@ static enum api_action wait_for_changes(struct exchange *x, struct feed *f, stru
     if (x->call->hurries) return end_stream(x);
     until_ms = f->told_ms + QUIET_MS;
   } else if (f->has_news || f->since.type == POSITION_NOW || x->call->hurries || now_ms >= until_ms) {
-    return end_poll(x, f, x->view->cluster, f->tail.index, text);
+    return end_poll(x, f, scoped_id(x->view, f->scope, id), f->tail.index, text);
   }
   if (f->choice != NULL) judge_close(&f->choice->judge);
   free(f->choice);
@@ -345,7 +400,7 @@ static enum api_action go_on(struct exchange *x, struct work *work, size_t *budg
   if (sleeper_is_in(&f->sleeper)) sleepers_remove(f->api->sleepers, &f->sleeper); /* call->hurries */
   if (x->view->stops && f->is_stream) return end_stream(x);
   if (!store_is_whole(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
-  f->tail.grant = x->call->grant;
+  follow_grant(x, f);
   const enum tail_result result = write_changes(x, f, &text, budget);
   tail_rest(&f->tail);
   if (result == TAIL_END) return wait_for_changes(x, f, &text);
@@ -401,9 +456,8 @@ static bool read_followed(struct exchange *x, struct bytes *followed) {
                      answer_invalid_collection_detail);
       return false;
     }
-    if (!access_sees(x, name)) {
-      struct fault fault;
-      access_fault(x, NEED_READ, &fault);
+    struct fault fault;
+    if (!access_check(x, NEED_READ, name, &fault)) {
       answer_fault(&x->answer, &fault);
       return false;
     }
@@ -472,12 +526,11 @@ enum api_action changes_get(struct exchange *x) {
 /* ---- Requests that sleep ---- */
 
 bool api_changes_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
-  return sleepers_are_due(api->sleepers, replica, now_ms) ||
-         !state_hash_equal(api->grants.made_of, store_tokens_hash(replica_store(replica)));
+  return sleepers_are_due(api->sleepers, replica, now_ms);
 }
 
 void api_look_for_changes(struct api *api, const struct api_view *view, const struct replica *replica) {
-  if (grants_refresh(&api->grants, replica_store(replica))) sleepers_wake_all(api->sleepers);
+  grants_refresh(&api->grants, replica_store(replica));
   sleepers_look(api->sleepers, replica, store_is_whole(view), view->now_ms);
 }
 

@@ -49,6 +49,7 @@ struct sleepers {
   uint64_t look_again_ms; /* at them */
   struct sleeper **heap;  /* all that sleep; a binary heap with the earliest time first; owned */
   size_t heap_n, heap_capacity;
+  struct state_hash tokens; /* store_tokens_hash() at the last look */
 };
 
 _Static_assert((int)SLEEPERS_KEY_BYTES == (int)crypto_shorthash_KEYBYTES, "as the header says");
@@ -285,6 +286,11 @@ void sleepers_look(struct sleepers *s, const struct replica *replica, bool is_wh
   }
   s->seen = applied;
 
+  const struct state_hash tokens = store_tokens_hash(replica_store(replica));
+  if (!state_hash_equal(s->tokens, tokens))
+    while (s->heap_n > 0) wake(s, s->heap[s->heap_n - 1]);
+  s->tokens = tokens;
+
   for (struct list_link *link, *at; (link = list_first(&s->woken)) != NULL;) {
     struct topic *topic = CONTAINER_OF(link, struct topic, woken);
     list_remove(link);
@@ -310,13 +316,10 @@ void sleepers_look(struct sleepers *s, const struct replica *replica, bool is_wh
     wake(s, s->heap[0]);
 }
 
-void sleepers_wake_all(struct sleepers *s) {
-  while (s->heap_n > 0) wake(s, s->heap[s->heap_n - 1]);
-}
-
 bool sleepers_are_due(const struct sleepers *s, const struct replica *replica, uint64_t now_ms) {
   const bool has_behind = !list_is_empty(&s->behind);
-  return !list_is_empty(&s->awake) || (!list_is_empty(&s->loading) && !replica_loads_for_reader(replica)) ||
+  return !state_hash_equal(s->tokens, store_tokens_hash(replica_store(replica))) ||
+         !list_is_empty(&s->awake) || (!list_is_empty(&s->loading) && !replica_loads_for_reader(replica)) ||
          ((s->readers > 0 || has_behind) && replica_applied(replica) != s->seen) ||
          (s->heap_n > 0 && now_ms >= s->heap[0]->until_ms) || (has_behind && now_ms >= s->look_again_ms);
 }

@@ -11,7 +11,7 @@
  * with readers, so a reader that is awake skips the entries of others (sleepers_quiet_until()).
  *
  * A reader may also wait until the node itself has caught up, or has loaded entries from its disk. Every
- * sleeper has a time at which it wakes in any case.
+ * sleeper has a time at which it wakes in any case. A change of tokens wakes all of them.
  *
  * A reader of several collections gives their names with commas, in byte order, each once: "cards,columns".
  */
@@ -67,8 +67,6 @@ uint64_t sleepers_quiet_until(const struct sleepers *, const struct sleeper *, u
 bool sleepers_are_due(const struct sleepers *, const struct replica *, uint64_t now_ms);
 /* `is_whole`: the store lacks nothing that it once had. */
 void sleepers_look(struct sleepers *, const struct replica *, bool is_whole, uint64_t now_ms);
-/* Wakes all readers: their rights may have ended. */
-void sleepers_wake_all(struct sleepers *);
 /* Returns the next reader that is awake, or NULL. It is the caller's again. */
 struct sleeper *sleepers_next_awake(struct sleepers *);
 /* Returns the time at which sleepers_look() is due at the latest; UINT64_MAX: none. */

@@ -329,7 +329,7 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
                      "An operation's method is \"put\", \"post\", \"patch\" or \"delete\".");
 
   if (!read_path(members[MEMBER_PATH], method != METHOD_POST, op, fault)) return false;
-  if (!access_sees(x, command->collection)) return access_fault(x, NEED_WRITE, fault);
+  if (!access_check(x, NEED_WRITE, command->collection, fault)) return false;
   command->type = method == METHOD_DELETE ? COMMAND_DELETE : COMMAND_PUT;
   command->condition = method == METHOD_POST ? COMMAND_CREATE : COMMAND_ALWAYS;
   if (!read_conditions(members, command, fault)) return false;

@@ -9,6 +9,8 @@
 
 _Static_assert((int)HTTP_PROOF_KEY_BYTES == (int)crypto_generichash_KEYBYTES, "of the hash");
 
+enum { USER_BYTES_MAX = 512 }; /* some clients send the token as the user's name too */
+
 /* Takes the scheme off the front of the value, if it is that one. */
 static bool takes_scheme(struct slice value, const char *scheme, struct slice *rest) {
   const size_t n = strlen(scheme);
@@ -29,11 +31,14 @@ enum http_scheme http_credentials(struct slice value, char storage[HTTP_TOKEN_BY
   }
   if (!takes_scheme(value, "Basic", &text)) return HTTP_SCHEME_NONE;
 
+  char pair[USER_BYTES_MAX + 1 + HTTP_TOKEN_BYTES_MAX]; /* USER:PASSWORD */
   size_t n = 0;
-  const bool is_text = sodium_base642bin((uint8_t *)storage, HTTP_TOKEN_BYTES_MAX, text.at, text.n, NULL, &n,
-                                         NULL, sodium_base64_VARIANT_ORIGINAL) == 0;
-  const char *colon = is_text ? memchr(storage, ':', n) : NULL;
-  if (colon != NULL) *token = (struct slice){colon + 1, n - (size_t)(colon + 1 - storage)};
+  const bool is_text = sodium_base642bin((uint8_t *)pair, sizeof pair, text.at, text.n, NULL, &n, NULL,
+                                         sodium_base64_VARIANT_ORIGINAL) == 0;
+  const char *colon = is_text ? memchr(pair, ':', n) : NULL;
+  if (colon == NULL) return HTTP_SCHEME_BASIC;
+  n -= (size_t)(colon + 1 - pair);
+  if (n <= HTTP_TOKEN_BYTES_MAX) *token = (struct slice){memcpy(storage, colon + 1, n), n};
   return HTTP_SCHEME_BASIC;
 }
 
@@ -58,4 +63,20 @@ void http_proof(const uint8_t key[HTTP_PROOF_KEY_BYTES], struct slice method, st
   }
   crypto_generichash_final(&state, hash, sizeof hash);
   sodium_bin2hex(text, HTTP_PROOF_TEXT_BYTES, hash, sizeof hash);
+}
+
+void http_proof_digest(struct slice body, char text[HTTP_PROOF_TEXT_BYTES]) {
+  uint8_t hash[(HTTP_PROOF_TEXT_BYTES - 1) / 2];
+  crypto_generichash(hash, sizeof hash, (const uint8_t *)body.at, body.n, NULL, 0);
+  sodium_bin2hex(text, HTTP_PROOF_TEXT_BYTES, hash, sizeof hash);
+}
+
+bool http_nonce_takes_digest(struct slice nonce) {
+  enum { TIME_AT = 16, TIME_DIGITS = 16 };
+  uint8_t time[TIME_DIGITS / 2];
+  if (nonce.n < TIME_AT + TIME_DIGITS ||
+      sodium_hex2bin(time, sizeof time, nonce.at + TIME_AT, TIME_DIGITS, NULL, NULL, NULL) != 0)
+    return false;
+  struct reader r = reader_of(time, sizeof time);
+  return (get_u64(&r) & HTTP_NONCE_TAKES_DIGEST) != 0;
 }

@@ -7,7 +7,11 @@
  *
  * The command sends the request again with `Authorization: Coracle-Secret NONCE:PROOF`. The proof is a keyed
  * hash of the method, the target and the nonce, so it is good for this request alone, and tells nothing of
- * the secret. */
+ * the secret.
+ *
+ * The proof covers the body too if the command puts NONCE.DIGEST in place of the nonce. Older nodes refuse
+ * that, so newer ones mark their nonces. A node checks that a nonce is its own, so nobody on the way can
+ * remove the mark. A streamed body is not known in advance, and has no digest. */
 #ifndef CORACLE_HTTP_AUTHORIZATION_H
 #define CORACLE_HTTP_AUTHORIZATION_H
 
@@ -26,6 +30,9 @@ enum {
 
 #define HTTP_PROOF_SCHEME "Coracle-Secret"
 
+/* The mark is this bit of the nonce's time, which is its second little-endian u64. */
+#define HTTP_NONCE_TAKES_DIGEST (UINT64_C(1) << 56)
+
 enum http_scheme {
   HTTP_SCHEME_NONE,   /* there are no credentials, or some of another scheme */
   HTTP_SCHEME_BEARER, /* RFC 6750: the token */
@@ -42,5 +49,8 @@ enum http_scheme http_credentials(struct slice value, char storage[HTTP_TOKEN_BY
 void http_proof_key(const uint8_t secret[HTTP_SECRET_BYTES], uint8_t key[HTTP_PROOF_KEY_BYTES]);
 void http_proof(const uint8_t key[HTTP_PROOF_KEY_BYTES], struct slice method, struct slice target,
                 struct slice nonce, char text[HTTP_PROOF_TEXT_BYTES]);
+void http_proof_digest(struct slice body, char text[HTTP_PROOF_TEXT_BYTES]);
+/* The nonce has the mark. */
+bool http_nonce_takes_digest(struct slice nonce);
 
 #endif

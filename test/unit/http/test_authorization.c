@@ -54,6 +54,22 @@ static void long_ones(void **state) {
   assert_int_equal(token.n, 0);
 }
 
+static void the_longest_token_is_a_password_too(void **state) {
+  static const char *const ends[] = {"eA==", "eHg="}; /* x, xx */
+  (void)state;
+  for (size_t more = 0; more < 2; more++) {
+    struct bytes value = {0};
+    char storage[HTTP_TOKEN_BYTES_MAX];
+    struct slice token;
+    bytes_append_string(&value, "Basic bWU6");                                              /* me: */
+    for (int i = 0; i < HTTP_TOKEN_BYTES_MAX / 3; i++) bytes_append_string(&value, "eHh4"); /* xxx */
+    bytes_append_string(&value, ends[more]);
+    assert_int_equal(http_credentials(slice_of_bytes(&value), storage, &token), HTTP_SCHEME_BASIC);
+    assert_int_equal(token.n, more ? 0 : HTTP_TOKEN_BYTES_MAX);
+    bytes_close(&value);
+  }
+}
+
 static void assert_other(const uint8_t key[HTTP_PROOF_KEY_BYTES], const char *method, const char *target,
                          const char *nonce, const char *proof) {
   char other[HTTP_PROOF_TEXT_BYTES];
@@ -85,6 +101,7 @@ UNIT(authorization) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(credentials),
       cmocka_unit_test(long_ones),
+      cmocka_unit_test(the_longest_token_is_a_password_too),
       cmocka_unit_test(proofs),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

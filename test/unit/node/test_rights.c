@@ -97,9 +97,28 @@ static void who_comes_without_a_token_is_told(void **state) {
   world_free(w);
 }
 
+/* No document changes, so only the removal can wake the readers. */
+static void quiet_streams_end_with_their_token(void **state) {
+  (void)state;
+  struct world *w = with_admin((struct world_options){.seed = 3, .nodes = 3});
+  struct wire *readers[3];
+  for (int i = 0; i < 3; i++) {
+    readers[i] = world_connect(w, i);
+    wire_send_text(w, readers[i],
+                   "GET /v1/changes HTTP/1.1\r\nHost: x\r\nAccept: application/x-ndjson\r\n" WITH_TOKEN
+                   "\r\n");
+    world_run(w, 2 * HEARTBEAT_MS);
+    WORLD_UNTIL(w, wire_has(readers[i], "position"), LIMIT_MS);
+  }
+  ask(w, world_leader(w), "DELETE", "/v1/tokens/admin", NULL, "", 204);
+  for (int i = 0; i < 3; i++) WORLD_UNTIL(w, readers[i]->ended, 4 * HEARTBEAT_MS);
+  world_free(w);
+}
+
 UNIT(rights) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_open_cluster_is_told),
+      cmocka_unit_test(quiet_streams_end_with_their_token),
       cmocka_unit_test(who_comes_without_a_token_is_told),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,363 @@
+/* Goal: no answer silently depends on rights, refusals reach the log, and credentials open what they are for
+ * and no more. Method: a node with the collections "news" and "orders", where anyone may read "news". */
+#include <stdio.h>
+
+#include "api_client.h"
+#include "unit.h"
+
+#define COLLECTIONS "/v1/collections"
+#define LINES "Accept: application/x-ndjson\r\n"
+#define APP "app-0123456789abcdef0123456789abcdef"
+#define ADMIN "admin-0123456789abcdef0123456789abcdef"
+#define BEARER(token) "Authorization: Bearer " token "\r\n"
+
+enum { TEXT_BYTES = 300, MINUTE_MS = 60000 };
+
+static const uint8_t first_secret[HTTP_SECRET_BYTES] = {1}, second_secret[HTTP_SECRET_BYTES] = {2},
+                     no_secret[HTTP_SECRET_BYTES];
+
+static void manage(struct client *c, const char *method, const char *target, const char *body) {
+  ask(c, method, target, body != NULL ? JSON BEARER(ADMIN) : BEARER(ADMIN), body);
+  assert_in_range(c->status, 200, 204);
+}
+
+static void open_node(struct client *c) {
+  client_open(c, LEADER, API_FORWARD_WRITES);
+  api_set_secrets(c->api, first_secret, no_secret);
+  manage(c, "POST", "/v1/tokens", "{\"name\":\"admin\",\"may\":\"manage\",\"token\":\"" ADMIN "\"}");
+  manage(c, "POST", "/v1/tokens",
+         "{\"name\":\"app\",\"may\":\"write\",\"collections\":[\"news\"],\"token\":\"" APP "\"}");
+  manage(c, "PUT", COLLECTIONS "/news/n", "{}");
+  manage(c, "PUT", COLLECTIONS "/orders/o", "{}");
+  manage(c, "PUT", "/v1/tokens/anyone", "{\"may\":\"read\",\"collections\":[\"news\"]}");
+}
+
+static void copy_field(struct client *c, const char *name, char text[TEXT_BYTES]) {
+  json_t *body = body_json(c);
+  snprintf(text, TEXT_BYTES, "%s", json_string_value(json_object_get(body, name)));
+  json_decref(body);
+}
+
+static bool answer_has(struct client *c, const char *text) {
+  return memmem(c->answer.data, c->answer.n, text, strlen(text)) != NULL;
+}
+
+/* ---- Tokens that are not good ---- */
+
+static void a_bad_token_gets_no_smaller_answer(void **state) {
+  static const char *const spanning[] = {COLLECTIONS, (COLLECTIONS "?consistency=stale"), "/v1/indexes",
+                                         "/v1/changes?since=0", "/v1/cluster"};
+  static const char *const named[] = {(COLLECTIONS "/news"), (COLLECTIONS "/news/n"),
+                                      "/v1/changes?since=0&collection=news", "/readyz"};
+  static const struct {
+    const char *before; /* the token follows, ... */
+    int token_bytes;    /* ... or so much of it */
+    int status;
+  } rows[] = {
+      {"Bearer ", 40, 401},
+      {"Bearer ", 20, 401},
+      {"", 40, 401},
+      {"Token ", 40, 401},
+      {"Bearer x\r\nAuthorization: Bearer ", 40, 401},
+      {"Basic bWU6Y29yX3g=", 0, 401}, /* me:cor_x */
+      {"Coracle-Secret 00:11", 0, 401},
+      {"Basic bWU6YWJj", 0, 200}, /* these may be for a proxy */
+      {"Bearer decor_", 0, 200},
+  };
+  struct client c;
+  char token[TEXT_BYTES], headers[2 * TEXT_BYTES];
+  (void)state;
+  open_node(&c);
+  manage(&c, "POST", "/v1/tokens", "{\"name\":\"gone\",\"may\":\"read\"}");
+  copy_field(&c, "token", token);
+  manage(&c, "DELETE", "/v1/tokens/gone", NULL);
+  for (int follows = 0; follows < 2; follows++) {
+    c.view.role = follows ? CORACLE_RAFT_FOLLOWER : CORACLE_RAFT_LEADER;
+    for (size_t row = 0; row < sizeof rows / sizeof *rows; row++) {
+      snprintf(headers, sizeof headers, "Authorization: %s%.*s\r\n", rows[row].before, rows[row].token_bytes,
+               token);
+      for (size_t i = 0; i < sizeof spanning / sizeof *spanning; i++) {
+        ask(&c, "GET", spanning[i], headers, NULL);
+        if (c.status != rows[row].status) fail_msg("row %zu, %s: %d", row, spanning[i], c.status);
+      }
+      for (size_t i = 0; i < sizeof named / sizeof *named && !follows; i++) {
+        ask(&c, "GET", named[i], headers, NULL);
+        assert_int_equal(c.status, 200);
+      }
+    }
+  }
+  client_close(&c);
+}
+
+/* Another client changes the token app while a request is under way. */
+static void change_app(struct client *c, const char *collections) {
+  struct grant grant = {.may = RIGHT_WRITE, .tokens_n = 1};
+  struct bytes record = {0};
+  struct command command = {
+      .type = COMMAND_DELETE, .collection = slice_of(TOKENS_COLLECTION), .id = slice_of("app")};
+  if (collections != NULL) {
+    bytes_append_string(&grant.collections, collections);
+    token_hash(slice_of(APP), grant.tokens[0]);
+    grant_encode(&grant, &record);
+    command.type = COMMAND_PUT;
+    command.body = slice_of_bytes(&record);
+  }
+  fake_replica_write(c->replica, &command);
+  bytes_close(&grant.collections);
+  bytes_close(&record);
+  c->answer.n = 0;
+  while (ask_on(c)) continue;
+}
+
+static void a_token_ends_while_its_read_waits(void **state) {
+  struct client c;
+  (void)state;
+  open_node(&c);
+  ask_begin(&c, "GET", COLLECTIONS, BEARER(APP), (struct slice){0});
+  assert_int_equal(c.action, API_WAITING);
+  change_app(&c, NULL);
+  ask_end(&c);
+  assert_problem(&c, 401, "token_needed");
+  client_close(&c);
+}
+
+/* ---- Changes ---- */
+
+/* Polls from the position, and moves that on. Returns whether there was a reset. */
+static bool poll_resets(struct client *c, const char *query, char position[TEXT_BYTES]) {
+  char target[2 * TEXT_BYTES];
+  snprintf(target, sizeof target, "/v1/changes?wait_ms=0&since=%s%s", position, query);
+  ask(c, "GET", target, BEARER(APP), NULL);
+  assert_int_equal(c->status, 200);
+  copy_field(c, "position", position);
+  return answer_has(c, "\"reset\"");
+}
+
+static void other_collections_reset_a_position(void **state) {
+  static const struct {
+    const char *rights;
+    bool resets, has_orders;
+  } steps[] = {
+      {"{\"may\":\"read\",\"collections\":[\"news\"]}", false, false},
+      {"{\"may\":\"read\",\"collections\":[\"news\",\"ord*\"]}", true, true},
+      {"{\"may\":\"write\",\"collections\":[\"ord*\",\"news\"],\"expires_in\":60}", false, false},
+      {"{\"may\":\"read\",\"collections\":[\"news\"]}", true, false},
+      {"{\"may\":\"read\"}", true, true},
+      {"{\"may\":\"manage\"}", false, false},
+      {"{\"may\":\"read\",\"collections\":[\"news\"]}", true, false},
+  };
+  struct client c;
+  char all[TEXT_BYTES] = "0", news[TEXT_BYTES] = "0";
+  (void)state;
+  open_node(&c);
+  assert_true(poll_resets(&c, "", all));
+  assert_true(poll_resets(&c, "&collection=news", news));
+  for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+    manage(&c, "PUT", "/v1/tokens/app", steps[i].rights);
+    if (poll_resets(&c, "", all) != steps[i].resets) fail_msg("step %zu: %s", i, c.body);
+    assert_int_equal(answer_has(&c, "\"orders\""), steps[i].has_orders);
+    assert_false(poll_resets(&c, "", all));
+    assert_false(poll_resets(&c, "&collection=news", news));
+  }
+  manage(&c, "POST", "/v1/tokens/app", NULL); /* a renewal */
+  assert_false(poll_resets(&c, "", all));
+
+  /* An older node gives positions without a scope, as a reader of named collections gets them. */
+  assert_false(poll_resets(&c, "&collection=news", news));
+  assert_false(poll_resets(&c, "", news));
+  client_close(&c);
+}
+
+static void follow(struct client *c, const char *headers) {
+  ask_begin(c, "GET", "/v1/changes", headers, (struct slice){0});
+  while (ask_on(c)) continue;
+  assert_int_equal(c->next, API_SLEEPING);
+}
+
+static void a_stream_follows_its_token(void **state) {
+  struct client c;
+  (void)state;
+  open_node(&c);
+  follow(&c, LINES BEARER(APP));
+  change_app(&c, "news");
+  assert_int_equal(c.answer.n, 0);
+  change_app(&c, "news,orders");
+  assert_true(answer_has(&c, "{\"reset\":true}") && answer_has(&c, "\"n\"") && answer_has(&c, "\"o\""));
+  change_app(&c, "news");
+  assert_int_equal(c.next, API_RESPONDED);
+  api_call_close(&c.call);
+
+  follow(&c, LINES BEARER(APP)); /* anyone may read as much */
+  change_app(&c, NULL);
+  assert_int_equal(c.next, API_RESPONDED);
+  api_call_close(&c.call);
+  client_close(&c);
+}
+
+/* ---- The log ---- */
+
+static void assert_warned(struct client *c, const char *text) {
+  assert_problem(c, 403, "not_allowed");
+  assert_non_null(c->call.warning);
+  if (strstr(c->call.warning, text) == NULL) fail_msg("%s", c->call.warning);
+}
+
+static void refusals_are_logged_for_each_token(void **state) {
+  struct client c;
+  char headers[TEXT_BYTES];
+  (void)state;
+  open_node(&c);
+  for (int i = 0; i < 20; i++) {
+    snprintf(headers, sizeof headers, "Origin: http://page%d.example\r\n", i);
+    ask(&c, "GET", "/livez", headers, NULL);
+  }
+  ask(&c, "GET", COLLECTIONS "/orders/o", BEARER(APP), NULL);
+  assert_warned(&c,
+                "the token app from an unknown address was refused: GET /v1/collections/{collection}/{id}, "
+                "for the collection orders; the token may write in news");
+  ask(&c, "POST", "/v1/transactions", JSON BEARER(APP),
+      "{\"operations\":[{\"method\":\"delete\",\"path\":\"orders/o\"}]}");
+  assert_warned(&c, "POST /v1/transactions, for the collection orders");
+  ask(&c, "GET", "/v1/changes?collection=news,orders", BEARER(APP), NULL);
+  assert_warned(&c, "GET /v1/changes, for the collection orders");
+  ask(&c, "GET", COLLECTIONS "?tokens=true", LINES BEARER(APP), NULL);
+  assert_warned(&c, "GET /v1/collections;");
+  ask(&c, "GET", COLLECTIONS "/a%1Bb", BEARER(APP), NULL);
+  assert_warned(&c, "GET /v1/collections/{collection};");
+
+  for (int refused = 5; refused < 13; refused++) {
+    ask(&c, "GET", "/metrics", BEARER(APP), NULL);
+    assert_int_equal(c.call.warning != NULL, refused < 10);
+  }
+  manage(&c, "PUT", "/v1/tokens/admin", "{\"may\":\"watch\"}");
+  ask(&c, "GET", COLLECTIONS, BEARER(ADMIN), NULL);
+  assert_warned(&c, "the token admin ");
+  c.view.now_ms += MINUTE_MS;
+  ask(&c, "GET", "/metrics", BEARER(APP), NULL);
+  assert_warned(&c, "(and 3 more before it)");
+  client_close(&c);
+}
+
+/* ---- Passwords ---- */
+
+static void only_programs_are_asked_for_a_password(void **state) {
+  static const struct {
+    const char *headers;
+    bool is_asked;
+  } rows[] = {
+      {"", true},
+      {"User-Agent: Wget/1.21\r\n", true},
+      {"User-Agent: Mozilla/5.0 (Windows NT 10.0) PowerShell/7.4\r\n", true},
+      {"User-Agent: Mozilla/5.0 (X11; Linux x86_64) Gecko/20100101 Firefox/140.0\r\n", false},
+      {"User-Agent: Mozilla/5.0 AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140\r\n", false},
+      {"Sec-Fetch-Site: none\r\n", false},
+      {"Origin: http://127.0.0.1:8001\r\n", false},
+  };
+  struct client c;
+  (void)state;
+  open_node(&c);
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    ask(&c, "GET", COLLECTIONS "/orders", rows[i].headers, NULL);
+    assert_problem(&c, 401, "token_needed");
+    assert_int_equal(answer_has(&c, "WWW-Authenticate: Basic realm=\"coracle\"\r\n"), rows[i].is_asked);
+  }
+  client_close(&c);
+}
+
+/* ---- The write token ---- */
+
+static void the_write_token_opens_one_number(void **state) {
+  struct client c;
+  (void)state;
+  open_node(&c);
+  manage(&c, "PUT", "/v1/tokens/anyone", "{\"may\":\"nothing\"}");
+  c.view.may_fail_known = true;
+  c.view.may_fail = 1;
+  ask(&c, "GET", "/v1/cluster", BEARER(TOKEN), NULL);
+  assert_string_equal(c.body, "{\"may_fail\":1}");
+  assert_header(&c, "Coracle-Node", NULL);
+  ask(&c, "GET", "/", BEARER(TOKEN), NULL);
+  assert_problem(&c, 401, "token_needed");
+  c.view.role = CORACLE_RAFT_FOLLOWER;
+  c.view.may_fail_known = false;
+  ask(&c, "GET", "/v1/cluster", BEARER(TOKEN), NULL);
+  assert_problem(&c, 401, "token_needed");
+  client_close(&c);
+}
+
+/* ---- Proofs ---- */
+
+/* Gets a nonce, and writes the headers of a request with a proof. `body` NULL: the proof does not cover it.
+ */
+static void prove(struct client *c, const char *method, const char *target, const char *body,
+                  const char *more, char headers[2 * TEXT_BYTES]) {
+  char claim[TEXT_BYTES], text[HTTP_PROOF_TEXT_BYTES];
+  uint8_t key[HTTP_PROOF_KEY_BYTES];
+  ask(c, "GET", "/v1/tokens", NULL, NULL);
+  const int n = snprintf(claim, sizeof claim, "%.64s", strstr((char *)c->answer.data, "nonce=\"") + 7);
+  assert_true(http_nonce_takes_digest(slice_of(claim)));
+  if (body != NULL) {
+    http_proof_digest(slice_of(body), text);
+    snprintf(claim + n, sizeof claim - (size_t)n, ".%s", text);
+  }
+  http_proof_key(first_secret, key);
+  http_proof(key, slice_of(method), slice_of(target), slice_of(claim), text);
+  snprintf(headers, (size_t)2 * TEXT_BYTES, "%sAuthorization: Coracle-Secret %s:%s\r\n", more, claim, text);
+}
+
+static void a_proof_covers_the_body(void **state) {
+  static const char target[] = "/v1/tokens/app", body[] = "{\"may\":\"read\"}";
+  struct client c;
+  char headers[2 * TEXT_BYTES], nonce[NONCE_TEXT_BYTES];
+  static struct nonces older;
+  (void)state;
+  open_node(&c);
+  prove(&c, "PUT", target, body, JSON, headers);
+  ask(&c, "PUT", target, headers, "{\"may\":\"manage\"}");
+  assert_problem(&c, 401, "token_needed");
+  ask(&c, "PUT", target, headers, body);
+  assert_int_equal(c.status, 200);
+
+  prove(&c, "POST", COLLECTIONS "/orders", "", "Content-Type: application/x-ndjson\r\n", headers);
+  ask(&c, "POST", COLLECTIONS "/orders", headers, "{}\n");
+  assert_problem(&c, 401, "token_needed");
+
+  prove(&c, "PUT", target, NULL, JSON, headers); /* an older command */
+  ask(&c, "PUT", target, headers, body);
+  assert_int_equal(c.status, 200);
+  nonce_make(&older, c.view.now_ms, nonce); /* an older node */
+  assert_false(http_nonce_takes_digest(slice_of(nonce)));
+  client_close(&c);
+}
+
+static void a_stream_ends_with_the_secret_that_it_proved(void **state) {
+  struct client c;
+  char headers[2 * TEXT_BYTES];
+  (void)state;
+  open_node(&c);
+  prove(&c, "GET", "/v1/changes", "", LINES, headers);
+  follow(&c, headers);
+  api_set_secrets(c.api, second_secret, first_secret);
+  change_app(&c, "news");
+  assert_int_equal(c.next, API_SLEEPING);
+  api_set_secrets(c.api, second_secret, no_secret);
+  change_app(&c, "news");
+  assert_int_equal(c.next, API_RESPONDED);
+  api_call_close(&c.call);
+  client_close(&c);
+}
+
+UNIT(rights) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(a_bad_token_gets_no_smaller_answer),
+      cmocka_unit_test(a_token_ends_while_its_read_waits),
+      cmocka_unit_test(other_collections_reset_a_position),
+      cmocka_unit_test(a_stream_follows_its_token),
+      cmocka_unit_test(refusals_are_logged_for_each_token),
+      cmocka_unit_test(only_programs_are_asked_for_a_password),
+      cmocka_unit_test(the_write_token_opens_one_number),
+      cmocka_unit_test(a_proof_covers_the_body),
+      cmocka_unit_test(a_stream_ends_with_the_secret_that_it_proved),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
