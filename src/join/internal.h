@@ -185,6 +185,8 @@ struct join {
   struct join_action *actions; /* owned */
   size_t actions_n, actions_next, actions_capacity;
   char reason[REASON_BYTES_MAX];
+  struct address other_secret_from; /* of the last datagram with another secret; family NONE: none came */
+  uint64_t other_secret_ms;         /* when it came */
   char writes_stopped[SENTENCE_BYTES_MAX];
 };
 

@@ -235,10 +235,31 @@ const char *join_writes_stopped(struct join *j, const struct join_situation *s) 
 
 /* ---- Why there is no leader ---- */
 
+enum { ADVICE_BYTES_MAX = 200 };
+
+void join_heard_other_secret(struct join *j, const struct address *from, uint64_t now_ms) {
+  j->other_secret_from = *from;
+  j->other_secret_ms = now_ms;
+}
+
+/* Advice for a node that has heard nobody since `heard_ms`, but for a sender with another secret. NULL: there
+ * was no such sender. */
+static const char *secret_advice(const struct join *j, uint64_t heard_ms, char *text, size_t n) {
+  char address[ADDRESS_TEXT_MAX];
+  if (j->other_secret_from.family == ADDRESS_NONE || j->other_secret_ms < heard_ms) return NULL;
+  snprintf(
+      text, n,
+      ". The node at %s has another secret: give all nodes the same secret file and reload them, or start "
+      "those that do not run",
+      address_format(&j->other_secret_from, address));
+  return text;
+}
+
 /* "need 2 of 3 voters, reached 1; b silent for 4.2 s", and how to get the missing ones back */
 static void voters_reason(struct join *j, const struct join_situation *s) {
   const uint64_t timeout_ms = 2 * (uint64_t)j->options.election_timeout_ms;
   unsigned voters = 0, reached = 0, on_disks = 0;
+  uint64_t last_heard_ms = 0; /* of the silent voters */
   struct bytes silent = {0};
   for (size_t i = 0; i < s->raft.peers_n; i++) {
     const struct coracle_raft_peer_status *peer = &s->raft.peers[i];
@@ -256,13 +277,17 @@ static void voters_reason(struct join *j, const struct join_situation *s) {
     struct join_member info;
     if (member == NULL || join_member_decode(member, &info) != 0) info = (struct join_member){.name = "?"};
     on_disks += !info.memory_storage;
+    if (heard_ms > last_heard_ms) last_heard_ms = heard_ms;
     bytes_printf(&silent, "; %s silent for %u.%u s", info.name, (unsigned)(silent_ms / 1000),
                  (unsigned)(silent_ms % 1000 / 100));
   }
   const unsigned majority = voters / 2 + 1;
-  const char *advice = "";
+  char text[ADVICE_BYTES_MAX];
+  const char *advice = "", *about_secret = secret_advice(j, last_heard_ms, text, sizeof text);
   if (reached >= majority)
     advice = "; an election is under way";
+  else if (about_secret != NULL)
+    advice = about_secret;
   else if (reached < voters && reached + on_disks >= majority)
     advice = ". What they have is on their disks: start them again (if the "
              "disks are lost for good, see 'coracle recover --help')";
@@ -321,7 +346,10 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
              !join_elapsed(j, j->answered_ms, timeout_ms)) {
     stream_reason(j, j->handshake_leader);
   } else if (!join_is_fresh(j)) {
-    snprintf(j->reason, sizeof j->reason, "this node is a learner and has not heard the leader for a while");
+    char text[ADVICE_BYTES_MAX];
+    const char *advice = secret_advice(j, book_heard_ms(j, j->handshake_leader), text, sizeof text);
+    snprintf(j->reason, sizeof j->reason, "this node is a learner and has not heard the leader for a while%s",
+             advice != NULL ? advice : "");
   } else if (j->across_hosts) {
     probes_reason(j);
   } else if (j->holding) {

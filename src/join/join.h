@@ -254,6 +254,8 @@ uint64_t join_id(const struct join *);
 const uint8_t *join_cluster(const struct join *); /* CLUSTER_ID_BYTES; all zero: fresh */
 /* Returns the write token of the leader whose credentials this node has; NULL if it has none. */
 const uint8_t *join_leader_token(const struct join *, uint64_t leader);
+/* A datagram from that address was sealed with a secret that this node does not have. */
+void join_heard_other_secret(struct join *, const struct address *from, uint64_t now_ms);
 /* Explains to people, in one sentence, why there is no leader or no stream from it. Valid until the next call
  * on this join. */
 const char *join_no_leader_reason(struct join *, const struct join_situation *, uint64_t now_ms);

@@ -38,6 +38,7 @@ enum {
 struct seal_keys {
   uint8_t datagrams[SEAL_KEY_BYTES];
   uint8_t streams[SEAL_KEY_BYTES]; /* the keys of every stream are derived from this one */
+  uint64_t id;                     /* tells one secret from another */
 };
 void seal_keys_derive(const uint8_t secret[SECRET_BYTES], struct seal_keys *);
 
@@ -339,6 +340,7 @@ struct link {
   uint8_t random[SEAL_RANDOM_BYTES]; /* this side's, for the keys */
   struct seal_stream other_in;       /* as seal_in, of the other secret, until the first frame has come */
   struct seal_stream seal_out, seal_in;
+  uint64_t secret_out, secret_in; /* seal_keys.id of the secrets that these two come from */
   size_t out_ready;   /* bytes of stream->out that leave as they are; plain frames follow, to be sealed */
   size_t used;        /* bytes at the front of stream->in that were taken */
   size_t waited_from; /* of the frame that has begun, so many bytes were there when its deadline was set */
@@ -434,6 +436,10 @@ struct link *link_new(struct peers *, struct list *, struct node_stream *);
 struct link *link_find(struct peers *, uint64_t peer, enum stream_kind);
 /* As frame_open(), for the first frame of a stream: it shows with which secret the other side seals. */
 MUST_CHECK int link_open_first(const struct peers *, struct link *, uint8_t *data, size_t n, size_t *needed);
+/* Closes the streams that use a secret which this node has dropped. */
+void links_close_dropped(struct peers *);
+/* The leader seals with this follower's first secret. The follower gives up streams that use another one. */
+void links_renew(struct peers *);
 /* This node's HELLO. `to`: 0 from a follower, which does not know yet which leader that is. */
 void link_put_hello(const struct peers *, uint64_t to, struct bytes *out);
 

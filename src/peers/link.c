@@ -210,6 +210,7 @@ static bool receive_greeting(struct peers *p, struct link *link) {
     seal_streams_derive(&p->keys, use, link->random, stream->in.data, &link->seal_out, &link->seal_in);
   }
   bytes_consume(&stream->in, SEAL_RANDOM_BYTES);
+  link->secret_out = link->secret_in = p->keys.id;
   link->state = LINK_PROVING;
   return true;
 }
@@ -222,7 +223,9 @@ int link_open_first(const struct peers *p, struct link *link, uint8_t *data, siz
   if (found != CORACLE_EMALFORMED || !p->has_other_keys) return found;
   memcpy(data, sealed, sealed_n);
   found = frame_open(&link->other_in, data, n, needed);
-  if (found == 1) link->seal_in = link->other_in;
+  if (found != 1) return found;
+  link->seal_in = link->other_in;
+  link->secret_in = p->other_keys.id;
   return found;
 }
 
@@ -385,6 +388,50 @@ struct node_stream *peers_find_paused(struct peers *p) {
   return NULL;
 }
 
+/* ---- A new secret ----
+ *
+ * A stream keeps the keys that it began with, so it must not outlast their secret. Followers would elect
+ * another leader if theirs closed all its streams at once, and forwarded writes would lose their answers. So
+ * each follower gives up its streams earlier, as soon as both ends seal with the new secret. The leader opens
+ * others in their place. */
+
+static bool has_secret(const struct peers *p, uint64_t id) {
+  return id == p->keys.id || (p->has_other_keys && id == p->other_keys.id);
+}
+
+static bool uses_dropped_secret(const struct peers *p, const struct link *link) {
+  return link->state == LINK_OPEN && !(has_secret(p, link->secret_out) && has_secret(p, link->secret_in));
+}
+
+static bool uses_first_secret(const struct peers *p, const struct link *link) {
+  return link->secret_out == p->keys.id && link->secret_in == p->keys.id;
+}
+
+void links_close_dropped(struct peers *p) {
+  const struct list *const lists[] = {&p->links, &p->writes};
+  /* The leader is not lost by this, so there is no event. */
+  if (p->leader != NULL && uses_dropped_secret(p, p->leader)) peers_close_leader(p);
+  for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+    for (const struct link *link = NULL; (link = link_next(lists[i], link)) != NULL;)
+      /* A stream that is not proven yet has keys of both former secrets. */
+      if (link->state == LINK_PROVING || uses_dropped_secret(p, link))
+        outbox_stream_close(p->outbox, link->stream);
+}
+
+void links_renew(struct peers *p) {
+  if (!uses_first_secret(p, p->leader)) {
+    peers_close_leader(p);
+    return; /* the leader opens streams for writes only beside an open replication stream */
+  }
+  for (const struct link *link = NULL; (link = link_next(&p->writes, link)) != NULL;) {
+    struct node_stream *stream = link->stream;
+    if (link->state != LINK_OPEN || link->peer != p->leader->peer || uses_first_secret(p, link)) continue;
+    const bool is_spare = link->seal_out.frames == 1 && stream->out.n == 0; /* it has sent only its HELLO */
+    stream->is_outdated = true;
+    if (is_spare) outbox_stream_close(p->outbox, stream);
+  }
+}
+
 /* ---- The end ---- */
 
 /* Ends a stream to a follower, so that the core does not count on it; may be called again. A stream that
@@ -441,7 +488,11 @@ bool peers_ended(struct peers *p, struct node_stream *stream, bool refused, stru
     return false;
   }
   link->refused = refused;
-  if (stream->kind == STREAM_FOLLOWER) return end_follower(p, link, NULL, event);
+  if (stream->kind == STREAM_FOLLOWER)
+    return end_follower(
+        p, link,
+        uses_dropped_secret(p, link) ? "its stream used the former secret: give it the new one" : NULL,
+        event);
   if (link != p->leader) return false;
   p->leader = NULL;
   event->type = PEERS_LEADER_LOST;

@@ -61,8 +61,10 @@ bool peers_receive_datagram(struct peers *p, const struct address *from, const u
   uint8_t plain[DATAGRAM_BYTES_MAX];
   struct datagram datagram = {0};
   enum datagram_fault fault = datagram_open(data, n, p->keys.datagrams, plain, &datagram);
-  if (fault == DATAGRAM_SEAL && p->has_other_keys)
+  const bool is_of_first_secret = fault != DATAGRAM_SEAL;
+  if (!is_of_first_secret && p->has_other_keys)
     fault = datagram_open(data, n, p->other_keys.datagrams, plain, &datagram);
+  if (fault == DATAGRAM_SEAL) join_heard_other_secret(p->join, from, p->outbox->now_ms);
   if (fault != DATAGRAM_NONE) {
     drop(p, from, fault);
     return false;
@@ -82,6 +84,8 @@ bool peers_receive_datagram(struct peers *p, const struct address *from, const u
     drop(p, from, DATAGRAM_BODY);
     return false;
   }
+  if (p->has_other_keys && is_of_first_secret && p->leader != NULL && p->leader->peer == datagram.from)
+    links_renew(p);
   event->type = PEERS_MESSAGE;
   if (!is_raft) {
     if (datagram.type == JOIN_SAVED) event->handshake_message.round = datagram.round;

@@ -22,6 +22,7 @@ void peers_set_secrets(struct peers *p, const uint8_t *secret, const uint8_t *ot
   seal_keys_derive(secret, &p->keys);
   seal_keys_derive(other, &p->other_keys);
   p->has_other_keys = memcmp(other, none, sizeof none) != 0;
+  links_close_dropped(p);
 }
 
 struct peers *peers_new(const struct peers_options *options) {

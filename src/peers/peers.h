@@ -36,7 +36,7 @@ struct peers_options {
 struct peers;
 struct peers *peers_new(const struct peers_options *);
 void peers_free(struct peers *); /* after all its streams were released */
-/* Replaces the secrets, as in the options. Open streams keep the keys that they have. */
+/* Replaces the secrets, as in the options. Streams that use neither of them are closed. */
 void peers_set_secrets(struct peers *, const uint8_t *secret, const uint8_t *other);
 /* Sets the core of this node. `is_member`: the core was started, so the node belongs to a cluster. */
 void peers_set_core(struct peers *, struct replica *, bool is_member);

@@ -27,6 +27,9 @@ static void derive(const uint8_t key[32], const char *purpose, const void *data,
 void seal_keys_derive(const uint8_t secret[SECRET_BYTES], struct seal_keys *keys) {
   derive(secret, "coracle-datagram", NULL, 0, keys->datagrams, sizeof keys->datagrams);
   derive(secret, "coracle-streams", NULL, 0, keys->streams, sizeof keys->streams);
+  uint8_t id[crypto_generichash_BYTES_MIN];
+  derive(secret, "coracle-id", NULL, 0, id, sizeof id);
+  memcpy(&keys->id, id, sizeof keys->id);
 }
 
 void seal_streams_derive(const struct seal_keys *keys, enum seal_use use,

@@ -45,6 +45,12 @@ def udp_ports_of(pid):
     return sorted(local for local, _, _, inode in _table("udp") if inode in mine)
 
 
+def ports_connected_to(pid, port):
+    """The local ports of a process's TCP connections to that port."""
+    mine = _socket_inodes(pid)
+    return [local for local, remote, _, inode in _table("tcp") if remote == port and inode in mine]
+
+
 def holds_udp_port(pid, port):
     mine = _socket_inodes(pid)
     return any(inode in mine for inode in udp_inodes(port))

@@ -3,9 +3,23 @@
 import os
 import re
 import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
+import kernel
 from client import wait_until
 from documents import Writer, wait_same
+
+
+def reload(node):
+    """Returns when the node has said what came of SIGHUP."""
+
+    def reads():
+        return len(re.findall("the first line seals|the secret is the same", node.log()))
+
+    before = reads()
+    node.send_signal(signal.SIGHUP)
+    wait_until(f"{node} has read it", lambda: reads() > before)
 
 
 def test_the_secret_is_replaced_without_a_pause(trio):
@@ -17,16 +31,10 @@ def test_the_secret_is_replaced_without_a_pause(trio):
     old = path.read_text()
     new = os.urandom(32).hex() + "\n"
 
-    def reads(node):
-        """How often it has said what came of SIGHUP."""
-        return len(re.findall("the first line seals|the secret is the same", node.log()))
-
     def write(text):
         path.write_text(text)
         for count, node in enumerate(trio.nodes):
-            before = reads(node)
-            node.send_signal(signal.SIGHUP)
-            wait_until(f"{node} has read it", lambda node=node, before=before: reads(node) > before)
+            reload(node)
             if count == 1:
                 followers[0].kill()
                 followers[0].start()
@@ -46,3 +54,52 @@ def test_the_secret_is_replaced_without_a_pause(trio):
     assert not writer.unexpected and len(writer.acknowledged) > 10
     assert len(trio.leaders_of_terms()) == 1
     wait_same(trio.nodes)
+
+
+def test_streams_end_with_their_secret(trio):
+    """Goal: a node that has only the old secret gets no further documents. The others move to new streams before that
+    secret is dropped, so no forwarded write fails, and the leader stays."""
+    leader, followers = trio.wait_formed()
+    path, kept = trio.folder / "secret", trio.folder / "kept"
+    old, new = path.read_text(), os.urandom(32).hex() + "\n"
+    kept.touch(0o600)
+    kept.write_text(old)
+    outsider = trio.new_node("x")
+    outsider.options = [str(kept) if word == str(path) else word for word in outsider.options]
+    trio.nodes.append(outsider.start())
+    outsider.wait_logged("following ")
+    stopping, by_a_proxy = threading.Event(), {"Via": "1.1 proxy", "Content-Type": "application/json"}
+
+    def streams():
+        """The leader's ends of them, for the two followers."""
+        return {port for node in followers for port in kernel.ports_connected_to(leader.pid, node.port)}
+
+    def replace(text):
+        path.write_text(text)
+        for node in (leader, *followers):
+            reload(node)
+
+    def write(node):
+        statuses = set()
+        with node.connect() as connection:
+            while not stopping.is_set():
+                statuses.add(connection.request("PUT", "/v1/collections/items/a", b"{}", by_a_proxy).status)
+        return statuses
+
+    assert leader.put("a", "{}").status == 201
+    with ThreadPoolExecutor() as pool:
+        writers = [pool.submit(write, node) for node in 2 * followers]
+        try:
+            wait_until("each has a stream for the log, one for writes and a spare", lambda: len(streams()) == 6)
+            former = streams()
+            replace(old + new)
+            replace(new + old)
+            wait_until("all streams are new", lambda: len(streams()) == 6 and not streams() & former)
+            replace(new)
+        finally:
+            stopping.set()
+        assert [writer.result() for writer in writers] == [{200}] * 4
+    assert leader.put("later", "{}").status == 201
+    wait_until("it has no stream", lambda: not kernel.ports_connected_to(leader.pid, outsider.port))
+    assert outsider.get("/v1/collections/items/later?consistency=stale").status == 404
+    assert len(trio.leaders_of_terms()) == 1

@@ -110,6 +110,22 @@ static void nobody_is_silent_for_longer_than_this_node_lives(void **state) {
   scene_close(&s);
 }
 
+/* The others run, so 'coracle recover' would split the cluster. */
+static void another_secret_is_named(void **state) {
+  static const struct address from = {.family = ADDRESS_IP4, .ip = {10, 0, 0, 2}, .port = 8000};
+  (void)state;
+  for (int votes = 0; votes < 2; votes++) {
+    struct scene s;
+    open_member(&s, votes ? "abc" : "bc", votes ? "" : "a");
+    scene_run(&s, 1100);
+    join_heard_other_secret(s.join, &from, s.now_ms);
+    scene_run(&s, 1000);
+    assert_reason_has(&s, "The node at 10.0.0.2:8000 has another secret");
+    assert_null(strstr(join_no_leader_reason(s.join, &s.situation, s.now_ms), "recover"));
+    scene_close(&s);
+  }
+}
+
 /* Learners do not count. */
 static void a_learner_says_it_is_one(void **state) {
   (void)state;
@@ -172,6 +188,7 @@ UNIT(reasons) {
       cmocka_unit_test(the_refused),
       cmocka_unit_test(a_voter_counts_whom_it_reaches),
       cmocka_unit_test(nobody_is_silent_for_longer_than_this_node_lives),
+      cmocka_unit_test(another_secret_is_named),
       cmocka_unit_test(a_learner_says_it_is_one),
       cmocka_unit_test(the_remedy_is_there_with_long_names_too),
       cmocka_unit_test(http_opens_after_two_election_timeouts),
