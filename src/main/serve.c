@@ -6,8 +6,10 @@
 #include "cli/options.h"
 #include "net/net.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
+#include <unistd.h>
 
 /* Refuses an address that other hosts cannot use, though a process may bind it. */
 static const char *refuse_odd(const void *field) {
@@ -340,6 +342,15 @@ static void report(int argc, char **argv, const char *why) {
 
 static const char *const others[] = {"log", "node", "token", "token-file", NULL}; /* of other commands */
 
+/* A process may be started without stderr. A file of the data directory would then get its number, and the
+ * lines of the log. */
+static void fill_standard_descriptors(void) {
+  int fd;
+  do fd = open("/dev/null", O_RDWR);
+  while (fd >= 0 && fd <= STDERR_FILENO);
+  if (fd >= 0) close(fd);
+}
+
 int serve_command(int argc, char **argv) {
   struct serve_options options = {0};
   struct bytes warnings = {0};
@@ -351,6 +362,8 @@ int serve_command(int argc, char **argv) {
   /* Scripts that rotate logs send these, and by default they end a process. */
   signal(SIGUSR1, SIG_IGN);
   signal(SIGUSR2, SIG_IGN);
+  signal(SIGXFSZ, SIG_IGN); /* the log on stderr may reach the limit on the size of files */
+  fill_standard_descriptors();
   status = serve(&options);
   bytes_close(&warnings);
   return status;

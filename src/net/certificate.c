@@ -1,10 +1,11 @@
 /* The certificate that clients of the HTTP port see. Its files are read at the start, once a minute, and at
  * SIGHUP, so that a renewed one is used without a restart. A pair that clients would refuse changes nothing.
  *
- * Files may take long to read, so a thread of libuv's does it while the loop runs. */
+ * Files may take long to read, so another thread does it while the loop runs. */
 #include "net/internal.h"
 
 #include "base/memory.h"
+#include "net/job.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +22,6 @@ struct certificate {
   uv_timer_t timer;
 
   /* A look at the files that is under way. */
-  uv_work_t look;
   bool is_looking, is_asked; /* `is_asked`: by SIGHUP, so the log has an answer in any case */
   struct tls_identity *found;
   char why[TLS_WHY_BYTES];
@@ -76,8 +76,8 @@ static void take(struct shell *shell, struct tls_identity *identity, const char 
 
 /* ---- Looking again ---- */
 
-static void look(uv_work_t *request) {
-  struct certificate *c = request->data;
+static void look(void *shell) {
+  struct certificate *c = ((struct shell *)shell)->certificate;
   c->why[0] = '\0';
   c->found = tls_identity_read(c->file, c->key_file, c->why);
   /* The loop replaces c->identity only after this look. */
@@ -88,14 +88,14 @@ static void look(uv_work_t *request) {
   c->found = NULL;
 }
 
-static void on_looked(uv_work_t *request, int status) {
-  struct certificate *c = request->data;
-  struct shell *shell = request->loop->data;
+static void on_looked(void *argument) {
+  struct shell *shell = argument;
+  struct certificate *c = shell->certificate;
   struct tls_identity *found = c->found;
   const bool is_asked = c->is_asked;
   c->found = NULL;
   c->is_looking = c->is_asked = false;
-  if (status != 0 || shell->exiting) {
+  if (shell->exiting) {
     tls_identity_free(found);
     return;
   }
@@ -120,7 +120,13 @@ void certificate_look(struct shell *shell, bool is_asked) {
   if (c == NULL) return;
   c->is_asked = c->is_asked || is_asked;
   if (c->is_looking) return;
-  c->is_looking = uv_queue_work(&shell->loop, &c->look, look, on_looked) == 0;
+  c->is_looking = true;
+  const int error = job_start(&shell->loop, look, on_looked, shell);
+  if (error == 0) return;
+  snprintf(c->why, sizeof c->why,
+           "no thread can be started to read %s (%s): raise the limit on memory or tasks", c->file,
+           uv_strerror(error));
+  on_looked(shell);
 }
 
 static void on_minute(uv_timer_t *timer) {
@@ -135,7 +141,6 @@ int certificate_open(struct shell *shell, const char *file, const char *key_file
   c->file = file;
   c->key_file = key_file;
   c->host = host;
-  c->look.data = c;
   struct tls_identity *identity = tls_identity_read(file, key_file, c->why);
   if (identity == NULL) {
     snprintf(why, why_bytes, "%s", c->why);
@@ -157,7 +162,6 @@ void certificate_end(struct shell *shell) {
   struct certificate *c = shell->certificate;
   if (c == NULL) return;
   uv_close((uv_handle_t *)&c->timer, NULL);
-  if (c->is_looking) (void)uv_cancel((uv_req_t *)&c->look);
 }
 
 void certificate_free(struct shell *shell) {

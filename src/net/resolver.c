@@ -1,6 +1,6 @@
 /* Finds the addresses of host names that the options have: --peers, --election and --advertise.
  *
- * Names are looked up on libuv's threads, so that a slow name server delays nothing. They are looked up again
+ * Names are looked up on other threads, so that a slow name server delays nothing. They are looked up again
  * and again, since a host that comes back may have another address. The node is told each new address
  * (NODE_RESOLVED). A name that cannot be resolved is logged once, and once more when it can; meanwhile it
  * keeps its last address.
@@ -12,6 +12,7 @@
 
 #include "base/address.h"
 #include "base/memory.h"
+#include "net/job.h"
 
 #include <netdb.h>
 #include <stdio.h>
@@ -26,9 +27,10 @@ enum {
   END_MS = 100,        /* for look-ups to end when the process does */
 };
 
+static const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_DGRAM};
+
 /* One name. */
 struct lookup {
-  uv_getaddrinfo_t request;
   struct resolver *resolver;
   struct address name;     /* its key */
   const char *text;        /* without the port; borrowed from the settings */
@@ -38,6 +40,8 @@ struct lookup {
   bool is_running;
   bool is_failing;              /* that was logged */
   uint64_t looked_ms, heard_ms; /* 0: never */
+  struct addrinfo *found;       /* owned; this and `error` belong to the thread while it runs */
+  int error;                    /* of getaddrinfo() */
 };
 
 struct resolver {
@@ -149,18 +153,12 @@ static void tell(struct resolver *r) {
   }
 }
 
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *found) {
-  struct lookup *lookup = request->data;
+/* Takes the addresses that were found. If there are none, `why` is the reason. */
+static void take_result(struct lookup *lookup, const struct addrinfo *found, const char *why) {
   struct resolver *r = lookup->resolver;
   struct log *log = &r->shell->log;
   const struct address *election = &r->settings->election, before = lookup->resolved;
-  char reason[REASON_BYTES], text[ADDRESS_TEXT_MAX];
-  lookup->is_running = false;
-  if (r->is_ending) {
-    uv_freeaddrinfo(found);
-    return;
-  }
-
+  char text[ADDRESS_TEXT_MAX];
   const uint8_t family = address_is_name(election) ? ADDRESS_IP4 : election->family;
   const struct address now = choose(found, &before, family, lookup->name.port);
   if (now.family != ADDRESS_NONE) {
@@ -169,8 +167,6 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
     lookup->is_failing = false;
     lookup->resolved = now;
   } else if (!lookup->is_failing) {
-    const char *why = status == 0 ? "it has no address that other hosts can use"
-                                  : uv_strerror_r(status, reason, sizeof reason);
     lookup->is_failing = true;
     if (before.family == ADDRESS_NONE)
       log_printf(log, NODE_LOG_WARN, "cannot resolve the name %s yet: %s. Trying again every second",
@@ -180,12 +176,26 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
                  lookup->text, why, address_format(&before, text));
   }
   tell(r);
-  uv_freeaddrinfo(found);
+}
+
+static void resolve(void *argument) {
+  struct lookup *lookup = argument;
+  lookup->found = NULL;
+  lookup->error = getaddrinfo(lookup->text, NULL, &hints, &lookup->found);
+}
+
+static void on_resolved(void *argument) {
+  struct lookup *lookup = argument;
+  lookup->is_running = false;
+  if (!lookup->resolver->is_ending)
+    take_result(lookup, lookup->found,
+                lookup->error != 0 ? gai_strerror(lookup->error)
+                                   : "it has no address that other hosts can use");
+  if (lookup->error == 0) freeaddrinfo(lookup->found);
 }
 
 /* Looks up the names that are due. */
 static void on_timer(uv_timer_t *timer) {
-  const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_DGRAM};
   struct resolver *r = timer->data;
   const uint64_t now_ms = shell_now_ms();
   for (size_t i = 0; i < r->n; i++) {
@@ -195,9 +205,9 @@ static void on_timer(uv_timer_t *timer) {
     const uint64_t wait_ms = lookup->resolved.family == ADDRESS_NONE || fell_silent ? SOON_MS : BEAT_MS;
     if (lookup->is_running || (lookup->looked_ms != 0 && now_ms < lookup->looked_ms + wait_ms)) continue;
     lookup->looked_ms = now_ms;
-    lookup->request.data = lookup;
-    lookup->is_running =
-        uv_getaddrinfo(&r->shell->loop, &lookup->request, on_resolved, lookup->text, NULL, &hints) == 0;
+    lookup->is_running = job_start(&r->shell->loop, resolve, on_resolved, lookup) == 0;
+    if (!lookup->is_running)
+      take_result(lookup, NULL, "no thread can be started, for a limit on memory or tasks");
   }
 }
 
@@ -208,7 +218,6 @@ void resolver_heard(struct shell *shell, const struct address *from) {
 }
 
 struct address resolver_wait(struct log *log, const struct host_names *names, const struct address *name) {
-  const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_DGRAM};
   const char *text = host_name_find(names, name);
   for (bool is_told = false;; is_told = true) {
     struct addrinfo *found = NULL;
@@ -246,8 +255,7 @@ void resolver_open(struct shell *shell, const struct resolver_options *options) 
   r->timer.data = r;
   shell->resolver = r;
   if (r->n == 0) return;
-  on_timer(&r->timer);
-  uv_timer_start(&r->timer, on_timer, SOON_MS / 4, SOON_MS / 4);
+  uv_timer_start(&r->timer, on_timer, 0, SOON_MS / 4);
 }
 
 bool resolver_end(struct shell *shell) {
@@ -256,8 +264,6 @@ bool resolver_end(struct shell *shell) {
   if (r == NULL) return true;
   r->is_ending = shell->exiting = true;
   uv_close((uv_handle_t *)&r->timer, NULL);
-  for (size_t i = 0; i < r->n; i++)
-    if (r->lookups[i].is_running) (void)uv_cancel((uv_req_t *)&r->lookups[i].request);
   for (;;) {
     size_t running_n = 0;
     for (size_t i = 0; i < r->n; i++) running_n += r->lookups[i].is_running;

@@ -2,6 +2,7 @@
 SIGTERM."""
 
 import itertools
+import os
 import re
 import signal
 import socket
@@ -190,3 +191,20 @@ def test_files_that_go_while_the_node_runs(make_cluster, files):
     wait_until(f"{node} misses {files}", is_missed, every_s=0.2)
     assert node.put("after", "{}").status == 507
     node.kill()
+
+
+def test_started_without_standard_descriptors(make_cluster):
+    """Goal: no file of the data directory takes the place of stderr, and gets the lines of the log."""
+    node = make_cluster(1).nodes[0]
+    node.wrapper = ["sh", "-c", 'exec "$@" <&- >&- 2>&-', "sh"]
+    node.start()
+    wait_until("it has made its files", (node.data_dir / "meta-2").exists)
+    assert [os.readlink(f"/proc/{node.pid}/fd/{fd}") for fd in range(3)] == ["/dev/null"] * 3
+
+
+def test_a_log_that_is_too_large_ends_no_node(make_cluster):
+    """Goal: the limit on the size of files only cuts the log off. Method: the signal that the system sends then."""
+    node = make_cluster(1, ["--storage", "memory"]).start().nodes[0]
+    node.wait_logged("HTTP open")
+    node.send_signal(signal.SIGXFSZ)
+    assert node.get("/livez").status == 200

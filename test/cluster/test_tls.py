@@ -4,6 +4,7 @@ so many times, and then once without telling the nodes, which takes a minute."""
 import json
 import os
 import re
+import resource
 import shutil
 import signal
 import ssl
@@ -169,6 +170,20 @@ def test_what_is_no_good_changes_nothing(make_cluster, authority, context):
     node.wait_logged("the certificate stays as it was: .* mode 644, so others may know it: 'chmod 640' it")
     os.chmod(key, 0o600)
     renew(*good)
+    node.wait_logged("certificate .* is the same")
+
+
+def test_a_renewal_needs_little_memory(make_cluster, authority):
+    """Goal: a node that is near its limit on memory survives a look at its certificate."""
+    certificate, key = authority.certify(LOOPBACK)
+    node = make_cluster(1, ["--tls-cert", certificate, "--tls-key", key]).start().nodes[0]
+    node.wait_logged("HTTP open")
+    with open(f"/proc/{node.pid}/status", encoding="utf-8") as status:
+        limit = (int(re.search(r"VmData:\s+(\d+)", status.read())[1]) << 10) + (20 << 20)
+    if limit > 1 << 36:
+        pytest.skip("sanitizers map terabytes")
+    resource.prlimit(node.pid, resource.RLIMIT_DATA, (limit, limit))
+    node.send_signal(signal.SIGHUP)
     node.wait_logged("certificate .* is the same")
 
 
