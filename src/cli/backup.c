@@ -238,9 +238,7 @@ static bool find_whether_partial(struct client *client, struct backup_text *text
 
 /* A node may have ignored a bad token or proof, and sent what anyone may read. False: client->why says so. */
 static bool were_credentials_taken(struct client *client, const struct backup_text *text) {
-  const struct credentials *credentials = &client->credentials;
-  if (!text->is_partial || text->is_of_token) return true;
-  if (credentials->authorization[0] == '\0' && credentials->keys_n == 0) return true;
+  if (!text->is_partial || text->is_of_token || !credentials_exist(&client->credentials)) return true;
   if (client_ask(client, "GET", "/v1/tokens", NULL))
     return client_refuse(client, "%s sent only some collections, though you may read all; try again",
                          client->at);

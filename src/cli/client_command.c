@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 enum {
@@ -44,6 +45,7 @@ bool client_refuse(struct client *client, const char *format, ...) {
   va_start(arguments, format);
   vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
+  options_hide_tokens(text);
   client->why.n = 0;
   printable_append(&client->why, text);
   return false;
@@ -89,6 +91,48 @@ char *client_problem(const char *node, const struct http_client_reply *reply,
 
 /* ---- Requests ---- */
 
+/* Takes a node in any form that http_node_read() takes. */
+static bool parse_node(const char *text, struct http_url *parsed) {
+  char node[HTTP_NODE_MAX];
+  struct bytes url = {0};
+  if (!http_node_read(text, node)) return false;
+  http_node_url(node, "", &url);
+  const bool is_parsed = http_url_parse((const char *)url.data, parsed) == 0;
+  bytes_close(&url);
+  parsed->target = (struct slice){0}; /* it pointed into the text */
+  return is_parsed;
+}
+
+static bool has_authority(const char *node, const struct http_url *url) {
+  struct http_url parsed;
+  return parse_node(node, &parsed) && strcasecmp(parsed.authority, url->authority) == 0;
+}
+
+/* Credentials follow a redirect only to a node of the same cluster, or to the same host if TLS proves that.
+ * A proxy in front of the cluster may send requests elsewhere, for example to a login page. */
+static bool may_take_credentials(struct client *client, const struct http_url *next) {
+  struct http_url here;
+  if (!credentials_exist(&client->credentials) || has_authority(client->at, next)) return true;
+  if (next->is_encrypted && parse_node(client->at, &here) && strcasecmp(here.host, next->host) == 0)
+    return true;
+
+  struct bytes url = {0};
+  struct http_client_reply reply = {0};
+  struct cluster_view view = {0};
+  http_node_url(client->at, CLUSTER_PATH, &url);
+  const struct http_client_call call = {
+      .method = "GET", .url = (const char *)url.data, .timeout_ms = READ_TIMEOUT_MS};
+  credentials_ask(&client->credentials, client->http, &call, &reply);
+  const bool is_seen = reply.status == 200 && cluster_view_parse(&view, slice_of_bytes(&reply.body)) == 0;
+  bool is_member = is_seen && has_authority(view.leader_url, next);
+  for (size_t i = 0; is_seen && i < view.members_n; i++)
+    is_member = is_member || has_authority(view.members[i].http, next);
+  cluster_view_close(&view);
+  http_client_reply_close(&reply);
+  bytes_close(&url);
+  return is_member;
+}
+
 bool client_ask(struct client *client, const char *method, const char *path, const char *json) {
   struct http_client_reply *reply = &client->reply;
   const bool is_read = strcmp(method, "GET") == 0 && client->stream == NULL;
@@ -130,6 +174,13 @@ bool client_ask(struct client *client, const char *method, const char *path, con
           "%s sent the request on to %s, which has no TLS: what you send could be read on the way. Give "
           "that node a certificate, too, or name it yourself with --node %s",
           client->at, node, node);
+      break;
+    }
+    if (!may_take_credentials(client, &next)) {
+      client_refuse(client,
+                    "%s sent the request on to %s, which it does not name as a node of its cluster, so your "
+                    "credentials were not sent there. If you trust it, name it yourself with --node %s",
+                    client->at, node, node);
       break;
     }
     memcpy(client->at, node, sizeof client->at);

@@ -79,8 +79,8 @@ struct client {
 void client_open(struct client *, const char *command, const struct client_options *);
 void client_close(struct client *);
 
-/* Sends a request, without a body when `json` is NULL, and follows redirects. True after a status of 2xx;
- * client->reply has the answer. Otherwise client->why has the reason. */
+/* Sends a request, without a body when `json` is NULL, and follows redirects within the cluster. True after a
+ * status of 2xx; client->reply has the answer. Otherwise client->why has the reason. */
 bool client_ask(struct client *, const char *method, const char *path, const char *json);
 
 /* The same, for requests that are answered with the cluster. The view is to be closed either way. */

@@ -25,7 +25,8 @@ static bool copy_token(const char *text, char token[HTTP_TOKEN_BYTES_MAX + 1]) {
   return true;
 }
 
-bool credentials_read_token(const char *path, char token[HTTP_TOKEN_BYTES_MAX + 1], struct bytes *why) {
+/* False: `why` gets the end of a sentence about the file. */
+static bool read_token(const char *path, char token[HTTP_TOKEN_BYTES_MAX + 1], struct bytes *why) {
   const bool is_input = strcmp(path, "-") == 0;
   struct stat about;
   char line[2 * HTTP_TOKEN_BYTES_MAX] = "";
@@ -48,6 +49,27 @@ bool credentials_read_token(const char *path, char token[HTTP_TOKEN_BYTES_MAX + 
   return why->n == 0;
 }
 
+/* A token that was made elsewhere can look like a relative path, so such a name is not shown either. */
+static bool may_be_token(const char *path) {
+  const size_t n = strspn(path, HTTP_TOKEN_CHARACTERS);
+  return n >= HTTP_TOKEN_BYTES_MIN && path[n] == '\0' && strchr("/.", path[0]) == NULL &&
+         access(path, F_OK) != 0;
+}
+
+bool credentials_read_token(const char *path, char token[HTTP_TOKEN_BYTES_MAX + 1], struct bytes *why) {
+  struct bytes fault = {0};
+  if (read_token(path, token, &fault)) return true;
+  if (may_be_token(path)) {
+    bytes_append_string(
+        why, "... names no file, and may be the token itself: write that to a file, and name the file");
+  } else {
+    options_show(path, why);
+    bytes_printf(why, " %.*s", (int)fault.n, (const char *)fault.data);
+  }
+  bytes_close(&fault);
+  return false;
+}
+
 /* False: the environment has no token. */
 static bool take_token(struct credentials *credentials) {
   const char *given = getenv("CORACLE_TOKEN"), *path = getenv("CORACLE_TOKEN_FILE");
@@ -59,11 +81,8 @@ static bool take_token(struct credentials *credentials) {
     bytes_append_string(&why, "CORACLE_TOKEN is no token: one has letters, digits and -._~+/= only");
   } else if (!is_given) {
     struct bytes fault = {0};
-    if (!credentials_read_token(path, token, &fault)) {
-      bytes_append_string(&why, "CORACLE_TOKEN_FILE=");
-      options_show(path, &why);
-      bytes_printf(&why, " %.*s", (int)fault.n, (const char *)fault.data);
-    }
+    if (!credentials_read_token(path, token, &fault))
+      bytes_printf(&why, "CORACLE_TOKEN_FILE=%.*s", (int)fault.n, (const char *)fault.data);
     bytes_close(&fault);
   }
   snprintf(credentials->fault, sizeof credentials->fault, "%.*s", (int)why.n, (const char *)why.data);
@@ -118,6 +137,7 @@ void credentials_open(struct credentials *credentials, const char *secret_file) 
     if (own != NULL) take_secret(credentials, own, false);
     free(own);
   }
+  options_hide_tokens(credentials->advice);
   if (credentials->advice[0] != '\0') return;
   snprintf(
       credentials->advice, sizeof credentials->advice, "%s",

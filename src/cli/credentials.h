@@ -37,13 +37,18 @@ struct credentials {
  * file. */
 void credentials_open(struct credentials *, const char *secret_file);
 
+/* There is a token, or a secret to prove. */
+static inline bool credentials_exist(const struct credentials *credentials) {
+  return credentials->authorization[0] != '\0' || credentials->keys_n > 0;
+}
+
 /* Sends a request, and waits for the reply. As http_client_start(), with the credentials that the node asks
  * for; `call` has none. */
 void credentials_ask(struct credentials *, struct http_client *, const struct http_client_call *call,
                      struct http_client_reply *reply);
 
 /* The first line of the file, or with "-" of standard input. False: `why` gets the end of a sentence about
- * the file, "cannot be read: ..." */
+ * the option or variable that names the file: "PATH cannot be read: ..." */
 bool credentials_read_token(const char *path, char token[HTTP_TOKEN_BYTES_MAX + 1], struct bytes *why);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cli/clock.h"
+#include "cli/options.h"
 #include "cli/transport.h"
 #include "http/authorization.h"
 #include "http/response.h"
@@ -77,6 +78,7 @@ __attribute__((format(printf, 2, 3))) static void fail(struct http_client *clien
   va_start(arguments, format);
   vsnprintf(reply->error, sizeof reply->error, format, arguments);
   va_end(arguments);
+  options_hide_tokens(reply->error);
   disconnect(client);
   client->stage = DONE;
 }

@@ -21,13 +21,28 @@ enum {
   ENVIRONMENT_BYTES_MAX = sizeof "CORACLE_" + NAME_BYTES_MAX,
 };
 
+void options_hide_tokens(char *text) {
+  enum { RANDOM_BYTES = 36 }; /* of base64url, behind the prefix (api/access.h) */
+  for (char *at = text; (at = strstr(at, "cor_")) != NULL;) {
+    size_t n = 0;
+    at += strlen("cor_");
+    while (isalnum((unsigned char)at[n]) || at[n] == '-' || at[n] == '_') n++;
+    if (n != RANDOM_BYTES) continue;
+    memset(at, '.', 3);
+    memmove(at + 3, at + n, strlen(at + n) + 1);
+  }
+}
+
 /* An error is one line, whatever bytes the value has. */
-void options_show(const char *value, struct bytes *out) {
+void options_show(const char *given, struct bytes *out) {
+  char *value = memory_strndup(given, strlen(given));
+  options_hide_tokens(value);
   size_t n = strlen(value);
   if (n == 0) bytes_append_string(out, "''");
   for (size_t i = 0; i < n && i < SHOWN_BYTES_MAX; i++)
     bytes_append(out, isprint((unsigned char)value[i]) ? &value[i] : "?", 1);
   if (n > SHOWN_BYTES_MAX) bytes_append_string(out, "...");
+  free(value);
 }
 
 /* heartbeat-ms: CORACLE_HEARTBEAT_MS */

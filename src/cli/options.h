@@ -109,7 +109,12 @@ void options_read_choice(const struct option_command *, const char *name, int ar
  * commands' options that look like one of these. */
 void options_find_misspelled(const struct option_command *, const char *const *others, struct bytes *out);
 
-/* Appends a value of any bytes to a line of text: printable and shortened, '' for an empty one. */
+/* Shortens each token in the text to "cor_...". People put them in the wrong place, and errors end up in
+ * logs. */
+void options_hide_tokens(char *text);
+
+/* Appends a value of any bytes to a line of text: printable and shortened, without tokens, '' for an empty
+ * one. */
 void options_show(const char *value, struct bytes *out);
 
 #endif

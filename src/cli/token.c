@@ -8,6 +8,7 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum {
@@ -15,6 +16,7 @@ enum {
   S_PER_DAY = 24 * S_PER_HOUR,
   COLLECTIONS_MAX = 64, /* of one token */
   COLLECTIONS_SHOWN_BYTES = 200,
+  TOKEN_BYTES = 40, /* of one that a node has made */
 };
 
 static const char TOKENS_PATH[] = "/v1/tokens", ANYONE[] = "anyone";
@@ -94,6 +96,9 @@ static bool check(const void *values, struct bytes *why) {
     fault = "the name is missing; 'coracle token --help' has examples";
   else if (options->name != NULL && options->name[strspn(options->name, NAME_CHARACTERS)] != '\0')
     fault = "a name has letters, digits, '-', '_' and '.' only";
+  else if (action == ADD && strlen(options->name) == TOKEN_BYTES && strncmp(options->name, "cor_", 4) == 0)
+    fault = "that is a token, and its name would be shown in lists and logs; choose a name, and give the "
+            "token with --from FILE";
   else if (action == ADD && options->may == NOT_GIVEN)
     fault = "say what it may do: --may read, or watch, write, manage, nothing";
   else if (action == SET && options->may == NOT_GIVEN && options->collections == NULL &&
@@ -390,6 +395,11 @@ static bool send_change(struct client *client, const struct token_options *optio
     free(json);
     json = make_body(options, token, entry);
     is_done = client_ask(client, "PUT", (const char *)path.data, json);
+    if (is_done && options->may == NOTHING && json_object_get(entry, "collections") != NULL)
+      fprintf(stderr,
+              "The node is of an older version, and forgets its collections: name them when you give %s a "
+              "right again.\n",
+              options->name);
   }
   bytes_close(&path);
   free(json);
@@ -454,11 +464,23 @@ static bool read_from(struct client *client, const char *from, char token[HTTP_T
   struct bytes why = {0};
   if (from == NULL) return true;
   if (credentials_read_token(from, token, &why) && strlen(token) < HTTP_TOKEN_BYTES_MIN)
-    bytes_printf(&why, "has a token of less than %d characters, which can be guessed", HTTP_TOKEN_BYTES_MIN);
-  if (why.n > 0) client_refuse(client, "--from %s %.*s", from, (int)why.n, (const char *)why.data);
+    bytes_printf(&why, "%s has a token of less than %d characters, which can be guessed", from,
+                 HTTP_TOKEN_BYTES_MIN);
+  if (why.n > 0) client_refuse(client, "--from %.*s", (int)why.n, (const char *)why.data);
   const bool is_read = why.n == 0;
   bytes_close(&why);
   return is_read;
+}
+
+/* The shell makes the file of ">shop.token" readable for all users, and CORACLE_TOKEN_FILE refuses such a
+ * file. One that has other contents, such as a log, is left as it is. */
+static void protect_output(void) {
+  struct stat about;
+  if (fstat(STDOUT_FILENO, &about) != 0 || !S_ISREG(about.st_mode) || about.st_size > 0 ||
+      (about.st_mode & S_IRWXO) == 0)
+    return;
+  if (fchmod(STDOUT_FILENO, about.st_mode & (S_IRWXU | S_IRWXG)) != 0)
+    fputs("All users of this host can read the file with the token: 'chmod 600' it.\n", stderr);
 }
 
 /* Returns the exit status. */
@@ -490,7 +512,10 @@ static int change(struct client *client, const struct token_options *options) {
   const struct slice body = slice_of_bytes(&client->reply.body); /* of a removal there is none */
   after = json_loadb(body.n > 0 ? body.at : "{}", body.n > 0 ? body.n : 2, 0, NULL);
   printable_append(&line, text_of(after, "token"));
-  if (line.n > 0) bytes_append_string(&line, "\n");
+  if (line.n > 0) {
+    bytes_append_string(&line, "\n");
+    protect_output();
+  }
   if (options->output == CLIENT_TEXT)
     client_print(&line);
   else if (body.n > 0)

@@ -185,9 +185,53 @@ def test_set_at_a_node_without_patch(tmp_path):
         ("--collections *", '{"may":"write","collections":null}'),
         ("--may nothing", '{"may":"nothing"}'),
     ):
-        assert run(tmp_path, "token", "set", "shop", *words.split(), "--node", node.address).returncode == 0
+        done = run(tmp_path, "token", "set", "shop", *words.split(), "--node", node.address)
+        assert done.returncode == 0 and ("forgets its collections" in done.stderr) == ("nothing" in words)
         assert node.asked[-1] == f"PUT /v1/tokens/shop {sent}"
     node.close()
+
+
+def test_a_token_in_the_wrong_place_is_not_printed(shell, shop):
+    for token in (shop, "made/elsewhere+" + "x" * 30):
+        for refusal in (
+            shell.refused("token", "add", "x", "--may", "read", "--from", token),
+            shell.refused("members", CORACLE_TOKEN_FILE=token),
+        ):
+            assert "may be the token itself" in refusal and token not in refusal
+    for words in (
+        ("members", "--secret-file", shop), ("status", "--secret-file", shop), ("members", "--node", shop),
+        ("members", shop), ("token", shop), ("token", "add", shop, "--may", "read"), ("token", "remove", shop),
+        ("restore", shop), ("remove", shop, "--yes"),
+        ("members", "--node", f"https://{shell.cluster.nodes[0].address}", "--ca", shop),
+        ("status", "--node", f"https://{shell.cluster.nodes[0].address}", "--ca", shop),
+    ):  # fmt: skip
+        ran = shell(*words)
+        assert ran.returncode != 0 and shop not in ran.stdout + ran.stderr, ran
+
+
+def test_a_token_that_is_written_to_a_file_can_be_used(shell, shop):
+    """The shell makes the file readable for all."""
+    assert shop
+    file = shell.home / "saved.token"
+    with file.open("w") as output:
+        file.chmod(0o644)
+        shell.done("token", "add", "saved", "--may", "watch", stdout=output)
+    assert "3 voters" in shell.done("members", CORACLE_TOKEN_FILE=str(file))
+    shell.done("token", "remove", "saved")
+
+
+def test_a_token_follows_redirects_only_within_the_cluster(tmp_path):
+    a, b, size = FakeNode("a"), FakeNode("b"), "/v1/cluster/size"
+    a.replies["GET", VIEW] = ok(a.view([a.member()], size=1))
+    a.replies["PUT", size] = 307, "", {"Location": b.url + size}
+    b.replies["PUT", size] = ok(b.view([b.member()], size=1))
+    done = run(tmp_path, "resize", "1", "--node", a.address, CORACLE_TOKEN="t" * 40)
+    assert done.returncode == 1 and "your credentials were not sent there" in done.stderr and b.asked == []
+    a.replies["GET", VIEW] = ok(a.view([a.member(), b.member("learner")], size=1))
+    assert run(tmp_path, "resize", "1", "--node", a.address, CORACLE_TOKEN="t" * 40).returncode == 0
+    assert b.credentials == ["Bearer " + "t" * 40]
+    a.close()
+    b.close()
 
 
 def test_bad_lines(shell):
