@@ -45,6 +45,7 @@ static int tear_down(void **state) {
 }
 
 static void write_file(const char *text, size_t n, mode_t mode) {
+  (void)chmod(path, 0600); /* only root can write to the read-only file of an earlier step */
   int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   assert_true(fd >= 0);
   assert_int_equal(write(fd, text, n), n);
@@ -235,7 +236,7 @@ static void remove_form(void) {
 
 static void as_containers_have_them(void **state) {
   (void)state;
-  if (geteuid() != 0) skip(); /* mounting takes root */
+  if (geteuid() != 0) SKIP("mounting a file system takes root");
   for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
     int status;
     fflush(NULL);
@@ -245,7 +246,7 @@ static void as_containers_have_them(void **state) {
     assert_int_equal(waitpid(pid, &status, 0), pid);
     remove_form();
     assert_true(WIFEXITED(status));
-    if (WEXITSTATUS(status) == NOT_HERE) skip();
+    if (WEXITSTATUS(status) == NOT_HERE) SKIP("no file system can be mounted here");
     if (WEXITSTATUS(status) != AS_EXPECTED) fail_msg("%s", forms[i].what);
   }
 }
@@ -285,7 +286,7 @@ static void what_is_no_file_is_refused(void **state) {
 /* Only root can give a file away. */
 static void another_users_is_refused(void **state) {
   (void)state;
-  if (geteuid() != 0) skip();
+  if (geteuid() != 0) SKIP("giving files away takes root");
   write_file(line, sizeof line - 1, 0600);
   assert_return_code(chown(path, 12345, (gid_t)-1), errno);
   assert_refused("belongs to user 12345");
