@@ -485,9 +485,10 @@ void writes_explain_room(const struct exchange *x, uint64_t growth_bytes, struct
               "%s", x->view->memory_short);
   else
     fault_set(fault, PROBLEM_STORE_FULL,
-              "The documents have %" PRIu64 " bytes, and may have %" PRIu64
-              " (--max-data-bytes); delete some of them, or replace them by smaller ones.",
-              store_bytes(replica_store(x->replica)), x->api->data_bytes_max);
+              "With this write the documents would have %" PRIu64 " bytes, and they may have %" PRIu64
+              " (--max-data-bytes); delete some of them, or raise the limit.",
+              store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica) + growth_bytes,
+              x->api->data_bytes_max);
 }
 
 bool writes_have_room(const struct exchange *x, uint64_t growth_bytes) {
