@@ -80,12 +80,31 @@ static void transfer_release(struct replica *replica, struct work *work) {
   free(CONTAINER_OF(work, struct transfer, work));
 }
 
+/* Returns why writes would fail if this voter led, or NULL. Short memory counts only while the leader has
+ * enough, since all nodes hold the same documents. */
+static const char *lack_for_leading(const struct api_view *view, const struct api_member *member) {
+  const bool is_short =
+      member->voter_state == API_VOTER_MEMORY_SHORT || member->storage == STORAGE_MEMORY_SHORT;
+  if (member->voter_state == API_VOTER_DISK_FULL) return "has no room on its disk";
+  if (member->voter_state == API_VOTER_DISK_HANGS) return "has a disk that hangs";
+  if (is_short && view->memory_short == NULL) return "is short of memory";
+  return member->voter_state == API_VOTER_STANDS_STILL ? "lacks entries, and gets none" : NULL;
+}
+
 /* Sets *id to the node of that name, or to 0 for the best one if the name is empty. False: it cannot lead. */
 static bool choose_leader(const struct api_view *view, struct slice name, uint64_t *id, struct fault *fault) {
   *id = 0;
   if (name.n == 0) {
-    for (size_t i = 0; i < view->members_n; i++)
-      if (!view->members[i].self && view->members[i].voter && view->members[i].up) return true;
+    const struct api_member *lacking = NULL;
+    for (size_t i = 0; i < view->members_n; i++) {
+      if (view->members[i].self || !view->members[i].voter || !view->members[i].up) continue;
+      lacking = &view->members[i];
+      if (lack_for_leading(view, lacking) == NULL) return true;
+    }
+    if (lacking != NULL)
+      return fault_set(fault, PROBLEM_CANNOT_LEAD,
+                       "No other voter could take writes: %s %s. Mend that first.", lacking->name,
+                       lack_for_leading(view, lacking));
     return fault_set(fault, PROBLEM_CANNOT_LEAD, "No other voter is in contact with the leader; start one.");
   }
   const struct api_member *member = member_named(view, name);
@@ -96,9 +115,12 @@ static bool choose_leader(const struct api_view *view, struct slice name, uint64
   if (member->self) return true;
   if (!member->voter)
     return fault_set(fault, PROBLEM_CANNOT_LEAD, "%s is a learner and has no vote yet.", member->name);
-  return member->up ||
-         fault_set(fault, PROBLEM_CANNOT_LEAD,
-                   "%s is not in contact with the leader; start it, or take another.", member->name);
+  if (!member->up)
+    return fault_set(fault, PROBLEM_CANNOT_LEAD,
+                     "%s is not in contact with the leader; start it, or take another.", member->name);
+  const char *lack = lack_for_leading(view, member);
+  return lack == NULL || fault_set(fault, PROBLEM_CANNOT_LEAD, "%s %s; mend that first, or take another.",
+                                   member->name, lack);
 }
 
 enum api_action leader_post(struct exchange *x) {
