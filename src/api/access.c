@@ -424,7 +424,7 @@ bool access_holds(struct exchange *x) {
 
 void access_end(struct exchange *x) {
   enum fault_of_token fault;
-  x->call->keep_alive = x->answer.keep_alive = false;
+  if (!x->call->is_shared || x->call->streams) x->call->keep_alive = x->answer.keep_alive = false;
   if (x->call->streams) return; /* a part of the answer has left, and the rest will not come */
   hold(x, grant_of_now(x, &fault));
   refuse(x, x->call->route->need, fault);

@@ -67,11 +67,14 @@ bool patched_is_open(const struct patched *p) {
 
 bool patched_open(struct patched *p, struct api *api, enum json_patch_kind kind, struct slice document,
                   struct slice patch, size_t *budget) {
-  if (api->patched_n == PATCHED_MAX) {
+  const bool is_large = document.n + patch.n > PATCHED_SMALL_BYTES;
+  if (api->patched_n == PATCHED_MAX || (is_large && api->has_large_patch)) {
     *budget = 0; /* the patches that are under way need it */
     return false;
   }
   api->patched_n++;
+  if (is_large) api->has_large_patch = true;
+  p->text_bytes = document.n + patch.n;
   p->api = api;
   p->kind = kind;
   p->document = document;
@@ -82,6 +85,7 @@ bool patched_open(struct patched *p, struct api *api, enum json_patch_kind kind,
 void patched_close(struct patched *p) {
   if (!patched_is_open(p)) return;
   p->api->patched_n--;
+  if (p->text_bytes > PATCHED_SMALL_BYTES) p->api->has_large_patch = false;
   json_patch_free(p->patch);
   *p = (struct patched){0};
 }
@@ -597,6 +601,8 @@ static bool has_moved(struct exchange *x, const struct change *c) {
 
 static enum api_action calculate(struct exchange *x, struct change *c, size_t *budget) {
   struct fault fault;
+  if (x->view->memory_full && !writes_have_room(x, 1))
+    return API_RESPONDED; /* calculating takes memory too */
   if (has_moved(x, c)) return try_again(x, c);
   if (has_to_wait(x, c)) {
     end_round(c);
@@ -661,7 +667,10 @@ static enum api_action read_operations(struct exchange *x, struct change *c, siz
 
 static enum api_action go_on(struct exchange *x, struct work *work, size_t *budget) {
   struct change *c = CONTAINER_OF(work, struct change, work);
-  return c->is_read ? calculate(x, c, budget) : read_operations(x, c, budget);
+  const enum api_action action = c->is_read ? calculate(x, c, budget) : read_operations(x, c, budget);
+  /* Each result is in the log and in the answer as well. */
+  work->bytes = c->text.capacity + c->patched.text_bytes + 3 * c->patched_bytes;
+  return action;
 }
 
 static enum api_action result(struct exchange *x, struct work *work, struct replica_result *of) {

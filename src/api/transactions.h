@@ -15,7 +15,8 @@
 
 enum {
   PATCH_ATTEMPTS_MAX = 16, /* a patch is calculated so often if other writes come in between; then 409 */
-  PATCHED_MAX = 16,        /* patches that a node calculates at a time */
+  PATCHED_MAX = 16,        /* patches that a node calculates at a time ... */
+  PATCHED_SMALL_BYTES = 32 * 1024, /* ... of which one may have more than this, with its document */
 };
 
 /* All zero: not open. */
@@ -24,6 +25,7 @@ struct patched {
   enum json_patch_kind kind;
   struct slice document;    /* before the patch; not owned */
   struct json_patch *patch; /* owned */
+  size_t text_bytes;        /* of the document and the patch */
 };
 
 /* Both texts have passed json_check(), have no white space around them, and stay until it is closed. False:
