@@ -239,9 +239,8 @@ enum api_action backup_get(struct exchange *x) {
                    "A backup has all documents; leave out limit and after, or export one collection.");
     return API_RESPONDED;
   }
-  if (x->with_tokens && !grant_allows(x->call->grant, NEED_MANAGE, (struct slice){0})) {
-    struct fault fault;
-    access_fault(x, NEED_MANAGE, &fault);
+  struct fault fault;
+  if (x->with_tokens && !access_check(x, NEED_MANAGE, (struct slice){0}, &fault)) {
     answer_fault(&x->answer, &fault);
     return API_RESPONDED;
   }

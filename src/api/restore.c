@@ -219,8 +219,7 @@ static bool refuse(struct fault *fault, const char *detail) {
 
 /* The client may store tokens, and all members of the cluster know them. */
 static bool takes_tokens(const struct exchange *x, struct fault *fault) {
-  if (!grant_allows(x->call->grant, NEED_MANAGE, (struct slice){0}))
-    return access_fault(x, NEED_MANAGE, fault);
+  if (!access_check(x, NEED_MANAGE, (struct slice){0}, fault)) return false;
   return x->view->tokens_too_old == NULL ||
          fault_set(fault, PROBLEM_CLUSTER_TOO_OLD, "Tokens %s", x->view->tokens_too_old);
 }
@@ -374,7 +373,7 @@ static bool open_document(const struct exchange *x, struct restore *r, const str
                           struct fault *fault) {
   if (!collection_name_is_valid(line->collection))
     return fault_set(fault, PROBLEM_INVALID_COLLECTION, "%s", answer_invalid_collection_detail);
-  if (!access_sees(x, line->collection)) return access_fault(x, NEED_WRITE, fault);
+  if (!access_check(x, NEED_WRITE, line->collection, fault)) return false;
   r->document.lasts_ms = 0;
   if (line->expires_in.n > 0 && !expiry_read(line->expires_in, &r->document.lasts_ms))
     return refuse(fault, "\"expires_in\" is " EXPIRES_IN_ALLOWED ".");
@@ -392,7 +391,7 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
                       struct fault *fault) {
   struct json_error error;
   if (r->indexes_n == STORE_INDEXES_MAX) return index_refuse_more(fault);
-  if (!access_sees(x, line->collection)) return access_fault(x, NEED_WRITE, fault);
+  if (!access_check(x, NEED_WRITE, line->collection, fault)) return false;
   struct restored_index *index = &r->indexes[r->indexes_n++];
   bool is_valid = collection_name_is_valid(line->collection) &&
                   json_check(line->value, x->api->secret, &error) && json_type(line->value) == JSON_STRING;

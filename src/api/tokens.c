@@ -319,7 +319,7 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
   struct grant grant = {0};
   struct bytes record = {0};
   struct fault fault;
-  bool is_fine = access_leads(x->view, &fault);
+  bool is_fine = x->view->has_reserve || access_leads(x->view, &fault);
   if (is_fine && x->view->tokens_too_old != NULL)
     is_fine = fault_set(&fault, PROBLEM_CLUSTER_TOO_OLD, "Tokens %s", x->view->tokens_too_old);
   if (is_fine && current != NULL && !grant_decode(store_record_body(current), &grant))

@@ -160,16 +160,21 @@ static void exchange(struct http_client *http, const struct http_client_call *ca
  * more with the next. */
 static void ask_with_proof(struct credentials *credentials, struct http_client *http,
                            const struct http_client_call *call, struct http_client_reply *reply) {
-  char proof[HTTP_PROOF_TEXT_BYTES],
-      authorization[sizeof HTTP_PROOF_SCHEME + HTTP_CLIENT_NONCE_MAX + HTTP_PROOF_TEXT_BYTES];
+  const bool is_upload = call->stream != NULL && call->stream->type != NULL;
+  char proof[HTTP_PROOF_TEXT_BYTES], digest[HTTP_PROOF_TEXT_BYTES],
+      claim[HTTP_CLIENT_NONCE_MAX + sizeof digest],
+      authorization[sizeof HTTP_PROOF_SCHEME + sizeof claim + sizeof proof];
   struct http_client_call proven = *call;
   struct http_url url;
   proven.authorization = authorization;
+  http_proof_digest(slice_of(call->json != NULL ? call->json : ""), digest);
   for (size_t i = 0; i < credentials->keys_n && reply->nonce[0] != '\0'; i++) {
     if (http_url_parse(call->url, &url) != 0) return;
-    http_proof(credentials->keys[credentials->key_at], slice_of(call->method), url.target,
-               slice_of(reply->nonce), proof);
-    snprintf(authorization, sizeof authorization, HTTP_PROOF_SCHEME " %s:%s", reply->nonce, proof);
+    const bool covers_body = !is_upload && http_nonce_takes_digest(slice_of(reply->nonce));
+    snprintf(claim, sizeof claim, "%s%s%s", reply->nonce, covers_body ? "." : "", covers_body ? digest : "");
+    http_proof(credentials->keys[credentials->key_at], slice_of(call->method), url.target, slice_of(claim),
+               proof);
+    snprintf(authorization, sizeof authorization, HTTP_PROOF_SCHEME " %s:%s", claim, proof);
     exchange(http, &proven, reply);
     if (reply->status == 0) return;
     credentials->is_proven = reply->nonce[0] == '\0';
