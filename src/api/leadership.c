@@ -177,7 +177,7 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
       goes_along = !field_lists(options, field->name);
     if (goes_along) append_line(out, field->name, field->value);
   }
-  append_line(out, slice_of(FORWARDED_BY), slice_of(api->name));
+  access_write_sender(api, call, out);
   if (view->leader_token == NULL) access_write_token(call, out);      /* an older leader knows none */
   bytes_printf(out, "Via: 1.1 coracle-%016" PRIx64 "\r\n", view->id); /* RFC 9110, 7.6.3 */
   if (request->streams) {

@@ -182,6 +182,8 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
   if (view->hands_on) return; /* writes wait: the next leader may have room */
   const enum storage_condition memory = shortage_of_memory(node, &situation->raft);
   view->disk_full = shortage_of_disks(node, &situation->raft);
+  view->has_reserve = view->disk_full != NULL && !folder_refuses(node) && view->writes_stopped == NULL &&
+                      view->committed_own_term;
   view->memory_short = memory >= STORAGE_MEMORY_SHORT ? node->memory_short : NULL;
   view->memory_full = memory >= STORAGE_MEMORY_FULL;
 }
