@@ -90,7 +90,7 @@ struct tls *tls_connect(const struct tls_authorities *authorities, const char *h
   if (inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1) {
     openssl->X509_VERIFY_PARAM_set1_ip_asc(openssl->SSL_get0_param(tls->ssl), host);
   } else {
-    openssl->SSL_set1_host(tls->ssl, host);
+    openssl->X509_VERIFY_PARAM_set1_host(openssl->SSL_get0_param(tls->ssl), host, 0);
     openssl->SSL_ctrl(tls->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name.wanted);
   }
   return tls;

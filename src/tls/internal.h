@@ -67,7 +67,6 @@
   X(SSL_get_verify_result)                                                                                   \
   X(SSL_new)                                                                                                 \
   X(SSL_read)                                                                                                \
-  X(SSL_set1_host)                                                                                           \
   X(SSL_set_accept_state)                                                                                    \
   X(SSL_set_bio)                                                                                             \
   X(SSL_set_connect_state)                                                                                   \
@@ -75,6 +74,7 @@
   X(SSL_write)                                                                                               \
   X(TLS_client_method)                                                                                       \
   X(TLS_server_method)                                                                                       \
+  X(X509_VERIFY_PARAM_set1_host)                                                                             \
   X(X509_VERIFY_PARAM_set1_ip_asc)                                                                           \
   X(X509_check_host)                                                                                         \
   X(X509_check_ip)                                                                                           \
