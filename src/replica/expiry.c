@@ -81,7 +81,7 @@ uint64_t replica_expiry_wakeup_ms(const struct replica *r) {
     CARRIED_SINCE_MS = 200,   /* if the count is wanted at once, a younger one will do */
   };
   const struct expiry *e = &r->expiry;
-  if (!replica_knows_clock(r) || e->is_proposed || store_is_busy(r->store)) return UINT64_MAX;
+  if (!replica_knows_clock(r) || e->is_proposed) return UINT64_MAX;
   if (store_expiring(r->store) == 0)
     return e->is_to_begin && store_clock_ms(r->store) == 0 ? e->retry_ms : UINT64_MAX;
 
@@ -118,6 +118,10 @@ void replica_expire(struct replica *r, uint64_t now_ms, bool takes_writes) {
   const uint64_t clock_ms = replica_clock_ms(r, now_ms);
   struct store_record *documents[COMMAND_BATCH_MAX];
   const size_t n = store_expired(r->store, clock_ms, documents, COMMAND_BATCH_MAX);
+  if (n == 0 && store_next_expiry_ms(r->store) < clock_ms) {
+    r->expiry.retry_ms = now_ms + RETRY_MS; /* the first that are due were dropped, and are being freed */
+    return;
+  }
   if (n == 0) {
     /* A follower that wants the count from now on wants a new one: this one may be in the log before its
      * stream opens. */

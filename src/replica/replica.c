@@ -182,18 +182,6 @@ void replica_flush(struct replica *r, uint64_t now_ms, const struct coracle_raft
 
 /* ---- Applying the log ---- */
 
-/* Continues with a collection that is being dropped, as far as this turn allows. Returns whether the store
- * can apply a command. */
-static bool store_is_ready(struct replica *r) {
-  if (r->is_emptied) return false;
-  if (!store_is_busy(r->store)) return true;
-  if (r->work_left == 0) return false;
-  const bool is_done = store_go_on(r->store, r->work_left);
-  r->work_left = 0; /* it may have been all of that */
-  if (is_done) states_note(&r->states, r->applied, r->store);
-  return is_done;
-}
-
 /* ---- Tokens ---- */
 
 static void note_tokens(struct replica *r) {
@@ -226,7 +214,7 @@ bool replica_knows_tokens(const struct replica *r) {
 /* When all nodes were restarted, a log of a million entries may become committed at once. Applied in one go,
  * it would keep this node from answering for seconds. So a turn applies only a part. */
 static void apply_committed(struct replica *r) {
-  while (store_is_ready(r) && r->applied < r->committed && r->work_left > 0 && r->bytes_left > 0) {
+  while (!r->is_emptied && r->applied < r->committed && r->work_left > 0 && r->bytes_left > 0) {
     const struct coracle_raft_entry *entry = coracle_raft_entry_at(r->raft, r->applied + 1);
     const struct waiter *waiter = queue_at(&r->waiting, 0);
     assert(entry != NULL && entry->index == r->applied + 1);
@@ -255,7 +243,7 @@ static void apply_committed(struct replica *r) {
     }
     r->applied++;
     r->expiry.applied_term = entry->term;
-    if (!store_is_busy(r->store)) states_note(&r->states, r->applied, r->store);
+    states_note(&r->states, r->applied, r->store);
   }
   reads_applied(r);
 }
@@ -411,16 +399,26 @@ static bool may_have_snapshot(const struct replica *r) {
   return store_revision(r->store) > 0 || (r->established_by > 0 && r->established_by <= r->applied);
 }
 
+/* Dropped documents get half of the turn before anything is applied, so that they go as fast as new ones can
+ * come. They get all of it when no memory is left. */
+static void free_dropped(struct replica *r) {
+  if (!store_is_busy(r->store)) return;
+  const size_t documents = r->snapshots.left_bytes == 0 ? r->work_left : (r->work_left + 1) / 2;
+  store_go_on(r->store, documents);
+  r->work_left -= documents;
+}
+
 void replica_begin_turn(struct replica *r) {
   r->work_left = r->operations_per_turn;
   r->bytes_left = APPLIED_BYTES_PER_TURN;
   r->snapshots.turn_received = r->evicted.turn_loaded = 0;
   if (may_have_snapshot(r)) evicted_begin_turn(r); /* it may have to replace entries that cannot be loaded */
+  free_dropped(r);
   apply_committed(r);
   snapshots_make_room(r);
   budget_spend(&r->work_left, store_build(r->store, (r->work_left + 1) / 2));
   snapshots_tidy(r);
-  if (r->is_emptied || store_is_busy(r->store)) return; /* there is no image of that */
+  if (r->is_emptied) return; /* there is no image of that */
   if (may_have_snapshot(r) && snapshots_are_due(r)) snapshots_take(r);
 }
 
@@ -435,7 +433,7 @@ size_t replica_turn_units(const struct replica *r) {
 }
 
 bool replica_is_behind(const struct replica *r) {
-  return r->applied < r->committed || store_is_busy(r->store);
+  return r->applied < r->committed;
 }
 
 /* ---- Handing leadership on ---- */

@@ -63,13 +63,13 @@ CORACLE_RAFT_MUST_CHECK int replica_restore(struct replica *, const struct corac
                                             const struct replica_image *, uint64_t now_ms,
                                             const struct coracle_raft_effects **effects);
 
-/* To be called once in a turn. Continues with a collection that is being dropped, then with committed entries
+/* To be called once in a turn. Frees some dropped documents. Continues with committed entries
  * that are not applied yet, and with indexes that are being built. Takes an image of the store if the log has
  * grown enough, and releases some memory of earlier ones, and of applied entries. */
 void replica_begin_turn(struct replica *);
 /* Returns the units of this turn that the replica has taken (clients/clients.h). */
 size_t replica_turn_units(const struct replica *);
-/* Whether a committed entry is not applied yet, or not to its end: another turn should begin at once. */
+/* Whether a committed entry is not applied yet: another turn should begin at once. */
 bool replica_is_behind(const struct replica *);
 /* Whether unused documents or images are still in memory: each turn releases some. */
 bool replica_is_releasing(const struct replica *);

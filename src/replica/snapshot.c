@@ -46,8 +46,12 @@ void snapshots_retire_store(struct replica *r, struct store *store) {
   *(struct store **)queue_push(&r->snapshots.retired_stores) = store;
 }
 
+static bool has_retired(const struct snapshots *s) {
+  return s->retired_views.n > 0 || s->retired_stores.n > 0;
+}
+
 bool replica_is_releasing(const struct replica *r) {
-  return r->snapshots.retired_views.n > 0 || r->snapshots.retired_stores.n > 0;
+  return has_retired(&r->snapshots) || store_is_busy(r->store);
 }
 
 static void release(struct snapshots *s, size_t records) {
@@ -79,7 +83,7 @@ void snapshots_close(struct replica *r) {
   struct snapshots *s = &r->snapshots;
   while (s->images_n > 0) drop_image(r, 0);
   drop_incoming(r);
-  while (replica_is_releasing(r)) release(s, SIZE_MAX);
+  while (has_retired(s)) release(s, SIZE_MAX);
   queue_close(&s->requests);
   queue_close(&s->retired_views);
   queue_close(&s->retired_stores);
@@ -321,7 +325,7 @@ struct store *snapshots_receive(struct replica *r, const struct coracle_raft_per
  * until the image is installed. */
 void snapshots_make_room(struct replica *r) {
   struct snapshots *s = &r->snapshots;
-  if (r->is_emptied || store_is_busy(r->store) || r->applied < r->committed || s->incoming == NULL) return;
+  if (r->is_emptied || r->applied < r->committed || s->incoming == NULL) return;
   const uint64_t rest = s->incoming_bytes - s->incoming_received;
   if (rest + rest / 4 <= s->left_bytes)
     return;                   /* in memory a document takes a little more than in the image */

@@ -39,7 +39,7 @@ bool store_condition_holds(const struct command *c, const struct store_record *c
 static void judge(const struct store *store, struct step *step) {
   const struct command *c = &step->command;
   step->hash = table_hash(&store->table, c->collection, c->id);
-  step->current = table_find(&store->table, step->hash, c->collection, c->id);
+  step->current = store_find(store, step->hash, c->collection, c->id);
   if (store_condition_holds(c, step->current)) {
     if (c->type == COMMAND_PUT)
       step->outcome = step->current != NULL ? STORE_REPLACED : STORE_CREATED;
@@ -169,8 +169,7 @@ static int apply_new(struct store *store, const struct command *command, struct 
     }
     return 0;
   case COMMAND_DROP:
-    store_drop(store, command->collection);
-    if (store_is_busy(store))
+    if (store_drop(store, command->collection))
       deletions_add(&store->deletions, result->revision, command->collection, (struct slice){0});
     result->outcome = STORE_DROPPED;
     return 0;
@@ -228,7 +227,6 @@ int store_apply(struct store *store, uint64_t index, const void *command, size_t
   int error = command_decode(command, bytes, &c, &once, &has_once);
   if (error != 0) return error;
   assert(index > store->revision); /* each entry once, in log order */
-  assert(!store_is_busy(store));
 
   const bool is_known = has_once && answer_known(store, &once, &r);
   if (!is_known) {

@@ -14,8 +14,6 @@
 
 #include "base/codec.h"
 
-#include <assert.h>
-
 uint64_t expiring_time(uint64_t clock_ms, uint64_t lasts_ms) {
   /* Two thousandths are added, rounded up: the clocks of the leader and of the client may each be wrong by
    * one. */
@@ -81,7 +79,7 @@ uint64_t store_clock_ms(const struct store *store) {
 /* ---- Documents whose time has come ---- */
 
 uint64_t store_expiring(const struct store *store) {
-  return index_records(&store->expiring.entries);
+  return store->expiring.n;
 }
 
 uint64_t store_expiring_tokens(const struct store *store) {
@@ -102,13 +100,15 @@ size_t store_expired(const struct store *store, uint64_t clock_ms, struct store_
                      size_t max) {
   struct store_record *const *entries;
   size_t n = 0, run;
-  assert(!store_is_busy(store)); /* else some of them are on their way out */
   for (uint64_t at = 0; (run = index_run_at(&store->expiring.entries, at, &entries)) > 0; at += run)
     for (size_t i = 0; i < run; i++) {
-      if (n == max || time_of(entries[i]) >= clock_ms) return n;
+      if (at + i == max || time_of(entries[i]) >= clock_ms) return n;
       const struct slice key = store_record_collection(entries[i]);
       const struct slice collection = {key.at + EXPIRY_BYTES, key.n - EXPIRY_BYTES};
-      documents[n++] = store_get(store, collection, store_record_id(entries[i]));
+      struct store_record *document = store_get(store, collection, store_record_id(entries[i]));
+      /* The entry may be of a dropped document. Another may have its id by now, and even its time. */
+      if (document == NULL || store_record_expires_ms(document) != time_of(entries[i])) continue;
+      if (n == 0 || documents[n - 1] != document) documents[n++] = document;
     }
   return n;
 }

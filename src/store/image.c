@@ -53,7 +53,6 @@ static void go_to(struct image_encoder *e, struct place place) {
 struct image_encoder *image_encoder_new(const struct store_view *view) {
   struct image_encoder *e = memory_zalloc(sizeof *e);
   e->view = view;
-  assert(view->dropping.n == 0); /* else the state hash would be of other documents */
   e->keys_offset = IMAGE_HEADER_BYTES + RECORD_HEAD_BYTES * view->numbers.documents + view->numbers.bytes;
   e->rest_offset = e->keys_offset + KEY_BYTES * view->keys.n;
   const bool has_tokens = index_count(&view->index, slice_of(TOKENS_COLLECTION)) > 0;

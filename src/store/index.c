@@ -398,16 +398,21 @@ static void remove_below(struct index_node *node, struct store_record *record, c
   if (i > 0) merge(node, i - 1);
 }
 
+/* Removes the levels at the top that have only one child. */
+static void lower_root(struct index *index) {
+  while (index->root->height > 0 && index->root->n == 1) {
+    struct index_node *root = own(&index->root);
+    index->root = root->children[0].node;
+    free_node(root);
+  }
+}
+
 void index_remove(struct index *index, struct store_record *record) {
   struct index_key key = key_of(record);
 
   assert(index->root != NULL);
   remove_below(own(&index->root), record, &key);
-  while (index->root->height > 0 && index->root->n == 1) {
-    struct index_node *root = index->root;
-    index->root = root->children[0].node;
-    free_node(root);
-  }
+  lower_root(index);
   if (index->root->n == 0) index_close(index);
 }
 
@@ -415,4 +420,50 @@ void index_remove_entry(struct index *index, struct slice key, struct slice id) 
   struct store_record *entry = index_find(index, key, id);
   assert(entry != NULL);
   index_remove(index, entry);
+}
+
+/* ---- Cutting a range out ---- */
+
+/* Moves the records of the places [from, to) below a node to a new node of the same height. They are some of
+ * its records, but not all. The node is safe to change. */
+static struct index_node *cut(struct index_node *node, uint64_t from, uint64_t to) {
+  struct index_node *taken = new_node(node->height);
+  size_t kept = 0, seam = 0;
+  uint64_t end = 0;
+  for (size_t i = 0; i < node->n; i++) {
+    const uint64_t begin = end;
+    end += node->height > 0 ? node->children[i].records : 1;
+    if (from <= begin && end <= to) {
+      move_entries(taken, taken->n++, node, i, 1);
+      continue;
+    }
+    if (from < end && begin < to) {
+      struct index_node *child = own(&node->children[i].node);
+      set_child(taken, taken->n++, cut(child, from > begin ? from - begin : 0, to - begin));
+      set_child(node, i, child);
+    }
+    if (begin < from) seam = kept;
+    move_entries(node, kept++, node, i, 1);
+  }
+  node->n = (uint16_t)kept;
+  if (node->height == 0) return taken;
+  merge(node, seam + 1);
+  merge(node, seam);
+  if (seam > 0) merge(node, seam - 1);
+  return taken;
+}
+
+struct index index_cut(struct index *index, struct slice collection) {
+  const uint64_t from = index_rank(index, &(struct index_key){.collection = collection});
+  const uint64_t n = index_count(index, collection);
+  struct index taken = {0};
+  if (n == index_records(index)) {
+    taken = *index;
+    index->root = NULL;
+  } else if (n > 0) {
+    taken.root = cut(own(&index->root), from, from + n);
+    lower_root(index);
+    lower_root(&taken);
+  }
+  return taken;
 }

@@ -49,8 +49,8 @@ struct state_hash state_hash_of(const void *data, size_t n);
  * itself. So the longest pause of a change is to move a thousandth of the pointers: some 10 microseconds for
  * each million records. The hash is keyed, so clients cannot fill one part, nor one stretch of it.
  *
- * The table borrows its records: the tree of documents owns a reference to each. So a record is removed from
- * here first. */
+ * The table borrows its records: the tree of documents, or that of a dropped collection, owns a reference to
+ * each. So a record is removed from here first. */
 enum { TABLE_PARTS = 1024 };
 
 /* All zero is an empty part. */
@@ -80,7 +80,7 @@ uint64_t table_hash(const struct table *, struct slice collection, struct slice 
 /* NULL when there is none. */
 struct store_record *table_find(const struct table *, uint64_t hash, struct slice collection,
                                 struct slice id);
-/* The record's (collection, id) must not be in the table. */
+/* If the record's (collection, id) is in the table already, table_find() may give either. */
 void table_insert(struct table *, uint64_t hash, struct store_record *);
 /* Puts a record in the place of one with the same (collection, id). */
 void table_replace(struct table *, uint64_t hash, const struct store_record *old,
@@ -115,13 +115,18 @@ MUST_CHECK bool index_free_some(struct index *, size_t records);
 /* Another index with the same records, which the caller closes. Constant time. */
 struct index index_share(const struct index *);
 
-/* Takes over a reference to a record whose (collection, id) is not in the index. */
+/* Takes over a reference to a record. If its (collection, id) is in the index already, it comes after the
+ * other, and only the last of them can be found, replaced or removed. */
 void index_insert(struct index *, struct store_record *);
 /* Puts `record` in the place of `old`, which is in the index and has the same (collection, id). Takes over a
  * reference to the new record, and drops the one to the old. */
 void index_replace(struct index *, struct store_record *old, struct store_record *record);
 /* Drops the reference to a record, which must be in the index. */
 void index_remove(struct index *, struct store_record *);
+
+/* Moves the records of a collection to an index of their own, which the caller closes. Only the nodes on the
+ * paths to the first and the last record are changed. */
+struct index index_cut(struct index *, struct slice collection);
 
 /* Other trees than that of the documents have entries: records without a body, with a key in place of the
  * collection, and the id of a document. These two make an entry, and remove one that is there. */
@@ -182,8 +187,7 @@ enum store_outcome store_remove_index(struct store *, struct slice collection, s
 /* Notes that a document was written in the place of another. Either may be NULL. */
 void member_indexes_change(struct member_indexes *, const struct store_record *old,
                            const struct store_record *record);
-/* Empties the indexes of a collection that is being dropped: they are released as a whole instead of entry by
- * entry. They are built again when the documents are gone. */
+/* Empties the indexes of a dropped collection: they are released as a whole instead of entry by entry. */
 void member_indexes_empty(struct member_indexes *, struct slice collection);
 /* The same indexes for a view. Without their entries they are not ready there. */
 struct member_indexes member_indexes_share(const struct member_indexes *, bool with_entries);
@@ -194,11 +198,13 @@ MUST_CHECK bool member_indexes_free_some(struct member_indexes *, size_t records
 
 /* All zero: none. */
 struct expiring {
-  struct index entries; /* in the order of time */
+  struct index entries; /* in the order of time; also of dropped documents that are not freed yet */
+  uint64_t n;           /* documents that expire, without those */
   uint64_t clock_ms;    /* the highest count that the log has brought; 0: none */
 };
 
-/* Notes that a document was written in the place of another. Either may be NULL, and none need expire. */
+/* Changes the entries: a document was written in the place of another. Either may be NULL, and none need
+ * expire. */
 void expiring_change(struct expiring *, const struct store_record *old, const struct store_record *record);
 /* When a document expires that is written at that clock and lasts so long. */
 uint64_t expiring_time(uint64_t clock_ms, uint64_t lasts_ms);
@@ -257,28 +263,20 @@ void deletions_add(struct deletions *, uint64_t revision, struct slice collectio
 
 /* ---- The store and its views ---- */
 
-/* A collection that is being dropped. Readers look past its documents, which are still in the table and the
- * tree. */
-struct dropping {
-  size_t n; /* bytes of the name; 0: none */
-  char name[COLLECTION_BYTES_MAX];
-};
-static inline bool is_dropping(const struct dropping *d, struct slice collection) {
-  return d->n > 0 && slice_equal((struct slice){d->name, d->n}, collection);
-}
-
 struct store {
   struct table table;
-  struct index index; /* of the same records */
+  struct index index;       /* of the same records, without those of `dropped` */
+  struct index collections; /* a record for each: no id, and a struct totals (store.c) as its body */
+  struct queue dropped;     /* of struct index: the documents of dropped collections, until they are freed */
   struct keys keys;
   struct member_indexes indexes;
   struct expiring expiring;
   uint64_t revision;             /* log index of the last command */
+  uint64_t documents;            /* in `index` */
   uint64_t bytes;                /* of all documents */
   uint64_t outdated_bytes;       /* of all documents that were replaced or deleted */
   struct state_hash state_hash;  /* of all documents, keys, declarations and the clock */
   struct state_hash tokens_hash; /* the part of the tokens in it */
-  struct dropping dropping;
   struct deletions deletions; /* this node's own */
 };
 
@@ -286,21 +284,21 @@ struct store_view {
   struct index index; /* shared with the store and with other views, as far as they still agree */
   struct keys_view keys;
   struct member_indexes indexes;
-  struct dropping dropping; /* of that moment: its documents are still in the index */
   struct store_numbers numbers;
   uint64_t clock_ms;
 };
 
-/* Adds a record whose (collection, id) is not there yet; takes over the reference. Here and below, `hash` is
- * table_hash() of the record. */
+/* As store_get(). Here and below, `hash` is table_hash() of the collection and id. */
+struct store_record *store_find(const struct store *, uint64_t hash, struct slice collection,
+                                struct slice id);
+/* Adds a record whose (collection, id) is not there yet; takes over the reference. */
 void store_insert(struct store *, uint64_t hash, struct store_record *);
 /* Puts a record in the place of one with the same (collection, id); takes over the reference. */
 void store_replace(struct store *, uint64_t hash, struct store_record *old, struct store_record *record);
 void store_remove(struct store *, uint64_t hash, struct store_record *);
-/* Begins to drop a collection. The store is busy from now on, if the collection has documents. */
-void store_drop(struct store *, struct slice collection);
-/* As index_run_after(), without the documents of a collection that is being dropped, and without tokens. */
-size_t documents_after(const struct index *, const struct dropping *, struct index_key,
-                       struct store_record *const **records);
+/* False: the collection has no documents. */
+bool store_drop(struct store *, struct slice collection);
+/* As index_run_after(), without tokens. */
+size_t documents_after(const struct index *, const struct index_key *, struct store_record *const **records);
 
 #endif

@@ -125,8 +125,10 @@ enum store_outcome store_remove_index(struct store *store, struct slice collecti
 }
 
 void member_indexes_empty(struct member_indexes *m, struct slice collection) {
-  for (size_t i = place_of(m, collection, (struct slice){0}); is_on(m, i, collection); i++)
+  for (size_t i = place_of(m, collection, (struct slice){0}); is_on(m, i, collection); i++) {
     remove_entries(m, &m->all[i]);
+    m->all[i].is_ready = true;
+  }
 }
 
 /* ---- Writes ---- */
@@ -225,7 +227,7 @@ static void build(struct member_indexes *m, struct member_index *index, const st
 size_t store_build(struct store *store, size_t operations) {
   enum { RELEASED_PER_OPERATION = 4 }; /* records */
   struct member_indexes *m = &store->indexes;
-  if (store_is_busy(store) || operations == 0 || store_is_built(store)) return 0;
+  if (operations == 0 || store_is_built(store)) return 0;
   const size_t until = m->work + operations;
   if (m->removed_n > 0) {
     m->work = until;

@@ -12,6 +12,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   struct store *store = memory_zalloc(sizeof *store);
   table_init(&store->table, key);
   memcpy(store->keys.hash_key, key, STORE_HASH_KEY_BYTES);
+  store->dropped = QUEUE_OF(struct index);
   return store;
 }
 
@@ -20,6 +21,10 @@ bool store_free_some(struct store *store, size_t records) {
   if (!member_indexes_free_some(&store->indexes, records)) return false;
   if (!index_free_some(&store->expiring.entries, records)) return false;
   if (!index_free_some(&store->index, records)) return false;
+  if (!index_free_some(&store->collections, records)) return false;
+  for (struct index *dropped; (dropped = queue_at(&store->dropped, 0)) != NULL; queue_pop(&store->dropped))
+    if (!index_free_some(dropped, records)) return false;
+  queue_close(&store->dropped);
   table_close(&store->table);
   deletions_close(&store->deletions);
   free(store);
@@ -105,12 +110,51 @@ void state_hash_subtract(struct state_hash *sum, struct state_hash part) {
 
 /* ---- Changing documents ---- */
 
-/* Adds the part of a record to the hash of the state, or takes it away. */
-static void hash_record(struct store *store, const struct store_record *record,
-                        void (*change)(struct state_hash *, struct state_hash)) {
-  const struct state_hash part = record_state_hash(record);
-  change(&store->state_hash, part);
-  if (collection_is_tokens(store_record_collection(record))) change(&store->tokens_hash, part);
+/* The sums over the documents of one collection. A drop subtracts them from those of the store. */
+struct totals {
+  struct state_hash hash;
+  uint64_t bytes, expiring;
+};
+
+/* The body of a record is not aligned, so the totals are copied. */
+static struct totals totals_of(const struct store_record *entry) {
+  struct totals totals;
+  memcpy(&totals, store_record_body(entry).at, sizeof totals);
+  return totals;
+}
+
+/* Updates all sums: `record` takes the place of `old`. Either may be NULL. */
+static void count_change(struct store *store, const struct store_record *old,
+                         const struct store_record *record) {
+  const struct slice collection = store_record_collection(old != NULL ? old : record);
+  struct totals change = {0}; /* negative numbers wrap around */
+  if (record != NULL)
+    change = (struct totals){record_state_hash(record), record_bytes(record), record->expires};
+  if (old != NULL) {
+    state_hash_subtract(&change.hash, record_state_hash(old));
+    change.bytes -= record_bytes(old);
+    change.expiring -= old->expires;
+    store->outdated_bytes += record_bytes(old);
+  }
+  state_hash_add(&store->state_hash, change.hash);
+  if (collection_is_tokens(collection)) state_hash_add(&store->tokens_hash, change.hash);
+  store->bytes += change.bytes;
+  store->expiring.n += change.expiring;
+
+  struct store_record *entry = index_find(&store->collections, collection, (struct slice){0});
+  struct totals totals = {0};
+  if (entry != NULL) {
+    totals = totals_of(entry);
+  } else {
+    entry = record_new(collection.n, 0, sizeof totals, false);
+    memcpy(entry->data, collection.at, collection.n);
+    index_insert(&store->collections, entry);
+  }
+  state_hash_add(&totals.hash, change.hash);
+  totals.bytes += change.bytes;
+  totals.expiring += change.expiring;
+  memcpy(entry->data + collection.n, &totals, sizeof totals); /* no view shares this tree */
+  if (totals.bytes == 0) index_remove(&store->collections, entry);
 }
 
 void store_insert(struct store *store, uint64_t hash, struct store_record *record) {
@@ -118,16 +162,13 @@ void store_insert(struct store *store, uint64_t hash, struct store_record *recor
   index_insert(&store->index, record);
   member_indexes_change(&store->indexes, NULL, record);
   expiring_change(&store->expiring, NULL, record);
-  store->bytes += record_bytes(record);
-  hash_record(store, record, state_hash_add);
+  count_change(store, NULL, record);
+  store->documents++;
 }
 
 void store_replace(struct store *store, uint64_t hash, struct store_record *old,
                    struct store_record *record) {
-  store->bytes += record_bytes(record) - record_bytes(old);
-  store->outdated_bytes += record_bytes(old);
-  hash_record(store, old, state_hash_subtract);
-  hash_record(store, record, state_hash_add);
+  count_change(store, old, record);
   member_indexes_change(&store->indexes, old, record);
   expiring_change(&store->expiring, old, record);
   table_replace(&store->table, hash, old, record);
@@ -135,9 +176,8 @@ void store_replace(struct store *store, uint64_t hash, struct store_record *old,
 }
 
 void store_remove(struct store *store, uint64_t hash, struct store_record *old) {
-  store->bytes -= record_bytes(old);
-  store->outdated_bytes += record_bytes(old);
-  hash_record(store, old, state_hash_subtract);
+  store->documents--;
+  count_change(store, old, NULL);
   member_indexes_change(&store->indexes, old, NULL);
   expiring_change(&store->expiring, old, NULL);
   table_remove(&store->table, hash, old);
@@ -146,92 +186,89 @@ void store_remove(struct store *store, uint64_t hash, struct store_record *old) 
 
 /* ---- Dropping a collection ---- */
 
-void store_drop(struct store *store, struct slice collection) {
-  assert(!store_is_busy(store));
-  if (index_after_in(&store->index, collection, (struct slice){0}) == NULL) return;
-  memcpy(store->dropping.name, collection.at, collection.n);
-  store->dropping.n = collection.n;
+bool store_drop(struct store *store, struct slice collection) {
+  struct store_record *entry = index_find(&store->collections, collection, (struct slice){0});
+  if (entry == NULL) return false;
+  const struct totals totals = totals_of(entry);
+  const struct index documents = index_cut(&store->index, collection);
+  *(struct index *)queue_push(&store->dropped) = documents;
+  store->documents -= index_records(&documents);
+  store->bytes -= totals.bytes;
+  store->outdated_bytes += totals.bytes;
+  store->expiring.n -= totals.expiring;
+  state_hash_subtract(&store->state_hash, totals.hash);
   member_indexes_empty(&store->indexes, collection);
+  index_remove(&store->collections, entry);
+  return true;
 }
 
 bool store_is_busy(const struct store *store) {
-  return store->dropping.n > 0;
+  return store->dropped.n > 0;
 }
 
-/* It takes long to remove every document from the table, the tree and the hash of the state, so each call
- * removes some of them. */
 bool store_go_on(struct store *store, size_t documents) {
-  enum { BYTES_LIKE_ONE_DOCUMENT = 4096 }; /* a long document takes longer, since it is hashed once more */
-  struct dropping *dropping = &store->dropping;
-  const struct slice collection = {dropping->name, dropping->n};
+  enum { BYTES_LIKE_ONE_DOCUMENT = 4096 }; /* a long document takes longer: its pages go back to the system */
   size_t done = 0;
-  if (dropping->n == 0) return true;
-  do {
-    struct store_record *record = index_after_in(&store->index, collection, (struct slice){0});
-    if (record == NULL) {
-      dropping->n = 0;
-      return true;
-    }
+  for (struct index *dropped; (dropped = queue_at(&store->dropped, 0)) != NULL;) {
+    if (done > 0 && done >= documents) return false;
+    struct store_record *record = index_after(dropped, &(struct index_key){0});
+    const uint64_t hash = table_hash(&store->table, store_record_collection(record), store_record_id(record));
     done += 1 + record->expires + record_bytes(record) / BYTES_LIKE_ONE_DOCUMENT;
-    store_remove(store, table_hash(&store->table, collection, store_record_id(record)), record);
-  } while (done < documents);
-  return false;
+    expiring_change(&store->expiring, record, NULL);
+    table_remove(&store->table, hash, record);
+    index_remove(dropped, record);
+    if (dropped->root == NULL) queue_pop(&store->dropped);
+  }
+  return true;
 }
 
 /* ---- Reading ---- */
 
+struct store_record *store_find(const struct store *store, uint64_t hash, struct slice collection,
+                                struct slice id) {
+  struct store_record *record = table_find(&store->table, hash, collection, id);
+  /* The table has dropped documents until they are freed. The tree is slower, but has none of them. */
+  return record != NULL && store_is_busy(store) ? index_find(&store->index, collection, id) : record;
+}
+
 struct store_record *store_get(const struct store *store, struct slice collection, struct slice id) {
   if (collection.n > COLLECTION_BYTES_MAX || id.n > DOCUMENT_ID_BYTES_MAX) return NULL;
-  if (is_dropping(&store->dropping, collection)) return NULL;
-  return table_find(&store->table, table_hash(&store->table, collection, id), collection, id);
+  return store_find(store, table_hash(&store->table, collection, id), collection, id);
 }
 
 struct store_record *store_after(const struct store *store, struct slice collection, struct slice after) {
-  if (is_dropping(&store->dropping, collection)) return NULL;
   return index_after_in(&store->index, collection, after);
 }
 
-static size_t run_without_tokens(const struct index *index, const struct index_key *key,
-                                 struct store_record *const **records) {
+size_t documents_after(const struct index *index, const struct index_key *key,
+                       struct store_record *const **records) {
   size_t n = index_run_after(index, key, records);
   while (n > 0 && collection_is_tokens(store_record_collection((*records)[n - 1]))) n--;
   return n;
 }
 
-size_t documents_after(const struct index *index, const struct dropping *dropping, struct index_key key,
-                       struct store_record *const **records) {
-  size_t n = run_without_tokens(index, &key, records), kept = 0;
-  if (n == 0 || dropping->n == 0) return n;
-  if (is_dropping(dropping, store_record_collection((*records)[0]))) {
-    key = (struct index_key){.collection = store_record_collection((*records)[0]), .past_collection = true};
-    n = run_without_tokens(index, &key, records);
-  }
-  while (kept < n && !is_dropping(dropping, store_record_collection((*records)[kept]))) kept++;
-  return kept;
-}
-
 size_t store_records_after(const struct store *store, struct slice collection, struct slice id,
                            struct store_record *const **records) {
   const struct index_key key = {.collection = collection, .id = id};
-  return documents_after(&store->index, &store->dropping, key, records);
+  return documents_after(&store->index, &key, records);
 }
 
 uint64_t store_count(const struct store *store, struct slice collection) {
-  return is_dropping(&store->dropping, collection) ? 0 : index_count(&store->index, collection);
+  return index_count(&store->index, collection);
 }
 
 bool store_collection_after(const struct store *store, struct slice after, struct slice *name,
                             uint64_t *count) {
   const struct index_key key = {.collection = after, .past_collection = true};
   struct store_record *const *records;
-  if (documents_after(&store->index, &store->dropping, key, &records) == 0) return false;
+  if (documents_after(&store->index, &key, &records) == 0) return false;
   *name = store_record_collection(records[0]);
   *count = index_count(&store->index, *name);
   return true;
 }
 
 uint64_t store_documents(const struct store *store) {
-  return store->table.records;
+  return store->documents;
 }
 
 uint64_t store_bytes(const struct store *store) {

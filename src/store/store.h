@@ -3,7 +3,7 @@
  * Each document is an immutable, reference-counted record that holds the client's own bytes. Reading one
  * copies bytes and parses nothing. A hash table finds a record by its collection and id. A tree holds the
  * same records in the order of (collection, id), and counts them. A collection is a range of that tree: it
- * exists while it holds a document, and needs no object of its own. The tree also gives views (store/view.h),
+ * exists while it holds a document, and has only its totals beside that. The tree also gives views (store/view.h),
  * which show the whole store as of one revision, for reads that take longer than a turn of the loop.
  *
  * store_apply() is deterministic: the same commands at the same log indexes leave the same documents on every
@@ -105,7 +105,7 @@ struct store_result {
 void store_result_close(struct store_result *);
 
 /* Applies the encoded command of the log entry at `index`, which becomes the revision. The index must be
- * greater than the one before, and the store must not be busy. The caller closes *result.
+ * greater than the one before. The caller closes *result.
  *
  * CORACLE_EMALFORMED means that this version does not know the command: the caller must stop the node. The
  * store and *result are then unchanged.
@@ -118,10 +118,9 @@ MUST_CHECK int store_apply(struct store *, uint64_t index, const void *command, 
 /* Whether the condition of a PUT or DELETE holds on the current document; NULL: there is none. */
 bool store_condition_holds(const struct command *, const struct store_record *current);
 
-/* Dropping a large collection takes longer than a turn of the loop. For readers all of it is gone at once.
- * The store is busy until store_go_on() has removed all its documents, about `documents` at a time and at
- * least one; that function returns whether all is done. While the store is busy, nothing may be applied, no
- * image may be taken, and store_documents(), store_bytes() and store_state_hash() still change. */
+/* A drop takes one short step, however large the collection is. Only the memory of its documents stays in
+ * use: the store is busy until store_go_on() has freed it, about `documents` at a time and at least one. That
+ * function returns whether all is done. A busy store can be used like any other. */
 bool store_is_busy(const struct store *);
 bool store_go_on(struct store *, size_t documents);
 
@@ -137,7 +136,7 @@ struct store_record *store_after(const struct store *, struct slice collection, 
 
 /* The documents that follow (collection, id) in this order, some of them at a time, as store_view_records()
  * gives them. That document need not exist. An empty id gives the collection from its first document on. The
- * array is valid until the next store_apply() or store_go_on(). */
+ * array is valid until the next store_apply(). */
 size_t store_records_after(const struct store *, struct slice collection, struct slice id,
                            struct store_record *const **records);
 
@@ -190,7 +189,7 @@ bool store_find_index(const struct store *, struct slice collection, struct slic
                       struct store_index *);
 
 /* Builds indexes for about as long as `operations` operations on the store would take. Returns how many that
- * were; 0 while the store is busy. */
+ * were. */
 size_t store_build(struct store *, size_t operations);
 bool store_is_built(const struct store *);
 /* How much work indexes have caused in writes since the last call, as a number of operations. */
@@ -203,10 +202,11 @@ uint64_t store_clock_ms(const struct store *);
 uint64_t store_expiring(const struct store *); /* number of documents that expire, with the tokens */
 /* The number of tokens that do. This looks at each token. */
 uint64_t store_expiring_tokens(const struct store *);
-/* The count at which the next document expires; UINT64_MAX: none does. */
+/* The count at which the next document expires; UINT64_MAX: none does. A busy store may name that of a
+ * dropped document. */
 uint64_t store_next_expiry_ms(const struct store *);
 /* Gives up to `max` documents that expire before that count, the oldest first, and returns their number. They
- * are borrowed until the next store_apply(). The store must not be busy. */
+ * are borrowed until the next store_apply(). In a busy store, dropped documents count towards `max`. */
 size_t store_expired(const struct store *, uint64_t clock_ms, struct store_record **documents, size_t max);
 
 /* ---- Idempotency keys ---- */

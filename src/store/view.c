@@ -10,9 +10,8 @@ static struct store_view *take(const struct store *store, bool with_member_entri
   struct store_view *view = memory_alloc(sizeof *view);
   *view = (struct store_view){.index = index_share(&store->index),
                               .indexes = member_indexes_share(&store->indexes, with_member_entries),
-                              .dropping = store->dropping,
                               .numbers = {.revision = store->revision,
-                                          .documents = store->table.records,
+                                          .documents = store->documents,
                                           .keys = store_keys(store),
                                           .bytes = store->bytes,
                                           .state_hash = store->state_hash},
@@ -51,23 +50,22 @@ size_t store_view_records(const struct store_view *view, const struct store_reco
   struct index_key key = {0}; /* before all of them */
   if (after != NULL)
     key = (struct index_key){.collection = store_record_collection(after), .id = store_record_id(after)};
-  return documents_after(&view->index, &view->dropping, key, records);
+  return documents_after(&view->index, &key, records);
 }
 
 size_t store_view_records_after(const struct store_view *view, struct slice collection, struct slice id,
                                 struct store_record *const **records) {
   const struct index_key key = {.collection = collection, .id = id};
-  return documents_after(&view->index, &view->dropping, key, records);
+  return documents_after(&view->index, &key, records);
 }
 
 struct store_record *store_view_after(const struct store_view *view, struct slice collection,
                                       struct slice after) {
-  if (is_dropping(&view->dropping, collection)) return NULL;
   return index_after_in(&view->index, collection, after);
 }
 
 uint64_t store_view_count(const struct store_view *view, struct slice collection) {
-  return is_dropping(&view->dropping, collection) ? 0 : index_count(&view->index, collection);
+  return index_count(&view->index, collection);
 }
 
 struct store_record *store_view_get(const struct store_view *view, struct slice collection, struct slice id) {
@@ -75,9 +73,7 @@ struct store_record *store_view_get(const struct store_view *view, struct slice 
 }
 
 uint64_t store_view_total(const struct store_view *view) {
-  const struct slice dropped = {view->dropping.name, view->dropping.n};
-  return view->numbers.documents - index_count(&view->index, slice_of(TOKENS_COLLECTION)) -
-         (dropped.n > 0 ? index_count(&view->index, dropped) : 0);
+  return view->numbers.documents - index_count(&view->index, slice_of(TOKENS_COLLECTION));
 }
 
 const struct store_numbers *store_view_numbers(const struct store_view *view) {
@@ -88,7 +84,6 @@ const struct store_numbers *store_view_numbers(const struct store_view *view) {
 
 const struct index *store_view_index(const struct store_view *view, struct slice collection,
                                      const struct json_path *member) {
-  if (is_dropping(&view->dropping, collection)) return NULL;
   for (size_t i = 0; i < view->indexes.n; i++) {
     const struct member_index *index = &view->indexes.all[i];
     if (index->is_ready && slice_equal(declaration_collection(index->declaration), collection) &&

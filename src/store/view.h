@@ -39,8 +39,7 @@ struct store_numbers {
   struct state_hash state_hash;
 };
 const struct store_numbers *store_view_numbers(const struct store_view *);
-/* The number of documents that store_view_records() gives: without those of a collection that was being
- * dropped, and without tokens. */
+/* The number of documents that store_view_records() gives: without tokens. */
 uint64_t store_view_total(const struct store_view *);
 
 /* Gives the documents in the order of (collection, id), several at a time. Sets *records to an array of the
@@ -57,7 +56,7 @@ size_t store_view_records_after(const struct store_view *, struct slice collecti
 /* As store_after() and store_count(); records are borrowed while the view lives. */
 struct store_record *store_view_after(const struct store_view *, struct slice collection, struct slice after);
 uint64_t store_view_count(const struct store_view *, struct slice collection);
-/* As store_get(), but it also finds documents of a collection that was being dropped. */
+/* As store_get(). */
 struct store_record *store_view_get(const struct store_view *, struct slice collection, struct slice id);
 
 /* ---- Indexes on members ---- */

@@ -149,9 +149,8 @@ static void beyond_the_limit_there_is_a_way_back(void **state) {
   client_close(&c);
 }
 
-/* Who has dropped a collection to make room was told that it is gone, and need not know that it goes bit by
- * bit. */
-static void room_that_is_still_being_made_is_waited_for(void **state) {
+/* The bytes of a dropped collection count no more, though its memory is not free yet. */
+static void a_drop_makes_room_at_once(void **state) {
   (void)state;
   struct client c;
   open_limited(&c);
@@ -163,9 +162,6 @@ static void room_that_is_still_being_made_is_waited_for(void **state) {
   assert_int_equal(store_apply(store, replica_applied(c.replica), drop, sizeof drop - 1, &result), 0);
   store_result_close(&result);
   assert_true(store_is_busy(store));
-  ask(&c, "PUT", "/v1/collections/d/a", JSON, document(LIMIT / 2));
-  assert_problem(&c, 503, "busy");
-  while (!store_go_on(store, 1)) continue;
   ask(&c, "PUT", "/v1/collections/d/a", JSON, document(LIMIT / 2));
   assert_int_equal(c.status, 201);
   client_close(&c);
@@ -201,7 +197,7 @@ UNIT(full) {
       cmocka_unit_test(the_documents_fill_their_room_to_the_byte),
       cmocka_unit_test(what_does_not_grow_them_is_taken),
       cmocka_unit_test(beyond_the_limit_there_is_a_way_back),
-      cmocka_unit_test(room_that_is_still_being_made_is_waited_for),
+      cmocka_unit_test(a_drop_makes_room_at_once),
       cmocka_unit_test(what_is_not_applied_yet_counts),
       cmocka_unit_test(without_a_limit_nothing_is_refused),
   };

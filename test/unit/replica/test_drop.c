@@ -1,7 +1,6 @@
-/* Goal: a large collection is dropped over several turns, each of which stays short: who waits for it hears
- * at once, and reads nothing of it any more; meanwhile nothing else is applied, no image is taken and no
- * state is noted, and afterwards all of that goes on, with the state of exactly that index. Batches, too, are
- * counted by what is in them. */
+/* Goal: a large collection is dropped at once, with the state of exactly that index. Its memory is freed over
+ * several turns, in which entries are applied and images taken as always. Batches are counted by their
+ * operations. */
 #include "replica/replica.h"
 
 #include "store_commands.h"
@@ -100,9 +99,9 @@ static uint64_t snapshot_index(const struct scene *s) {
   return coracle_raft_snapshot(replica_raft(s->replica))->index;
 }
 
-static void a_drop_takes_turns(void **state) {
+static void a_drop_stalls_nothing(void **state) {
   (void)state;
-  enum { DROPPED_AT = 20 * REPLICA_STATE_EVERY, TURNS = DROPPED_AT / PER_TURN };
+  enum { DROPPED_AT = 20 * REPLICA_STATE_EVERY, TURNS = DROPPED_AT / (PER_TURN / 2) };
   struct scene s = scene_new();
   struct replica *r = s.replica;
   const struct command drop = drop_command("notes"), after = put_command("notes", "after", "{}");
@@ -110,7 +109,6 @@ static void a_drop_takes_turns(void **state) {
   struct replica_result result;
   fill(&s, DROPPED_AT - 1);
   const uint64_t snapshot = snapshot_index(&s);
-  const size_t results = s.results;
   replica_read(r, &read);
   assert_false(replica_next_result(r, &result));
 
@@ -121,34 +119,31 @@ static void a_drop_takes_turns(void **state) {
   assert_true(replica_next_result(r, &result));
   assert_int_equal(result.store.outcome, STORE_DROPPED);
   store_result_close(&result.store);
+  assert_true(replica_next_result(r, &result));
+  assert_int_equal(result.store.outcome, STORE_CREATED);
+  store_result_close(&result.store);
   assert_true(replica_next_result(r, &result)); /* it may read */
   assert_int_equal(result.verdict, REPLICA_READABLE);
-  assert_int_equal(store_count(replica_store(r), slice_of("notes")), 0);
-
-  size_t turns = 0;
-  for (; store_is_busy(replica_store(r)); turns++) {
-    assert_true(replica_is_behind(r));
-    assert_true(replica_applied(r) == DROPPED_AT);
-    assert_int_equal(s.results, results);
-    assert_true(replica_states(r)->newest < DROPPED_AT);
-    assert_true(snapshot_index(&s) == snapshot);
-    const uint64_t documents = store_documents(replica_store(r));
-    turn(&s);
-    assert_in_range(documents - store_documents(replica_store(r)), 1, PER_TURN);
-  }
-  assert_in_range(turns, TURNS - 2, TURNS + 1);
+  assert_int_equal(store_count(replica_store(r), slice_of("notes")), 1);
   assert_true(replica_states(r)->newest == DROPPED_AT);
   struct replica_state noted;
   assert_true(states_after(replica_states(r), DROPPED_AT - 1, &noted));
   const struct state_hash none = {0};
   assert_true(state_hash_equal(noted.hash, none));
 
-  settle(&s);
-  assert_int_equal(s.results, results + 1);
-  assert_true(replica_applied(r) == DROPPED_AT + 1);
+  size_t turns = 0;
+  for (; store_is_busy(replica_store(r)); turns++) {
+    const size_t results = s.results;
+    assert_true(replica_is_releasing(r));
+    turn(&s);
+    assert_true(snapshot_index(&s) > snapshot);
+    propose(&s, &after);
+    commit(&s);
+    take_results(&s);
+    assert_int_equal(s.results, results + 1);
+  }
+  assert_in_range(turns, TURNS - 1, TURNS + 1);
   assert_int_equal(store_documents(replica_store(r)), 1);
-  turn(&s);
-  assert_true(snapshot_index(&s) > snapshot);
   replica_free(r);
 }
 
@@ -162,7 +157,7 @@ static void it_can_be_released_while_it_drops(void **state) {
   commit(&s);
   turn(&s);
   assert_true(store_is_busy(replica_store(s.replica)));
-  assert_true(replica_is_behind(s.replica)); /* though everything is applied */
+  assert_false(replica_is_behind(s.replica));
   replica_free(s.replica);
 }
 
@@ -209,7 +204,7 @@ static void batches_are_counted_by_their_operations(void **state) {
 
 UNIT(drop) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(a_drop_takes_turns),
+      cmocka_unit_test(a_drop_stalls_nothing),
       cmocka_unit_test(it_can_be_released_while_it_drops),
       cmocka_unit_test(one_drop_after_the_other),
       cmocka_unit_test(batches_are_counted_by_their_operations),

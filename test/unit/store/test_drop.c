@@ -1,5 +1,6 @@
-/* Goal: a collection that is dropped is gone at once for whoever reads, in every way there is to read, while
- * its documents are taken out a few at a time; and in the end the store is the one that never had them. */
+/* Goal: a dropped collection is gone at once: the store is the one that never had it, in every way to read
+ * and in its image. Its documents are freed a few at a time, whatever is written meanwhile. */
+#include "base/random.h"
 #include "store_images.h"
 
 #include <stdio.h>
@@ -81,6 +82,9 @@ static void gone_at_once_and_out_in_slices(void **state) {
   assert_false(store_is_busy(store));
   drop(store, ++index, "b");
   assert_true(store_is_busy(store));
+  drop(without, index, "b"); /* there is none */
+  assert_false(store_is_busy(without));
+  assert_same_stores(store, without);
 
   struct store_view *early = store_view_take(store), *late = NULL;
   size_t slices = 1;
@@ -97,8 +101,6 @@ static void gone_at_once_and_out_in_slices(void **state) {
   assert_view_sees_none(early);
   assert_view_sees_none(late);
 
-  drop(without, index, "b"); /* there is none */
-  assert_false(store_is_busy(without));
   assert_same_stores(store, without);
   assert_int_equal(store_view_count(before, slice_of("b")), LARGE);
   assert_true(store_view_numbers(before)->documents == LARGE + 3 * SMALL);
@@ -123,18 +125,14 @@ static void slices_of_any_size(void **state) {
   for (uint64_t i = 1; i <= 20; i++)
     put(store, i, "c", (char[]){(char)('a' + i), '\0'}, i <= 10 ? body : "{}");
   drop(store, 21, "c");
-  size_t slices = 0;
-  for (uint64_t left = store_documents(store); !store_go_on(store, 0); slices++) {
-    assert_true(store_documents(store) == left - 1);
-    left = store_documents(store);
-  }
+  size_t slices = 1;
+  while (!store_go_on(store, 0)) slices++;
   assert_int_equal(slices, 20);
   for (uint64_t i = 1; i <= 20; i++)
     put(store, 21 + i, "c", (char[]){(char)('a' + i), '\0'}, i <= 10 ? body : "{}");
   drop(store, 42, "c");
-  assert_false(store_go_on(store, 20));
-  assert_in_range(store_documents(store), 15, 19);
-  while (!store_go_on(store, 20)) continue;
+  for (slices = 1; !store_go_on(store, 20);) slices++;
+  assert_int_equal(slices, 6);
   assert_int_equal(store_documents(store), 0);
   assert_int_equal(store_bytes(store), 0);
   const struct state_hash none = {0};
@@ -174,10 +172,61 @@ static void released_while_busy(void **state) {
   }
 }
 
+static void put_or_delete(struct store *store, uint64_t index, enum command_type type, const char *collection,
+                          unsigned number, uint64_t lasts_ms) {
+  char id[16];
+  snprintf(id, sizeof id, "%05u", number);
+  struct command command =
+      type == COMMAND_PUT ? put_command(collection, id, "{}") : delete_command(collection, id);
+  command.lasts_ms = lasts_ms;
+  command.clock_ms = lasts_ms != 0 ? 1 : 0;
+  outcome(store, index, &command);
+}
+
+/* One store drops, and the other deletes document by document. Collections of all sizes end anywhere in the
+ * nodes of the tree, views share those nodes, and names and times come again before their memory is free. */
+static void a_drop_is_as_deleting_each(void **state) {
+  (void)state;
+  enum { NAMES = 6, ROUNDS = 150, DUE_MAX = 16 * 1024 };
+  static struct store_record *due[DUE_MAX];
+  struct random random = {.state = 1};
+  struct store *store = store_new(test_hash_key), *other = store_new(test_hash_key);
+  uint64_t index = 0;
+  unsigned sizes[NAMES] = {0};
+  for (int round = 0; round < ROUNDS; round++) {
+    const size_t c = random_below(&random, NAMES);
+    const char name[] = {(char)('a' + c), '\0'};
+    struct store_view *view = store_view_take(store);
+    struct bytes before = encode_view(view);
+    for (unsigned i = 0; i < sizes[c]; i++) put_or_delete(other, ++index, COMMAND_DELETE, name, i, 0);
+    drop(store, ++index, name);
+    drop(other, index, name);
+    sizes[c] = (unsigned)random_below(&random, 1u << random_below(&random, 15));
+    for (unsigned i = 0; i < sizes[c]; i++) {
+      const uint64_t lasts_ms = i < 20 ? 1000 * random_below(&random, 3) : 0;
+      put_or_delete(store, ++index, COMMAND_PUT, name, i, lasts_ms);
+      put_or_delete(other, index, COMMAND_PUT, name, i, lasts_ms);
+    }
+    store_go_on(store, random_below(&random, 2000));
+    assert_same_stores(store, other);
+    assert_int_equal(store_expiring(store), store_expiring(other));
+    assert_int_equal(store_expired(store, UINT64_MAX, due, DUE_MAX), store_expiring(other));
+    assert_int_equal(store_expired(store, 1500, due, DUE_MAX), store_expired(other, 1500, due, DUE_MAX));
+    struct bytes after = encode_view(view);
+    assert_true(slice_equal(slice_of_bytes(&before), slice_of_bytes(&after)));
+    bytes_close(&before);
+    bytes_close(&after);
+    store_view_free(view);
+  }
+  store_free(store);
+  store_free(other);
+}
+
 UNIT(drop) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(gone_at_once_and_out_in_slices),
       cmocka_unit_test(slices_of_any_size),
+      cmocka_unit_test(a_drop_is_as_deleting_each),
       cmocka_unit_test(the_only_collection),
       cmocka_unit_test(released_while_busy),
   };
