@@ -1,6 +1,7 @@
 /* Indexes on members: requests declare, remove and show them. store/member_index.c builds them, and matches.c
  * uses them for lists. */
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "api/internal.h"
@@ -26,9 +27,9 @@ bool index_member_is_right(struct exchange *x) {
 bool index_is_known(const struct exchange *x, struct slice collection, struct slice member,
                     struct fault *fault) {
   struct store_index index;
-  return x->view->older_members == NULL ||
-         store_find_index(replica_store(x->replica), collection, member, &index) ||
-         fault_set(fault, PROBLEM_CLUSTER_TOO_OLD, "Indexes %s", x->view->older_members);
+  if (store_find_index(replica_store(x->replica), collection, member, &index)) return true;
+  if (x->view->older_members == NULL) return slot_take_index(x, fault);
+  return fault_set(fault, PROBLEM_CLUSTER_TOO_OLD, "Indexes %s", x->view->older_members);
 }
 
 bool index_refuse_more(struct fault *fault) {
@@ -45,7 +46,8 @@ static void append_index(struct bytes *out, const struct store_index *index) {
   bytes_append_string(out, "{");
   member_string(out, "collection", index->collection);
   member_string(out, "member", index->member);
-  member_string(out, "state", slice_of(index->is_ready ? "ready" : "building"));
+  const char *state = index->is_ready ? "ready" : index->lacks_memory ? "memory_short" : "building";
+  member_string(out, "state", slice_of(state));
   member_u64(out, "documents", index->documents);
   bytes_append_string(out, "}");
 }
@@ -103,6 +105,18 @@ static enum api_action go_on(struct exchange *x, struct work *work, size_t *budg
   return work_read(x, work);
 }
 
+/* This node's estimate decides. A node that has less memory gives the index up by itself. */
+static bool has_memory_for(const struct exchange *x, const struct command *command, struct fault *fault) {
+  enum { MIB = 1024 * 1024 };
+  uint64_t bytes;
+  if (x->view->memory_short != NULL) return fault_set(fault, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
+  return store_index_fits(replica_store(x->replica), command->collection, command->id, &bytes) ||
+         fault_set(fault, PROBLEM_STORE_FULL,
+                   "There is no room in memory for this index, which needs about %" PRIu64
+                   " MiB; delete another index or documents, or add memory. Lists work without it.",
+                   bytes / MIB + 1);
+}
+
 /* The store may be read. */
 static enum api_action propose(struct exchange *x, struct index_change *c) {
   struct store_index index;
@@ -113,7 +127,8 @@ static enum api_action propose(struct exchange *x, struct index_change *c) {
   if (declares && is_there) return answer_index(x, 200, &index);
   if (!declares && !is_there) return answer_not_found(x);
   if (!access_leads(x->view, &fault) ||
-      (declares && !index_is_known(x, command->collection, command->id, &fault))) {
+      (declares && !index_is_known(x, command->collection, command->id, &fault)) ||
+      (declares && !has_memory_for(x, command, &fault))) {
     answer_fault(&x->answer, &fault);
     return API_RESPONDED;
   }

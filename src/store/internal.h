@@ -166,7 +166,8 @@ void declaration_write(const struct declaration *, struct bytes *out);
 struct member_index {
   struct declaration *declaration; /* a reference */
   struct index entries;            /* as store_view_index() describes them */
-  bool is_ready;
+  bool is_ready, lacks_memory;
+  uint64_t entry_bytes; /* of memory for each document, estimated */
   struct bytes built; /* until it is ready: the id of the last document in it; owned */
 };
 
@@ -176,6 +177,7 @@ struct member_indexes {
   size_t n;
   struct index *removed; /* owned: the entries of former indexes, which are being released */
   size_t removed_n;
+  struct index_budget budget; /* less what was built since it was given */
   size_t work; /* done since store_take_index_work(), in operations that would take as long */
 };
 

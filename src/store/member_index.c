@@ -6,7 +6,10 @@
  * it. It holds every document of the collection, also those without such a member.
  *
  * An index is built in slices, in the order of ids. Writes update the part that is built already. Until the
- * index is ready, nobody reads it. Where nothing is declared, none of this costs anything. */
+ * index is ready, nobody reads it. Where nothing is declared, none of this costs anything.
+ *
+ * Lists can do without an index, so it never takes a node's last memory. It is given up instead, and built
+ * again when there is room. */
 #include "store/internal.h"
 
 #include "base/memory.h"
@@ -16,6 +19,71 @@
 #include <stdlib.h>
 
 _Static_assert((int)VALUE_KEY_BYTES_MAX <= (int)COLLECTION_BYTES_MAX, "a key stands where a name does");
+
+/* ---- Entries ---- */
+
+/* Finds the keys of a document for some indexes of its collection, in one walk. An entry is found again by
+ * its key, so that must not depend on what else the walk looks for. How far the walk gets does depend on it.
+ * Returns the work, in operations. */
+static size_t keys_of(const struct member_index *indexes, size_t n, const struct store_record *record,
+                      struct value_key *keys) {
+  enum {
+    LOOKED_AT_BYTES = 4096, /* of a document: the rest is not looked at, so that no write takes long */
+    WALK_UNITS = 1024,      /* at once */
+    OPERATION_UNITS = 256,  /* that take as long as an operation on the store */
+  };
+  const struct slice text = store_record_body(record);
+  const char *end = text.at + (text.n < LOOKED_AT_BYTES ? text.n : LOOKED_AT_BYTES);
+  struct json_paths paths;
+  struct json_finder finder;
+  size_t units = 0;
+  for (size_t i = 0; i < n; i++) paths.paths[i] = indexes[i].declaration->path;
+  paths.n = n;
+  json_finder_begin(&finder, &paths, text, NULL);
+  /* At the end of a text that is cut off, the finder would wait for more. */
+  for (bool is_through = false; !is_through && finder.at < end;) {
+    size_t budget = WALK_UNITS;
+    is_through = json_finder_go_on(&finder, &budget);
+    units += WALK_UNITS - budget;
+  }
+  for (size_t i = 0; i < n; i++) {
+    const struct slice value = finder.found[i];
+    if (text.n <= LOOKED_AT_BYTES || (value.at != NULL && value.at + value.n <= end))
+      value_key_of(&keys[i], value);
+    else
+      value_key_first(&keys[i], KEY_UNKNOWN);
+  }
+  return units / OPERATION_UNITS;
+}
+
+static uint64_t bytes_of_entry(struct slice key, struct slice id) {
+  enum { AROUND_BYTES = 18 }; /* its share of the tree, and the rest of its slot */
+  return offsetof(struct store_record, data) + key.n + id.n + AROUND_BYTES;
+}
+
+/* The mean size of an entry, from some documents all over the collection. */
+static uint64_t estimate_entry(const struct member_index *index, const struct index *documents) {
+  enum { SAMPLES = 16 };
+  const struct slice collection = declaration_collection(index->declaration);
+  const uint64_t first = index_rank(documents, &(struct index_key){.collection = collection});
+  const uint64_t n = index_count(documents, collection);
+  uint64_t bytes = 0;
+  if (n == 0) return bytes_of_entry((struct slice){0}, (struct slice){0});
+  for (uint64_t i = 0; i < SAMPLES; i++) {
+    struct store_record *const *records;
+    struct value_key key;
+    index_run_at(documents, first + n * i / SAMPLES, &records);
+    keys_of(index, 1, records[0], &key);
+    bytes += bytes_of_entry(value_key_slice(&key), store_record_id(records[0]));
+  }
+  return bytes / SAMPLES;
+}
+
+/* The memory that the missing entries of an index will take. */
+static uint64_t bytes_to_build(const struct member_index *index, const struct index *documents) {
+  const uint64_t n = index_count(documents, declaration_collection(index->declaration));
+  return (n - index_records(&index->entries)) * index->entry_bytes;
+}
 
 /* ---- Declarations ---- */
 
@@ -31,6 +99,21 @@ static struct state_hash declaration_state_hash(const struct declaration *d) {
   const struct state_hash hash = state_hash_of(text.data, text.n);
   bytes_close(&text);
   return hash;
+}
+
+static struct declaration *declaration_new(struct slice collection, struct slice member) {
+  struct declaration *d = memory_alloc(sizeof *d + collection.n + member.n);
+  struct json_paths paths = {0};
+  const char *fault = json_paths_add(&paths, member);
+  assert(fault == NULL && collection.n <= COLLECTION_BYTES_MAX && member.n <= MEMBER_BYTES_MAX);
+  (void)fault;
+  *d = (struct declaration){.references = 1,
+                            .collection_bytes = (uint8_t)collection.n,
+                            .member_bytes = (uint8_t)member.n,
+                            .path = paths.paths[0]};
+  memcpy(d->data, collection.at, collection.n);
+  memcpy(d->data + collection.n, member.at, member.n);
+  return d;
 }
 
 static void declaration_unref(struct declaration *d) {
@@ -62,6 +145,7 @@ bool store_index_at(const struct store *store, size_t i, struct store_index *ind
   *index = (struct store_index){.collection = declaration_collection(member->declaration),
                                 .member = declaration_member(member->declaration),
                                 .is_ready = member->is_ready,
+                                .lacks_memory = member->lacks_memory,
                                 .documents = index_records(&member->entries)};
   return true;
 }
@@ -83,22 +167,12 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   while (is_on(m, first + n, collection)) n++;
   if (n == STORE_INDEXES_OF_ONE_MAX || m->n == STORE_INDEXES_MAX) return STORE_FULL;
 
-  struct declaration *d = memory_alloc(sizeof *d + collection.n + member.n);
-  struct json_paths paths = {0};
-  const char *fault = json_paths_add(&paths, member);
-  assert(fault == NULL && collection.n <= COLLECTION_BYTES_MAX && member.n <= MEMBER_BYTES_MAX);
-  (void)fault;
-  *d = (struct declaration){.references = 1,
-                            .collection_bytes = (uint8_t)collection.n,
-                            .member_bytes = (uint8_t)member.n,
-                            .path = paths.paths[0]};
-  memcpy(d->data, collection.at, collection.n);
-  memcpy(d->data + collection.n, member.at, member.n);
-
+  struct declaration *d = declaration_new(collection, member);
   const size_t at = place_of(m, collection, member);
   m->all = memory_realloc(m->all, (m->n + 1) * sizeof *m->all);
   memmove(m->all + at + 1, m->all + at, (m->n - at) * sizeof *m->all);
   m->all[at] = (struct member_index){.declaration = d};
+  m->all[at].entry_bytes = estimate_entry(&m->all[at], &store->index);
   m->n++;
   state_hash_add(&store->state_hash, declaration_state_hash(d));
   return STORE_CREATED;
@@ -109,7 +183,14 @@ static void remove_entries(struct member_indexes *m, struct member_index *index)
   m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
   m->removed[m->removed_n++] = index->entries;
   bytes_close(&index->built);
-  *index = (struct member_index){.declaration = index->declaration};
+  *index = (struct member_index){.declaration = index->declaration, .entry_bytes = index->entry_bytes};
+}
+
+/* The estimate grows each time, or a build that needs more than estimated would be repeated for ever. */
+static void give_up(struct member_indexes *m, struct member_index *index) {
+  if (index->entry_bytes < UINT16_MAX) index->entry_bytes += index->entry_bytes / 2;
+  remove_entries(m, index);
+  index->lacks_memory = true;
 }
 
 enum store_outcome store_remove_index(struct store *store, struct slice collection, struct slice member) {
@@ -133,40 +214,6 @@ void member_indexes_empty(struct member_indexes *m, struct slice collection) {
 
 /* ---- Writes ---- */
 
-/* Finds the keys of a document for some indexes of its collection, in one walk. An entry is found again by
- * its key, so that must not depend on what else the walk looks for. How far the walk gets does depend on it.
- */
-static void keys_of(struct member_indexes *m, const struct member_index *indexes, size_t n,
-                    const struct store_record *record, struct value_key *keys) {
-  enum {
-    LOOKED_AT_BYTES = 4096, /* of a document: the rest is not looked at, so that no write takes long */
-    WALK_UNITS = 1024,      /* at once */
-    OPERATION_UNITS = 256,  /* that take as long as an operation on the store */
-  };
-  const struct slice text = store_record_body(record);
-  const char *end = text.at + (text.n < LOOKED_AT_BYTES ? text.n : LOOKED_AT_BYTES);
-  struct json_paths paths;
-  struct json_finder finder;
-  size_t units = 0;
-  for (size_t i = 0; i < n; i++) paths.paths[i] = indexes[i].declaration->path;
-  paths.n = n;
-  json_finder_begin(&finder, &paths, text, NULL);
-  /* At the end of a text that is cut off, the finder would wait for more. */
-  for (bool is_through = false; !is_through && finder.at < end;) {
-    size_t budget = WALK_UNITS;
-    is_through = json_finder_go_on(&finder, &budget);
-    units += WALK_UNITS - budget;
-  }
-  for (size_t i = 0; i < n; i++) {
-    const struct slice value = finder.found[i];
-    if (text.n <= LOOKED_AT_BYTES || (value.at != NULL && value.at + value.n <= end))
-      value_key_of(&keys[i], value);
-    else
-      value_key_first(&keys[i], KEY_UNKNOWN);
-  }
-  m->work += units / OPERATION_UNITS;
-}
-
 /* Whether the index is built as far as that document. */
 static bool covers(const struct member_index *index, struct slice id) {
   return index->is_ready || slice_compare(id, slice_of_bytes(&index->built)) <= 0;
@@ -185,10 +232,14 @@ void member_indexes_change(struct member_indexes *m, const struct store_record *
   if (!is_covered) return;
 
   struct value_key before[STORE_INDEXES_OF_ONE_MAX], after[STORE_INDEXES_OF_ONE_MAX];
-  if (old != NULL) keys_of(m, indexes, n, old, before);
-  if (record != NULL) keys_of(m, indexes, n, record, after);
+  if (old != NULL) m->work += keys_of(indexes, n, old, before);
+  if (record != NULL) m->work += keys_of(indexes, n, record, after);
   for (size_t i = 0; i < n; i++) {
     if (!covers(&indexes[i], id)) continue;
+    if (old == NULL && m->budget.is_used_up) {
+      give_up(m, &indexes[i]);
+      continue;
+    }
     if (old != NULL && record != NULL && slice_equal(value_key_slice(&before[i]), value_key_slice(&after[i])))
       continue;
     if (old != NULL) index_remove_entry(&indexes[i].entries, value_key_slice(&before[i]), id);
@@ -199,10 +250,14 @@ void member_indexes_change(struct member_indexes *m, const struct store_record *
 
 /* ---- Building ---- */
 
-/* Adds documents to an index until m->work has come to `until`, or the index is ready. */
+/* Adds documents to an index until m->work has come to `until`, or the index is ready or lacks memory. */
 static void build(struct member_indexes *m, struct member_index *index, const struct index *documents,
                   size_t until) {
   const struct slice collection = declaration_collection(index->declaration);
+  if (index->built.n == 0 && bytes_to_build(index, documents) > m->budget.bytes) {
+    index->lacks_memory = true;
+    return;
+  }
   while (m->work < until) {
     const struct index_key key = {.collection = collection, .id = slice_of_bytes(&index->built)};
     struct store_record *const *records;
@@ -210,7 +265,13 @@ static void build(struct member_indexes *m, struct member_index *index, const st
     size_t i = 0;
     for (; i < n && m->work < until && slice_equal(store_record_collection(records[i]), collection); i++) {
       struct value_key value;
-      keys_of(m, index, 1, records[i], &value);
+      m->work += keys_of(index, 1, records[i], &value);
+      const uint64_t bytes = bytes_of_entry(value_key_slice(&value), store_record_id(records[i]));
+      if (bytes > m->budget.bytes) {
+        give_up(m, index);
+        return;
+      }
+      m->budget.bytes -= bytes;
       index_insert_entry(&index->entries, value_key_slice(&value), store_record_id(records[i]));
       m->work++;
     }
@@ -224,6 +285,10 @@ static void build(struct member_indexes *m, struct member_index *index, const st
   }
 }
 
+static bool is_building(const struct member_index *index) {
+  return !index->is_ready && !index->lacks_memory;
+}
+
 size_t store_build(struct store *store, size_t operations) {
   enum { RELEASED_PER_OPERATION = 4 }; /* records */
   struct member_indexes *m = &store->indexes;
@@ -234,13 +299,13 @@ size_t store_build(struct store *store, size_t operations) {
     if (index_free_some(&m->removed[m->removed_n - 1], operations * RELEASED_PER_OPERATION)) m->removed_n--;
   }
   for (size_t i = 0; i < m->n && m->work < until; i++)
-    if (!m->all[i].is_ready) build(m, &m->all[i], &store->index, until);
+    if (is_building(&m->all[i])) build(m, &m->all[i], &store->index, until);
   return store_take_index_work(store);
 }
 
 bool store_is_built(const struct store *store) {
   for (size_t i = 0; i < store->indexes.n; i++)
-    if (!store->indexes.all[i].is_ready) return false;
+    if (is_building(&store->indexes.all[i])) return false;
   return store->indexes.removed_n == 0;
 }
 
@@ -248,6 +313,28 @@ size_t store_take_index_work(struct store *store) {
   const size_t work = store->indexes.work;
   store->indexes.work = 0;
   return work;
+}
+
+/* ---- Memory ---- */
+
+void store_limit_indexes(struct store *store, struct index_budget budget) {
+  struct member_indexes *m = &store->indexes;
+  m->budget = budget;
+  for (size_t i = 0; i < m->n; i++)
+    if (m->all[i].lacks_memory)
+      m->all[i].lacks_memory = bytes_to_build(&m->all[i], &store->index) > budget.bytes;
+}
+
+bool store_index_fits(const struct store *store, struct slice collection, struct slice member,
+                      uint64_t *bytes) {
+  const struct member_indexes *m = &store->indexes;
+  struct member_index index = {.declaration = declaration_new(collection, member)};
+  index.entry_bytes = estimate_entry(&index, &store->index);
+  uint64_t all_bytes = *bytes = bytes_to_build(&index, &store->index);
+  declaration_unref(index.declaration);
+  for (size_t i = 0; i < m->n; i++)
+    if (is_building(&m->all[i])) all_bytes += bytes_to_build(&m->all[i], &store->index);
+  return all_bytes <= m->budget.bytes;
 }
 
 /* ---- Sharing and releasing ---- */

@@ -12,6 +12,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   struct store *store = memory_zalloc(sizeof *store);
   table_init(&store->table, key);
   memcpy(store->keys.hash_key, key, STORE_HASH_KEY_BYTES);
+  store->indexes.budget.bytes = UINT64_MAX;
   store->dropped = QUEUE_OF(struct index);
   return store;
 }

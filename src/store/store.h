@@ -3,8 +3,9 @@
  * Each document is an immutable, reference-counted record that holds the client's own bytes. Reading one
  * copies bytes and parses nothing. A hash table finds a record by its collection and id. A tree holds the
  * same records in the order of (collection, id), and counts them. A collection is a range of that tree: it
- * exists while it holds a document, and has only its totals beside that. The tree also gives views (store/view.h),
- * which show the whole store as of one revision, for reads that take longer than a turn of the loop.
+ * exists while it holds a document, and has only its totals beside that. The tree also gives views
+ * (store/view.h), which show the whole store as of one revision, for reads that take longer than a turn of
+ * the loop.
  *
  * store_apply() is deterministic: the same commands at the same log indexes leave the same documents on every
  * node. It runs at commit, in log order. Conflicts (409, 412) are decided there and nowhere else. */
@@ -180,6 +181,7 @@ enum { STORE_INDEXES_MAX = 64, STORE_INDEXES_OF_ONE_MAX = 8 }; /* of one collect
 struct store_index {
   struct slice collection, member; /* borrowed until the next store_apply() */
   bool is_ready;                   /* lists can use it */
+  bool lacks_memory;               /* it is empty, and is built when there is memory for it */
   uint64_t documents;              /* in the index */
 };
 /* The i-th index in the order of (collection, member); false: there are no more. */
@@ -191,7 +193,17 @@ bool store_find_index(const struct store *, struct slice collection, struct slic
 /* Builds indexes for about as long as `operations` operations on the store would take. Returns how many that
  * were. */
 size_t store_build(struct store *, size_t operations);
-bool store_is_built(const struct store *);
+bool store_is_built(const struct store *); /* or waits for memory */
+
+/* The memory that indexes may take. A new store has no limit. */
+struct index_budget {
+  uint64_t bytes;  /* for building: a build that needs more does not begin, or stops and frees its entries */
+  bool is_used_up; /* an index that is ready frees its entries too, rather than take one more */
+};
+void store_limit_indexes(struct store *, struct index_budget);
+/* Whether the budget has room for one more index, beside those that are being built. *bytes is its estimated
+ * size. The member is valid. */
+bool store_index_fits(const struct store *, struct slice collection, struct slice member, uint64_t *bytes);
 /* How much work indexes have caused in writes since the last call, as a number of operations. */
 size_t store_take_index_work(struct store *);
 

@@ -199,11 +199,91 @@ static void a_text_that_is_cut_off_has_an_end(void **state) {
   store_free(store);
 }
 
+/* ---- Memory ---- */
+
+enum { MANY = 1000, MANY_BYTES = 100 * MANY }; /* documents, and more than one index of them takes */
+
+static struct store *store_of_many(void) {
+  struct store *store = store_new(test_hash_key);
+  for (unsigned i = 1; i <= MANY; i++) {
+    char id[8];
+    snprintf(id, sizeof id, "%u", i);
+    put(store, i, "items", id, "{\"a\":\"a text of some thirty characters\"}");
+  }
+  return store;
+}
+
+static void assert_index(const struct store *store, bool is_ready, uint64_t documents) {
+  struct store_index index;
+  assert_true(store_find_index(store, slice_of("items"), slice_of("a"), &index));
+  assert_int_equal(index.is_ready, is_ready);
+  assert_int_equal(index.lacks_memory, !is_ready);
+  assert_int_equal(index.documents, documents);
+}
+
+static void limit_and_build(struct store *store, uint64_t bytes) {
+  store_limit_indexes(store, (struct index_budget){.bytes = bytes});
+  build_all(store);
+}
+
+static void a_build_waits_for_memory(void **state) {
+  (void)state;
+  struct store *store = store_of_many();
+  uint64_t bytes;
+  store_limit_indexes(store, (struct index_budget){.bytes = MANY_BYTES});
+  assert_true(store_index_fits(store, slice_of("items"), slice_of("a"), &bytes));
+  assert_in_range(bytes, 60 * MANY, 80 * MANY);
+  declare(store, "items", "a");
+  assert_false(store_index_fits(store, slice_of("items"), slice_of("b"), &bytes)); /* beside the first */
+  limit_and_build(store, MANY_BYTES / 2);
+  assert_index(store, false, 0);
+  limit_and_build(store, MANY_BYTES);
+  assert_index(store, true, MANY);
+  limit_and_build(store, 0);
+  assert_index(store, true, MANY);
+  store_free(store);
+}
+
+static void a_build_that_runs_short_frees_itself(void **state) {
+  (void)state;
+  struct store *store = store_of_many();
+  declare(store, "items", "a");
+  store_limit_indexes(store, (struct index_budget){.bytes = MANY_BYTES});
+  store_build(store, MANY / 2);
+  limit_and_build(store, 100);
+  assert_index(store, false, 0);
+  put(store, MANY + 2, "items", "1", "{}");
+  limit_and_build(store, MANY_BYTES); /* the same attempt is not repeated */
+  assert_index(store, false, 0);
+  limit_and_build(store, 2 * (uint64_t)MANY_BYTES);
+  assert_index(store, true, MANY);
+  store_free(store);
+}
+
+static void an_index_does_not_grow_into_the_last_memory(void **state) {
+  (void)state;
+  struct store *store = store_of_many();
+  declare(store, "items", "a");
+  build_all(store);
+  store_limit_indexes(store, (struct index_budget){.is_used_up = true});
+  put(store, MANY + 2, "items", "1", "{}");
+  assert_index(store, true, MANY);
+  put(store, MANY + 3, "items", "new", "{}");
+  assert_index(store, false, 0);
+  const struct command drop = drop_command("items");
+  outcome(store, MANY + 4, &drop);
+  assert_index(store, true, 0);
+  store_free(store);
+}
+
 UNIT(members) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(they_are_declared_once_and_only_so_many),
       cmocka_unit_test(an_image_has_them),
       cmocka_unit_test(they_are_as_if_built_anew),
+      cmocka_unit_test(a_build_waits_for_memory),
+      cmocka_unit_test(a_build_that_runs_short_frees_itself),
+      cmocka_unit_test(an_index_does_not_grow_into_the_last_memory),
       cmocka_unit_test(a_text_that_is_cut_off_has_an_end),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
