@@ -7,12 +7,17 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
+
+static bool is_capped; /* see memory_heed_limits() */
 
 static void *checked(void *p, size_t bytes) {
   if (p == NULL) {
-    fprintf(stderr, "coracle: out of memory allocating %zu bytes\n", bytes);
-    abort();
+    fprintf(stderr,
+            "coracle: out of memory allocating %zu bytes: add memory, or raise this process's limit\n",
+            bytes);
+    _exit(1); /* no fault of the program, so no core dump */
   }
   return p;
 }
@@ -36,8 +41,23 @@ char *memory_strndup(const char *s, size_t n) {
   return copy;
 }
 
+void memory_heed_limits(void) {
+  /* Above this the large steps do no harm, and small ones could exceed the kernel's 65,530 mappings. */
+  static const uint64_t CAP_BYTES_MAX = (uint64_t)4 << 30;
+  struct rlimit data, all;
+  if (getrlimit(RLIMIT_DATA, &data) != 0 || getrlimit(RLIMIT_AS, &all) != 0) return;
+  is_capped = data.rlim_cur <= CAP_BYTES_MAX || all.rlim_cur <= CAP_BYTES_MAX;
+}
+
 void memory_keep_released(void) {
 #ifdef __GLIBC__
+  enum { CAPPED_STEP_BYTES = 256 * 1024 };
+  if (is_capped) {
+    mallopt(M_MMAP_THRESHOLD, CAPPED_STEP_BYTES);
+    mallopt(M_TRIM_THRESHOLD, 4 * CAPPED_STEP_BYTES);
+    mallopt(M_TOP_PAD, CAPPED_STEP_BYTES);
+    return;
+  }
   mallopt(M_MMAP_THRESHOLD, MEMORY_KEPT_BYTES / 8); /* arrays above it are given back bit by bit */
   mallopt(M_TRIM_THRESHOLD, MEMORY_KEPT_BYTES);
   mallopt(M_TOP_PAD, MEMORY_KEPT_BYTES / 4 * 3); /* else all of it is given back at once, which takes long */
@@ -144,6 +164,7 @@ static struct {
   struct reserve small, huge; /* by the pages that are wanted there */
   uint64_t used_bytes[SLOTS_KINDS];
   uint64_t touched_bytes; /* of slots that were ever used, and of huge pages */
+  uint64_t empty_bytes;   /* of the spans in `empty` */
 } slots;
 
 /* Sanitizers watch malloc and not slots. */
@@ -193,15 +214,18 @@ static void take_out(struct span **list, struct span *span) {
 }
 
 static void reserve_more(struct reserve *reserve) {
-  uint8_t *at = mmap(NULL, RESERVED_BYTES + HUGE_BYTES, PROT_READ | PROT_WRITE,
+  const size_t bytes = is_capped ? SPAN_BYTES : RESERVED_BYTES;
+  const size_t alignment = is_capped ? SPAN_BYTES : HUGE_BYTES;
+  uint8_t *at = mmap(NULL, bytes + alignment, PROT_READ | PROT_WRITE,
                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-  if (at == MAP_FAILED) {
-    fprintf(stderr, "coracle: out of memory for documents\n");
-    abort();
-  }
-  madvise(at, RESERVED_BYTES + HUGE_BYTES, MADV_NOHUGEPAGE); /* some kernels give them unasked */
-  reserve->at = at + (HUGE_BYTES - (uintptr_t)at % HUGE_BYTES) % HUGE_BYTES;
-  reserve->end = reserve->at + RESERVED_BYTES;
+  checked(at != MAP_FAILED ? at : NULL, bytes);
+  madvise(at, bytes + alignment, MADV_NOHUGEPAGE); /* some kernels give them unasked */
+  /* The upper part is kept: it lies next to the mapping before, and the kernel joins the two. */
+  const size_t before = alignment - (uintptr_t)at % alignment;
+  reserve->at = at + before;
+  reserve->end = reserve->at + bytes;
+  munmap(at, before);
+  if (before < alignment) munmap(reserve->end, alignment - before);
 }
 
 /* Takes an empty span, or the next one of the addresses reserved; reserves more where there are none. Spans
@@ -213,6 +237,7 @@ static struct span *new_span(enum slots_kind kind, uint32_t slot_bytes, bool wan
   bool is_huge = false;
   if (span != NULL) {
     *empty = span->next;
+    slots.empty_bytes -= SPAN_BYTES;
   } else {
     struct reserve *reserve = wants_huge ? &slots.huge : &slots.small;
     if (reserve->at == reserve->end) reserve_more(reserve);
@@ -235,12 +260,14 @@ static void give_back(enum slots_kind kind, struct span *span) {
   const size_t page = (size_t)sysconf(_SC_PAGESIZE);
   uint8_t *rest = (uint8_t *)span + page;
   slots.touched_bytes -= span->is_huge ? SPAN_BYTES : (uint64_t)span->touched * span->slot_bytes;
+  if (is_capped && munmap(span, SPAN_BYTES) == 0) return;
   /* MADV_FREE splits a huge page. MADV_DONTNEED alone would make the process look smaller, while the kernel
    * keeps the whole page until it runs out of memory. */
   if (span->is_huge) madvise(rest, page, MADV_FREE);
   madvise(rest, SPAN_BYTES - page, MADV_DONTNEED);
   span->next = slots.empty[kind];
   slots.empty[kind] = span;
+  slots.empty_bytes += SPAN_BYTES;
 }
 
 void *slots_alloc(enum slots_kind kind, size_t bytes) {
@@ -249,8 +276,8 @@ void *slots_alloc(enum slots_kind kind, size_t bytes) {
   if (WATCHED || bytes > SLOTS_BYTES_MAX) return memory_alloc(bytes);
   struct spans *spans = &slots.spans[kind][size_of(bytes, &slot_bytes)];
   if (spans->with_room == NULL) {
-    const bool wants_huge =
-        kind == SLOTS_DOCUMENTS && slots.used_bytes[kind] >= HUGE_FROM_BYTES && spans->n >= HUGE_FROM_SPANS;
+    const bool wants_huge = kind == SLOTS_DOCUMENTS && !is_capped &&
+                            slots.used_bytes[kind] >= HUGE_FROM_BYTES && spans->n >= HUGE_FROM_SPANS;
     put_in(&spans->with_room, new_span(kind, slot_bytes, wants_huge));
     spans->n++;
   }
@@ -294,6 +321,10 @@ void slots_free(enum slots_kind kind, void *p, size_t bytes) {
 
 uint64_t slots_used_bytes(void) {
   return slots.used_bytes[SLOTS_DOCUMENTS] + slots.used_bytes[SLOTS_LOG];
+}
+
+uint64_t slots_returned_bytes(void) {
+  return slots.empty_bytes;
 }
 
 uint64_t slots_free_bytes(void) {

@@ -18,6 +18,11 @@ __attribute__((returns_nonnull)) void *memory_realloc(void *old, size_t bytes);
 /* Copies n bytes and adds a NUL. */
 __attribute__((malloc, returns_nonnull)) char *memory_strndup(const char *s, size_t n);
 
+/* LimitDATA= and LimitAS= count what is mapped, used or not. Under such a limit the process maps memory in
+ * small steps from this call on, and unmaps what it releases. Else it could run out with much memory unused.
+ */
+void memory_heed_limits(void);
+
 /* Lets the process keep up to MEMORY_KEPT_BYTES of the memory that it releases. A process that takes and
  * releases megabytes all the time would otherwise get them from the system anew, page by page, which can take
  * longer than the work with them. */
@@ -56,5 +61,7 @@ void slots_free(enum slots_kind, void *, size_t bytes);
  * Pieces that came from malloc are in neither. */
 uint64_t slots_used_bytes(void);
 uint64_t slots_free_bytes(void);
+/* Bytes of spans that went back to the system, but are still mapped for further pieces. */
+uint64_t slots_returned_bytes(void);
 
 #endif

@@ -98,12 +98,16 @@ uint64_t memory_limit_bytes(void);
 /* How much more can be used before the kernel ends a process for it: the host's available memory, or less if
  * a control group has less left. Other processes may take it as well. */
 uint64_t memory_left_bytes(void);
+/* The part of its cache that ZFS gives up when memory is needed, by a file like /proc/spl/kstat/zfs/arcstats;
+ * 0 if there is no such file. The kernel does not count it as available. */
+uint64_t memory_zfs_cache_bytes(const char *arcstats);
 
 /* Watches how much memory the process has left. All zero: nothing was read yet. */
 struct memory_watch {
   uint64_t checked_ms;                    /* when the size of the process was last read */
   uint64_t looked_ms;                     /* when the memory that is left was last read */
   uint64_t own_bytes;                     /* of the process at looked_ms, without memory shared with files */
+  uint64_t mapped_bytes;                  /* virtual_bytes at looked_ms */
   uint64_t resident_bytes, virtual_bytes; /* of the process at checked_ms, with memory shared with files */
   uint64_t heap_free;                     /* bytes that malloc has and nobody uses */
   uint64_t heap_next_ms;                  /* not counted again before this time, since it may take long */

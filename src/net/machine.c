@@ -117,7 +117,8 @@ static struct memory_groups with_own_limits(struct memory_groups groups) {
   for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
     struct rlimit limit;
     if (getrlimit(kinds[i].resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) continue;
-    const uint64_t used = 1024 * sum_of("/proc/self/status", kinds[i].used);
+    const uint64_t mapped = 1024 * sum_of("/proc/self/status", kinds[i].used);
+    const uint64_t used = mapped - smaller_of(mapped, slots_returned_bytes());
     const uint64_t left = limit.rlim_cur > used ? limit.rlim_cur - used : 0;
     if (limit.rlim_cur < groups.limit) groups.limit = limit.rlim_cur;
     if (left < groups.left) groups.left = left;
@@ -131,11 +132,29 @@ uint64_t memory_limit_bytes(void) {
   return limit < physical ? limit : physical;
 }
 
+uint64_t memory_zfs_cache_bytes(const char *arcstats) {
+  char line[STAT_LINE_BYTES_MAX];
+  uint64_t size = 0, least = 0;
+  FILE *file = fopen(arcstats, "re");
+  if (file == NULL) return 0;
+  /* A line is "name type number". */
+  while (fgets(line, sizeof line, file) != NULL) {
+    const struct slice name = {line, strcspn(line, " ")};
+    const char *number = strrchr(line, ' ');
+    if (number != NULL && slice_is(name, "size")) size = strtoull(number, NULL, 10);
+    if (number != NULL && slice_is(name, "c_min")) least = strtoull(number, NULL, 10);
+  }
+  fclose(file);
+  return size - smaller_of(size, least);
+}
+
 uint64_t memory_left_bytes(void) {
   static const char *const available[] = {"MemAvailable:", NULL};
   uint64_t host = 1024 * sum_of("/proc/meminfo", available);
   if (host == 0) /* an old kernel does not say */
     host = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+  else
+    host += memory_zfs_cache_bytes("/proc/spl/kstat/zfs/arcstats");
   const uint64_t left = with_own_limits(memory_groups_read("/proc/self/cgroup", "/sys/fs/cgroup")).left;
   return left < host ? left : host;
 }
@@ -200,13 +219,16 @@ bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
     }
     fclose(file);
   }
-  const uint64_t change = own > w->own_bytes ? own - w->own_bytes : w->own_bytes - own;
+  uint64_t change = own > w->own_bytes ? own - w->own_bytes : w->own_bytes - own;
+  /* The limits of the process itself count memory that is mapped and not used yet. */
+  if (w->virtual_bytes > w->mapped_bytes + change) change = w->virtual_bytes - w->mapped_bytes;
   if (w->looked_ms != 0 && now_ms < w->looked_ms + LOOK_MS && change < w->max_bytes / GROWTH_SHARE)
     return false;
 
   const uint64_t left = memory_left_bytes();
   w->looked_ms = now_ms;
   w->own_bytes = own;
+  w->mapped_bytes = w->virtual_bytes;
   look_at_heap(w, left, now_ms);
   w->max_bytes = own + left;
   w->left_bytes = left;

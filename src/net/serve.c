@@ -272,7 +272,10 @@ static int run(struct start *start, int listener) {
     }
     disk_found_close(&recovery->found); /* the node has it */
     if (shell_start_disk(shell, recovery->disk, recovery->data_dir, start->home.lock) != 0) {
-      snprintf(start->why, sizeof start->why, "cannot start a thread for the disk");
+      snprintf(start->why, sizeof start->why,
+               "cannot start a thread for the disk, with %" PRIu64 " of %" PRIu64
+               " MiB of memory left: raise the limit of memory, or that of processes",
+               memory_left_bytes() >> 20, memory_limit_bytes() >> 20);
       goto close_shell;
     }
   }
@@ -294,6 +297,46 @@ static void end_start(int number) {
   _exit(0);
 }
 
+/* Returns whether SIGHUP was ignored before. */
+static bool set_signals_for_start(void) {
+  signal(SIGTERM, end_start);
+  signal(SIGINT, end_start);
+  signal(SIGPIPE, SIG_IGN);
+  return signal(SIGHUP, SIG_IGN) == SIG_IGN;
+}
+
+/* Reads the data directory, and runs the node. Takes over the listening socket. */
+static int load_and_run(struct start *start, int listener) {
+  int status = STATUS_FAILED;
+  if (!start->is_durable) return run(start, listener);
+  log_init(&start->log, start->options->log_level, start->name);
+  start->log.format = start->options->log_format;
+  start->recovery = (struct recovery){0};
+  memory_return_released();
+  if (recovery_open(&start->recovery, (const char *)start->home.path.data,
+                    start->options->settings.compact_bytes, &start->log, start->why,
+                    sizeof start->why) == 0) {
+    memory_keep_released();
+    status = run(start, listener);
+    recovery_close(&start->recovery);
+  } else {
+    close(listener);
+  }
+  log_close(&start->log);
+  return status;
+}
+
+/* Runs the node once more, with the same port and directory. The secret may have been replaced meanwhile. */
+static int restart(struct start *start) {
+  const struct address http = start->http;
+  set_signals_for_start();
+  start->secret_file.n = 0;
+  const int refused = find_secret(start);
+  if (refused != 0) return refused;
+  const int listener = listener_bind(&http, &start->http, start->why, sizeof start->why);
+  return listener >= 0 ? load_and_run(start, listener) : STATUS_FAILED;
+}
+
 static void *allocate_entry(size_t bytes) {
   return slots_alloc(SLOTS_LOG, bytes);
 }
@@ -307,10 +350,8 @@ int serve(const struct serve_options *given) {
   struct start start = {
       .options = &options, .is_durable = options.storage == SERVE_DISK, .home = {.lock = -1}};
   int status = STATUS_FAILED;
-  signal(SIGTERM, end_start);
-  signal(SIGINT, end_start);
-  signal(SIGPIPE, SIG_IGN);
-  start.hangup_is_ignored = signal(SIGHUP, SIG_IGN) == SIG_IGN;
+  start.hangup_is_ignored = set_signals_for_start();
+  memory_heed_limits();
   memory_keep_released();
   coracle_raft_entry_memory(allocate_entry, release_entry);
 
@@ -341,22 +382,8 @@ int serve(const struct serve_options *given) {
     close(listener);
     goto done;
   }
-  if (!start.is_durable) {
-    status = run(&start, listener);
-    goto done;
-  }
-  log_init(&start.log, options.log_level, start.name);
-  start.log.format = options.log_format;
-  memory_return_released();
-  if (recovery_open(&start.recovery, (const char *)start.home.path.data, options.settings.compact_bytes,
-                    &start.log, start.why, sizeof start.why) == 0) {
-    memory_keep_released();
-    status = run(&start, listener);
-    recovery_close(&start.recovery);
-  } else {
-    close(listener);
-  }
-  log_close(&start.log);
+  status = load_and_run(&start, listener);
+  while (status == NODE_STATUS_RESTART) status = restart(&start);
 done:
   tell_failure(&start);
   sodium_memzero(start.secret, sizeof start.secret);

@@ -373,7 +373,8 @@ int shell_run(struct shell *shell) {
   shell_step(shell, (struct node_event){.type = NODE_START});
   uv_run(&shell->loop, UV_RUN_DEFAULT);
   assert(shell->exiting);
-  return shell->exit_status;
+  /* A signal may have come after the node's last step. */
+  return shell->stopping && shell->exit_status == NODE_STATUS_RESTART ? 0 : shell->exit_status;
 }
 
 void shell_close(struct shell *shell, int status) {
@@ -388,7 +389,7 @@ void shell_close(struct shell *shell, int status) {
   shell->exiting = true;
   if (!resolver_end(shell)) {
     if (shell->disk_thread != NULL) disk_thread_close(shell->disk_thread);
-    _exit(status); /* only a look-up is left, and nothing ends that */
+    _exit(status == NODE_STATUS_RESTART ? 1 : status); /* only a look-up is left, and nothing ends that */
   }
   for (size_t i = 0; i < sizeof handles / sizeof handles[0]; i++) uv_close(handles[i], NULL);
   udp_release_election(shell);

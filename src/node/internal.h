@@ -85,10 +85,15 @@ struct followers {
   } absent[CORACLE_RAFT_MEMBERS_MAX];
 };
 
-/* Whether the logs of the voters move. */
+enum { COMMIT_SAMPLES = 5 };
+
+/* Whether the logs of the voters move, and keep up. */
 struct voters {
   uint64_t term;       /* in which this node leads, and to which the rest belongs; 0: none */
   uint64_t watched_ms; /* when they were last looked at */
+
+  uint64_t commits[COMMIT_SAMPLES]; /* commit indexes over the last election timeout, oldest first */
+  uint64_t watched_step;            /* watched_ms, in units of the time between two of those */
   struct voter_progress {
     uint64_t id;                                    /* 0: no entry */
     uint64_t match, snapshot_index, snapshot_bytes; /* at watched_ms */
@@ -211,6 +216,8 @@ static inline void node_status(const struct node *node, struct coracle_raft_stat
 /* node.c */
 /* Lets the node end in order, as SIGTERM does. */
 void node_stop(struct node *);
+/* Whether the cluster can do without this node: it has no vote, or at least one voter may fail. */
+bool node_is_spare(struct node *);
 
 /* consensus.c */
 void consensus_start(struct node *);
@@ -289,7 +296,7 @@ const struct api_view *node_view(struct node *);
 enum storage_condition shortage_of_storage(const struct node *);
 
 /* news.c */
-/* Logs it when the process did not run for a while. */
+/* Logs it when the process did not run for a while. Restarts a node that has lost its documents. */
 void reports_watch(struct node *);
 /* Takes NODE_MEMORY. True: the condition has changed, so paused streams may go on. */
 MUST_CHECK bool reports_memory(struct node *, uint64_t max_bytes, uint64_t left_bytes);

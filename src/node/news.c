@@ -15,7 +15,6 @@
 #include <stdlib.h>
 
 enum {
-  EXIT_STATUS_LOST = 1,      /* of the process, when it has to begin with the documents on its disk */
   EXIT_STATUS_DIFFERENT = 3, /* of the process, when its documents are not the leader's */
   MEMORY_LOGGED_MS = 60000,  /* between two warnings of short memory */
   QUIET_MS = 1000,           /* without a write, until the latest state is told */
@@ -58,11 +57,19 @@ bool reports_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) 
                                           "is used up: nothing more is taken from the leader"};
   /* A start reads the whole log into memory, so evicted entries count as if they were there. Else a node
    * could take more than it can start with. */
-  const uint64_t evicted_bytes = coracle_raft_evicted_bytes(replica_raft(node->replica));
+  const uint64_t evicted_bytes = replica_evicted_bytes(node->replica);
   const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, evicted_bytes);
   const enum storage_condition memory = memory_judge(node->memory, max_bytes, free_bytes);
-  replica_limit_memory(node->replica, memory_for_log(max_bytes, free_bytes),
+  /* It also loads the documents that were deleted since the last snapshot. They only bring the next one
+   * closer: deleting has to make room for writes at once. */
+  const uint64_t start_bytes = free_bytes - smaller_of(free_bytes, replica_shrunk_bytes(node->replica));
+  replica_limit_memory(node->replica, memory_for_log(max_bytes, start_bytes),
                        memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
+  /* Building an index must not make memory short. */
+  const uint64_t kept_bytes = max_bytes / MEMORY_PARTS * memory_marks[STORAGE_MEMORY_SHORT].ends_from;
+  replica_limit_indexes(node->replica,
+                        (struct index_budget){.bytes = free_bytes - smaller_of(free_bytes, kept_bytes),
+                                              .is_used_up = memory >= STORAGE_MEMORY_FULL});
   if (memory == node->memory) return false;
   /* Memory at its limit is short and has room again with every snapshot. */
   if (memory != STORAGE_FINE && node->outbox.now_ms >= node->memory_logged_ms) {
@@ -81,9 +88,29 @@ bool reports_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) 
   return true;
 }
 
+/* The node has dropped its documents for a snapshot, and gets log entries instead. A restart brings the
+ * documents back from its disk. Without a disk it would lose its vote as well, so it keeps the log and votes
+ * until the others can do without it. */
+static void restart_if_lost(struct node *node) {
+  struct coracle_raft_status status;
+  if (!replica_is_lost(node->replica) || node->stop_deadline_ms != 0) return;
+  node_status(node, &status);
+  if ((node->options.durable && !node->folder.is_gone) || node_is_spare(node)) {
+    outbox_log(
+        &node->outbox, NODE_LOG_WARN,
+        "starts again to get its documents back: they made room for a snapshot that was not completed. "
+        "With more memory this is not necessary");
+    node->exit_status = NODE_STATUS_RESTART;
+    node_stop(node);
+  } else if (status.role == CORACLE_RAFT_LEADER && !replica_hands_on(node->replica, &status)) {
+    replica_transfer(node->replica, 0);
+  }
+}
+
 /* ---- Reports ---- */
 
 void reports_watch(struct node *node) {
+  restart_if_lost(node);
   const uint64_t now_ms = node->outbox.now_ms, slept_ms = now_ms - node->watched_ms;
   const bool is_first = node->watched_ms == 0;
   node->watched_ms = now_ms;
@@ -139,23 +166,16 @@ static bool tell_states(struct node *node) {
 
 bool reports_tend(struct node *node) {
   const uint64_t different = replica_states(node->replica)->differs_at;
-  if (!node->exited && (different != 0 || replica_is_lost(node->replica))) {
+  if (!node->exited && different != 0) {
     /* Two different states cannot both be right, and this node may answer with the wrong one. People have to
-     * find out which one that is. A lost node had no memory for the old documents beside the new ones. */
-    if (different != 0)
-      outbox_log(
-          &node->outbox, NODE_LOG_ERROR,
-          "the documents of this node differ from the leader's as of index %" PRIu64
-          ": it ends. Keep its data directory for an inquiry, and start it with an empty one: it will get "
-          "all documents from the leader",
-          different);
-    else
-      outbox_log(&node->outbox, NODE_LOG_ERROR,
-                 "ends: the leader that was sending all documents was lost, and those of before had to make "
-                 "room for "
-                 "them: start it again, with more memory if there is any");
-    outbox_push(&node->outbox, NODE_EXIT, NULL)->status =
-        different != 0 ? EXIT_STATUS_DIFFERENT : EXIT_STATUS_LOST;
+     * find out which one that is. */
+    outbox_log(
+        &node->outbox, NODE_LOG_ERROR,
+        "the documents of this node differ from the leader's as of index %" PRIu64
+        ": it ends. Keep its data directory for an inquiry, and start it with an empty one: it will get "
+        "all documents from the leader",
+        different);
+    outbox_push(&node->outbox, NODE_EXIT, NULL)->status = EXIT_STATUS_DIFFERENT;
     node->exited = true;
     return false;
   }

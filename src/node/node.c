@@ -231,6 +231,14 @@ void node_stop(struct node *node) {
   }
 }
 
+bool node_is_spare(struct node *node) {
+  struct coracle_raft_status status;
+  if (!node->member) return true;
+  node_status(node, &status);
+  if (status.role == CORACLE_RAFT_LEADER) return node_view(node)->may_fail > 0;
+  return peers_linked_leader(node->peers) != 0 && (!status.voter || peers_may_go(node->peers));
+}
+
 /* Closes the HTTP port, and then all connections, when no request waits any more or the time is up. */
 static void stop_if_drained(struct node *node) {
   const uint64_t now_ms = node->outbox.now_ms;
@@ -384,6 +392,7 @@ void node_step(struct node *node, const struct node_event *event) {
     api_set_secrets(node->api, event->data, event->data + NODE_SECRET_BYTES);
     break;
   case NODE_STOP:
+    if (node->exit_status == NODE_STATUS_RESTART) node->exit_status = 0;
     node_stop(node);
     break;
   }

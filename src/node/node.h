@@ -20,7 +20,8 @@
 enum {
   NODE_SECRET_BYTES = 32,
   NODE_ENTROPY_BYTES = 32,
-  STOP_MS = 1000, /* for connections to end, after NODE_STOP */
+  STOP_MS = 1000,           /* for connections to end, after NODE_STOP */
+  NODE_STATUS_RESTART = -1, /* of NODE_EXIT: the process stays, and makes the node anew from its disk */
 };
 
 /* The options of `coracle serve` that the node goes by. `coracle serve --help` has their descriptions,

@@ -51,6 +51,18 @@ void evicted_begin_turn(struct replica *r) {
   }
 }
 
+uint64_t replica_evicted_bytes(const struct replica *r) {
+  enum {
+    AROUND_BYTES = 64, /* of an entry: its head, and the pointers to it. That doubles a small one */
+    SLOT_SHARE = 16,   /* a slot is up to this part larger than its content */
+  };
+  struct coracle_raft_status status;
+  const uint64_t bytes = coracle_raft_evicted_bytes(r->raft);
+  if (bytes == 0) return 0;
+  coracle_raft_status(r->raft, 0, &status);
+  return bytes + bytes / SLOT_SHARE + AROUND_BYTES * (status.last_index + 1 - status.first_index);
+}
+
 /* ---- Entries that were loaded ---- */
 
 /* The loaded entries from that index on, and their number; NULL: it is in no load. */

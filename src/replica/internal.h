@@ -208,6 +208,7 @@ struct replica {
   struct coracle_raft_effects effects; /* of the last step */
   uint64_t applied, committed;         /* indexes */
   size_t operations_per_turn, deletions_max;
+  struct index_budget index_budget; /* as it was last given */
   size_t work_left, bytes_left; /* that may be applied in this turn */
   uint64_t established_by;      /* index of the last entry that establishes the cluster; 0: none does */
   struct queue queued;          /* of struct waiter: not yet proposed */

@@ -32,6 +32,7 @@ struct replica *replica_new(const struct replica_options *options) {
     abort();
   }
   r->deletions_max = options->deletions_max;
+  r->index_budget.bytes = UINT64_MAX;
   r->store = store_new(options->store_key);
   store_limit_deletions(r->store, r->deletions_max);
   r->operations_per_turn =
@@ -304,6 +305,7 @@ static void replace_store(struct replica *r, struct store *store) {
   snapshots_retire_store(r, r->store);
   r->store = store;
   store_limit_deletions(store, r->deletions_max);
+  store_limit_indexes(store, r->index_budget);
   r->is_emptied = false;
   r->applied = snapshot->index;
   r->established_by = snapshot->index; /* only an established cluster takes one */
@@ -433,7 +435,7 @@ size_t replica_turn_units(const struct replica *r) {
 }
 
 bool replica_is_behind(const struct replica *r) {
-  return r->applied < r->committed;
+  return !r->is_emptied && r->applied < r->committed;
 }
 
 /* ---- Handing leadership on ---- */

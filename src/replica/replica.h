@@ -69,7 +69,7 @@ CORACLE_RAFT_MUST_CHECK int replica_restore(struct replica *, const struct corac
 void replica_begin_turn(struct replica *);
 /* Returns the units of this turn that the replica has taken (clients/clients.h). */
 size_t replica_turn_units(const struct replica *);
-/* Whether a committed entry is not applied yet: another turn should begin at once. */
+/* Whether a committed entry can be applied: another turn should begin at once. */
 bool replica_is_behind(const struct replica *);
 /* Whether unused documents or images are still in memory: each turn releases some. */
 bool replica_is_releasing(const struct replica *);
@@ -92,8 +92,14 @@ void replica_storage_has_room(struct replica *);
  * image from a leader needs more, the documents of this node are dropped before it is complete. UINT64_MAX,
  * as at the start: enough. */
 void replica_limit_memory(struct replica *, uint64_t log_bytes, uint64_t left_bytes);
+/* As store_limit_indexes(), also for the stores that replace this one. */
+void replica_limit_indexes(struct replica *, struct index_budget);
+/* The memory that a start would need for log entries that are on the disk alone. */
+uint64_t replica_evicted_bytes(const struct replica *);
+/* The same for documents that the snapshot on the disk has beyond those of the store. */
+uint64_t replica_shrunk_bytes(const struct replica *);
 /* Whether the documents were dropped for an image that will not come, since another leader continues without
- * it. The node must end, and start with the data on its disk. */
+ * it. The node still keeps its log, but applies nothing until it starts again. */
 bool replica_is_lost(const struct replica *);
 /* The length of the image that a leader is sending, and how much of it is here; 0: none is on its way. */
 uint64_t replica_incoming_image(const struct replica *, uint64_t *received);

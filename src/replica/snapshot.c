@@ -36,6 +36,11 @@ void replica_limit_memory(struct replica *r, uint64_t log_bytes, uint64_t left_b
   r->snapshots.left_bytes = left_bytes;
 }
 
+void replica_limit_indexes(struct replica *r, struct index_budget budget) {
+  r->index_budget = budget;
+  store_limit_indexes(r->store, budget);
+}
+
 /* ---- Releasing ---- */
 
 void replica_retire_view(struct replica *r, struct store_view *view) {
@@ -104,6 +109,12 @@ static bool is_sent(const struct replica *r, uint64_t index) {
 static uint64_t image_bytes(const struct store *store) {
   return IMAGE_HEADER_BYTES + IMAGE_RECORD_BYTES * store_documents(store) + store_bytes(store) +
          IMAGE_KEY_BYTES * store_keys(store);
+}
+
+uint64_t replica_shrunk_bytes(const struct replica *r) {
+  const uint64_t before = coracle_raft_snapshot(r->raft)->bytes, now = image_bytes(r->store);
+  /* In memory, small documents take half as much again as in an image. */
+  return r->snapshots.durable && before > now ? (before - now) / 2 * 3 : 0;
 }
 
 /* Whether the newest image keeps too many outdated documents in memory. An image that a peer is receiving, or

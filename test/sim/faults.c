@@ -379,6 +379,12 @@ static bool do_fault(struct sim *s, enum fault fault) {
     return fill_memory(s, node);
   case FAULT_PORT:
     return close_port(s, happens(s, 50) && world_leader(w) >= 0 ? world_leader(w) : node);
+  case FAULT_INDEX:
+    return change_index_in_storm(s, node);
+  case FAULT_DROP:
+    return drop_and_fill(s);
+  case FAULT_SENDER:
+    return lose_sender(s);
   case FAULTS_N:
     break;
   }
@@ -388,7 +394,7 @@ static bool do_fault(struct sim *s, enum fault fault) {
 /* ---- Time ---- */
 
 void faults_begin(struct sim *s) {
-  s->foreign = s->removed = s->harmed = s->memberless = s->confined = -1;
+  s->foreign = s->removed = s->harmed = s->memberless = s->confined = s->starved = -1;
   set_weather(s);
   for (int i = 0; i < FAULTS_N; i++)
     s->fault_ms[i] = s->plan.every_ms[i] > 0 ? sim_wait_ms(s, s->plan.every_ms[i]) : 0;

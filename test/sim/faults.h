@@ -4,6 +4,8 @@
 
 #include "sim.h"
 
+enum { SHORT_OF_MEMORY = 4, OUT_OF_MEMORY = 1, ENOUGH_MEMORY = 32 }; /* see world_limit_memory() */
+
 static inline bool happens(struct sim *s, unsigned percent) {
   return sim_dice(s, 100) < percent;
 }
@@ -44,5 +46,10 @@ bool close_port(struct sim *, int node);
 /* Ends these where their time has come. */
 void room_due(struct sim *, int node);
 void room_for_all(struct sim *);
+
+/* faults_store.c */
+bool change_index_in_storm(struct sim *, int node);
+bool drop_and_fill(struct sim *);
+bool lose_sender(struct sim *);
 
 #endif

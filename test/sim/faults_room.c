@@ -3,8 +3,6 @@
  * is to lead, and take writes. */
 #include "faults.h"
 
-enum { SHORT_OF_MEMORY = 4, OUT_OF_MEMORY = 1, ENOUGH_MEMORY = 32 }; /* see world_limit_memory() */
-
 static uint64_t draw_end_ms(struct sim *s) {
   return world_now_ms(s->world) + 100 + (happens(s, 25) ? sim_dice(s, 30000) : sim_wait_ms(s, 6000));
 }

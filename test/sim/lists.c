@@ -59,10 +59,15 @@ static bool check_node(struct sim *s, int node) {
 }
 
 static bool is_built(struct sim *s, int node) {
-  return store_is_built(replica_store(node_replica(world_node(s->world, node))));
+  const struct store *store = replica_store(node_replica(world_node(s->world, node)));
+  struct store_index index;
+  for (size_t i = 0; store_index_at(store, i, &index); i++)
+    if (!index.is_ready || index.documents != store_count(store, index.collection)) return false;
+  return store_is_built(store);
 }
 
-/* Where nothing else is to be done, indexes get ready, however few operations a node applies in a turn. */
+/* Where nothing else is to be done, indexes get ready, however few operations a node applies in a turn. So
+ * do those that lacked memory before. */
 void lists_check(struct sim *s) {
   enum { BUILT_MS = 1000 };
   for (int i = 0; i < s->plan.nodes; i++) {

@@ -167,6 +167,15 @@ static void draw_eviction(struct plan *plan) {
     plan->resident_bytes = resident[random_below(&random, sizeof resident / sizeof resident[0])];
 }
 
+/* Likewise. A snapshot is on its way for a moment only, so that fault is tried often. */
+static void draw_store(struct plan *plan) {
+  struct random random = {.state = plan->seed * 0x94d049bb133111ebu + 1};
+  if (!one_in(&random, 3)) return;
+  plan->every_ms[FAULT_INDEX] = draw_rate(&random, 500, 5000);
+  plan->every_ms[FAULT_DROP] = draw_rate(&random, 500, 5000);
+  if (plan->nodes > 2 && plan->compact_bytes > 0) plan->every_ms[FAULT_SENDER] = between(&random, 5, 50);
+}
+
 void plan_draw(struct plan *plan, uint64_t seed) {
   static const int sizes[] = {1, 2, 3, 3, 3, 3, 5, 5, 5, 7};
   static const unsigned disks_us[] = {100, 300, 300, 1000, 5000, 20000};
@@ -200,6 +209,7 @@ void plan_draw(struct plan *plan, uint64_t seed) {
   draw_copies(plan);
   draw_room(plan);
   draw_eviction(plan);
+  draw_store(plan);
 }
 
 const char *fault_text(enum fault fault) {
@@ -227,7 +237,10 @@ const char *fault_text(enum fault fault) {
                                               [FAULT_MEMBERS] = "lost members",
                                               [FAULT_COPY] = "old copy",
                                               [FAULT_MEMORY] = "short memory",
-                                              [FAULT_PORT] = "closed port"};
+                                              [FAULT_PORT] = "closed port",
+                                              [FAULT_INDEX] = "index",
+                                              [FAULT_DROP] = "drop",
+                                              [FAULT_SENDER] = "lost sender"};
   return texts[fault];
 }
 

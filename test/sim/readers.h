@@ -7,7 +7,7 @@
 #include "sim.h"
 #include "world_record.h"
 
-enum { HELD_MAX = 32, POSITION_TEXT_BYTES = 64 };
+enum { HELD_MAX = 128, POSITION_TEXT_BYTES = 64 };
 
 /* A document, as a program keeps it that follows changes. */
 struct held {

@@ -6,9 +6,11 @@
  *
  *   plan.c       what is drawn once: the size of the cluster, which faults there are and how often
  *   faults.c     the faults; those of the network (faults_network.c), old copies of disks (faults_copy.c),
- * and nodes that run and cannot serve (faults_room.c) workload.c   the clients, and the history of what they
- * saw; what they ask (workload_ask.c), and what they are answered (workload_answer.c) readers.c    clients
- * that follow changes; what they are told (readers_answer.c), and what they must hold then (readers_copy.c)
+ *                nodes that run and cannot serve (faults_room.c), and the store's (faults_store.c)
+ *   workload.c   the clients, and the history of what they saw; what they ask (workload_ask.c), and what they
+ *                are answered (workload_answer.c)
+ *   readers.c    clients that follow changes; what they are told (readers_answer.c), and what they must hold
+ *                then (readers_copy.c)
  *   locks.c      clients that take a lock in turn
  *   tokens.c     clients that change the tokens, and others that come with one or without
  *   restarts.c   a lock that is to expire in time while nodes are restarted
@@ -59,6 +61,9 @@ enum fault {
   FAULT_COPY,      /* a disk is copied, and the copy takes its place later */
   FAULT_MEMORY,    /* a process has little memory left, for up to 30 s */
   FAULT_PORT,      /* an HTTP port takes no new connections, for up to 30 s */
+  FAULT_INDEX,     /* an index is declared or removed, and a process may have little memory for it */
+  FAULT_DROP,      /* a collection beside that of the clients is dropped, and filled again */
+  FAULT_SENDER,    /* a leader is lost while it sends a snapshot to a follower without memory */
   FAULTS_N,
 };
 
@@ -176,6 +181,7 @@ struct sim {
   int copied;              /* the node whose disk that is */
   bool puts_back;          /* it goes down for that, ... */
   uint64_t down_ms;        /* ... then; 0: it is */
+  int starved;             /* the node that ran out of memory during a snapshot; -1: none */
   int confined;            /* the node that has an old copy, and does not know; -1: none */
   int told_by;             /* the leader that it reaches, ... */
   uint64_t told_term;      /* ... of this term */

@@ -203,6 +203,9 @@ bool world_resize(struct world *, int leader, uint32_t size);
  * has one: as a client's retry would be, for which it had not been looked up, or too early. (Leaders look
  * keys up, so without this a store that applies both goes unnoticed for hundreds of seeds.) */
 bool world_propose_again(struct world *, int leader);
+/* The leader proposes a command that no client waits for. False: there is none that can. */
+struct command;
+bool world_propose(struct world *, int leader, const struct command *);
 
 /* ---- The network ---- */
 

@@ -203,6 +203,7 @@ struct process {
   unsigned memory_parts, memory_told; /* see world_limit_memory(); 0: enough */
   uint64_t handed_ms; /* by its clock, when it last handed leadership over by itself; 0: never */
   bool paused, stopping, http_open, http_closed, turn_due, exited, powerless;
+  bool restarts;      /* it has exited to begin again at once */
   bool has_tls;       /* it was started with a certificate */
   struct queue inbox; /* of struct letter * */
   uint64_t wake_ms;

@@ -140,8 +140,9 @@ static void carry_out(struct world *w, int node, const struct node_effect *effec
     wake_at(w, node, effect->at_ms);
     return;
   case NODE_EXIT:
-    WORLD_CHECK(w, effect->status == 0 || w->options.broken);
+    WORLD_CHECK(w, effect->status == 0 || effect->status == NODE_STATUS_RESTART || w->options.broken);
     p->exited = true;
+    p->restarts = effect->status == NODE_STATUS_RESTART;
     return;
   }
 }
@@ -232,6 +233,7 @@ static void finish_turn(struct world *w, int node) {
   if (w->holder == node) process_free_address(w);
   world_disk_crash(w, node, false);
   process_free(p);
+  if (p->restarts) world_start(w, node);
 }
 
 void process_turn(struct world *w, int node) {
@@ -523,8 +525,23 @@ static struct coracle_raft_entry *draw_keyed_command(struct world *w, int node) 
   return entry->data[0] == COMMAND_ONCE ? entry : NULL;
 }
 
+static bool can_propose(const struct world *w, int leader) {
+  return leader >= 0 && !w->processes[leader].paused && !node_is_stopping(w->processes[leader].node);
+}
+
+bool world_propose(struct world *w, int leader, const struct command *command) {
+  if (!can_propose(w, leader) || node_disk_is_full(w->processes[leader].node)) return false;
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(command));
+  WORLD_CHECK(w, entry != NULL);
+  command_encode(command, entry->data);
+  world_trace(w, leader, "is to propose a command of type %d", (int)command->type);
+  replica_propose(node_replica(w->processes[leader].node), entry, 0, NULL);
+  finish_turn(w, leader);
+  return true;
+}
+
 bool world_propose_again(struct world *w, int leader) {
-  if (leader < 0 || w->processes[leader].paused || node_is_stopping(w->processes[leader].node)) return false;
+  if (!can_propose(w, leader)) return false;
   struct node *node = w->processes[leader].node;
   struct coracle_raft_entry *entry = draw_keyed_command(w, leader);
   if (node_disk_is_full(node) || entry == NULL) return false;

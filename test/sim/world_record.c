@@ -161,6 +161,7 @@ void world_note_asked(struct world *w, uint64_t value) {
 void check_read(struct world *w, const uint8_t cluster[CLUSTER_ID_BYTES], const char *target,
                 const struct answer_seen *answer) {
   const char *revision = answer_header(answer, "Coracle-Revision");
+  if (strstr(target, "/indexes/") != NULL) return; /* the state of an index is each node's own */
   WORLD_CHECK(w, revision != NULL);
   uint64_t key = hash_bytes(1, cluster, CLUSTER_ID_BYTES), hash = hash_bytes((uint64_t)answer->status, "", 0);
   key = hash_bytes(hash_bytes(key, revision, strlen(revision)), target, strlen(target)) | 1;

@@ -145,6 +145,18 @@ static void test_this_process(void **state) {
   assert_in_range(memory_left_bytes(), 1, physical);
 }
 
+static void test_the_cache_of_zfs(void **state) {
+  char path[PATH_BYTES];
+  (void)state;
+  snprintf(path, sizeof path, "%s/arcstats", root);
+  assert_int_equal(memory_zfs_cache_bytes(path), 0);
+  put("arcstats", "9 1 0x01 147 39984 5 6\nname    type data\nc       4    9000\nc_min   4    1000\n"
+                  "size    4    8000\nhdr_size 4   50\n");
+  assert_int_equal(memory_zfs_cache_bytes(path), 7000);
+  put("arcstats", "c_min   4    1000\nsize    4    800\n");
+  assert_int_equal(memory_zfs_cache_bytes(path), 0);
+}
+
 UNIT(memory_limit) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test_setup_teardown(test_no_groups, begin, end),
@@ -153,6 +165,7 @@ UNIT(memory_limit) {
       cmocka_unit_test_setup_teardown(test_version_1, begin, end),
       cmocka_unit_test_setup_teardown(test_in_a_container, begin, end),
       cmocka_unit_test_setup_teardown(test_what_is_left, begin, end),
+      cmocka_unit_test_setup_teardown(test_the_cache_of_zfs, begin, end),
       cmocka_unit_test(test_this_process),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -168,6 +168,96 @@ static void a_follower_takes_no_more_than_it_can(void **state) {
   world_free(w);
 }
 
+/* ---- Indexes ---- */
+
+static void an_index_needs_memory(void **state) {
+  (void)state;
+  enum { JUST_ENOUGH_LEFT = 7010 }; /* for documents */
+  struct world *w = formed(5);
+  const int leader = world_leader(w), follower = (leader + 1) % 3;
+  set_left_of_all(w, SOME_LEFT);
+  assert_answer(w, leader, "PUT", COLLECTION "/indexes/n", NULL, 507, "\"store_full\"");
+  set_left_of_all(w, ENOUGH_LEFT);
+  set_left(w, leader, (enum left)JUST_ENOUGH_LEFT);
+  assert_answer(w, leader, "PUT", COLLECTION "/indexes/n", NULL, 507, "for this index");
+  set_left(w, leader, ENOUGH_LEFT);
+  set_left(w, follower, SOME_LEFT);
+  assert_answer(w, leader, "PUT", COLLECTION "/indexes/n", NULL, 201, NULL);
+  world_run(w, NEWS_MS);
+  assert_answer(w, leader, "GET", COLLECTION "/indexes/n", NULL, 200, "\"ready\"");
+  assert_answer(w, follower, "GET", COLLECTION "/indexes/n", NULL, 200, "\"memory_short\"");
+  assert_answer(w, follower, "GET", COLLECTION "?n:eq=1", NULL, 200, "\"n\":1}");
+  set_left(w, follower, ENOUGH_LEFT);
+  assert_answer(w, follower, "GET", COLLECTION "/indexes/n", NULL, 200, "\"ready\"");
+  world_free(w);
+}
+
+/* ---- A snapshot that does not come ---- */
+
+static struct replica *replica_of(struct world *w, int node) {
+  return node_replica(world_node(w, node));
+}
+
+/* Node 2 drops its documents for a snapshot of node 0. That is killed, and node 1 has the whole log. */
+static struct world *lose_documents(bool durable) {
+  struct world *w = world_new(&(struct world_options){
+      .seed = 1, .nodes = 3, .durable = durable, .compact_bytes = 2000, .chunk_bytes_max = 40});
+  uint64_t received;
+  world_start(w, 0);
+  world_run(w, FORM_MS);
+  w->options.compact_bytes = 0;
+  world_start_all(w);
+  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  assert_answer(w, 0, "PUT", TARGET, "{\"n\":1}", 201, NULL);
+  set_left(w, 2, NOTHING_LEFT);
+  for (int i = 0; coracle_raft_snapshot(replica_raft(replica_of(w, 0)))->index == 0; i++) {
+    char target[64];
+    snprintf(target, sizeof target, COLLECTION "/%d", i);
+    assert_answer(w, 0, "PUT", target, "{}", 201, NULL);
+  }
+  world_cut(w, 0, 2); /* with the entries that were waiting in it */
+  world_run(w, NEWS_MS);
+  world_limit_memory(w, 2, 31);
+  WORLD_UNTIL(w, replica_incoming_image(replica_of(w, 2), &received) > 0, LONG_MS);
+  world_limit_memory(w, 2, 0);
+  WORLD_UNTIL(w, store_documents(replica_store(replica_of(w, 2))) == 0, NEWS_MS);
+  world_kill(w, 0);
+  world_limit_memory(w, 2, 31);
+  WORLD_UNTIL(w, replica_is_lost(replica_of(w, 2)), FORM_MS);
+  return w;
+}
+
+static void lost_documents_come_back_from_the_disk(void **state) {
+  (void)state;
+  struct world *w = lose_documents(true);
+  world_run(w, FORM_MS);
+  assert_answer(w, world_leader(w), "PUT", TARGET, "{\"n\":2}", 200, NULL);
+  assert_answer(w, 2, "GET", TARGET, NULL, 200, "\"n\":2}");
+  world_free(w);
+}
+
+static void a_signal_ends_a_node_that_was_to_restart(void **state) {
+  (void)state;
+  struct world *w = lose_documents(true);
+  world_terminate(w, 2);
+  world_run(w, FORM_MS);
+  assert_false(world_is_running(w, 2));
+  world_free(w);
+}
+
+static void without_a_disk_the_node_votes_until_it_is_spare(void **state) {
+  (void)state;
+  struct world *w = lose_documents(false);
+  world_run(w, FORM_MS);
+  assert_answer(w, 1, "PUT", TARGET, "{\"n\":2}", 200, NULL);
+  world_start(w, 0);
+  world_run(w, LONG_MS);
+  assert_answer(w, 2, "GET", TARGET, NULL, 200, "\"n\":2}");
+  world_free(w);
+}
+
+/* ---- Older leaders ---- */
+
 /* What a follower says of itself, to a leader of that level. */
 static uint8_t told_to(const char *level, enum left left) {
   struct impostor b;
@@ -205,6 +295,10 @@ UNIT(memory) {
       cmocka_unit_test(a_majority_needs_room),
       cmocka_unit_test(a_new_leader_takes_nobody_for_absent_at_first),
       cmocka_unit_test(a_follower_takes_no_more_than_it_can),
+      cmocka_unit_test(an_index_needs_memory),
+      cmocka_unit_test(lost_documents_come_back_from_the_disk),
+      cmocka_unit_test(a_signal_ends_a_node_that_was_to_restart),
+      cmocka_unit_test(without_a_disk_the_node_votes_until_it_is_spare),
       cmocka_unit_test(older_leaders_hear_of_a_full_disk),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
