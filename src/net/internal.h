@@ -8,6 +8,7 @@
  *   certificate.c  the certificate that clients see, and its renewal
  *   udp.c          the node's UDP socket and the election socket
  *   resolver.c     finds the addresses of host names
+ *   job.c          runs what may block on a thread of its own
  *   disk_thread.c  writes to the disk on a thread of its own
  *   machine.c      memory, open files, processor time, and the service manager
  *   log.c          lines on stderr

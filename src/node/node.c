@@ -295,7 +295,10 @@ static void tick(struct node *node) {
   if (now_ms >= replica_expiry_wakeup_ms(node->replica)) {
     /* Deletions make room in memory, but none on a disk that is full. */
     const struct api_view *view = node_view(node);
-    replica_expire(node->replica, now_ms, view->writes_stopped == NULL && view->disk_full == NULL);
+    if (view->has_reserve)
+      replica_expire_tokens(node->replica, now_ms);
+    else
+      replica_expire(node->replica, now_ms, view->writes_stopped == NULL && view->disk_full == NULL);
   }
   if (now_ms >= join_wakeup_ms(node->join)) consensus_changed(node);
   check_deadlines(node);

@@ -107,6 +107,19 @@ static void propose(struct replica *r, const struct command *command) {
   replica_propose(r, entry, 0, &r->expiry);
 }
 
+static void propose_deletion(struct replica *r, struct store_record *const *documents, size_t n) {
+  /* Each delete names the revision, so a document that was written again in the meantime stays. */
+  struct command *operations = memory_zalloc(n * sizeof *operations);
+  for (size_t i = 0; i < n; i++)
+    operations[i] = (struct command){.type = COMMAND_DELETE,
+                                     .condition = COMMAND_IF_REVISION,
+                                     .revision = documents[i]->revision,
+                                     .collection = store_record_collection(documents[i]),
+                                     .id = store_record_id(documents[i])};
+  propose(r, &(struct command){.type = COMMAND_BATCH, .operations = operations, .operations_n = n});
+  free(operations);
+}
+
 void replica_expire(struct replica *r, uint64_t now_ms, bool takes_writes) {
   if (now_ms < replica_expiry_wakeup_ms(r)) return;
   if (now_ms > r->now_ms) r->now_ms = now_ms;
@@ -129,16 +142,26 @@ void replica_expire(struct replica *r, uint64_t now_ms, bool takes_writes) {
     propose(r, &(struct command){.type = COMMAND_CLOCK, .clock_ms = clock_ms});
     return;
   }
-  /* Each delete names the revision, so a document that was written again in the meantime stays. */
-  struct command *operations = memory_zalloc(n * sizeof *operations);
-  for (size_t i = 0; i < n; i++)
-    operations[i] = (struct command){.type = COMMAND_DELETE,
-                                     .condition = COMMAND_IF_REVISION,
-                                     .revision = documents[i]->revision,
-                                     .collection = store_record_collection(documents[i]),
-                                     .id = store_record_id(documents[i])};
-  propose(r, &(struct command){.type = COMMAND_BATCH, .operations = operations, .operations_n = n});
-  free(operations);
+  propose_deletion(r, documents, n);
+}
+
+void replica_expire_tokens(struct replica *r, uint64_t now_ms) {
+  if (now_ms < replica_expiry_wakeup_ms(r)) return;
+  if (now_ms > r->now_ms) r->now_ms = now_ms;
+  const struct slice collection = slice_of(TOKENS_COLLECTION);
+  const uint64_t clock_ms = replica_clock_ms(r, now_ms);
+  struct store_record *tokens[COMMAND_BATCH_MAX];
+  size_t n = 0;
+  for (struct store_record *token = store_after(r->store, collection, (struct slice){0});
+       token != NULL && n < COMMAND_BATCH_MAX;
+       token = store_after(r->store, collection, store_record_id(token))) {
+    const uint64_t expires_ms = store_record_expires_ms(token);
+    if (expires_ms != 0 && expires_ms < clock_ms) tokens[n++] = token;
+  }
+  if (n > 0)
+    propose_deletion(r, tokens, n);
+  else
+    r->expiry.retry_ms = now_ms + RETRY_MS;
 }
 
 void expiry_answered(struct replica *r, enum replica_verdict verdict) {

@@ -142,6 +142,8 @@ uint64_t replica_expiry_wakeup_ms(const struct replica *);
 /* Queues the deletion of documents whose time has come, or a command that carries the count. If the leader
  * takes no writes, it is tried again a little later. */
 void replica_expire(struct replica *, uint64_t now_ms, bool takes_writes);
+/* The same for a leader whose disk is full: only tokens may use its reserve. */
+void replica_expire_tokens(struct replica *, uint64_t now_ms);
 /* The level (base/level.h) that a node needs to read the log and images of this one. */
 uint64_t replica_level(const struct replica *);
 

@@ -93,7 +93,7 @@ static void goes_back(void **state) {
   static uint8_t *pieces[N];
   (void)state;
   const uint64_t used = slots_used_bytes();
-  if (is_watched()) skip();
+  if (is_watched()) SKIP("sanitizers switch the allocator off");
   const unsigned long before = resident();
   const uint64_t free_before = slots_free_bytes();
   for (size_t i = 0; i < N; i++) memset(pieces[i] = slots_alloc(SLOTS_DOCUMENTS, BYTES), 1, BYTES);
@@ -158,7 +158,7 @@ static void check_count(uint64_t counted_before, uint64_t own_before) {
  * pages come at all is up to the machine. */
 static void huge_pages_are_for_many_documents(void **state) {
   (void)state;
-  if (is_watched()) skip();
+  if (is_watched()) SKIP("sanitizers switch the allocator off");
   const struct mappings before = read_mappings();
   const uint64_t counted = slots_used_bytes() + slots_free_bytes();
   void **log = add_pieces(NULL, SLOTS_LOG, 20), **documents = add_pieces(NULL, SLOTS_DOCUMENTS, 15);

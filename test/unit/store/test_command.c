@@ -430,7 +430,7 @@ static void a_body_of_4_gib_is_refused(void **state) {
   size_t head_n = sizeof head - 1, n = head_n + UINT32_MAX + (size_t)1;
   struct command command;
   uint8_t *map = mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-  if (map == MAP_FAILED) skip();
+  if (map == MAP_FAILED) SKIP("so much memory cannot be mapped here");
   memcpy(map, head, head_n);
   assert_int_equal(decode(map, n, &command), CORACLE_EMALFORMED);
   assert_int_equal(decode(map, n - 1, &command), 0);
