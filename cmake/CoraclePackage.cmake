@@ -6,9 +6,9 @@ set(CPACK_PACKAGE_NAME coracle)
 set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
 set(CPACK_PACKAGE_CONTACT "The Coracle authors <authors@coracle.invalid>" CACHE STRING "The maintainer of the package")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "replicated store of JSON documents, behind plain HTTP")
-set(CPACK_PACKAGE_DESCRIPTION "Coracle keeps JSON documents on several hosts, or on one. Each node is one small
-process; they agree by Raft, and clients talk plain HTTP to any of them. Writes
-go on while more than half of the nodes are there.")
+set(CPACK_PACKAGE_DESCRIPTION "Coracle keeps JSON documents on several hosts, or on one. Each node is one
+small process; they agree by Raft, and clients talk plain HTTP to any of them.
+Writes go on while more than half of the nodes are there.")
 set(CPACK_GENERATOR DEB)
 set(CPACK_STRIP_FILES ON)
 

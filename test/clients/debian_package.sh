@@ -62,7 +62,8 @@ old_package() {
 for release in ${RELEASES:-bookworm trixie}; do
   echo "== The package on Debian, $release"
   package_of "$release"
-  lintian --suppress-tags-from-file "$here/lintian_accepted.txt" --fail-on error,warning --allow-root "$folder/$release.deb"
+  # Debian's helpers cannot list or stop the instances of a unit, so the package's scripts call systemctl for that.
+  lintian --allow-root --fail-on error,warning --suppress-tags maintainer-script-calls-systemctl "$folder/$release.deb"
   old_package "$release"
   root=$folder/$release-test
   copy_system "$release" "$root"

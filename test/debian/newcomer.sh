@@ -39,7 +39,7 @@ types() {
 $outcome after $(($(date +%s) - begun)) s: $1"
 }
 
-types 'git -c advice.detachedHead=false clone --quiet /srv/coracle.bundle .'
+types 'git -c advice.detachedHead=false -c init.defaultBranch=main clone --quiet /srv/coracle.bundle .'
 types 'make demo ARGS=--once'
 types 'make test'
 types 'sudo make install >/dev/null && coracle version && sudo make uninstall >/dev/null && ! test -e /usr/local/bin/coracle'
