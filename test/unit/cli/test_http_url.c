@@ -104,7 +104,7 @@ static void nodes_in_short(void **state) {
     if (!is_node) continue;
     assert_string_equal(node, rows[i].node);
     http_node_url(node, "/x", &url);
-    assert_string_equal(url.data, rows[i].url);
+    assert_string_equal((const char *)url.data, rows[i].url);
   }
   bytes_close(&url);
 }
