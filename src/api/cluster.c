@@ -73,11 +73,10 @@ static void member_storage(struct bytes *out, enum storage_condition storage) {
 /* ---- GET /v1/cluster ---- */
 
 static void append_member(struct bytes *out, const struct api_member *member, const char *voteless) {
-  static const char *const reasons[] = {[API_VOTER_OUT_OF_CONTACT] = "out_of_contact",
-                                        [API_VOTER_DISK_FULL] = "disk_full",
-                                        [API_VOTER_DISK_HANGS] = "disk_hangs",
-                                        [API_VOTER_MEMORY_SHORT] = "memory_short",
-                                        [API_VOTER_STANDS_STILL] = "stands_still"};
+  static const char *const reasons[] = {
+      [API_VOTER_OUT_OF_CONTACT] = "out_of_contact", [API_VOTER_DISK_FULL] = "disk_full",
+      [API_VOTER_DISK_HANGS] = "disk_hangs",         [API_VOTER_MEMORY_SHORT] = "memory_short",
+      [API_VOTER_STANDS_STILL] = "stands_still",     [API_VOTER_CATCHING_UP] = "catching_up"};
   const enum api_voter_state state = member->voter_state;
   bytes_append_string(out, "{");
   member_node_id(out, "id", member->id);

@@ -240,7 +240,8 @@ void cluster_text_summary(const struct cluster_view *view, struct bytes *out) {
                  {"disk_full", "with a full disk"},
                  {"disk_hangs", "with a disk that hangs"},
                  {"memory_short", "short of memory"},
-                 {"stands_still", "standing still"}};
+                 {"stands_still", "standing still"},
+                 {"catching_up", "catching up"}};
   size_t uncounted = 0, told = 0, silent = 0;
   if (view->size.known) bytes_printf(out, "size %" PRIu64 ", ", view->size.n);
   bytes_printf(out, "%zu voter%s", view->voters_n, view->voters_n == 1 ? "" : "s");
@@ -281,6 +282,7 @@ const char *cluster_text_lack(const struct cluster_member *member) {
                : "short of memory: takes no more entries. Delete documents, or give its process more";
   if (strcmp(member->why_not, "stands_still") == 0)
     return "behind and standing still: takes no more entries. What it logs may say why";
+  if (strcmp(member->why_not, "catching_up") == 0) return "catching up: wait before you stop another node";
   return NULL;
 }
 

@@ -10,10 +10,11 @@ const SECOND = 1000;
 const MINUTE = 60 * SECOND;
 const ROLES = { leader: 'leads', follower: 'follows', candidate: 'asks for votes' };
 const LACKS = {
-  disk_full: 'has no room on its disk',
-  disk_hangs: 'has a disk that hangs',
-  memory_short: 'is short of memory',
-  stands_still: 'lacks entries, and gets none',
+  disk_full : 'has no room on its disk',
+  disk_hangs : 'has a disk that hangs',
+  memory_short : 'is short of memory',
+  stands_still : 'lacks entries, and gets none',
+  catching_up : 'is catching up',
 };
 const DISKS = { ok: 'disk ok', full: 'disk full', hangs: 'its disk does not answer', memory: 'in memory only' };
 

@@ -4,20 +4,22 @@
 import { byName } from './written.js';
 
 const LACKS = {
-  disk_full: 'its disk is full: make room there',
-  disk_hangs: 'its disk hangs: nothing was written for seconds',
-  memory_short: 'short of memory: takes no more entries. Delete documents, or give its process more',
-  stands_still: 'behind and standing still: takes no more entries. What it logs may say why',
+  disk_full : 'its disk is full: make room there',
+  disk_hangs : 'its disk hangs: nothing was written for seconds',
+  memory_short : 'short of memory: takes no more entries. Delete documents, or give its process more',
+  stands_still : 'behind and standing still: takes no more entries. What it logs may say why',
+  catching_up : 'catching up: wait before you stop another node',
 };
 const LEADER_LACKS = { ...LACKS, memory_short: 'short of memory: delete documents, or give its process more' };
 
 /** Of the voters that do not count. */
 const REASONS = {
-  out_of_contact: 'silent',
-  disk_full: 'with a full disk',
-  disk_hangs: 'with a disk that hangs',
-  memory_short: 'short of memory',
-  stands_still: 'standing still',
+  out_of_contact : 'silent',
+  disk_full : 'with a full disk',
+  disk_hangs : 'with a disk that hangs',
+  memory_short : 'short of memory',
+  stands_still : 'standing still',
+  catching_up : 'catching up',
 };
 
 /** @param {number} n @param {string} noun */
