@@ -723,10 +723,8 @@ static bool shows_token(struct exchange *x) {
       http_credentials(http_request_header(x->request, HTTP_AUTHORIZATION), storage, &token);
   if (scheme != HTTP_SCHEME_BEARER && scheme != HTTP_SCHEME_BASIC) return false;
   token_hash(token, hash);
-  const struct grant *grant = grants_find(&x->api->grants, hash);
-  if (grant != NULL)
-    api_warn(x, "the token %s came unencrypted from another host: replace it ('coracle token renew %s')",
-             grant->name, grant->name);
+  struct grant *grant = grants_find(&x->api->grants, hash);
+  if (grant != NULL) access_warn_exposed(x, grant);
   return true;
 }
 
