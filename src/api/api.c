@@ -668,6 +668,7 @@ size_t api_call_bytes(const struct api_call *call) {
 void api_call_close(struct api_call *call) {
   work_close(NULL, call);
   idempotency_end(call);
+  store_result_close(&call->result.store);
   bytes_close(&call->body);
   if (call->selection != NULL) selection_free(call->selection);
   call->selection = NULL;

@@ -251,6 +251,8 @@ struct api_call {
   size_t units;        /* work, in units of api_work(), done without a budget; the caller subtracts it */
   uint64_t give_up_ms; /* LEADERLESS and FORWARD: the end of its wait for a leader; 0: it does not wait */
 
+  struct replica_result result; /* the caller may keep one here until it calls api_complete(); owned */
+
   /* Of a request whose body is streamed. The caller appends to `body` as long as it has less than
    * body_bytes_max; api/ takes bytes from the front. */
   struct bytes body;     /* owned */

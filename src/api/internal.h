@@ -100,8 +100,6 @@ struct api {
   char notice[WARNING_BYTES_MAX]; /* the last one */
   struct date date;
   uint64_t led_ms;             /* when there last was a leader, or this node began; 0: it did not begin */
-  size_t exports_n, imports_n; /* under way */
-  size_t selections_n;         /* lists and exports with conditions or the like, under way */
   size_t feeds_n;              /* requests that follow changes, under way */
   struct sleepers *sleepers;   /* those of them that sleep (api/sleepers.h); owned */
   size_t patched_n;            /* patches that are being calculated */
@@ -494,7 +492,6 @@ enum {
   LIST_LIMIT_DEFAULT = 100,
   LIST_LIMIT_MAX = 1000,
   LIST_PAGE_BYTES_MAX = 2 * 1024 * 1024, /* a page that has so much ends early */
-  SELECTIONS_MAX = 64,                   /* under way at a time */
   SELECTION_SORTED_MAX = 100000,         /* documents of an order, up to the end of the page */
   EXPIRES_IN_MAX_S = 315360000,
 };

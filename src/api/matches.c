@@ -253,11 +253,9 @@ void matches_open(struct matches *m, const struct exchange *x, const struct read
   const struct store *store = replica_store(x->replica);
   const struct selection *selection = x->call->selection;
   const struct condition *ids = query_ids(&selection->query);
-  *m = (struct matches){.api = x->api,
-                        .selection = selection,
+  *m = (struct matches){.selection = selection,
                         .view = store_view_take_documents(store),
                         .judge = {.query = &selection->query}};
-  m->api->selections_n++;
   if (ids == NULL) {
     if (lookup_open(&m->lookup, m->view, x->collection, selection, reading)) return;
     continue_at(m, store_view_after(m->view, x->collection, reading->after));
@@ -335,5 +333,4 @@ void matches_close(struct matches *m, struct replica *replica) {
     store_view_free(m->view);
   else if (!store_view_free_some(m->view, RELEASED_AT_ONCE))
     replica_retire_view(replica, m->view);
-  m->api->selections_n--;
 }

@@ -31,7 +31,6 @@ struct lookup {
 };
 
 struct matches {
-  struct api *api;                   /* which counts them as under way */
   const struct selection *selection; /* the call's */
   struct store_view *view;           /* owned */
 

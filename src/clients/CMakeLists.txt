@@ -1,4 +1,5 @@
 coracle_room(clients
+  accounts.c
   calls.c
   connections.c
   forward.c

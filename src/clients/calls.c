@@ -151,6 +151,7 @@ void tokenless_note(struct clients *c, const struct client *client) {
 void turn_spend(struct clients *c, struct call *call, size_t units, size_t answer_bytes) {
   c->numbers.turn_units += units + call->api.units + answer_bytes / COPIED_PER_UNIT;
   call->api.units = 0;
+  accounts_count_call(c, call);
 }
 
 bool turn_is_spent(struct clients *c, struct client *client) {
@@ -178,6 +179,7 @@ static void detach(struct call *call) {
   if (client->receiving == call) client->receiving = NULL;
   list_remove(&call->link);
   client->calls_n--;
+  client->calls_bytes -= call->bytes;
   call->client = NULL;
 }
 
@@ -185,6 +187,7 @@ void call_free(struct clients *c, struct call *call) {
   resend_forget(c, call);
   relay_end(c, call);
   detach(call);
+  accounts_end_call(c, call);
   api_call_close(&call->api);
   bytes_close(&call->answer);
   free(call);
@@ -207,6 +210,12 @@ static bool is_runnable(const struct call *call) {
 
 void call_wake(struct clients *c, struct call *call) {
   if (is_runnable(call) && !list_is_linked(&call->runnable)) list_append(&c->runnable, &call->runnable);
+}
+
+/* A work that holds much memory continues in any case, since that is the way to free it. */
+static bool lacks_memory(struct clients *c, const struct call *call) {
+  return call->request_bytes + api_call_bytes(&call->api) <= HTTP_SMALL_BODY_BYTES && !call->body_streams &&
+         accounts_must_wait(c, call->client, false);
 }
 
 void call_done(struct call *call) {
@@ -271,10 +280,12 @@ bool call_stop(struct clients *c, struct call *call) {
 void calls_close(struct clients *c, struct client *client) {
   for (struct call *call; (call = client_first_call(client)) != NULL;) {
     if (call->state == CALL_IS_DONE || call->state == CALL_IS_DUE || list_is_linked(&call->unsent) ||
-        call->relay != NULL || api_cancel(c->replica, &call->api))
+        call->relay != NULL || api_cancel(c->replica, &call->api)) {
       call_free(c, call);
-    else
+    } else {
       detach(call); /* its result is still to come, and releases it */
+      accounts_count_call(c, call);
+    }
   }
 }
 
@@ -291,6 +302,12 @@ static void complete(struct clients *c, struct call *call, struct replica_result
   call_went_on(call, api_complete(c->api, c->view, c->replica, &call->api, call, result, &call->answer));
   call_tell(c, call);
   turn_spend(c, call, CALL_UNITS, call->answer.n - before);
+}
+
+static void complete_due(struct clients *c, struct call *call) {
+  struct replica_result result = call->api.result;
+  call->api.result = (struct replica_result){0};
+  complete(c, call, &result);
 }
 
 /* Begins a write again that was refused because leadership was lost, or is being handed over, after the
@@ -314,22 +331,29 @@ void clients_result(struct clients *c, const struct api_view *view, struct repli
   struct client *client = call->client;
   c->view = view;
   if (take_back(c, call, result)) return;
-  if (client == NULL || call->is_write) {
+  /* The answer to a small write may have a large document, such as the one that a 412 shows. */
+  const struct store_record *record = result->verdict == REPLICA_APPLIED ? result->store.record : NULL;
+  const bool is_large = record != NULL && call->api.work == NULL &&
+                        store_record_body(record).n > call->request_bytes + HTTP_SMALL_BODY_BYTES;
+  if (client == NULL || call->is_head || (call->is_write && !is_large)) {
     complete(c, call, result);
+    if (client != NULL && call->is_head) client_head_answered(c, call);
   } else { /* calls_release() makes the answer */
     call->state = CALL_IS_DUE;
-    call->due_us = timing_now_us(c);
-    call->verdict = result->verdict;
+    if (!call->is_write) call->due_us = timing_now_us(c);
+    call->api.result = *result;
   }
   if (client == NULL) {
     if (call->state == CALL_IS_DONE) call_free(c, call); /* else more results are to come */
   } else if (!client->stream->closing) {
     client_continue(c, client);
   }
+  accounts_enforce(c);
 }
 
 void call_complete(struct clients *c, struct call *call) {
   struct client *client = call->client;
+  accounts_count_call(c, call);
   call_done(call);
   if (client == NULL)
     call_free(c, call);
@@ -339,14 +363,17 @@ void call_complete(struct clients *c, struct call *call) {
 
 /* ---- Answers ---- */
 
+int call_status(const struct call *call) {
+  const uint8_t *digits = call->answer.data + strlen("HTTP/1.1 ");
+  return (digits[0] - '0') * 100 + (digits[1] - '0') * 10 + (digits[2] - '0');
+}
+
 /* Moves call->answer to the output of its connection. */
 static void put_out(struct clients *c, struct call *call) {
-  enum { STATUS_AT = sizeof "HTTP/1.1 " - 1 };
   struct bytes *out = &call->client->stream->out;
   if (call->answer.n == 0) return;
   if (!call->begun) {
-    const uint8_t *digits = call->answer.data + STATUS_AT;
-    call->status = (digits[0] - '0') * 100 + (digits[1] - '0') * 10 + (digits[2] - '0');
+    call->status = call_status(call);
     call->begun = true;
     strangers_note(c, call->client, call);
   }
@@ -366,8 +393,9 @@ void calls_release(struct clients *c, struct client *client) {
   for (struct call *call; (call = client_first_call(client)) != NULL;) {
     /* A read is answered only when it is first. So many reads, on a connection that takes its time, cost the
      * memory of one answer; the state only becomes newer meanwhile. */
-    if (call->state == CALL_IS_DUE && has_room(call) && !turn_is_spent(c, client))
-      complete(c, call, &(struct replica_result){.verdict = call->verdict});
+    if (call->state == CALL_IS_DUE && has_room(call) && !turn_is_spent(c, client) &&
+        !accounts_must_wait(c, client, false))
+      complete_due(c, call);
     const bool is_done = call->state == CALL_IS_DONE;
     /* The answer of a second leader need not hold for the first attempt. */
     if (is_done && call->in_doubt && !call->begun && call->request != NULL && call->answer.n > 0 &&
@@ -378,6 +406,7 @@ void calls_release(struct clients *c, struct client *client) {
     if (is_done || (call->api.streams && !call_is_held(call))) put_out(c, call);
     if (is_done || (call->api.follows && call->begun)) timing_end(c, call);
     if (!is_done) {
+      accounts_count_call(c, call);
       call_wake(c, call);
       break;
     }
@@ -416,13 +445,17 @@ void clients_begin_turn(struct clients *c, const struct api_view *view) {
   log_openness(c);
   continue_put_off(c, RANK_FIRST, NODE_TURN_UNITS);
   continue_put_off(c, RANK_STRANGER, STRANGERS_UNITS);
+  accounts_resume(c);
   continue_put_off(c, RANK_USUAL, NODE_TURN_UNITS);
   waiting_try(c);
+  accounts_enforce(c);
 }
 
 bool clients_work(struct clients *c, const struct api_view *view) {
   c->view = view;
   bool any = waiting_try(c);
+  accounts_resume(c);
+  accounts_enforce(c);
   if (api_changes_are_due(c->api, c->replica, c->outbox->now_ms)) {
     api_look_for_changes(c->api, view, c->replica);
     for (struct call *call; (call = api_next_awake(c->api)) != NULL;) {
@@ -436,7 +469,7 @@ bool clients_work(struct clients *c, const struct api_view *view) {
     size_t left = SLICE_UNITS;
     const size_t before = call->answer.n;
     list_remove(&call->runnable);
-    if (!is_runnable(call)) continue;
+    if (!is_runnable(call) || lacks_memory(c, call)) continue;
     call_went_on(call, api_work(c->api, view, c->replica, &call->api, call, &left, &call->answer));
     call_tell(c, call);
     turn_spend(c, call, CALL_UNITS + SLICE_UNITS - left, call->answer.n - before);
@@ -446,6 +479,7 @@ bool clients_work(struct clients *c, const struct api_view *view) {
       if (client->ended || c->draining) call_hurry(c, client);
     }
     client_continue(c, client); /* may free the call */
+    accounts_enforce(c);
     any = true;
   }
   places_end_turn(c);
@@ -455,7 +489,7 @@ bool clients_work(struct clients *c, const struct api_view *view) {
 bool clients_have_work(const struct clients *c) {
   for (size_t i = 0; i < RANKS_N; i++)
     if (!list_is_empty(&c->put_off[i])) return true;
-  return !list_is_empty(&c->runnable) || !list_is_empty(&c->newcomers) ||
+  return c->may_resume || !list_is_empty(&c->runnable) || !list_is_empty(&c->newcomers) ||
          api_changes_are_due(c->api, c->replica, c->outbox->now_ms);
 }
 
@@ -465,8 +499,8 @@ bool clients_have_work(const struct clients *c) {
 static void abandon(struct clients *c, struct client *client) {
   for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at)) {
     struct call *call = CONTAINER_OF(at, struct call, link);
-    if (call->state == CALL_IS_DUE)
-      complete(c, call, &(struct replica_result){.verdict = REPLICA_NOT_LEADER});
+    if (call->state == CALL_IS_DUE && !call->is_write) call->api.result.verdict = REPLICA_NOT_LEADER;
+    if (call->state == CALL_IS_DUE) complete_due(c, call);
     const bool can_go_on = call->state == CALL_WORKS || call->state == CALL_SLEEPS;
     if (can_go_on && call->api.follows && c->view->stops) { /* it gets a proper end */
       size_t left = SLICE_UNITS;

@@ -12,18 +12,20 @@
 
 /* Limits on the room and the time that one client may take. */
 enum {
-  GUESTS_MAX = 64,         /* connections beyond connections_max */
-  GUEST_MS = 1000,         /* for a guest to send its request */
-  REFUSALS_LOG_MS = 60000, /* between two lines about clients that are refused */
-  REFUSED_MAX = 1000,      /* requests of one address without a good token, while one is needed ... */
-  REFUSED_SPAN_MS = 10000, /* ... within this time */
-  PIPELINE_MAX = 256,      /* unanswered requests of one connection */
+  GUESTS_MAX = 64,          /* connections beyond connections_max */
+  GUEST_MS = 1000,          /* for a guest to send its request */
+  RESERVED_GUESTS_MAX = 16, /* of these, for requests with the right to manage */
+  REFUSALS_LOG_MS = 60000,  /* between two lines about clients that are refused */
+  REFUSED_MAX = 1000,       /* requests of one address without a good token, while one is needed ... */
+  REFUSED_SPAN_MS = 10000,  /* ... within this time */
+  PIPELINE_MAX = 256,       /* unanswered requests of one connection */
+  ALL_PIPELINES_MAX = 4096, /* of all connections, behind their first ones: then long pipelines wait */
   UNDRAINED_BYTES_MAX = 256 * 1024, /* written to one client and not yet gone: no more requests are read */
   IMPORT_UNDRAINED_BYTES_MAX = 8 * 1024 * 1024, /* the same during an import; there are 16 of them at most */
-  CLIENTS_MEMORY_PART =
-      8, /* of the memory, for requests that are coming in and answers that are not read yet */
-  CLIENTS_BYTES_MIN = 64 * 1024 * 1024,     /* this is always allowed */
-  CLIENT_BYTES_SPARED = 64 * 1024,          /* a client that has no more of it makes no room */
+  PIPELINE_BYTES_MAX = 8 * 1024 * 1024,         /* of a connection's unanswered requests: no more are read */
+  CLIENTS_MEMORY_PART = 8,                  /* of the memory, for requests and unread answers: accounts.c */
+  CLIENTS_BYTES_DEFAULT = 64 * 1024 * 1024, /* the same until clients_limit_memory() is called */
+  CLIENT_BYTES_SPARED = 64 * 1024,          /* of buffers that an idle connection keeps while there is room */
   HELD_ANSWER_BYTES_MAX = 4 * 1024 * 1024,  /* results that wait for the end of an import's body */
   ANSWER_KEPT_BYTES = 2 * API_STREAM_BYTES, /* larger buffers of answers are released at once */
   STRANGERS_UNITS = NODE_TURN_UNITS / 4,    /* of a turn, for requests without a token, where one is needed */
@@ -32,7 +34,7 @@ enum {
   CALL_UNITS = 128,                         /* that any other call of api/ takes */
   READ_PER_UNIT = 4,                        /* bytes of requests, as they come */
   COPIED_PER_UNIT = 16,                     /* bytes of answers, which are only copied */
-  FORWARDED_MAX = 1024,                     /* unanswered requests at the leader */
+  FORWARDED_MAX = 16 * 1024,                /* unanswered requests at the leader */
   KEPT_REQUEST_BYTES_MAX = 64 * 1024 * 1024, /* copies of these; beyond it none are made */
   RELAYS_MAX = 64,                           /* imports that are passed on to the leader */
   RELAYED_BYTES_MAX = 256 * 1024, /* of one import, each way: beyond it the faster side is not read */
@@ -62,10 +64,13 @@ struct clients *clients_new(const struct clients_options *);
 void clients_free(struct clients *);
 /* Replaces the replica (not owned). Nothing may wait for a result of the one before. */
 void clients_set_replica(struct clients *, struct replica *);
+/* The process may use so much memory, and has so much left. Clients get a part of it. */
+void clients_limit_memory(struct clients *, uint64_t max_bytes, uint64_t left_bytes);
 
 struct clients_numbers {
   size_t connections;            /* open ones, of clients */
   size_t followers;              /* open ones of followers, which pass writes on */
+  size_t bytes, bytes_max;       /* of memory that clients hold, and its bound */
   size_t turn_units;             /* taken by requests in this turn, or in the last one when it is over */
   struct api_requests *requests; /* for GET /metrics */
 };

@@ -19,12 +19,13 @@ struct clients *clients_new(const struct clients_options *options) {
   struct clients *c = memory_zalloc(sizeof *c);
   struct list *const lists[] = {&c->runnable, &c->upgraded, &c->leaderless, &c->unsent,
                                 &c->relays,   &c->offered,  &c->idle,       &c->silent,
-                                &c->slow,     &c->guests,   &c->newcomers};
+                                &c->slow,     &c->guests,   &c->newcomers,  &c->accounts};
   for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) list_init(lists[i]);
   for (size_t i = 0; i < RANKS_N; i++) list_init(&c->put_off[i]);
   c->outbox = options->outbox;
   c->api = options->api;
-  c->connections_max = options->connections_max;
+  c->places_max = c->connections_max = options->connections_max;
+  c->numbers.bytes_max = CLIENTS_BYTES_DEFAULT;
   c->document_bytes_max = options->document_bytes_max;
   c->give_up_ms = c->again_ms = UINT64_MAX;
   c->numbers.requests = api_requests_new();
@@ -65,6 +66,7 @@ static struct client *client_new(struct clients *c, struct node_stream *stream) 
   client->parser = http_parser_new(c->document_bytes_max, API_STREAMED_TYPE);
   client->request = memory_zalloc(sizeof *client->request);
   list_init(&client->calls);
+  accounts_enter(c, client, ACCOUNT_OF_NEWCOMERS);
   return client;
 }
 
@@ -80,8 +82,17 @@ struct node_stream *clients_accept(struct clients *c) {
   return client->stream;
 }
 
+/* A request that the follower has taken must not be malformed here, which would end the connection. The
+ * follower's limit for documents may be higher; the endpoints apply this node's. */
+static void share(struct client *client) {
+  client->is_shared = true;
+  http_parser_take_forwarded(client->parser, API_DOCUMENT_BYTES_LIMIT);
+}
+
 void clients_serve_follower(struct clients *c, struct node_stream *stream) {
-  client_new(c, stream)->is_follower = true;
+  struct client *client = client_new(c, stream);
+  client->is_follower = true;
+  share(client);
   c->numbers.followers++;
 }
 
@@ -91,6 +102,8 @@ void clients_serve_follower(struct clients *c, struct node_stream *stream) {
  * as so much of it comes each time. */
 static void begin_progress(struct clients *c, struct client *client) {
   client->progress_bytes = 0;
+  client->progress_ms = c->outbox->now_ms;
+  if (client->receiving == NULL) return;
   client->stream->deadline_ms = c->outbox->now_ms + STREAMED_DEADLINE_MS;
   client->paused_ms = c->outbox->now_ms;
 }
@@ -103,6 +116,61 @@ static enum rank rank_of(const struct clients *c, const struct client *client) {
   return is_known || api_knows_token(c->api, request) ? RANK_USUAL : RANK_STRANGER;
 }
 
+static struct api_arrival arrival_of(struct clients *c, const struct client *client) {
+  return (struct api_arrival){.ms = client->ended || c->abandoning ? 0 : client->came_ms,
+                              .by_follower = client->is_follower,
+                              .is_encrypted = client->stream->is_encrypted,
+                              .is_local = address_is_loopback(&client->stream->client),
+                              .client = client->stream->client,
+                              .is_proven = client->is_proven,
+                              .is_turned_away = strangers_are_turned_away(c, client)};
+}
+
+/* Only a lack of rights is answered here. Other mistakes are found again when the request is begun. */
+static bool end_head_check(struct clients *c, struct call *call) {
+  struct client *client = call->client;
+  const int status = call->answer.n > 0 ? call_status(call) : 0;
+  accounts_enter(c, client, api_sender_of(&call->api).name);
+  client->account->manages = api_sender_of(&call->api).manages;
+  if (status != 401 && status != 403 && status != 429) {
+    client->is_proven = call->api.is_proven;
+    call_free(c, call);
+    return true;
+  }
+  if (client->body != BODY_NEW) client->body = BODY_SKIPPED;
+  client->has_request = true;
+  call->is_pipelined = client->calls_n > 1;
+  accounts_begin_call(c, call);
+  accounts_count_call(c, call);
+  call_done(call);
+  calls_release(c, client);
+  if (!client->last_request) return false;
+  http_parser_trim(client->parser);
+  client->has_request = false;
+  return false;
+}
+
+bool client_check_head(struct clients *c, struct client *client, bool lacks_body, bool closes) {
+  struct http_request *request = client->request;
+  const struct api_arrival arrival = arrival_of(c, client);
+  const bool keep_alive = request->keep_alive;
+  struct call *call = call_new(client);
+  call->is_head = client->is_checked = true;
+  request->keep_alive = keep_alive && !closes && !c->draining;
+  const enum api_action action = api_request_head(c->api, c->view, c->replica, request, &arrival, lacks_body,
+                                                  &call->api, call, &call->answer);
+  request->keep_alive = keep_alive;
+  call_tell(c, call);
+  turn_spend(c, call, CALL_UNITS, call->answer.n);
+  if (lacks_body) client->body = action == API_WAITING ? BODY_ASKS : BODY_SMALL;
+  return action != API_WAITING && end_head_check(c, call);
+}
+
+void client_head_answered(struct clients *c, struct call *call) {
+  call->client->body = BODY_SMALL;
+  end_head_check(c, call);
+}
+
 /* Begins client->request, or defers it. The parser rests while a request is deferred, and keeps its texts. */
 static void take_request(struct clients *c, struct client *client) {
   struct http_request *request = client->request;
@@ -110,13 +178,20 @@ static void take_request(struct clients *c, struct client *client) {
   const bool is_write = request->method == HTTP_POST_ || request->method == HTTP_PUT_ ||
                         request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
   /* All unanswered requests are of one kind, and an upgrade begins when there are none. */
-  const bool may_begin =
-      first == NULL || (client->unsent_n == 0 && !request->upgrade && first->is_write == is_write);
+  const bool may_begin = first == NULL || (client->unsent_n == 0 && !request->upgrade &&
+                                           first->is_write == is_write && accounts_may_pipeline(c, client));
   if (!list_is_linked(&client->put_off)) client->rank = rank_of(c, client);
   client->deferred = !may_begin || turn_is_spent(c, client);
   if (client->deferred) return;
+  if (accounts_are_tight(c) && client->rank != RANK_FIRST && !client->is_shared) {
+    if (!client->is_checked && !client_check_head(c, client, false, false)) return;
+    client->deferred = accounts_must_wait(c, client, false);
+    if (client->deferred) return;
+  }
 
   struct call *call = call_new(client);
+  call->is_pipelined = first != NULL;
+  call->request_bytes = request->target.n + 2 * request->body.n;
   call->read_us = client->read_us;
   call->begun_us = timing_now_us(c);
   call->was_leaderless = client->was_leaderless;
@@ -130,16 +205,13 @@ static void take_request(struct clients *c, struct client *client) {
     client->receiving = call;
     begin_progress(c, client);
   }
-  const struct api_arrival arrival = {.ms = client->ended || c->abandoning ? 0 : client->came_ms,
-                                      .by_follower = client->is_follower,
-                                      .is_encrypted = client->stream->is_encrypted,
-                                      .is_local = address_is_loopback(&client->stream->client),
-                                      .client = client->stream->client,
-                                      .is_proven = client->is_proven,
-                                      .is_turned_away = strangers_are_turned_away(c, client)};
+  const struct api_arrival arrival = arrival_of(c, client);
   const enum api_action action =
       api_request(c->api, c->view, c->replica, request, &arrival, &call->api, call, &call->answer);
   client->is_proven = action == API_LEADERLESS && call->api.is_proven; /* only for the same request again */
+  accounts_begin_call(c, call);
+  if (call->api.is_shared) share(client);
+  if (call->body_streams) client->is_shared = false;
   call_tell(c, call);
   turn_spend(c, call, REQUEST_UNITS, call->answer.n);
   client->has_request = true;
@@ -160,13 +232,12 @@ static void take_request(struct clients *c, struct client *client) {
   }
   if (!call->api.keep_alive && !call->body_streams) client->last_request = true;
   if (action == API_FORWARD) {
-    if (!is_import) {
-      call->came_ms = arrival.ms;
-      call->give_up_ms = call->api.give_up_ms;
-      if (forward_submit(c, call, request)) return;
+    call->came_ms = arrival.ms;
+    call->give_up_ms = call->api.give_up_ms;
+    if (is_import || !forward_submit(c, call, request)) {
+      forward_fail(c, call);
+      call_done(call);
     }
-    forward_fail(c, call);
-    call_done(call);
   } else if (action == API_UPGRADE) {
     call_done(call);
     client->last_request = false;
@@ -186,9 +257,9 @@ static void take_request(struct clients *c, struct client *client) {
 
 static void answer_malformed(struct clients *c, struct client *client, const struct http_error *error) {
   struct call *call = client->receiving;
-  if (call == NULL)
+  if (call == NULL && client->body != BODY_SKIPPED)
     call = call_new(client);
-  else if (!call_stop(c, call))
+  else if (call != NULL && !call_stop(c, call))
     call = NULL; /* some of an answer has left, or may come: the end of the connection has to say it */
   if (call != NULL) {
     http_parser_headers(client->parser, client->request);
@@ -199,17 +270,78 @@ static void answer_malformed(struct clients *c, struct client *client, const str
   calls_release(c, client);
 }
 
+void client_evict(struct clients *c, struct client *client, const char *detail) {
+  struct node_stream *stream = client->stream;
+  const struct call *first = client_first_call(client);
+  const bool has_asked = first != NULL || client->deferred || client->waiting != HTTP_WAITING_IDLE;
+  const bool is_untouched =
+      first == NULL || (client->calls_n == 1 && !first->begun && (!first->is_write || first->is_head));
+  const bool is_told = has_asked && is_untouched && !client->last_request && client->body != BODY_SKIPPED &&
+                       !client_has_output(client);
+  calls_close(c, client);
+  client->deferred = false;
+  client->last_request = true;
+  client->body = BODY_NEW;
+  unlink_if_linked(&client->leaderless);
+  bytes_close(&stream->in);
+  if (is_told) {
+    http_parser_headers(client->parser, client->request);
+    api_refuse_busy(c->api, c->view, client->request, detail, &stream->out);
+    outbox_stream_close_after_flush(c->outbox, stream);
+  } else {
+    places_cut_off(c, client);
+    bytes_close(&stream->out);
+  }
+  if (client->parser != NULL) http_parser_trim(client->parser);
+  accounts_leave(c, client);
+}
+
 /* ---- Input ---- */
 
-static bool may_take_more(const struct client *client) {
+static void send_continue(struct clients *c, struct client *client) {
+  bytes_append_string(&client->stream->out, "HTTP/1.1 100 Continue\r\n\r\n");
+  outbox_stream_touch(c->outbox, client->stream);
+}
+
+/* The parser waits for a body that it keeps. Before more of it is read, the request's rights are checked, and
+ * a large body gets its memory. */
+static void admit_body(struct clients *c, struct client *client) {
+  const bool is_large = http_parser_body_wanted(client->parser) > HTTP_SMALL_BODY_BYTES;
+  if (client->body == BODY_NEW && client->is_shared) client->body = BODY_SMALL;
+  if (client->body == BODY_NEW) {
+    http_parser_head(client->parser, client->request);
+    const bool is_chunked = http_request_header(client->request, HTTP_TRANSFER_ENCODING).at != NULL;
+    const bool closes = is_large || is_chunked || client->owes_continue || client->is_guest;
+    if (!client_check_head(c, client, true, closes)) return;
+  }
+  if (client->body != BODY_SMALL && client->body != BODY_WAITS) return;
+  if (is_large) {
+    const bool has_waited = client->body == BODY_WAITS;
+    client->body = accounts_must_wait(c, client, true) ? BODY_WAITS : BODY_ADMITTED;
+    if (client->body == BODY_WAITS) return;
+    if (has_waited) client->stream->deadline_ms = client_deadline_ms(c, HTTP_WAITING_BODY);
+    http_parser_reserve_body(client->parser);
+  }
+  /* Behind an unanswered request it would be read as another answer. */
+  if (client->owes_continue && client->calls_n == 0) send_continue(c, client);
+  client->owes_continue = false;
+}
+
+static bool may_take_more(const struct clients *c, const struct client *client) {
   const struct node_stream *stream = client->stream;
   const struct call *receiving = client->receiving;
   if (stream->closing || stream->close_when_flushed || client->last_request || client->deferred) return false;
-  if (receiving != NULL) return receiving->api.body.n < receiving->api.body_bytes_max;
+  if (client->body == BODY_ASKS || client->body == BODY_WAITS) return false;
+  if (receiving != NULL) {
+    const size_t n = receiving->api.body.n;
+    const bool is_ahead = n >= STREAMED_PIECE_BYTES && receiving->state != CALL_STARVES;
+    return n < receiving->api.body_bytes_max && !(is_ahead && accounts_are_tight(c));
+  }
   if (client->calls_n > 0) {
     /* Nothing is read behind a long request: the next may have a large body too, and one is enough. */
     const struct call *last = CONTAINER_OF(list_last(&client->calls), struct call, link);
     if (last->api.work != NULL || last->relay != NULL || client->calls_n >= PIPELINE_MAX) return false;
+    if (client->calls_bytes >= PIPELINE_BYTES_MAX) return false;
   }
   return stream->undrained_bytes + stream->out.n < UNDRAINED_BYTES_MAX;
 }
@@ -218,7 +350,7 @@ static bool may_take_more(const struct client *client) {
  * streamed, the parser may have something to tell without another byte. */
 static size_t parse(struct clients *c, struct client *client, const uint8_t *data, size_t n) {
   size_t used = 0;
-  while (!client->upgraded && may_take_more(client) && (used < n || client->receiving != NULL)) {
+  while (!client->upgraded && may_take_more(c, client) && (used < n || client->receiving != NULL)) {
     struct call *receiving = client->receiving;
     struct http_error error;
     size_t consumed = 0, given = n - used;
@@ -229,13 +361,16 @@ static size_t parse(struct clients *c, struct client *client, const uint8_t *dat
     used += consumed;
     switch (progress) {
     case HTTP_NEED_MORE:
+      if (receiving == NULL && http_parser_waiting(client->parser) == HTTP_WAITING_BODY)
+        admit_body(c, client);
       if (used == n) return used;
       break;
     case HTTP_CONTINUE:
-      /* Behind an unanswered request, or an answer that has begun, it would be read as another answer. */
-      if (receiving != NULL ? client->calls_n > 1 || receiving->begun : client->calls_n > 0) break;
-      bytes_append_string(&client->stream->out, "HTTP/1.1 100 Continue\r\n\r\n");
-      outbox_stream_touch(c->outbox, client->stream);
+      client->owes_continue = receiving == NULL;
+      if (receiving == NULL)
+        admit_body(c, client);
+      else if (client->calls_n == 1 && !receiving->begun) /* else it would be read as another answer */
+        send_continue(c, client);
       break;
     case HTTP_REQUEST_READY:
     case HTTP_HEAD_READY:
@@ -244,12 +379,16 @@ static size_t parse(struct clients *c, struct client *client, const uint8_t *dat
       client->read_us = timing_now_us(c);
       client->was_leaderless = false;
       client->taken_back = false;
-      if (places_admit(c, client)) take_request(c, client);
+      client->is_checked = false;
+      const bool is_answered = client->body == BODY_SKIPPED;
+      client->body = BODY_NEW;
+      if (!is_answered && places_admit(c, client)) take_request(c, client);
       break;
     case HTTP_BODY_PIECE:
     case HTTP_BODY_END:
       if (progress == HTTP_BODY_PIECE) {
         bytes_append_slice(&receiving->api.body, client->request->body);
+        accounts_count_call(c, receiving);
         client->progress_bytes += client->request->body.n;
         if (client->progress_bytes >= STREAMED_PROGRESS_BYTES) begin_progress(c, client);
       } else {
@@ -291,7 +430,7 @@ static void settle_end(struct clients *c, struct client *client) {
 /* After parsing: sets the deadline, pauses or resumes reading, and releases the buffers of an idle
  * connection. Input that could not be taken stays in stream->in, and the shell reads no more until it is
  * taken. */
-static void settle_input(struct clients *c, struct client *client) {
+static void settle_buffers(struct clients *c, struct client *client) {
   struct node_stream *stream = client->stream;
   if (stream->closing || client->upgraded) return;
   const enum http_waiting waiting = http_parser_waiting(client->parser);
@@ -306,8 +445,9 @@ static void settle_input(struct clients *c, struct client *client) {
   const struct call *first = client_first_call(client);
   const bool is_heard =
       (list_is_linked(&client->leaderless) || (first != NULL && first->api.follows)) && stream->in.n == 0;
-  const bool pauses = !may_take_more(client) && !client->last_request && !is_heard;
+  const bool pauses = !may_take_more(c, client) && !client->last_request && !is_heard;
   if (!stream->closing && pauses != stream->paused) {
+    client->progress_ms = c->outbox->now_ms;
     if (pauses)
       client->paused_ms = c->outbox->now_ms;
     else if (client->receiving != NULL) /* the client is not to blame for the time without reading */
@@ -330,6 +470,11 @@ static void settle_input(struct clients *c, struct client *client) {
   places_rest(c, client);
 }
 
+static void settle_input(struct clients *c, struct client *client) {
+  settle_buffers(c, client);
+  accounts_count(c, client);
+}
+
 static void take_kept_input(struct clients *c, struct client *client) {
   bytes_consume(&client->stream->in, parse(c, client, client->stream->in.data, client->stream->in.n));
   settle_input(c, client);
@@ -339,7 +484,12 @@ void client_continue(struct clients *c, struct client *client) {
   if (client->stream->closing || client->upgraded) return;
   calls_release(c, client);
   if (client->deferred) take_request(c, client);
-  if (!client->last_request && may_take_more(client)) take_kept_input(c, client);
+  if (!client->last_request && (client->body == BODY_SMALL || client->body == BODY_WAITS))
+    admit_body(c, client);
+  if (may_take_more(c, client))
+    take_kept_input(c, client);
+  else
+    accounts_count(c, client);
 }
 
 void client_answered(struct clients *c, struct client *client, bool idle) {
@@ -358,6 +508,7 @@ void clients_receive(struct clients *c, const struct api_view *view, struct node
   c->view = view;
   if (stream->kind == STREAM_FORWARD) {
     forward_receive(c, stream, data, n);
+    accounts_enforce(c);
     return;
   }
   struct client *client = client_of(stream);
@@ -366,21 +517,27 @@ void clients_receive(struct clients *c, const struct api_view *view, struct node
   if (is_waiting_guest(client) && places_are_free(c)) places_take(c, client);
   /* A slow client stays where it is, however little comes each time. */
   if (!client->is_guest && client->waiting == HTTP_WAITING_IDLE) unlink_if_linked(&client->idle);
+  if (client->receiving == NULL) {
+    client->progress_bytes += n;
+    if (client->waiting == HTTP_WAITING_IDLE || client->progress_bytes >= STREAMED_PROGRESS_BYTES)
+      begin_progress(c, client);
+  }
+  c->has_tls = c->has_tls || stream->is_encrypted;
   if (stream->in.n > 0) {
     bytes_append(&stream->in, data, n);
     take_kept_input(c, client);
-    return;
+  } else {
+    const size_t used = parse(c, client, data, n);
+    bytes_append(&stream->in, data + used, n - used);
+    settle_input(c, client);
   }
-  const size_t used = parse(c, client, data, n);
-  bytes_append(&stream->in, data + used, n - used);
-  settle_input(c, client);
+  accounts_enforce(c);
 }
 
 bool clients_is_at_rest(const struct node_stream *stream) {
   if (stream->kind != STREAM_CLIENT) return false;
   const struct client *client = client_of(stream);
-  if (!list_is_linked(&client->idle) || stream->paused) return false;
-  return stream->in.capacity <= UNDRAINED_BYTES_MAX && client->request->body.n <= UNDRAINED_BYTES_MAX;
+  return list_is_linked(&client->idle) && !stream->paused && !client->awaits_drain;
 }
 
 void clients_drained(struct clients *c, const struct api_view *view, struct node_stream *stream) {
@@ -397,12 +554,14 @@ void clients_drained(struct clients *c, const struct api_view *view, struct node
   struct call *call = client_first_call(client);
   if (call != NULL && !stream->closing && call->relay != NULL && call->relay->stream->paused)
     relay_take(c, call->relay);
+  accounts_enforce(c);
 
   /* Thousands of requests may sleep until something changes, so each keeps little. Nothing is read behind an
    * event stream: its parser and its request are released once it has begun. */
   call = client_first_call(client);
   if (call == NULL || !call->api.follows || call->state != CALL_SLEEPS) return;
   bytes_close(&call->answer);
+  accounts_count_call(c, call);
   if (stream->out.n == 0) bytes_close(&stream->out);
   if (!client->last_request || client->parser == NULL) return;
   http_parser_free(client->parser);
@@ -420,40 +579,6 @@ void clients_ended(struct clients *c, const struct api_view *view, struct node_s
   client_of(stream)->ended = true;
   call_hurry(c, client_of(stream));
   settle_end(c, client_of(stream));
-}
-
-/* Counts the memory that waits for the client. True: all clients have too much of it, and this one has taken
- * none, or sent no whole request, for a second. A client with a good token may upload as slowly as ever. */
-static bool wastes_memory(struct clients *c, const struct client *client) {
-  const struct node_stream *stream = client->stream;
-  const struct measures *measures = c->view->measures;
-  const uint64_t now_ms = c->outbox->now_ms;
-  if (client->is_follower) return false;
-  if (c->looked_ms != now_ms) { /* another look at all of them begins */
-    c->looked_ms = now_ms;
-    c->held_bytes = c->held_bytes_now;
-    c->held_bytes_now = 0;
-  }
-  size_t bytes_max = measures != NULL ? measures->memory_max_bytes / CLIENTS_MEMORY_PART : 0;
-  if (bytes_max < CLIENTS_BYTES_MIN) bytes_max = CLIENTS_BYTES_MIN;
-
-  const size_t unread = stream->undrained_bytes + stream->out.n,
-               unfinished = client->parser != NULL ? http_parser_body_bytes(client->parser) : 0;
-  const bool reads_slowly = unread > CLIENT_BYTES_SPARED && now_ms - stream->undrained_since_ms >= GUEST_MS;
-  const bool sends_slowly = unfinished > CLIENT_BYTES_SPARED && client->waiting == HTTP_WAITING_BODY &&
-                            !client->has_token && stream->deadline_ms + GUEST_MS <= now_ms + BODY_DEADLINE_MS;
-  if (c->held_bytes <= bytes_max || (!reads_slowly && !sends_slowly)) {
-    c->held_bytes_now += unread + unfinished;
-    return false;
-  }
-  c->held_bytes -= unread + unfinished < c->held_bytes ? unread + unfinished : c->held_bytes;
-  if (c->cut_off_told_ms == 0 || now_ms >= c->cut_off_told_ms + REFUSALS_LOG_MS) {
-    c->cut_off_told_ms = now_ms;
-    outbox_log(c->outbox, NODE_LOG_WARN,
-               "slow clients are cut off: their requests and answers take more than %zu MiB of memory",
-               bytes_max / 1024 / 1024);
-  }
-  return true;
 }
 
 void clients_check_deadline(struct clients *c, const struct api_view *view, struct node_stream *stream) {
@@ -475,7 +600,9 @@ void clients_check_deadline(struct clients *c, const struct api_view *view, stru
   if (stream->undrained_bytes == 0 || !has_to_read) stream->undrained_since_ms = now_ms;
   const bool lacks_places =
       !client->is_follower && c->lacked_place_ms != 0 && now_ms - c->lacked_place_ms < GUEST_MS;
-  if (wastes_memory(c, client) || (lacks_places && now_ms - stream->undrained_since_ms >= GUEST_MS)) {
+  accounts_count(c, client);
+  if (accounts_evict_stalled(c, client)) return;
+  if (lacks_places && now_ms - stream->undrained_since_ms >= GUEST_MS) {
     places_cut_off(c, client);
   } else if (now_ms - stream->undrained_since_ms >= DRAIN_DEADLINE_MS) {
     outbox_stream_close(c->outbox, stream);
@@ -523,6 +650,7 @@ static void client_free(struct clients *c, struct client *client) {
   unlink_if_linked(&client->put_off);
   places_end_guest(c, client);
   strangers_remove(client);
+  accounts_leave(c, client);
   c->left_n -= client->has_left;
   c->numbers.followers -= client->is_follower;
   c->numbers.connections -= !client->is_follower;

@@ -17,6 +17,7 @@
  * A request that finds no leader stays with its connection's parser, and nothing behind it is taken. So no
  * more of them wait than there are connections. They are given to api/ again whenever something about the
  * leader has changed, and at the end of their time, when they get the answer that says why. */
+#include "base/level.h"
 #include "base/memory.h"
 #include "clients/internal.h"
 
@@ -25,19 +26,20 @@
 
 /* ---- Connections to the leader ---- */
 
-static struct forward *forward_new(struct clients *c, struct node_stream *stream, uint64_t leader) {
+static struct forward *forward_new(struct node_stream *stream, uint64_t leader) {
   struct forward *f = memory_zalloc(sizeof *f);
   f->stream = stream;
   stream->kind = STREAM_FORWARD;
   stream->owner = f;
   f->leader = leader;
-  f->responses = http_response_parser_new(c->document_bytes_max * 2);
+  /* The largest answer is that of a transaction: the documents of an entry, and their escaped paths. */
+  f->responses = http_response_parser_new(2 * (size_t)CORACLE_RAFT_ENTRY_BYTES_MAX);
   f->calls = QUEUE_OF(struct call *);
   return f;
 }
 
 void clients_offer_leader(struct clients *c, struct node_stream *stream, uint64_t leader) {
-  struct forward *f = forward_new(c, stream, leader);
+  struct forward *f = forward_new(stream, leader);
   f->connected = true;
   stream->deadline_ms = UINT64_MAX;
   list_append(&c->offered, &f->offered);
@@ -68,7 +70,7 @@ static struct forward *forward_open(struct clients *c) {
   }
   /* An older leader, which opens none. */
   if (leader->address.family == ADDRESS_NONE) return NULL;
-  struct forward *f = forward_new(c, outbox_stream_new(c->outbox, STREAM_FORWARD, NULL), leader->id);
+  struct forward *f = forward_new(outbox_stream_new(c->outbox, STREAM_FORWARD, NULL), leader->id);
   f->stream->deadline_ms = c->outbox->now_ms + CONNECT_DEADLINE_MS;
   outbox_push(c->outbox, NODE_CONNECT, f->stream)->to = leader->address;
   return f;
@@ -88,6 +90,14 @@ static size_t bytes_of(const struct http_request *request) {
   return sizeof *request + HTTP_HEAD_BYTES_MAX + request->body.n;
 }
 
+/* A leader of an older version applies the limits for clients to a forwarded head, and would close the
+ * connection on all other writes. */
+static bool fits_older_leader(struct slice head) {
+  size_t lines_n = 0;
+  for (size_t i = 0; i < head.n; i++) lines_n += head.at[i] == '\n';
+  return head.n <= HTTP_HEAD_BYTES_MAX && lines_n <= HTTP_HEADERS_MAX + 2;
+}
+
 bool forward_submit(struct clients *c, struct call *call, const struct http_request *request) {
   if (c->view->leader == NULL || !c->view->leader_takes) return false;
   /* While the secret is replaced, writes move to a new connection. The old one ends with its last answer. */
@@ -98,6 +108,21 @@ bool forward_submit(struct clients *c, struct call *call, const struct http_requ
   if (c->forward == NULL) c->forward = forward_open(c);
   struct forward *f = c->forward;
   if (f == NULL || f->calls.n >= FORWARDED_MAX) return false;
+  struct bytes *out = &f->stream->out;
+  const size_t before = out->n;
+  api_forward_request(c->api, c->view, &call->api, request, out);
+  const struct slice head = {(const char *)out->data + before, out->n - before - request->body.n};
+  if (f->stream->peer_level < LEVEL_SIXTH && !fits_older_leader(head)) {
+    static const struct http_error error = {431, "headers_too_large",
+                                            "The leader is of an older version, and takes no forwarded "
+                                            "request with so many headers; leave some out."};
+    out->n = before;
+    if (call->in_doubt) return false;
+    api_malformed(c->api, c->view, request, &error, &call->answer);
+    call->api.keep_alive = false;
+    call_done(call);
+    return true;
+  }
   if (f->connected && f->calls.n == 0) f->stream->deadline_ms = c->outbox->now_ms + BODY_DEADLINE_MS;
   *(struct call **)queue_push(&f->calls) = call;
   call->is_forwarded = true;
@@ -106,8 +131,9 @@ bool forward_submit(struct clients *c, struct call *call, const struct http_requ
       c->kept_bytes + bytes_of(request) <= KEPT_REQUEST_BYTES_MAX) {
     call->request = http_request_copy(request);
     c->kept_bytes += bytes_of(request);
+    call->request_bytes += sizeof *request + 2 * head.n;
+    accounts_count_call(c, call);
   }
-  api_forward_request(c->api, c->view, &call->api, request, &f->stream->out);
   if (f->connected) outbox_stream_touch(c->outbox, f->stream);
   return true;
 }

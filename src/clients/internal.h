@@ -2,6 +2,7 @@
  *
  *   connections.c  reads requests, and keeps deadlines
  *   places.c       decides which connections have a place
+ *   accounts.c     counts each token's connections and memory, and bounds the memory
  *   strangers.c    counts what comes from an address without a good token
  *   calls.c        runs requests: results, long requests in slices, answers in order, timing
  *   forward.c      passes writes on to the leader, repeats them, and holds requests without a leader */
@@ -15,7 +16,7 @@
 
 enum call_state {
   CALL_WAITS,   /* for a result of the replica, or the leader's answer */
-  CALL_IS_DUE,  /* a read that has its result; its answer is made when it is first and fits */
+  CALL_IS_DUE,  /* has api.result; its answer, which may be large, is made when it is first and fits */
   CALL_WORKS,   /* can go on in slices */
   CALL_STARVES, /* goes on when more of its body is here */
   CALL_SLEEPS,  /* goes on when something that it follows has changed */
@@ -29,11 +30,15 @@ struct call {
   struct api_call api;
   enum call_state state;
   struct list_link runnable; /* in clients->runnable, while it can be worked at */
+  struct account *account;   /* a reference; NULL: the request was not begun */
+  size_t bytes;              /* that are counted there */
+  size_t request_bytes;      /* of the copies of its request: in a work, in the log, or at the leader */
+  bool is_pipelined;         /* it began behind another one */
+  bool is_head;              /* it only checks the rights of a request: api_request_head() */
   bool is_write;
   bool body_streams;            /* the request's body comes piece by piece */
   bool waits_for_body;          /* the answer waits for the end of the body: call_is_held() */
   bool begun;                   /* some of the answer is in stream->out, or has left */
-  enum replica_verdict verdict; /* CALL_IS_DUE: the result */
   size_t starved_bytes;         /* CALL_STARVES: of api.body, when the request last ran out of input */
   struct bytes answer;          /* the part that is not in stream->out yet */
   int status;                   /* of the answer, once it has begun */
@@ -58,6 +63,31 @@ enum rank {
   RANK_STRANGER, /* without a good token, where one is needed: a part of the turn */
   RANKS_N,
 };
+
+/* The steps of a request's body that has not come together with its head, and is not streamed. */
+enum body_state {
+  BODY_NEW,      /* the head was not looked at */
+  BODY_ASKS,     /* the leader is asked for the rights of its token */
+  BODY_SMALL,    /* it is read, as long as it stays small */
+  BODY_WAITS,    /* for memory */
+  BODY_ADMITTED, /* it has its memory */
+  BODY_SKIPPED,  /* the request is refused, and its small body is read only to get to the next one */
+};
+
+/* The connections and the memory of one token, or of clients without one. */
+struct account {
+  struct list_link link;               /* in clients->accounts */
+  char name[GRANT_NAME_BYTES_MAX + 1]; /* as in struct api_sender, like the next */
+  bool manages;
+  size_t references;   /* of clients and calls */
+  struct list clients; /* of struct client: their last request came with this token */
+  size_t clients_n;
+  size_t pipelined_n;     /* calls that began behind another one */
+  size_t bytes;           /* of its clients and calls */
+  size_t waiting_bytes;   /* the part of `bytes` that clients hold while they wait for more */
+  struct list waiting[2]; /* of struct client: with a request or an answer, and with a body */
+};
+#define ACCOUNT_OF_NEWCOMERS "new connections" /* no token has this name */
 
 /* A connection of a client, or of a follower that passes writes on. */
 struct client {
@@ -84,7 +114,7 @@ struct client {
   size_t calls_n;
   size_t unsent_n;              /* calls that wait to be sent again: no other request begins before them */
   struct call *receiving;       /* the last call, while its body is streamed; NULL: none */
-  size_t progress_bytes;        /* of that body, since the deadline was set */
+  size_t progress_bytes;        /* of a request, that have come since `progress_ms` */
   uint64_t paused_ms;           /* when reading last stopped */
   struct list_link idle;        /* in clients->idle, silent, slow, guests or newcomers */
   uint64_t idle_since_ms;       /* when it came into one of these */
@@ -93,7 +123,22 @@ struct client {
   bool has_token;               /* it has shown a good one */
   bool is_follower;             /* it passes writes on, needs no place, and stays while this node leads */
   bool is_guest;                /* it has no place yet */
+  bool is_reserved;             /* it is one of the RESERVED_GUESTS_MAX */
   bool has_left;                /* it has no place any more, and is being closed */
+
+  enum body_state body;
+  bool is_checked;    /* api_request_head() has seen `request` */
+  bool owes_continue; /* the client waits for 100 Continue */
+
+  struct account *account;       /* a reference; NULL: it was evicted */
+  struct list_link of_account;   /* in account->clients */
+  struct list_link waiting_link; /* in account->waiting */
+  size_t bytes;                  /* of its buffers, as they are counted in the account */
+  size_t calls_bytes;            /* the sum of call->bytes */
+  size_t waiting_bytes;          /* as counted in account->waiting_bytes */
+  uint64_t progress_ms;          /* when progress_bytes was last 0 */
+  bool awaits_drain;             /* it is counted again as soon as its output has left */
+  bool is_shared;                /* a follower forwards the writes of all its clients over it */
 };
 
 /* An address from which clients come without a good token. */
@@ -141,7 +186,10 @@ struct clients {
   bool abandoning; /* during clients_abandon(): no request waits */
 
   /* Connections and their places. The lists are of struct client, linked by `idle`. */
+  size_t places_max;        /* connections_max, or fewer while memory is short */
   size_t left_n, guests_n;  /* of numbers.connections, those without a place */
+  size_t reserved_n;        /* of the guests */
+  bool has_tls;             /* a client has spoken TLS */
   struct list idle;         /* answered, and waiting for nothing but a next request */
   struct list silent;       /* have sent nothing yet */
   struct list slow;         /* a part of their next request is here */
@@ -154,10 +202,11 @@ struct clients {
   uint64_t turned_away_ms;      /* until then some address has had too many requests refused */
   uint64_t turned_away_told_ms; /* when the log last said so; 0: never */
 
-  /* The memory that waits for slow clients. */
-  uint64_t looked_ms;       /* when all clients were last looked at */
-  size_t held_bytes;        /* so much was it in the look before that */
-  size_t held_bytes_now;    /* so much of it was found in this look */
+  /* Memory. */
+  struct list accounts;     /* of struct account */
+  size_t pipelined_n;       /* of all accounts */
+  size_t waiting_n;         /* clients that wait for memory */
+  bool may_resume;          /* some was freed since they were last looked at */
   uint64_t cut_off_told_ms; /* when the log last said that it was too much; 0: never */
 
   /* The turn. */
@@ -220,7 +269,43 @@ void client_answered(struct clients *, struct client *, bool idle);
 /* When a client that waits so, from now on, has waited for too long. */
 uint64_t client_deadline_ms(const struct clients *, enum http_waiting);
 
+/* Checks the rights of client->request, a whole one or the head of one, and moves the client to the account
+ * of its token. False: the request is refused and answered, or (BODY_ASKS) the leader is asked. `closes`: a
+ * refusal ends the connection. */
+bool client_check_head(struct clients *, struct client *, bool lacks_body, bool closes);
+/* The leader's answer to BODY_ASKS is in the call. */
+void client_head_answered(struct clients *, struct call *);
+/* Closes the client and frees its memory. It gets 503 with that sentence, if nothing of its request has been
+ * done or answered. Only for callers that are not in the middle of any client's request. */
+void client_evict(struct clients *, struct client *, const char *detail);
+
+/* accounts.c */
+void accounts_enter(struct clients *, struct client *, const char *name);
+void accounts_leave(struct clients *, struct client *);
+/* The call, which api/ has seen, and its client count for the call's token from now on. */
+void accounts_begin_call(struct clients *, struct call *);
+void accounts_end_call(struct clients *, struct call *);
+/* Count again after a change. accounts_count() may release the last request of a client that has no call. */
+void accounts_count_call(struct clients *, struct call *);
+void accounts_count(struct clients *, struct client *);
+/* False: the client's next request waits for its earlier ones. The queues of reads and of forwarded writes
+ * are bounded, and must have room for the first request of each connection. */
+bool accounts_may_pipeline(const struct clients *, const struct client *);
+/* Some accounts may have to wait. */
+bool accounts_are_tight(const struct clients *);
+/* True: there is no memory for the client's body, or for its next request or answer. accounts_resume() calls
+ * client_continue() when there is. */
+bool accounts_must_wait(struct clients *, struct client *, bool for_body);
+void accounts_resume(struct clients *);
+/* Evicts the client if it has stalled and others wait for its memory, or has itself waited too long. */
+bool accounts_evict_stalled(struct clients *, struct client *);
+/* Evicts clients until the memory is within its bound, and those that have lost their slots. To be called at
+ * the end of each event that may take memory. */
+void accounts_enforce(struct clients *);
+
 /* places.c */
+/* New connections may take so much memory. */
+void places_limit_memory(struct clients *, uint64_t bytes);
 bool places_are_free(const struct clients *);
 /* The client has a place from now on, and the time that any client has. */
 void places_take(struct clients *, struct client *);
@@ -257,6 +342,8 @@ void strangers_note(struct clients *, struct client *, const struct call *);
 /* calls.c */
 struct call *call_new(struct client *);
 void call_free(struct clients *, struct call *);
+/* Returns the status of the answer, with which call->answer begins. */
+int call_status(const struct call *);
 /* Makes the call runnable, if it can be worked at. */
 void call_wake(struct clients *, struct call *);
 /* Notes what api/ said of the call. */
@@ -294,7 +381,8 @@ uint64_t timing_now_us(const struct clients *);
 uint64_t tokenless_due_ms(const struct clients *);
 
 /* forward.c */
-/* Sends a request to the leader, and keeps a copy if it may be repeated. False: that is not possible now. */
+/* Sends a request to the leader, and keeps a copy if it may be repeated. False: that is not possible now.
+ * A request that this leader can never take is answered, and its call is done. */
 bool forward_submit(struct clients *, struct call *, const struct http_request *);
 /* Answers a call whose answer the leader cannot give any more. */
 void forward_fail(struct clients *, struct call *);

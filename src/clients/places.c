@@ -1,11 +1,12 @@
 /* Which connections have a place, of the --max-connections.
  *
- * When all places are taken and a client connects, the client that has been idle for longest is closed. So
- * idle clients, however many, keep nobody out. A client that got its answer a moment ago is spared: it may be
- * about to ask again, and where there are more busy clients than places, those inside go on. Where nobody is
- * idle, a client makes room that has been sending one request for a second, however much of it has come, or
- * has taken nothing of its answers for as long (clients_check_deadline()). In a cluster that needs tokens,
- * the address with most connections that have shown none comes before all others (strangers.c).
+ * When all places are taken and a client connects, a client that has never sent anything is closed, or else
+ * the one that has been idle for longest. So idle clients, however many, keep nobody out. A client that got
+ * its answer a moment ago is spared: it may be about to ask again, and where there are more busy clients than
+ * places, those inside go on. Where nobody is idle, a client makes room that has been sending one request for
+ * a second, however much of it has come, or has taken nothing of its answers for as long
+ * (clients_check_deadline()). In a cluster that needs tokens, the address with most connections that have
+ * shown none comes before all others (strangers.c).
  *
  * The choice is made at the end of the turn. By then everything is read that the sockets had when the turn
  * began, so a client whose request was among it is not idle any more. The sockets of newcomers are first read
@@ -20,20 +21,33 @@
  * - Those about the node and its cluster, such as GET /livez. An orchestrator restarts a node that does not
  *   answer its probes; its clients would go to the next node, and fill that up too. The connection ends with
  *   the answer, so it is no way around the limit.
+ * - A few with the right to manage, so that an operator can remove a token that has taken all places. Their
+ *   connections end with the answer too.
  *
- * Any other request of a guest is refused. A guest whose request is not here after a second is closed,
- * however much of it has come. When there are many guests, the first of these go earlier, so that there is
- * always room for the newcomers of the next turn. */
+ * For any other request of a guest a stream without a token is closed, or a client of the token that has most
+ * places (api_gives_way()). If nobody has to give way, the request is refused. A guest whose request is not
+ * here after a second is closed, however much of it has come. When there are many guests, the first of these
+ * go earlier, so that there is always room for the newcomers of the next turn. */
 #include "api/api.h"
 #include "clients/internal.h"
 
 bool places_are_free(const struct clients *c) {
-  return c->numbers.connections - c->left_n - c->guests_n < c->connections_max;
+  return c->numbers.connections - c->left_n - c->guests_n < c->places_max;
+}
+
+void places_limit_memory(struct clients *c, uint64_t bytes) {
+  enum { PLAIN_BYTES = 12 * 1024, TLS_BYTES = 64 * 1024 }; /* of a connection, beside its account */
+  const uint64_t open_n = c->numbers.connections - c->left_n - c->guests_n;
+  const uint64_t n = open_n + bytes / (c->has_tls ? TLS_BYTES : PLAIN_BYTES),
+                 least = 2 * (uint64_t)GUESTS_MAX;
+  c->places_max = n > least ? n : least;
+  if (c->places_max > c->connections_max) c->places_max = c->connections_max;
 }
 
 void places_end_guest(struct clients *c, struct client *client) {
   if (client->is_guest) c->guests_n--;
-  client->is_guest = false;
+  c->reserved_n -= client->is_reserved;
+  client->is_guest = client->is_reserved = false;
 }
 
 void places_take(struct clients *c, struct client *client) {
@@ -69,8 +83,8 @@ static void places_refuse(struct clients *c, struct client *client) {
   if (c->refused_ms == 0 || now_ms >= c->refused_ms + REFUSALS_LOG_MS) {
     c->refused_ms = now_ms;
     outbox_log(c->outbox, NODE_LOG_WARN,
-               "clients are refused: %zu are connected, and none is idle. For more, raise --max-connections",
-               c->connections_max);
+               "clients are refused: %zu are connected, and none is idle. For more, %s", c->places_max,
+               c->places_max < c->connections_max ? "give the node more memory" : "raise --max-connections");
   }
   struct call *call = call_new(client);
   if (api_refuse_connection(c->api, c->view, client->request, &call->answer)) {
@@ -84,6 +98,43 @@ static void places_refuse(struct clients *c, struct client *client) {
   }
 }
 
+/* Returns the newest client of the account that follows changes. If there is none, and not `only_streams`,
+ * returns one that loses no write by being closed. */
+static struct client *find_dispensable(const struct account *account, bool only_streams) {
+  struct client *stream = NULL, *other = NULL;
+  for (struct list_link *at = list_first(&account->clients); at != NULL;
+       at = list_next(&account->clients, at)) {
+    struct client *client = CONTAINER_OF(at, struct client, of_account);
+    const struct call *first = client_first_call(client);
+    if (client->is_guest || client->is_follower || client->is_shared || client->stream->closing ||
+        client->upgraded)
+      continue;
+    if (first != NULL && first->api.follows) stream = client;
+    if (first == NULL || !first->is_write) other = client;
+  }
+  return stream != NULL || only_streams ? stream : other;
+}
+
+/* Closes a busy client of another token, or a stream without a token. False: nobody has to give way. */
+static bool displace(struct clients *c, const struct account *own, bool is_stream) {
+  const struct api_sender asker = {own->name, own->manages};
+  const struct account *most = NULL, *anyone = NULL;
+  for (struct list_link *at = list_first(&c->accounts); at != NULL; at = list_next(&c->accounts, at)) {
+    const struct account *account = CONTAINER_OF(at, struct account, link);
+    const struct api_sender holder = {account->name, account->manages};
+    if (strcmp(account->name, GRANT_ANYONE) == 0) anyone = account;
+    if (strcmp(account->name, ACCOUNT_OF_NEWCOMERS) == 0) continue; /* their tokens are not known yet */
+    if (most != NULL && account->clients_n <= most->clients_n) continue;
+    if (api_gives_way(holder, account->clients_n, asker, own->clients_n - 1)) most = account;
+  }
+  struct client *client = NULL;
+  if (anyone != NULL && !(own == anyone && is_stream)) client = find_dispensable(anyone, true);
+  if (client == NULL && most != NULL) client = find_dispensable(most, false);
+  if (client == NULL) return false;
+  places_cut_off(c, client);
+  return true;
+}
+
 bool places_admit(struct clients *c, struct client *client) {
   unlink_if_linked(&client->idle);
   if (!client->is_guest) return true;
@@ -91,17 +142,27 @@ bool places_admit(struct clients *c, struct client *client) {
     places_take(c, client);
     return true;
   }
-  switch (api_place_of(c->api, client->request)) {
-  case API_PLACE_NEEDED:
-  case API_PLACE_STREAM:
-  case API_PLACE_MANAGE:
-    places_refuse(c, client);
-    return false;
-  case API_PLACE_SPARED:
+  const enum api_place place = api_place_of(c->api, client->request);
+  if (place == API_PLACE_MEMBER) return true;
+  if (place == API_PLACE_SPARED) {
     client->request->keep_alive = false;
     return true;
-  case API_PLACE_MEMBER:
-    break;
+  }
+  if (!client_check_head(c, client, false, true)) {
+    client->stream->ends_at_once = !client->request->streams;
+    return false;
+  }
+  const struct account *own = client->account;
+  const bool manages = own->manages || (place == API_PLACE_MANAGE && !api_is_closed(c->api));
+  if (manages && place != API_PLACE_STREAM && c->reserved_n < RESERVED_GUESTS_MAX) {
+    client->is_reserved = true;
+    c->reserved_n++;
+    client->request->keep_alive = false;
+  } else if (displace(c, own, place == API_PLACE_STREAM)) {
+    places_take(c, client);
+  } else {
+    places_refuse(c, client);
+    return false;
   }
   return true;
 }
@@ -120,19 +181,29 @@ static struct client *first_for(const struct clients *c, const struct list *list
   return client != NULL && c->outbox->now_ms - client->idle_since_ms >= ms ? client : NULL;
 }
 
+/* Returns the oldest client that has sent nothing, or NULL. A new one may be about to ask, and is spared
+ * unless there are many of them. */
+static struct client *first_silent(const struct clients *c) {
+  const size_t many = c->places_max / 8 + 2;
+  struct client *client = first_for(c, &c->silent, ASKS_AGAIN_MS);
+  size_t n = 0;
+  if (client != NULL) return client;
+  for (struct list_link *at = list_first(&c->silent); at != NULL && n < many; at = list_next(&c->silent, at))
+    n++;
+  return n == many ? first_for(c, &c->silent, 0) : NULL;
+}
+
 /* Closes the client that makes room before all others. One whose answer is still leaving is passed over, and
  * is idle again when that has left. False: nobody may be closed. */
 static bool make_room(struct clients *c) {
-  struct client *stranger = strangers_find(c);
+  struct client *stranger = strangers_find(c), *silent = first_silent(c);
   if (stranger != NULL) {
-    places_cut_off(c, stranger);
+    places_cut_off(c, silent != NULL && silent->stranger == stranger->stranger ? silent : stranger);
     return true;
   }
   for (;;) {
-    struct client *longest = first_for(c, &c->idle, ASKS_AGAIN_MS),
-                  *silent = first_for(c, &c->silent, ASKS_AGAIN_MS);
-    if (longest == NULL || (silent != NULL && silent->idle_since_ms < longest->idle_since_ms))
-      longest = silent;
+    struct client *longest = first_silent(c);
+    if (longest == NULL) longest = first_for(c, &c->idle, ASKS_AGAIN_MS);
     if (longest == NULL) longest = first_for(c, &c->slow, GUEST_MS);
     if (longest == NULL) longest = first_for(c, &c->silent, 0);
     if (longest == NULL) {

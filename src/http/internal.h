@@ -77,7 +77,7 @@ struct message {
   bool streams;             /* the body is told in pieces, without limit, and nothing of it is kept */
   size_t passed_bytes;      /* of the body, by llhttp, for the bytes that it was last given */
   struct slice piece;       /* borrowed from the input, at MESSAGE_PIECE */
-  size_t body_bytes_max;
+  size_t head_bytes_max, fields_max, body_bytes_max;
   size_t trailer_bytes;            /* <= HTTP_TRAILER_BYTES_MAX */
   size_t line_at;                  /* where the current line begins, in the buffer that it is collected in */
   struct bytes head;               /* owned; the lines up to the empty one, as received */
@@ -86,8 +86,8 @@ struct message {
   struct message_piece start_line; /* without CR LF */
   size_t fields_n;
   struct message_field field; /* of the current line, as llhttp finds it */
-  struct message_field fields[HTTP_HEADERS_MAX];
-  uint8_t known[HTTP_HEADERS_MAX]; /* the enum http_header of each */
+  struct message_field fields[HTTP_FORWARDED_HEADERS_MAX];
+  uint8_t known[HTTP_FORWARDED_HEADERS_MAX]; /* the enum http_header of each */
 };
 
 void message_init(struct message *, llhttp_type_t type, size_t body_bytes_max);

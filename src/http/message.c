@@ -2,8 +2,6 @@
 
 #include <assert.h>
 
-enum { RESERVED_BYTES_MAX = 1024 * 1024 }; /* at once, because a head says that so much will come */
-
 /* ---- Grammar (RFC 9110, 5.6) ---- */
 
 /* tchar of RFC 9110, 5.6.2. */
@@ -101,7 +99,9 @@ void message_init(struct message *m, llhttp_type_t type, size_t body_bytes_max) 
       .on_body = on_body,
       .on_message_complete = on_message_complete,
   };
-  *m = (struct message){.body_bytes_max = body_bytes_max};
+  *m = (struct message){.head_bytes_max = HTTP_HEAD_BYTES_MAX,
+                        .fields_max = HTTP_HEADERS_MAX,
+                        .body_bytes_max = body_bytes_max};
   llhttp_init(&m->llhttp, type, &settings);
   m->llhttp.data = m;
 }
@@ -200,14 +200,14 @@ static enum message_progress read_start_line(struct message *m, struct slice *in
 static enum message_progress read_header(struct message *m, struct slice *in) {
   struct slice line;
   enum message_progress progress =
-      take_line(m, &m->head, HTTP_HEAD_BYTES_MAX - m->line_at, HTTP_FAULT_HEAD_TOO_LARGE, in, &line);
+      take_line(m, &m->head, m->head_bytes_max - m->line_at, HTTP_FAULT_HEAD_TOO_LARGE, in, &line);
   if (progress != MESSAGE_GO_ON) return progress;
   if (line.n == 2) { /* empty */
     m->state = MESSAGE_AFTER_HEAD;
     return MESSAGE_HEAD;
   }
   if (line.at[0] == ' ' || line.at[0] == '\t') return fail(m, HTTP_FAULT_HEADER_FOLDED);
-  if (m->fields_n == HTTP_HEADERS_MAX) return fail(m, HTTP_FAULT_HEADERS_TOO_MANY);
+  if (m->fields_n == m->fields_max) return fail(m, HTTP_FAULT_HEADERS_TOO_MANY);
   m->field = (struct message_field){0};
   if (!feed(m, line.at, line.n, HTTP_FAULT_HEADER)) return MESSAGE_FAILED;
 
@@ -393,10 +393,6 @@ enum http_fault message_expect(struct message *m, enum message_body body, uint64
   m->expect = body;
   m->streams = streams;
   m->remaining = body == MESSAGE_BODY_LENGTH ? length : 0;
-  if (streams) return HTTP_FAULT_NONE;
-  if (m->remaining > m->body_bytes_max) return HTTP_FAULT_BODY_TOO_LARGE;
-  /* Memory that is not written to yet costs nothing, and growing costs copies. */
-  if (m->remaining > 0)
-    bytes_reserve(&m->body, m->remaining < RESERVED_BYTES_MAX ? m->remaining : RESERVED_BYTES_MAX);
+  if (!streams && m->remaining > m->body_bytes_max) return HTTP_FAULT_BODY_TOO_LARGE;
   return HTTP_FAULT_NONE;
 }

@@ -41,11 +41,23 @@ struct http_parser *http_parser_new(size_t body_bytes_max, const char *streamed_
   return p;
 }
 
-void http_parser_free(struct http_parser *p) {
-  if (p == NULL) return;
+void http_parser_take_forwarded(struct http_parser *p, size_t body_bytes_max) {
+  p->message.head_bytes_max = HTTP_FORWARDED_HEAD_BYTES_MAX;
+  p->message.fields_max = HTTP_FORWARDED_HEADERS_MAX;
+  p->message.body_bytes_max = body_bytes_max;
+}
+
+void http_parser_trim(struct http_parser *p) {
   message_close(&p->message);
+  p->message.fields_n = 0;
   bytes_close(&p->target.decoded);
   free(p->target.parameters);
+  p->target = (struct target){0};
+}
+
+void http_parser_free(struct http_parser *p) {
+  if (p == NULL) return;
+  http_parser_trim(p);
   free(p);
 }
 
@@ -374,8 +386,25 @@ enum http_progress http_parser_execute(struct http_parser *p, const void *data, 
   }
 }
 
-size_t http_parser_body_bytes(const struct http_parser *p) {
-  return p->message.body.n;
+void http_parser_head(const struct http_parser *p, struct http_request *request) {
+  fill_request(p, request);
+  request->body = (struct slice){0};
+}
+
+size_t http_parser_body_wanted(const struct http_parser *p) {
+  const struct message *m = &p->message;
+  const size_t known = m->body.n + (size_t)m->remaining;
+  return m->expect == MESSAGE_BODY_CHUNKED && known > HTTP_SMALL_BODY_BYTES ? m->body_bytes_max : known;
+}
+
+void http_parser_reserve_body(struct http_parser *p) {
+  bytes_reserve(&p->message.body, http_parser_body_wanted(p) - p->message.body.n);
+}
+
+size_t http_parser_bytes(const struct http_parser *p) {
+  const struct message *m = &p->message;
+  return m->head.capacity + m->line.capacity + m->body.capacity + p->target.decoded.capacity +
+         p->target.parameters_room * sizeof *p->target.parameters;
 }
 
 enum http_waiting http_parser_waiting(const struct http_parser *p) {
@@ -411,7 +440,7 @@ size_t http_request_header_count(const struct http_request *r, enum http_header 
 }
 
 void http_request_add_header(struct http_request *r, struct http_field field) {
-  assert(r->headers_n < HTTP_HEADERS_MAX);
+  assert(r->headers_n < HTTP_FORWARDED_HEADERS_MAX);
   r->known[r->headers_n] = (uint8_t)http_header_of(field.name);
   r->headers[r->headers_n++] = field;
 }

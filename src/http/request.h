@@ -15,6 +15,9 @@ enum {
   HTTP_HEAD_BYTES_MAX = 16 * 1024,        /* request line and headers, with the empty line after them */
   HTTP_REQUEST_LINE_BYTES_MAX = 8 * 1024, /* without its CR LF */
   HTTP_HEADERS_MAX = 100,
+  HTTP_FORWARDED_HEAD_BYTES_MAX = HTTP_HEAD_BYTES_MAX + 1024, /* with what a node adds when it forwards */
+  HTTP_FORWARDED_HEADERS_MAX = HTTP_HEADERS_MAX + 8,
+  HTTP_SMALL_BODY_BYTES = 16 * 1024, /* see http_parser_body_wanted() */
   HTTP_TRAILER_BYTES_MAX = 4 * 1024, /* with the empty line after them */
   HTTP_SEGMENTS_MAX = 8,
   HTTP_PARAMETERS_MAX = 256,
@@ -49,8 +52,8 @@ struct http_request {
   size_t segments_n;
   struct http_field *parameters; /* of the query, decoded; '+' is a space there */
   size_t parameters_n;
-  struct http_field headers[HTTP_HEADERS_MAX];
-  uint8_t known[HTTP_HEADERS_MAX]; /* the enum http_header of each */
+  struct http_field headers[HTTP_FORWARDED_HEADERS_MAX];
+  uint8_t known[HTTP_FORWARDED_HEADERS_MAX]; /* the enum http_header of each */
   size_t headers_n;
   struct slice body;
   bool streams;    /* the body comes after the request, piece by piece: `body` is empty at HTTP_HEAD_READY */
@@ -115,6 +118,8 @@ struct http_parser;
  * with no bytes left: HTTP_CONTINUE and HTTP_BODY_END take none. A streamed request is never an upgrade. */
 struct http_parser *http_parser_new(size_t body_bytes_max, const char *streamed_type);
 void http_parser_free(struct http_parser *); /* NULL is fine */
+/* Raises the limits to those of forwarded requests, and that of bodies to `body_bytes_max`. */
+void http_parser_take_forwarded(struct http_parser *, size_t body_bytes_max);
 
 /* Takes bytes from the front of data[0..n) and says in *consumed how many; `data` may be reused right after
  * the call. REQUEST_READY fills *request; a later call continues with the next one, from the first byte not
@@ -145,8 +150,18 @@ enum http_progress http_parser_execute(struct http_parser *, const void *data, s
  * answer to a request that failed, or did not come to its end, may depend on them. */
 void http_parser_headers(const struct http_parser *, struct http_request *request);
 
-/* Returns how many bytes of the body are here, and kept. */
-size_t http_parser_body_bytes(const struct http_parser *);
+/* These three are for a parser that waits for a body that is not streamed. The first fills in *request, with
+ * an empty body. The second returns the memory that the body needs: its length, or the limit for one in
+ * chunks that has outgrown HTTP_SMALL_BODY_BYTES. The third allocates that at once, which saves copies. */
+void http_parser_head(const struct http_parser *, struct http_request *request);
+size_t http_parser_body_wanted(const struct http_parser *);
+void http_parser_reserve_body(struct http_parser *);
+
+/* Returns the size of the parser's buffers. */
+size_t http_parser_bytes(const struct http_parser *);
+/* Releases the buffers, and with them the last request. In the middle of a request nothing more may be
+ * parsed afterwards. */
+void http_parser_trim(struct http_parser *);
 
 /* The part of a request that the connection waits for, which decides on its deadline. */
 enum http_waiting { HTTP_WAITING_IDLE, HTTP_WAITING_HEAD, HTTP_WAITING_BODY };

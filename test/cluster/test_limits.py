@@ -71,13 +71,14 @@ TRIED = {
 }
 CONSTANTS = {
     "Indexes of a collection": ("STORE_INDEXES_OF_ONE_MAX", 1),
-    "Bytes of a transaction": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
+    "Bytes of a transaction's documents, after its patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
     "Idempotency keys remembered": ("STORE_KEYS_MAX", 1),
     "Requests under way on a connection": ("PIPELINE_MAX", 1),
     "Seconds without a request": ("IDLE_DEADLINE_MS", 1000),
     "Requests of an address without a good token, where one is needed": ("REFUSED_MAX", 1),
     "Imports at a time": ("IMPORTS_MAX", 1),
     "Exports at a time": ("EXPORTS_MAX", 1),
+    "Lists with conditions or an order at a time": ("FILTERED_LISTS_MAX", 1),
     "Members": ("CORACLE_RAFT_MEMBERS_MAX", 1),
     "Names of tokens": ("GRANTS_MAX", 1),
     "Tokens of a name": ("GRANT_TOKENS_MAX", 1),

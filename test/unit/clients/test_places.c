@@ -1,202 +1,10 @@
 /* Goal: when all places are taken, the client that has been idle for longest makes room for a new one, and
  * nobody else is closed: no request that has come is lost. Other nodes and probes need no place. In a cluster
  * that needs tokens, an address from which too much comes without one is held back, and nobody who shows one
- * is; and no line of the log has a token. Method: one node, to which no other node ever speaks, and a host of
- * this file that carries out what it wants done with its connections. The node leads only where a test has
+ * is; and no line of the log has a token. Method: one node, to which no other node ever speaks, and a host
+ * (one_node.h) that carries out what it wants done with its connections. The node leads only where a test has
  * founded its cluster. */
-#include "clients/clients.h"
-#include "node/node.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
-#include "unit.h"
-
-enum { CONNECTIONS_MAX = 2000, PLACES = 4 };
-
-#define TOKEN "0123456789abcdefghijklmnopqrstuvwxyz"
-#define GUESS "a-token-that-this-cluster-has-never-had"
-#define READ_WITH(token)                                                                                     \
-  "GET /v1/collections HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " token "\r\n\r\n"
-#define LARGE_ANSWER "GET /openapi.json HTTP/1.1\r\nHost: localhost\r\n\r\n"
-#define HALF_A_WRITE "PUT /v1/collections/c/x HTTP/1.1\r\nHost: localhost\r\nContent-Length: 99\r\n\r\n{"
-#define LIVEZ "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"
-#define READ "GET /v1/collections/c/x?wait_ms=0 HTTP/1.1\r\nHost: localhost\r\n\r\n"
-#define WAITS_FOR_A_LEADER "GET /v1/collections/c/x?wait_ms=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n"
-
-struct connection {
-  struct node_stream *stream; /* NULL: it was refused, or has ended */
-  bool reads;                 /* what is written to it leaves */
-  bool has_undrained;
-  bool is_closing;
-  int answers_n;
-  int status;    /* of the last answer */
-  int order;     /* of that answer among all */
-  bool is_ended; /* it said that the connection ends */
-  bool is_cut;   /* it may end with an answer that was not read */
-};
-
-static struct node *node;
-static struct connection connections[CONNECTIONS_MAX];
-static int connections_n;
-static uint64_t now_ms = 1;
-static int written_n; /* answers, to all connections */
-static bool is_bound; /* the node has asked for its election address */
-
-/* ---- The host ---- */
-
-static void tell(enum node_event_type type, struct node_stream *stream, const char *text) {
-  node_step(node, &(struct node_event){.type = type,
-                                       .now_ms = now_ms,
-                                       .stream = stream,
-                                       .data = (const uint8_t *)text,
-                                       .n = text != NULL ? strlen(text) : 0});
-}
-
-static void start(size_t places) {
-  const struct node_options options = {
-      .name = "a",
-      .id = 1,
-      .seed = 1,
-      .entropy = {1},
-      .loopback = true,
-      .settings = {.heartbeat_ms = 50,
-                   .election_timeout_ms = 500,
-                   .document_bytes_max = 1024 * 1024,
-                   .connections_max = places},
-  };
-  node = node_new(&options, now_ms);
-  memset(connections, 0, sizeof connections);
-  connections_n = 0;
-  is_bound = false;
-  tell(NODE_START, NULL, NULL);
-}
-
-static struct connection *come(void) {
-  struct connection *c = &connections[connections_n++];
-  assert_true(connections_n <= CONNECTIONS_MAX);
-  *c = (struct connection){.stream = node_accept(node, now_ms), .reads = true};
-  if (c->stream != NULL) node_stream_set_user(c->stream, c);
-  return c;
-}
-
-static int count_answers(const uint8_t *data, size_t n) {
-  static const char begin[] = "HTTP/1.1 ";
-  int answers_n = 0;
-  for (const uint8_t *at = data; (at = memmem(at, n - (size_t)(at - data), begin, strlen(begin))) != NULL;
-       at++)
-    answers_n++;
-  return answers_n;
-}
-
-static void carry_out(const struct node_effect *effect) {
-  struct connection *c = effect->stream != NULL ? node_stream_user(effect->stream) : NULL;
-  if (effect->type == NODE_WRITE) {
-    c->answers_n += count_answers(effect->data, effect->n);
-    c->status = atoi((const char *)effect->data + strlen("HTTP/1.1 "));
-    c->is_ended = memmem(effect->data, effect->n, "Connection: close", 17) != NULL;
-    c->order = ++written_n;
-    c->has_undrained = true;
-  } else if (effect->type == NODE_LOG) { /* at any level */
-    assert_null(strstr(effect->text, TOKEN));
-    assert_null(strstr(effect->text, GUESS));
-  } else if (effect->type == NODE_BIND) {
-    is_bound = true;
-  } else if (effect->type == NODE_CLOSE) {
-    assert_true(!c->is_closing && (c->reads || c->is_cut));
-    c->is_closing = true;
-  }
-}
-
-/* The end of a turn, and what comes of it. */
-static void end_turn(void) {
-  struct node_effect effect;
-  for (bool any = true; any;) {
-    any = false;
-    while (node_next_effect(node, now_ms, &effect)) carry_out(&effect);
-    for (int i = 0; i < connections_n; i++) {
-      struct connection *c = &connections[i];
-      if (c->stream == NULL || (!c->is_closing && !(c->has_undrained && c->reads))) continue;
-      any = true;
-      tell(c->is_closing ? NODE_CLOSED : NODE_DRAINED, c->stream, NULL);
-      c->has_undrained = false;
-      if (c->is_closing) c->stream = NULL;
-    }
-  }
-}
-
-static int count_open(void) {
-  int n = 0;
-  for (int i = 0; i < connections_n; i++) n += connections[i].stream != NULL;
-  return n;
-}
-
-static bool is_open(const struct connection *c) {
-  return c->stream != NULL;
-}
-
-/* Asks over a new connection. */
-static const struct connection *ask_anew(const char *request) {
-  struct connection *c = come();
-  end_turn();
-  assert_true(is_open(c));
-  tell(NODE_RECEIVED, c->stream, request);
-  end_turn();
-  return c;
-}
-
-/* A new client is told that there is no place. */
-static void expect_refusal(void) {
-  const struct connection *c = ask_anew(READ READ);
-  assert_true(!is_open(c) && c->answers_n == 1 && c->status == 503);
-}
-
-/* A client at 192.0.2.HOST. */
-static struct connection *come_from(uint8_t host) {
-  struct connection *c = come();
-  const struct address address = {.family = ADDRESS_IP4, .ip = {192, 0, 2, host}, .port = 1};
-  assert_non_null(c->stream);
-  node_stream_set_client(c->stream, &address);
-  end_turn();
-  return c;
-}
-
-static int ask(struct connection *c, const char *request) {
-  tell(NODE_RECEIVED, c->stream, request);
-  end_turn();
-  return c->status;
-}
-
-static void change_tokens(const char *method, const char *path, const char *body) {
-  char request[400];
-  snprintf(request, sizeof request,
-           "%s /v1/tokens%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
-           "Authorization: Bearer " TOKEN "\r\nContent-Length: %zu\r\n\r\n%s",
-           method, path, strlen(body), body);
-  assert_in_range(ask_anew(request)->status, 200, 201);
-}
-
-/* The node founds its cluster, which needs tokens from then on. */
-static void start_closed(size_t places) {
-  start(places);
-  end_turn();
-  assert_true(is_bound);
-  tell(NODE_BOUND, NULL, NULL);
-  for (int i = 0; i < 100; i++, now_ms += 50) {
-    tell(NODE_TICK, NULL, NULL);
-    end_turn();
-  }
-  change_tokens("POST", "", "{\"name\":\"t\",\"may\":\"manage\",\"token\":\"" TOKEN "\"}");
-  change_tokens("PUT", "/anyone", "{\"may\":\"nothing\"}");
-  for (int i = 0; i < connections_n; i++)
-    if (is_open(&connections[i])) tell(NODE_ENDED, connections[i].stream, NULL);
-  end_turn();
-  assert_int_equal(count_open(), 0);
-}
+#include "one_node.h"
 
 /* ---- Who goes ---- */
 
@@ -204,8 +12,7 @@ static void who_has_been_idle_for_longest_makes_room(void **state) {
   (void)state;
   struct connection *c[PLACES], *newcomer;
   start(PLACES);
-  for (int i = 0; i < PLACES; i++) c[i] = come();
-  end_turn();
+  for (int i = 0; i < PLACES; i++) ask(c[i] = come(), LIVEZ);
   now_ms += 1000;
   tell(NODE_RECEIVED, c[0]->stream, LIVEZ);
   end_turn();
@@ -215,11 +22,28 @@ static void who_has_been_idle_for_longest_makes_room(void **state) {
     end_turn();
     assert_true(is_open(newcomer) && count_open() == PLACES);
     assert_false(is_open(c[gone % PLACES]));
+    assert_int_equal(ask(newcomer, LIVEZ), 200);
   }
-  tell(NODE_RECEIVED, newcomer->stream, LIVEZ);
-  end_turn();
-  assert_int_equal(newcomer->answers_n, 1);
   node_free(node);
+}
+
+/* They come slowly or all at once, to an open cluster, or from the served client's address to a closed one.
+ */
+static void clients_that_never_asked_go_first(void **state) {
+  enum { MANY = 100 };
+  (void)state;
+  for (int round = 0; round < 4; round++) {
+    if (round < 2)
+      start(MANY);
+    else
+      start_closed(MANY);
+    struct connection *served = come_from(1);
+    assert_int_equal(ask(served, LIVEZ), 200);
+    now_ms += 1000;
+    for (int i = 0; i < 3 * MANY; i++, now_ms += round % 2 == 0 ? 0 : 10) assert_true(is_open(come_from(1)));
+    assert_true(is_open(served));
+    node_free(node);
+  }
 }
 
 /* Part of a head, part of a body, a request without an answer, and an answer that its client does not read.
@@ -320,14 +144,6 @@ static void who_takes_long_to_ask_makes_room(void **state) {
   node_free(node);
 }
 
-static void tick(int seconds) {
-  for (int i = 0; i < 10 * seconds; i++) {
-    now_ms += 100;
-    tell(NODE_TICK, NULL, NULL);
-    end_turn();
-  }
-}
-
 /* Else they would have all places for half a minute. */
 static void who_reads_nothing_makes_room(void **state) {
   (void)state;
@@ -344,42 +160,6 @@ static void who_reads_nothing_makes_room(void **state) {
   expect_refusal();
   tick(1);
   assert_int_equal(count_open(), 0);
-  node_free(node);
-}
-
-/* Some send most of a document, and some do not read an answer. */
-static void slow_clients_take_bounded_memory(void **state) {
-  enum { SLOW = 100, BYTES = 1000 * 1000, MOST = CLIENTS_BYTES_MIN / BYTES };
-  static const char head[] =
-      "PUT /v1/collections/c/x HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1048576\r\n\r\n";
-  (void)state;
-  char *body = malloc(BYTES + 1);
-  memset(body, ' ', BYTES);
-  body[BYTES] = '\0';
-  start(2 * SLOW);
-  struct connection *idle = come(), *little = come(), *reader = come();
-  end_turn();
-  reader->reads = false;
-  reader->is_cut = true;
-  ask(little, HALF_A_WRITE);
-  ask(reader, LARGE_ANSWER);
-  assert_int_equal(reader->status, 200);
-  for (int i = 0; i < MOST - 1; i++) {
-    struct connection *c = come();
-    ask(c, head);
-    ask(c, body);
-  }
-  tick(5);
-  assert_int_equal(count_open(), MOST + 2); /* there is room for as many */
-  for (int i = MOST - 1; i < SLOW; i++) {
-    struct connection *c = come();
-    ask(c, head);
-    ask(c, body);
-  }
-  tick(5);
-  assert_true(is_open(idle) && is_open(little) && !is_open(reader));
-  assert_in_range(count_open(), MOST - 2, MOST + 2);
-  free(body);
   node_free(node);
 }
 
@@ -519,7 +299,7 @@ static void other_nodes_need_no_place(void **state) {
   }
   const struct connection *stranger =
       ask_anew("DELETE /v1/collections/c/x HTTP/1.1\r\nHost: localhost\r\nCoracle-Forwarded-By: b\r\n\r\n");
-  assert_true(!is_open(stranger) && stranger->status == 503);
+  assert_true(!is_open(stranger) && stranger->status == 403);
   expect_refusal();
   assert_true(is_open(client) && is_open(follower));
   node_free(node);
@@ -684,7 +464,7 @@ UNIT(places) {
       cmocka_unit_test(who_goes_by_itself_leaves_its_place),
       cmocka_unit_test(who_takes_long_to_ask_makes_room),
       cmocka_unit_test(who_reads_nothing_makes_room),
-      cmocka_unit_test(slow_clients_take_bounded_memory),
+      cmocka_unit_test(clients_that_never_asked_go_first),
       cmocka_unit_test(who_has_no_token_makes_room_first),
       cmocka_unit_test(who_has_a_token_is_answered_first),
       cmocka_unit_test(guesses_are_turned_away),

@@ -365,15 +365,14 @@ static void a_hanging_leader_is_not_waited_for(void **state) {
   }
 }
 
-/* What waits at the leader is bounded, over all clients. */
+/* Pipelines wait when much is at the leader, so that they keep no other client out. */
 static void what_is_sent_on_is_bounded(void **state) {
   (void)state;
-  enum { CLIENTS = 6 };
+  enum { CLIENTS = ALL_PIPELINES_MAX / PIPELINE_MAX + 2 };
   struct world *w = formed_with(1, API_FORWARD_WRITES);
   const int leader = world_leader(w), follower = a_follower(w);
   struct stream_look connection;
   struct client clients[CLIENTS];
-  size_t refused = 0, unknown = 0;
   assert_answer(w, follower, "PUT", "/v1/collections/c/x", "{}", 201, NULL);
   world_pause(w, leader);
   for (int i = 0; i < CLIENTS; i++) {
@@ -382,19 +381,52 @@ static void what_is_sent_on_is_bounded(void **state) {
   }
   world_run(w, 200);
   assert_true(look_at_connection(w, follower, &connection));
-  assert_int_equal(connection.forwarded_n, FORWARDED_MAX);
-  world_kill(w, leader);
+  assert_in_range(connection.forwarded_n, ALL_PIPELINES_MAX, ALL_PIPELINES_MAX + CLIENTS);
+  world_resume(w, leader);
   for (int i = 0; i < CLIENTS; i++) {
-    WORLD_UNTIL(w, client_answers(&clients[i]) == PIPELINE_MAX, 100);
-    for (size_t j = 0; j < PIPELINE_MAX; j++) {
-      refused += client_answer(&clients[i], j)->status == 503;
-      unknown += client_answer(&clients[i], j)->status == 504;
-    }
+    WORLD_UNTIL(w, client_answers(&clients[i]) == PIPELINE_MAX, 1000);
+    for (size_t j = 0; j < PIPELINE_MAX; j++)
+      assert_in_range(client_answer(&clients[i], j)->status, 200, 201);
     client_close(&clients[i]);
   }
-  assert_int_equal(unknown, FORWARDED_MAX);
-  assert_int_equal(refused, CLIENTS * PIPELINE_MAX - FORWARDED_MAX);
   world_free(w);
+}
+
+/* Asks the follower, between the writes of another client, and returns the status. */
+static int ask_among_others(struct world *w, const char *method, const char *target, const char *body,
+                            const char *headers) {
+  struct client odd, other;
+  client_open(&odd, w, a_follower(w));
+  client_open(&other, w, a_follower(w));
+  odd.is_guest = true; /* it may be refused */
+  client_ask_if(&odd, method, target, body, headers);
+  for (size_t n = 1; client_answers(&odd) == 0; n++) {
+    ask_put(&other, 1);
+    WORLD_UNTIL(w, client_answers(&other) == n, 1000);
+    assert_in_range(client_answer(&other, n - 1)->status, 200, 201);
+  }
+  const int status = client_answer(&odd, 0)->status;
+  client_close(&odd);
+  client_close(&other);
+  return status;
+}
+
+/* The follower adds headers to a head at the limit. An older leader takes none of that size. */
+static void a_large_head_touches_no_other_write(void **state) {
+  (void)state;
+  struct bytes many = {0}, long_one = {0};
+  for (int i = 1; i < HTTP_HEADERS_MAX; i++) bytes_printf(&many, "X-%d:1\r\n", i);
+  bytes_printf(&long_one, "X-Long: %0*d\r\n", HTTP_HEAD_BYTES_MAX - 90, 0);
+  for (int is_older = 0; is_older <= 1; is_older++) {
+    struct world *w = is_older ? formed_of_older(1) : formed_with(1, API_FORWARD_WRITES);
+    const int status = is_older ? 431 : 404;
+    assert_int_equal(ask_among_others(w, "DELETE", "/v1/collections/c/x", NULL, (char *)many.data), status);
+    assert_int_equal(ask_among_others(w, "DELETE", "/v1/collections/c/x", NULL, (char *)long_one.data),
+                     status);
+    world_free(w);
+  }
+  bytes_close(&many);
+  bytes_close(&long_one);
 }
 
 /* The client has gone; the answer that comes back is nobody's. */
@@ -453,6 +485,7 @@ UNIT(forward) {
       cmocka_unit_test(what_was_sent_has_an_unknown_outcome),
       cmocka_unit_test(a_hanging_leader_is_not_waited_for),
       cmocka_unit_test(what_is_sent_on_is_bounded),
+      cmocka_unit_test(a_large_head_touches_no_other_write),
       cmocka_unit_test(a_client_that_has_gone),
       cmocka_unit_test(a_follower_that_stops_answers_what_it_sent_on),
   };
