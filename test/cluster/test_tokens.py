@@ -513,7 +513,10 @@ class Host(Client):
         self.key = hashlib.blake2b(key=secret, person=b"coracle-proofs", digest_size=32).digest()
 
     def nonce(self):
-        challenge = self.ask("GET", "/v1/tokens").header("www-authenticate")
+        self.connection.request("GET", "/v1/tokens")
+        response = self.connection.getresponse()
+        response.read()
+        [challenge] = [text for text in response.headers.get_all("www-authenticate") if "Coracle-Secret" in text]
         return re.fullmatch('Coracle-Secret nonce="([0-9a-f]{64})"', challenge)[1]
 
     def proof(self, method, target, nonce):
