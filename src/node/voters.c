@@ -6,8 +6,11 @@
  *
  * - it is in contact with the leader,
  * - it has reported room on its disk and in its memory, and
- * - it has every committed entry, or its log has moved within ten election timeouts. A snapshot that comes in
- * is movement, too.
+ * - it could commit within an election timeout: it gets no snapshot, and has the entries that were committed
+ *   an election timeout ago.
+ *
+ * A voter that is behind is catching up. It stands still if neither its log nor a snapshot has moved for ten
+ * election timeouts.
  *
  * The leader itself counts unless it lacks room. Only the leader knows all this. */
 #include "node/internal.h"
@@ -194,11 +197,18 @@ enum api_voter_state voters_judge(const struct node *node, const struct coracle_
     break;
   }
   if (self) return node->memory >= STORAGE_MEMORY_FULL ? API_VOTER_MEMORY_SHORT : API_VOTER_COUNTS;
+  const bool is_watched = node->voters.term == status->term;
   const struct voter_progress *before = find_progress(&node->voters, peer->id);
   const bool stands_still =
-      before != NULL && node->voters.term == status->term && !has_moved(before, peer, status->commit_index) &&
+      before != NULL && is_watched && !has_moved(before, peer, status->commit_index) &&
       node->outbox.now_ms - before->moved_ms >= STILL_TIMEOUTS * node->options.settings.election_timeout_ms;
-  return stands_still ? API_VOTER_STANDS_STILL : API_VOTER_COUNTS;
+  if (stands_still) return API_VOTER_STANDS_STILL;
+  /* A new leader does not know a follower's log until the first acknowledgement. */
+  const bool is_unknown =
+      peer->match == 0 &&
+      node->outbox.now_ms < status->leader_since_ms + node->options.settings.election_timeout_ms;
+  const uint64_t due = is_unknown ? 0 : is_watched ? node->voters.commits[0] : status->commit_index;
+  return peer->snapshot_index != 0 || peer->match < due ? API_VOTER_CATCHING_UP : API_VOTER_COUNTS;
 }
 
 uint32_t voters_may_fail(const struct api_view *view) {
@@ -213,11 +223,10 @@ uint32_t voters_may_fail(const struct api_view *view) {
 
 /* ---- In words ---- */
 
-static const char *const state_texts[] = {[API_VOTER_OUT_OF_CONTACT] = "is out of contact",
-                                          [API_VOTER_DISK_FULL] = "has no room on its disk",
-                                          [API_VOTER_DISK_HANGS] = "has a disk that hangs",
-                                          [API_VOTER_MEMORY_SHORT] = "is short of memory",
-                                          [API_VOTER_STANDS_STILL] = "stands still"};
+static const char *const state_texts[] = {
+    [API_VOTER_OUT_OF_CONTACT] = "is out of contact", [API_VOTER_DISK_FULL] = "has no room on its disk",
+    [API_VOTER_DISK_HANGS] = "has a disk that hangs", [API_VOTER_MEMORY_SHORT] = "is short of memory",
+    [API_VOTER_STANDS_STILL] = "stands still",        [API_VOTER_CATCHING_UP] = "is catching up"};
 
 /* A voter that is short of memory takes new entries for a while yet. Whether this leader has room is another
  * question, for view.c. */
@@ -292,6 +301,17 @@ static void log_counting(struct node *node, const struct api_view *view, const s
   outbox_log_number(&node->outbox, "may_fail", view->may_fail);
 }
 
+/* Keeps the commit indexes of the last election timeout. A new leader knows only its own. */
+static void sample_commit(struct node *node, const struct voters *before, uint64_t commit_index) {
+  struct voters *voters = &node->voters;
+  const uint64_t step_ms = node->options.settings.election_timeout_ms / COMMIT_SAMPLES + 1;
+  const uint64_t step = node->outbox.now_ms / step_ms;
+  const uint64_t passed = before->term == voters->term ? step - before->watched_step : COMMIT_SAMPLES;
+  voters->watched_step = step;
+  for (uint64_t i = 0; i < COMMIT_SAMPLES; i++)
+    voters->commits[i] = i + passed < COMMIT_SAMPLES ? before->commits[i + passed] : commit_index;
+}
+
 void voters_watch(struct node *node) {
   const uint64_t now_ms = node->outbox.now_ms;
   struct voters *voters = &node->voters;
@@ -306,6 +326,7 @@ void voters_watch(struct node *node) {
   /* Members have the same places here as in the status, so removed members lose their entries. */
   const struct voters before = *voters;
   *voters = (struct voters){.term = status.term, .watched_ms = now_ms};
+  sample_commit(node, &before, status.commit_index);
   for (size_t i = 0; i < status.peers_n; i++) {
     const struct coracle_raft_peer_status *peer = &status.peers[i];
     const struct voter_progress *former =

@@ -1,6 +1,6 @@
 /* Goal: the leader tells truly how many voters may fail, and why one does not count: it is out of contact,
- * has no room, or is behind and gets no entries. One that merely catches up counts. Method: GET /v1/cluster
- * of whole nodes, after each fault and after its end. */
+ * has no room, or is an election timeout behind. Leadership goes to no voter without room. Method: GET
+ * /v1/cluster of whole nodes, after each fault and after its end. */
 #include "world_core.h"
 
 #include <setjmp.h>
@@ -174,7 +174,7 @@ static void out_of_contact_it_does_not_count(void **state) {
 }
 
 /* For a minute nothing was written: that is no reason to doubt a follower that lacks the next entry for a
- * moment. Only when it gets none it does not count. */
+ * moment. After an election timeout it does not count. */
 static void behind_and_standing_still_it_does_not_count(void **state) {
   (void)state;
   struct world *w = formed(9, 3);
@@ -183,10 +183,12 @@ static void behind_and_standing_still_it_does_not_count(void **state) {
   node_burden(world_node(w, follower), UNSTORED_BYTES_MAX); /* it reads no more of the leader's stream */
   put(w);
   assert_told(w, leader, follower, COUNTS, "1");
-  world_run(w, STILL_MS / 2);
+  world_run(w, ELECTION_TIMEOUT_MS / 2);
   put(w);
   assert_told(w, leader, follower, COUNTS, "1");
-  world_run(w, STILL_MS / 2 + NEWS_MS);
+  world_run(w, ELECTION_TIMEOUT_MS / 2 + NEWS_MS);
+  assert_told(w, leader, follower, WHY_NOT("catching_up"), "0");
+  world_run(w, STILL_MS - ELECTION_TIMEOUT_MS);
   assert_told(w, leader, follower, WHY_NOT("stands_still"), "0");
   WORLD_CHECK(w, world_has_logged(w, leader, "stands still, and does not count as a voter now"));
   node_unburden(world_node(w, follower), UNSTORED_BYTES_MAX);
@@ -222,23 +224,24 @@ static uint64_t watch_it_catch_up(struct world *w, int follower, bool with_snaps
       if (status.peers[i].match < status.commit_index) is_behind = true;
       if (with_snapshot ? status.peers[i].snapshot_index != 0 : is_behind) ms += NEWS_MS;
     }
-    assert_told(w, leader, follower, COUNTS, "1");
+    assert_told(w, leader, follower, is_behind ? WHY_NOT("catching_up") : COUNTS, is_behind ? "0" : "1");
   }
   return ms;
 }
 
 /* Over a slow line it lacks entries for much longer than one that stands still may. */
-static void who_catches_up_counts(void **state) {
+static void while_it_catches_up_it_does_not_count(void **state) {
   (void)state;
   struct world *w = formed(10, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   world_limit_link(w, leader, follower, SLOW_BYTES_PER_S);
   write_large(w, 2);
+  world_run(w, ELECTION_TIMEOUT_MS);
   WORLD_CHECK(w, watch_it_catch_up(w, follower, false) > 2 * STILL_MS);
   world_free(w);
 }
 
-static void who_gets_a_snapshot_counts(void **state) {
+static void with_a_snapshot_on_its_way_it_does_not_count(void **state) {
   (void)state;
   struct world *w = formed_with((struct world_options){
       .seed = 11, .nodes = 3, .compact_bytes = DOCUMENT_BYTES, .chunk_bytes_max = DOCUMENT_BYTES});
@@ -249,6 +252,35 @@ static void who_gets_a_snapshot_counts(void **state) {
   world_start(w, follower);
   world_run(w, FORM_MS);
   WORLD_CHECK(w, watch_it_catch_up(w, follower, true) > STILL_MS);
+  world_free(w);
+}
+
+static void assert_no_hand_over(struct world *w, int leader, int target, const char *why) {
+  char body[20];
+  snprintf(body, sizeof body, "{\"name\":\"%c\"}", 'a' + target);
+  assert_answer(w, leader, "POST", "/v1/cluster/leader", body, 409, why);
+  assert_int_equal(world_leader(w), leader);
+}
+
+static void leadership_goes_to_no_voter_without_room(void **state) {
+  (void)state;
+  struct world *w = formed(15, 3);
+  const int leader = world_leader(w), follower = (leader + 1) % 3, other = (leader + 2) % 3;
+  set_memory(w, follower, false);
+  assert_no_hand_over(w, leader, follower, "is short of memory");
+  set_memory(w, follower, true);
+  set_full(w, follower, true);
+  assert_no_hand_over(w, leader, follower, "has no room on its disk");
+  set_full(w, other, true);
+  assert_answer(w, leader, "POST", "/v1/cluster/leader", NULL, 409, "No other voter could take writes");
+  set_full(w, other, false);
+  set_full(w, follower, false);
+  world_hang_disk(w, follower, LONG_MS);
+  put(w);
+  world_run(w, STORAGE_HANGS_MS + NEWS_MS);
+  assert_no_hand_over(w, leader, follower, "has a disk that hangs");
+  assert_answer(w, leader, "POST", "/v1/cluster/leader", NULL, 200, NULL);
+  assert_int_equal(world_leader(w), other);
   world_free(w);
 }
 
@@ -278,8 +310,9 @@ UNIT(voters) {
       cmocka_unit_test(without_a_disk_it_does_not_count),
       cmocka_unit_test(out_of_contact_it_does_not_count),
       cmocka_unit_test(behind_and_standing_still_it_does_not_count),
-      cmocka_unit_test(who_catches_up_counts),
-      cmocka_unit_test(who_gets_a_snapshot_counts),
+      cmocka_unit_test(while_it_catches_up_it_does_not_count),
+      cmocka_unit_test(with_a_snapshot_on_its_way_it_does_not_count),
+      cmocka_unit_test(leadership_goes_to_no_voter_without_room),
       cmocka_unit_test(writes_in_vain_are_not_taken),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
