@@ -37,14 +37,8 @@ bool folder_refuses(const struct node *node) {
 void folder_watch(struct node *node) {
   struct folder_state *folder = &node->folder;
   const uint64_t now_ms = node->outbox.now_ms;
-  struct coracle_raft_status status;
   if (!folder->is_gone || node->stop_deadline_ms != 0) return;
-  node_status(node, &status);
-  const bool may_go = !node->member                           ? true
-                      : status.role == CORACLE_RAFT_LEADER    ? node_view(node)->may_fail > 0
-                      : peers_linked_leader(node->peers) == 0 ? false
-                                                              : !status.voter || peers_may_go(node->peers);
-  if (may_go) {
+  if (node_is_spare(node)) {
     outbox_log(
         &node->outbox, NODE_LOG_ERROR,
         "ends: the data directory of this node is gone, and the others can do without it. Started again, it "
