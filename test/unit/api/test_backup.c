@@ -495,7 +495,37 @@ static void what_is_no_token_is_told(void **state) {
   }
 }
 
+/* More tokens than one entry takes, of which the second restore changes every other one. */
+static void many_tokens_are_restored(void **state) {
+  (void)state;
+  enum { TOKENS = 600 };
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  for (int step = 2; step >= 1; step--) {
+    struct bytes lines = {0};
+    bytes_append_string(&lines, "{\"coracle_backup\":4}\n");
+    for (int i = 0; i < TOKENS; i += step)
+      bytes_printf(&lines, "{\"token\":\"t%d\",\"record\":\"" NOTHING "\"}\n", i);
+    bytes_append(&lines, "{\"end\":true}\n", sizeof "{\"end\":true}\n");
+    restore(&c, "?existing=replace", (const char *)lines.data);
+    assert_int_equal(store_documents(replica_store(c.replica)), TOKENS / step);
+    bytes_close(&lines);
+  }
+  assert_non_null(strstr(c.body, "\"t598\":\"unchanged\",\"t599\":\"added\"}}"));
+  client_close(&c);
+}
+
 /* ---- The log ---- */
+
+static void one_that_does_not_fit_says_how_much_it_needs(void **state) {
+  (void)state;
+  struct client c;
+  client_open_limited(&c, 20);
+  restore(&c, "", FIRST LINE_A LINE_B LAST);
+  assert_problem(&c, 507, "store_full");
+  assert_non_null(strstr(c.body, "would have 24 bytes, and they may have 20"));
+  client_close(&c);
+}
 
 /* The second batch of 256 documents has another verdict at first. */
 static void restore_with_verdict(struct client *c, enum replica_verdict verdict) {
@@ -570,6 +600,8 @@ UNIT(backup) {
       cmocka_unit_test(tokens_are_replaced_only_where_that_is_said),
       cmocka_unit_test(renewed_and_expired_tokens_stay_so),
       cmocka_unit_test(what_is_no_token_is_told),
+      cmocka_unit_test(many_tokens_are_restored),
+      cmocka_unit_test(one_that_does_not_fit_says_how_much_it_needs),
       cmocka_unit_test(a_lost_leader_ends_it),
       cmocka_unit_test(a_busy_one_does_not),
       cmocka_unit_test(others_than_the_leader_send_it_there),
