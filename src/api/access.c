@@ -107,9 +107,11 @@ static bool spans_collections(const struct exchange *x) {
   return true;
 }
 
-/* The value of Authorization has a word that begins as Coracle's tokens do, with or without a scheme. Other
- * credentials may be meant for a proxy. */
+/* The value of Authorization has a word that begins as Coracle's tokens do: with or without a scheme, or as a
+ * user's name. Other credentials may be meant for a proxy. */
 static bool mentions_token(struct slice value) {
+  static const char as_name[] = "Basic Y29yX"; /* the prefix in base64 */
+  if (value.n >= strlen(as_name) && memcmp(value.at, as_name, strlen(as_name)) == 0) return true;
   const char *at = memmem(value.at, value.n, TOKEN_PREFIX, strlen(TOKEN_PREFIX));
   return at != NULL && (at == value.at || strchr(HTTP_TOKEN_CHARACTERS, at[-1]) == NULL);
 }
@@ -177,8 +179,9 @@ void access_challenge(const struct answer *a) {
   nonce_make(&a->api->nonces, a->view->now_ms | HTTP_NONCE_TAKES_DIGEST, nonce);
   snprintf(challenge, sizeof challenge, HTTP_PROOF_SCHEME " nonce=\"%s\"", nonce);
   http_response_header(a->out, "WWW-Authenticate", slice_of("Bearer realm=\"coracle\""));
-  if (a->offers_basic) http_response_header(a->out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
   http_response_header(a->out, "WWW-Authenticate", slice_of(challenge));
+  /* Wget 1.21 aborts unless this one is the last. */
+  if (a->offers_basic) http_response_header(a->out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
 }
 
 static void answer_unauthorized(struct exchange *x, enum fault_of_token fault) {
@@ -270,10 +273,6 @@ static bool deny(const struct exchange *x, enum need need, struct slice collecti
 
 bool access_check(const struct exchange *x, enum need need, struct slice collection, struct fault *fault) {
   return grant_allows(x->call->grant, need, collection) || deny(x, need, collection, fault);
-}
-
-bool access_fault(const struct exchange *x, enum need need, struct fault *fault) {
-  return deny(x, need, (struct slice){0}, fault);
 }
 
 /* Refuses the request: 401 without a token that counts, or 429 after too many of these, 403 with one. The

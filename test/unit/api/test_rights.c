@@ -60,6 +60,7 @@ static void a_bad_token_gets_no_smaller_answer(void **state) {
       {"Token ", 40, 401},
       {"Bearer x\r\nAuthorization: Bearer ", 40, 401},
       {"Basic bWU6Y29yX3g=", 0, 401}, /* me:cor_x */
+      {"Basic Y29yX3g6", 0, 401},     /* cor_x: */
       {"Coracle-Secret 00:11", 0, 401},
       {"Basic bWU6YWJj", 0, 200}, /* these may be for a proxy */
       {"Bearer decor_", 0, 200},
@@ -225,7 +226,11 @@ static void refusals_are_logged_for_each_token(void **state) {
   ask(&c, "GET", COLLECTIONS "/a%1Bb", BEARER(APP), NULL);
   assert_warned(&c, "GET /v1/collections/{collection};");
 
-  for (int refused = 5; refused < 13; refused++) {
+  ask(&c, "POST", COLLECTIONS "?existing=replace", "Content-Type: application/x-ndjson\r\n" BEARER(APP),
+      "{\"coracle_backup\":1}\n{\"collection\":\"orders\",\"document\":{\"id\":\"o\"}}\n");
+  assert_warned(&c, "POST /v1/collections, for the collection orders");
+
+  for (int refused = 6; refused < 13; refused++) {
     ask(&c, "GET", "/metrics", BEARER(APP), NULL);
     assert_int_equal(c.call.warning != NULL, refused < 10);
   }
@@ -236,6 +241,31 @@ static void refusals_are_logged_for_each_token(void **state) {
   ask(&c, "GET", "/metrics", BEARER(APP), NULL);
   assert_warned(&c, "(and 3 more before it)");
   client_close(&c);
+}
+
+static void the_leader_logs_the_address_of_a_followers_client(void **state) {
+  struct client follower, leader;
+  struct bytes sent = {0};
+  (void)state;
+  open_node(&follower);
+  open_node(&leader);
+  follower.view.role = CORACLE_RAFT_FOLLOWER;
+  follower.view.leader = &follower.members[1];
+  follower.view.leader_takes = true;
+  follower.view.leader_token = NULL;
+  ask_begin(&follower, "DELETE", COLLECTIONS "/orders/o", BEARER(APP), (struct slice){0});
+  assert_int_equal(follower.action, API_FORWARD);
+  assert_int_equal(address_parse("[2001:db8::7]:40000", &follower.call.client), 0);
+  api_forward_request(follower.api, &follower.view, &follower.call, &follower.request, &sent);
+  api_call_close(&follower.call);
+
+  memcpy(bytes_reserve(&sent, 1) - 2, "", 1); /* the client adds the empty line */
+  leader.by_follower = true;
+  ask(&leader, "DELETE", COLLECTIONS "/orders/o", strstr((char *)sent.data, FORWARDED_BY), NULL);
+  assert_warned(&leader, "the token app from [2001:db8::7] was refused");
+  bytes_close(&sent);
+  client_close(&follower);
+  client_close(&leader);
 }
 
 /* ---- Passwords ---- */
@@ -260,6 +290,7 @@ static void only_programs_are_asked_for_a_password(void **state) {
     ask(&c, "GET", COLLECTIONS "/orders", rows[i].headers, NULL);
     assert_problem(&c, 401, "token_needed");
     assert_int_equal(answer_has(&c, "WWW-Authenticate: Basic realm=\"coracle\"\r\n"), rows[i].is_asked);
+    assert_false(answer_has(&c, "Basic realm=\"coracle\"\r\nWWW-Authenticate")); /* for Wget */
   }
   client_close(&c);
 }
@@ -354,6 +385,7 @@ UNIT(rights) {
       cmocka_unit_test(other_collections_reset_a_position),
       cmocka_unit_test(a_stream_follows_its_token),
       cmocka_unit_test(refusals_are_logged_for_each_token),
+      cmocka_unit_test(the_leader_logs_the_address_of_a_followers_client),
       cmocka_unit_test(only_programs_are_asked_for_a_password),
       cmocka_unit_test(the_write_token_opens_one_number),
       cmocka_unit_test(a_proof_covers_the_body),

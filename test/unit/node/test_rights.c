@@ -1,6 +1,6 @@
 /* Goal: the log of a node that other hosts reach says that its cluster is open, and, while there are tokens,
  * who still comes without one. It says neither where that is not so, and never often. */
-#include "world.h"
+#include "world_core.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -104,9 +104,10 @@ static void quiet_streams_end_with_their_token(void **state) {
   struct wire *readers[3];
   for (int i = 0; i < 3; i++) {
     readers[i] = world_connect(w, i);
-    wire_send_text(w, readers[i],
-                   "GET /v1/changes HTTP/1.1\r\nHost: x\r\nAccept: application/x-ndjson\r\n" WITH_TOKEN
-                   "\r\n");
+    wire_send_text(
+        w, readers[i],
+        "GET /v1/changes?collection=c HTTP/1.1\r\nHost: x\r\nAccept: application/x-ndjson\r\n" WITH_TOKEN
+        "\r\n");
     world_run(w, 2 * HEARTBEAT_MS);
     WORLD_UNTIL(w, wire_has(readers[i], "position"), LIMIT_MS);
   }
@@ -115,10 +116,38 @@ static void quiet_streams_end_with_their_token(void **state) {
   world_free(w);
 }
 
+static void tokens_end_on_a_full_disk(void **state) {
+  static const char brief[] = "Authorization: Bearer brief-0123456789abcdef0123456789abcdef\r\n";
+  (void)state;
+  struct world *w = with_admin((struct world_options){.seed = 4, .nodes = 1, .durable = true});
+  ask(w, 0, "POST", "/v1/tokens",
+      "{\"name\":\"brief\",\"may\":\"read\",\"expires_in\":2,\"token\":\"brief-"
+      "0123456789abcdef0123456789abcdef\"}",
+      "", 201);
+  ask(w, 0, "PUT", "/v1/collections/c/x?expires_in=1", "{}", "", 201);
+  process_step(w, 0, (struct node_event){.type = NODE_STORAGE, .full = true});
+  process_poke(w, 0);
+  ask(w, 0, "PUT", "/v1/collections/c/y", "{}", "", 507);
+  ask(w, 0, "PUT", "/v1/tokens/anyone", "{\"may\":\"nothing\"}", "", 200);
+  ask(w, 0, "GET", "/v1/collections", NULL, brief, 200);
+  world_run(w, 2500);
+  ask(w, 0, "GET", "/v1/collections", NULL, brief, 401);
+  ask(w, 0, "GET", "/v1/collections/c/x", NULL, WITH_TOKEN, 200); /* documents do not use the reserve */
+
+  /* Without its data directory the node would forget the change. */
+  process_step(w, 0, (struct node_event){.type = NODE_FOLDER, .gone = true});
+  ask(w, 0, "DELETE", "/v1/tokens/admin", NULL, WITH_TOKEN, 507);
+  process_step(w, 0, (struct node_event){.type = NODE_FOLDER, .gone = false});
+  ask(w, 0, "DELETE", "/v1/tokens/admin", NULL, WITH_TOKEN, 204);
+  ask(w, 0, "GET", "/v1/collections", NULL, WITH_TOKEN, 401);
+  world_free(w);
+}
+
 UNIT(rights) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_open_cluster_is_told),
       cmocka_unit_test(quiet_streams_end_with_their_token),
+      cmocka_unit_test(tokens_end_on_a_full_disk),
       cmocka_unit_test(who_comes_without_a_token_is_told),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
