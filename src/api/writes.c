@@ -476,7 +476,7 @@ bool writes_fit(const struct exchange *x, uint64_t growth_bytes) {
 void writes_explain_room(const struct exchange *x, uint64_t growth_bytes, struct fault *fault) {
   if (x->view->disk_full != NULL)
     fault_set(fault, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
-  else if (store_is_busy(replica_store(x->replica)))
+  else if (x->view->memory_short != NULL && store_is_busy(replica_store(x->replica)))
     fault_set(fault, PROBLEM_BUSY,
               "A collection that was dropped is still making room for others; try again.");
   else if (x->view->memory_short != NULL)
