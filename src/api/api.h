@@ -231,7 +231,7 @@ struct api_call {
 
   struct grant *grant; /* what its client may do; owned */
   bool has_token;      /* its client has brought a token, which may be new, or none of this cluster's */
-  uint8_t token[TOKEN_HASH_BYTES]; /* the hash of that */
+  uint8_t token[TOKEN_HASH_BYTES]; /* the hash of that, or of the key of its proof */
   bool is_unsettled;               /* the leader has to be asked what that may do */
   bool is_proven;                  /* its client has read the cluster's secret */
   bool needs_own_rights;           /* it gets 401 rather than the smaller answer that anyone would get */

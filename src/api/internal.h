@@ -681,8 +681,6 @@ bool access_sees(const struct exchange *, struct slice collection);
 /* Checks the rights for one part of a request; `collection` as in grant_allows(). False: the fault is filled
  * in, and the refusal is logged. */
 bool access_check(const struct exchange *, enum need, struct slice collection, struct fault *);
-/* Fills in the fault of a request that is not allowed, for one of its parts. Returns false. */
-bool access_fault(const struct exchange *, enum need, struct fault *);
 /* Tells the node's log who asks for a change: "the token shop drops the collection items". Without tokens
  * everybody may, and nothing is told. */
 __attribute__((format(printf, 2, 3))) void access_note(struct exchange *, const char *format, ...);
