@@ -387,6 +387,7 @@ void node_step(struct node *node, const struct node_event *event) {
     folder_note(node, event->gone);
     break;
   case NODE_MEMORY:
+    clients_limit_memory(node->clients, event->max_bytes, event->left_bytes);
     if (reports_memory(node, event->max_bytes, event->left_bytes)) consensus_heed_paused(node);
     handover_consider(node);
     break;
