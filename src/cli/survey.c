@@ -127,6 +127,8 @@ static void *ask_node(void *argument) {
   else if (reply->status != 200)
     node->unready = client_problem(node->address.text, reply, &inquiry.credentials);
 
+  /* A node hides its size from a client that sees only some collections. The secret shows all of them. */
+  if (!node->view.data_bytes.known) inquiry.credentials.is_needed = true;
   if (ask(&inquiry, "/v1/collections?consistency=stale&limit=1000", NODE_MS) && reply->status == 200) {
     json_t *collections = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
     const json_t *collection;

@@ -46,6 +46,10 @@ def test_bad_credentials_give_no_backup(news, tmp_path):
     assert file.read_bytes() == whole and not list(tmp_path.glob("new*"))
 
 
+def test_status_counts_all_documents_with_the_secret(news):
+    assert json.loads(news("status", "--output", "json").stdout)["nodes"][0]["documents"] == 4
+
+
 def test_a_partial_backup_replaces_only_what_it_sees(news, tmp_path):
     whole, part = tmp_path / "all", tmp_path / "part"
     shop = news("token", "add", "shop", "--may", "write", "--collections", "shop-*").stdout.strip()
