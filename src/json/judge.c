@@ -10,9 +10,9 @@ void search_lower(uint8_t *text, size_t n) {
   for (size_t i = 0; i < n; i++) text[i] |= (uint8_t)(((uint8_t)(text[i] - 'A') < 26) << 5);
 }
 
-/* Returns a spelling without special letters for letters that Unicode does not decompose; NULL: there is
- * none. */
-static const char *plain_letter(utf8proc_int32_t character) {
+/* Returns the common spelling of a character that Unicode does not decompose, and that keyboards type in
+ * several ways; NULL: there is none. */
+static const char *plain_spelling(utf8proc_int32_t character) {
   switch (character) {
   case 0xe6: /* ae */
     return "ae";
@@ -31,6 +31,30 @@ static const char *plain_letter(utf8proc_int32_t character) {
     return "oe";
   case 0x167:
     return "t";
+  case 0x2bb: /* apostrophes and single quotes */
+  case 0x2bc:
+  case 0x2018:
+  case 0x2019:
+  case 0x201a:
+  case 0x2032:
+    return "'";
+  case 0x201c: /* double quotes */
+  case 0x201d:
+  case 0x201e:
+    return "\"";
+  case 0x2010: /* hyphen, dashes and minus */
+  case 0x2012:
+  case 0x2013:
+  case 0x2014:
+  case 0x2212:
+    return "-";
+  case 0x640: /* tatweel only stretches an Arabic word */
+    return "";
+  case 0x649: /* alef maksura and Persian yeh: Arabic yeh */
+  case 0x6cc:
+    return "\xd9\x8a";
+  case 0x6a9: /* Persian kaf: Arabic kaf */
+    return "\xd9\x83";
   default:
     return NULL;
   }
@@ -38,61 +62,99 @@ static const char *plain_letter(utf8proc_int32_t character) {
 
 /* True for accents, points and vowel signs that may be left out, and not for marks that make another letter,
  * as in Japanese and Hindi. The numbers are Unicode's canonical combining classes. */
-static bool is_accent(utf8proc_int32_t character) {
-  const utf8proc_propval_t class = utf8proc_get_property(character)->combining_class;
+static bool is_accent(utf8proc_propval_t class) {
   return (class >= 10 && class <= 36) || class >= 200;
+}
+
+/* Appends a character. A mark or a part of a Hangul syllable joins the character before it, where Unicode has
+ * one character for both. So a letter is the same however it was written, and differs from the letter without
+ * the mark. */
+static void append_composed(utf8proc_int32_t character, bool may_join, struct bytes *out) {
+  if (may_join && out->n > 0) {
+    size_t last = out->n - 1;
+    while (last > 0 && (out->data[last] & 0xc0) == 0x80) last--;
+    utf8proc_int32_t pair[] = {0, character};
+    if (utf8proc_iterate(out->data + last, (utf8proc_ssize_t)(out->n - last), &pair[0]) > 0 &&
+        utf8proc_normalize_utf32(pair, 2, UTF8PROC_COMPOSE | UTF8PROC_STABLE) == 1) {
+      out->n = last;
+      character = pair[0];
+    }
+  }
+  out->n += (size_t)utf8proc_encode_char(character, bytes_reserve(out, CHARACTER_BYTES_MAX));
+}
+
+/* True for Hangul syllables, which would only be composed again, and for Hangul letters and kana marks that
+ * stand alone, which must not join their neighbours. */
+static bool stays_whole(utf8proc_int32_t c) {
+  return (c >= 0xac00 && c <= 0xd7a3) || (c >= 0x3131 && c <= 0x318e) || (c >= 0xffa0 && c <= 0xffdc) ||
+         c == 0x309b || c == 0x309c;
 }
 
 static void fold_character(utf8proc_int32_t character, struct bytes *out) {
   enum { PARTS_MAX = 18 }; /* of the longest decomposition */
   utf8proc_int32_t parts[PARTS_MAX];
   int boundary = 0;
-  const utf8proc_ssize_t n = utf8proc_decompose_char(
-      character, parts, PARTS_MAX, UTF8PROC_DECOMPOSE | UTF8PROC_COMPAT | UTF8PROC_CASEFOLD, &boundary);
-  /* A letter stays whole if it has a mark that is no accent. So does a syllable of Hangul. */
-  bool is_whole = n < 0 || n > PARTS_MAX;
-  for (utf8proc_ssize_t i = 0; i < n && !is_whole; i++)
-    is_whole = (parts[i] >= 0x1100 && parts[i] <= 0x11ff) ||
-               (utf8proc_get_property(parts[i])->combining_class != 0 && !is_accent(parts[i]));
-  if (is_whole) {
-    out->n += (size_t)utf8proc_encode_char(character, bytes_reserve(out, CHARACTER_BYTES_MAX));
+  if (character == 0xb4) character = '\''; /* the acute accent is typed for it, and decomposes to a space */
+  const utf8proc_ssize_t n = stays_whole(character)
+                                 ? -1
+                                 : utf8proc_decompose_char(character, parts, PARTS_MAX,
+                                                           UTF8PROC_DECOMPOSE | UTF8PROC_COMPAT |
+                                                               UTF8PROC_CASEFOLD | UTF8PROC_IGNORE,
+                                                           &boundary);
+  if (n < 0 || n > PARTS_MAX) {
+    append_composed(character, false, out);
     return;
   }
   for (utf8proc_ssize_t i = 0; i < n; i++) {
-    const char *plain = plain_letter(parts[i]);
+    const char *plain = plain_spelling(parts[i]);
+    const utf8proc_propval_t class = utf8proc_get_property(parts[i])->combining_class;
     if (plain != NULL)
       bytes_append_string(out, plain);
-    else if (!is_accent(parts[i]))
-      out->n += (size_t)utf8proc_encode_char(parts[i], bytes_reserve(out, CHARACTER_BYTES_MAX));
+    else if (parts[i] >= 0x660 && parts[i] <= 0x6f9 && utf8proc_category(parts[i]) == UTF8PROC_CATEGORY_ND)
+      append_composed('0' + parts[i] % 16, false, out); /* Arabic and Persian digits look alike */
+    else if (!is_accent(class))
+      append_composed(parts[i], class != 0 || (parts[i] >= 0x1161 && parts[i] <= 0x11c2), out);
   }
 }
 
-size_t search_fold(struct bytes *text, size_t from) {
-  size_t others = 0;
-  uint8_t all = 0;
-  if (text->n == from) return 0;
-  for (size_t i = from; i < text->n; i++) all |= text->data[i];
-  if (all < 0x80) {
-    search_lower(text->data + from, text->n - from);
-    return 0;
+/* Makes the text lower case as long as it is ASCII, eight bytes at a time. Returns the number of bytes done.
+ */
+static size_t lower_ascii(uint8_t *text, size_t n) {
+  size_t i = 0;
+  for (uint64_t eight; n - i >= sizeof eight; i += sizeof eight) {
+    memcpy(&eight, text + i, sizeof eight);
+    if ((eight & SCAN_HIGHS) != 0) break;
+    /* The sums set a byte's high bit from 'A' on, and behind 'Z'. */
+    const uint64_t upper = (eight + SCAN_ONES * (0x80 - 'A')) & ~(eight + SCAN_ONES * (0x7f - 'Z'));
+    eight |= (upper & SCAN_HIGHS) >> 2;
+    memcpy(text + i, &eight, sizeof eight);
   }
-  struct bytes folded = {0};
-  for (const uint8_t *at = text->data + from, *end = text->data + text->n; at < end;) {
-    utf8proc_int32_t character = *at;
-    if (character >= 0x80) {
-      const utf8proc_ssize_t n = utf8proc_iterate(at, end - at, &character);
-      at += n > 0 ? n : 1;
-      others++;
-      if (n > 0) fold_character(character, &folded);
+  for (; i < n && text[i] < 0x80; i++) search_lower(text + i, 1);
+  return i;
+}
+
+size_t search_fold(struct bytes *text, size_t from) {
+  if (text->n == from) return 0;
+  from += lower_ascii(text->data + from, text->n - from);
+  if (text->n == from) return 0;
+  size_t others = 0;
+  struct bytes rest = {0};
+  bytes_append(&rest, text->data + from, text->n - from);
+  text->n = from;
+  for (uint8_t *at = rest.data, *end = rest.data + rest.n; at < end;) {
+    if (*at < 0x80) {
+      const size_t n = lower_ascii(at, (size_t)(end - at));
+      bytes_append(text, at, n);
+      at += n;
       continue;
     }
-    uint8_t letter = *at++;
-    search_lower(&letter, 1);
-    bytes_append(&folded, &letter, 1);
+    utf8proc_int32_t character;
+    const utf8proc_ssize_t n = utf8proc_iterate(at, end - at, &character);
+    at += n > 0 ? n : 1;
+    others++;
+    if (n > 0) fold_character(character, text);
   }
-  text->n = from;
-  bytes_append_slice(text, slice_of_bytes(&folded));
-  bytes_close(&folded);
+  bytes_close(&rest);
   return others;
 }
 
@@ -143,7 +205,9 @@ static bool is_there(const struct search *s) {
   case SEARCH_ANYWHERE:
     break;
   }
-  return memmem(decoded.at, decoded.n, wanted.at, wanted.n) != NULL;
+  /* A mark in the next piece may still change the last character. */
+  const size_t unsettled = s->rest.n > 0 ? CHARACTER_BYTES_MAX : 0;
+  return decoded.n > unsettled && memmem(decoded.at, decoded.n - unsettled, wanted.at, wanted.n) != NULL;
 }
 
 enum searched search_go_on(struct search *s, size_t *budget) {
@@ -151,7 +215,8 @@ enum searched search_go_on(struct search *s, size_t *budget) {
   for (;;) {
     if (*budget == 0) return SEARCHED_MORE;
     /* The end of the last piece stays: the text may begin there. */
-    if (s->decoded.n > s->wanted.n) bytes_consume(&s->decoded, s->decoded.n - s->wanted.n);
+    const size_t kept = s->wanted.n + CHARACTER_BYTES_MAX;
+    if (s->decoded.n > kept) bytes_consume(&s->decoded, s->decoded.n - kept);
     const size_t before = s->rest.n;
     const size_t others = decode_piece(s);
     budget_spend(budget,

@@ -160,6 +160,35 @@ static void a_search_knows_letters(void **state) {
       {"שלום", "{\"a\":\"שָׁלוֹם\"}", true},
       {"か", "{\"a\":\"が\"}", false},
       {"गाय", "{\"a\":\"गय\"}", false},
+      /* Letters in parts, as macOS writes the names of files; and half-width kana. */
+      {"한글", "{\"a\":\"\\u1112\\u1161\\u11ab\\u1100\\u1173\\u11af\"}", true},
+      {"\u1112\u1161\u11ab", "{\"a\":\"한글\"}", true},
+      {"하", "{\"a\":\"\\u1112\\u1161\\u11ab\"}", false},
+      {"하", "{\"a\":\"한\"}", false},
+      {"ㅋㅋ", "{\"a\":\"ㅋㅋㅠㅠ\"}", true},
+      {"ポイント", "{\"a\":\"ホ\\u309aイント\"}", true},
+      {"か", "{\"a\":\"か\\u3099\"}", false},
+      {"ガス", "{\"a\":\"ｶﾞｽ\"}", true},
+      {"ｶﾞｽ", "{\"a\":\"ガス\"}", true},
+      {"カ", "{\"a\":\"ｶﾞｽ\"}", false},
+      {"\u095b", "{\"a\":\"\\u091c\\u093c\"}", true},
+      /* Characters that keyboards type in several ways. */
+      {"Ender’s", "{\"a\":\"Ender's Game\"}", true},
+      {"ender's", "{\"a\":\"Ender’s Game\"}", true},
+      {"Ender´s", "{\"a\":\"Enderʼs Game\"}", true},
+      {"1914-18", "{\"a\":\"1914–18\"}", true},
+      {"“blaue lampe”", "{\"a\":\"Die blaue Lampe\"}", true},
+      {"“lampe blaue”", "{\"a\":\"Die blaue Lampe\"}", false},
+      {"\u0639\u0644\u064a", "{\"a\":\"\\u0639\\u0644\\u06cc\"}", true},
+      {"\u06a9\u062a", "{\"a\":\"\\u0643\\u0640\\u062a\"}", true},
+      {"\u06f1\u06f9", "{\"a\":\"\\u0661\\u0669\"}", true},
+      {"19", "{\"a\":\"\\u06f1\\u06f9\"}", true},
+      /* Characters that are not seen. */
+      {"ollampe", "{\"a\":\"Öl\\u00adlam\\u200cpe\"}", true},
+      {"❤\ufe0f", "{\"a\":\"❤\"}", true},
+      /* Only letters have a lower case. */
+      {"@az[`az{", "{\"a\":\"@AZ[`az{@AZ[`az{\"}", true},
+      {"`az{`az{", "{\"a\":\"@AZ[@AZ[@AZ[@AZ[\"}", false},
       {"lampe blaue", "{\"a\":\"Blaue Lampe\"}", true},
       {"lampe  blaue ", "{\"a\":\"Lampe\",\"b\":[\"blaue\"]}", true},
       {"lampe rote", "{\"a\":\"Blaue Lampe\"}", false},
@@ -201,6 +230,30 @@ static void characters_are_not_broken(void **state) {
     assert_true(query_set_search(&query, slice_of("xünicode😀y"), &fault));
     assert_true(judge(&query, (const char *)document.data, 100000));
     query_close(&query);
+  }
+  bytes_close(&document);
+  bytes_close(&fault);
+}
+
+/* A piece may also end between the parts of a letter. */
+static void letters_are_composed_across_pieces(void **state) {
+  (void)state;
+  static const struct {
+    const char *search;
+    bool is_there;
+  } rows[] = {{"xガ한y", true}, {"ガ", true}, {"한", true}, {"カ", false}, {"하", false}};
+  struct bytes document = {0}, fault = {0};
+  for (int before = 4070; before < 4115; before++) {
+    document.n = 0;
+    bytes_printf(&document, "{\"a\":\"%*sｶﾞ\u1112\u1161\u11aby\"}", before, "x");
+    bytes_append(&document, "", 1);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+      struct query query = {0};
+      assert_true(query_set_search(&query, slice_of(rows[i].search), &fault));
+      if (judge(&query, (const char *)document.data, 100000) != rows[i].is_there)
+        fail_msg("%s behind %d bytes", rows[i].search, before);
+      query_close(&query);
+    }
   }
   bytes_close(&document);
   bytes_close(&fault);
@@ -309,6 +362,7 @@ UNIT(conditions) {
       cmocka_unit_test(a_search_looks_at_all_strings),
       cmocka_unit_test(a_search_knows_letters),
       cmocka_unit_test(characters_are_not_broken),
+      cmocka_unit_test(letters_are_composed_across_pieces),
       cmocka_unit_test(long_strings_are_searched_in_pieces),
       cmocka_unit_test(random_documents_are_judged_as_by_the_model),
       cmocka_unit_test(what_is_wrong_is_said),

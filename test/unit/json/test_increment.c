@@ -130,7 +130,7 @@ static void print_decimal(char text[64], int64_t units, int decimals) {
   for (int i = 0; i < decimals; i++) scale *= 10;
   const int64_t absolute = units < 0 ? -units : units;
   int n = snprintf(text, 64, "%s%" PRId64, units < 0 ? "-" : "", absolute / scale);
-  if (decimals > 0) snprintf(text + n, 64 - (size_t)n, ".%0*" PRId64, decimals, absolute % scale);
+  if (decimals > 0) snprintf(text + n, 64 - (size_t)n, ".%0*" PRId64, decimals % 32, absolute % scale);
 }
 
 /* Both have as many decimals, so the sum has: its text is known, byte for byte. */
