@@ -34,6 +34,7 @@ struct operation {
   bool is_patch;             /* the command's condition is then the client's, to be judged on `base` */
   enum json_patch_kind kind; /* of the patch */
   struct slice patch;        /* not owned: within the text */
+  bool is_plain;             /* it came as application/json, not as the type of an RFC */
   bool creates;              /* where there is no document, an empty one is patched */
   struct store_record *base; /* the document before the patch, while that is calculated; owned; NULL: none */
   uint64_t base_revision;    /* revision of `base` when the patch was proposed; 0: there was none */
@@ -262,6 +263,8 @@ static bool is_merge_patch(struct slice patch, const char *way_out, struct fault
       {"\"$unset\"", "null for the member: {\"name\":null}"},
       {"\"$inc\"", "[{\"op\":\"increment\",\"path\":\"/count\",\"value\":1}]"},
       {"\"$push\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
+      {"\"$addToSet\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
+      {"\"$pop\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
       {"\"$pull\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
       {"\"$rename\"", "[{\"op\":\"move\",\"from\":\"/old\",\"path\":\"/new\"}]"},
   };
@@ -296,7 +299,7 @@ static bool read_body(struct exchange *x, struct slice value, enum method method
   if (value.at == NULL)
     return fault_set(fault, PROBLEM_INVALID_TRANSACTION, "A %s needs a body.", method_names[method]);
   if (method == METHOD_PATCH) {
-    op->is_patch = true;
+    op->is_patch = op->is_plain = true;
     op->patch = value;
     op->kind = json_type(value) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
     if (json_type(value) == JSON_ARRAY) return true;
@@ -620,9 +623,9 @@ static enum api_action calculate(struct exchange *x, struct change *c, size_t *b
     struct operation *op = &c->operations[c->at];
     if (!op->is_patch) continue;
     const struct slice document = op->base != NULL ? store_record_body(op->base) : slice_of("{}");
-    if (!patched_is_open(&c->patched) &&
-        !patched_open(&c->patched, x->api, op->kind, document, op->patch, budget)) {
-      return API_WORKING;
+    if (!patched_is_open(&c->patched)) {
+      if (!patched_open(&c->patched, x->api, op->kind, document, op->patch, budget)) return API_WORKING;
+      if (op->is_plain) json_patch_reject_mistakes(c->patched.patch);
     }
     const enum json_patch_progress progress = patched_go_on(&c->patched, budget, &fault);
     if (progress == JSON_PATCH_MORE) return API_WORKING;
@@ -758,6 +761,7 @@ enum api_action document_patch(struct exchange *x) {
   op->is_patch = true;
   op->kind = is_json_patch ? JSON_PATCH : JSON_MERGE_PATCH;
   op->patch = slice_of_bytes(&c->text);
+  op->is_plain = is_plain;
   op->creates = x->creates;
   c->operations_n = 1;
   c->is_read = true;

@@ -1,6 +1,7 @@
 coracle_room(json
   check.c
   judge.c
+  mistakes.c
   number.c
   order.c
   patch.c

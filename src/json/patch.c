@@ -4,6 +4,7 @@
 #include "json/patch.h"
 
 #include "base/memory.h"
+#include "json/mistakes.h"
 #include "json/tree.h"
 
 #include <assert.h>
@@ -44,6 +45,7 @@ enum phase {
   PHASE_MEASURE,     /* see how deep the new value is, then put it there */
   PHASE_TAKE_TESTED, /* make the value there text */
   PHASE_TEST,        /* compare it */
+  PHASE_SEEK,        /* look for the "value" of a remove among the elements of the array there */
 };
 
 /* The state of a JSON Patch. */
@@ -58,9 +60,10 @@ struct operations {
 
   /* The current operation. */
   size_t index;
-  struct walker walker; /* over its members */
+  struct walker walker; /* over its members; in PHASE_SEEK over the array */
   struct {
     struct slice op, path, from, value, min, max; /* .at is NULL: the operation has none */
+    struct slice misnamed[INCREMENT_FIELDS];      /* a name that resembles each of these; .at is NULL: none */
   } members;
   enum operation_type type;
   struct bytes path, from; /* decoded; owned */
@@ -70,6 +73,8 @@ struct operations {
   const char *measured;    /* the end of the part that was skipped */
   struct locator locator;
   struct comparer comparer;
+  size_t elements;        /* that PHASE_SEEK has found to be different */
+  bool is_comparing;      /* PHASE_SEEK is in the middle of an element */
   struct bytes name, sum; /* owned */
 };
 
@@ -92,7 +97,9 @@ struct json_patch {
   struct merger merger;
   bool changed;     /* the tree has all changes, and is being written */
   size_t work_left; /* units */
+  bool rejects_mistakes;
   struct json_patch_fault fault;
+  struct bytes advice; /* the fault's detail, if it quotes the patch; owned */
 };
 
 /* ---- JSON Patch: reading an operation ---- */
@@ -103,6 +110,11 @@ static enum json_patch_progress fail(struct json_patch *p, enum json_patch_fault
   p->fault = (struct json_patch_fault){.kind = kind, .operation = o->index, .detail = detail};
   if (o->type == OPERATION_INCREMENT && kind != JSON_PATCH_INVALID) p->fault.path = o->members.path;
   return JSON_PATCH_FAILED;
+}
+
+static enum json_patch_progress fail_with_advice(struct json_patch *p) {
+  bytes_append(&p->advice, "", 1);
+  return fail(p, JSON_PATCH_INVALID, (const char *)p->advice.data);
 }
 
 static enum json_patch_progress go_to(struct json_patch *p, enum phase phase) {
@@ -178,6 +190,13 @@ static enum json_patch_progress check_increment(struct json_patch *p) {
                 "\"min\" and \"max\" of an increment have to be numbers, without quotes, such as 0.");
   if (min.at != NULL && max.at != NULL && json_numbers_compare(min, max) > 0)
     return fail(p, JSON_PATCH_NO_RANGE, "\"min\" is above \"max\", so no number would do.");
+  const struct slice given[] = {[INCREMENT_MIN] = min, [INCREMENT_MAX] = max, [INCREMENT_FROM] = from};
+  for (enum increment_field field = 0; field < INCREMENT_FIELDS; field++) {
+    const struct slice name = p->operations.members.misnamed[field];
+    if (name.at == NULL || given[field].at != NULL) continue;
+    mistake_explain_field(name, field, &p->advice);
+    return fail_with_advice(p);
+  }
   return JSON_PATCH_MORE;
 }
 
@@ -198,6 +217,11 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
   if (operation_types[type].has_value && o->members.value.at == NULL)
     return fail(p, JSON_PATCH_INVALID, "\"value\" is missing.");
   if (type == OPERATION_INCREMENT && check_increment(p) == JSON_PATCH_FAILED) return JSON_PATCH_FAILED;
+  if (p->rejects_mistakes && type != OPERATION_INCREMENT &&
+      (is_a(o->members.min, JSON_NUMBER) || is_a(o->members.max, JSON_NUMBER)))
+    return fail(p, JSON_PATCH_INVALID,
+                "Only \"op\":\"increment\" adds to a number within \"min\" and \"max\". Use that, or leave "
+                "the limits out.");
   o->value = o->members.value;
   o->levels_max = JSON_DEPTH_MAX - 2; /* the value is in an object in an array */
 
@@ -230,8 +254,15 @@ static enum json_patch_progress read_members(struct json_patch *p, size_t *budge
   const enum walked walked = walker_next(&o->walker, budget);
   if (walked == WALKED_MORE) return JSON_PATCH_MORE;
   if (walked == WALKED_ALL) return begin_operation(p);
-  for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) /* others are ignored (RFC 6902, section 4) */
-    if (name_is(o->walker.item.name, slice_of(known[i].name))) *known[i].value = o->walker.item.value;
+  const struct item *item = &o->walker.item;
+  for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
+    if (!name_is(item->name, slice_of(known[i].name))) continue;
+    *known[i].value = item->value;
+    return JSON_PATCH_MORE;
+  }
+  /* Others are ignored (RFC 6902, section 4), but an increment must not lose its limit to a misspelling. */
+  const enum increment_field meant = mistake_find_field(item->name, item->value, budget);
+  if (meant != INCREMENT_FIELDS) o->members.misnamed[meant] = item->name;
   return JSON_PATCH_MORE;
 }
 
@@ -357,6 +388,15 @@ static enum json_patch_progress increment(struct json_patch *p, bool exists, siz
   return put(p, budget);
 }
 
+/* True if the "value" of a remove may be meant to choose what is removed. Programs that compare documents put
+ * the old value there, and typed clients null. */
+static bool may_choose(const struct operations *o) {
+  const struct locator *l = &o->locator;
+  if (o->value.at == NULL || json_type(o->value) == JSON_NULL) return false;
+  if (value_type(l->value) == JSON_OBJECT && json_type(o->value) != JSON_OBJECT) return true;
+  return value_type(l->value) == JSON_ARRAY || !l->path.values[l->path.depth - 1]->parts->is_object;
+}
+
 static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) {
   struct operations *o = &p->operations;
   const enum found found = locator_go_on(&o->locator, &p->tree, budget);
@@ -369,6 +409,7 @@ static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) 
   if (o->type == OPERATION_REMOVE) {
     if (o->locator.path.depth == 0)
       return fail(p, JSON_PATCH_NO_TARGET, "The document as a whole cannot be removed by a patch.");
+    if (p->rejects_mistakes && may_choose(o)) return go_to(p, PHASE_TAKE_TESTED);
     remove_found(&o->locator);
     return next_operation(p);
   }
@@ -398,16 +439,52 @@ static enum json_patch_progress take_tested(struct json_patch *p, size_t *budget
   return go_to(p, PHASE_TEST);
 }
 
+/* The "value" of a remove is neither the value at its path, nor an element of that. */
+static enum json_patch_progress remove_other(struct json_patch *p) {
+  struct operations *o = &p->operations;
+  /* Some clients always send a value, and leave it empty. */
+  if (slice_is(o->value, "\"\"") || slice_is(o->value, "[]") || slice_is(o->value, "{}")) {
+    remove_found(&o->locator);
+    return next_operation(p);
+  }
+  mistake_explain_remove(slice_of_bytes(&o->path), o->value, NULL, &p->advice);
+  return fail_with_advice(p);
+}
+
+static enum json_patch_progress seek(struct json_patch *p, size_t *budget) {
+  struct operations *o = &p->operations;
+  if (!o->is_comparing) {
+    const enum walked walked = walker_next(&o->walker, budget);
+    if (walked != WALKED_ITEM) return walked == WALKED_ALL ? remove_other(p) : JSON_PATCH_MORE;
+    /* The second text is opened in the arena, so it must not be the one that is compared again and again. */
+    comparer_begin(&o->comparer, o->value, o->walker.item.value);
+    budget_spend(budget, o->value.n / 4);
+  }
+  const enum compared compared = comparer_go_on(&o->comparer, &p->tree, budget);
+  o->is_comparing = compared == COMPARED_MORE;
+  if (compared == COMPARED_DIFFERENT) o->elements++;
+  if (compared != COMPARED_EQUAL) return JSON_PATCH_MORE;
+  mistake_explain_remove(slice_of_bytes(&o->path), o->value, &o->elements, &p->advice);
+  return fail_with_advice(p);
+}
+
 static enum json_patch_progress test(struct json_patch *p, size_t *budget) {
-  switch (comparer_go_on(&p->operations.comparer, &p->tree, budget)) {
+  struct operations *o = &p->operations;
+  switch (comparer_go_on(&o->comparer, &p->tree, budget)) {
   case COMPARED_MORE:
     return JSON_PATCH_MORE;
   case COMPARED_EQUAL:
+    if (o->type == OPERATION_REMOVE) remove_found(&o->locator);
     return next_operation(p);
   case COMPARED_DIFFERENT:
     break;
   }
-  return fail(p, JSON_PATCH_TEST_FAILED, "The document has another value there.");
+  if (o->type == OPERATION_TEST)
+    return fail(p, JSON_PATCH_TEST_FAILED, "The document has another value there.");
+  if (value_type(o->locator.value) != JSON_ARRAY) return remove_other(p);
+  o->walker = walker_of(o->locator.value->text);
+  o->elements = 0;
+  return go_to(p, PHASE_SEEK);
 }
 
 static enum json_patch_progress operate(struct json_patch *p, size_t *budget) {
@@ -417,7 +494,7 @@ static enum json_patch_progress operate(struct json_patch *p, size_t *budget) {
       [PHASE_READ] = read_members,   [PHASE_FIND_FROM] = find_from,
       [PHASE_TAKE] = take,           [PHASE_FIND_PATH] = find_path,
       [PHASE_MEASURE] = measure,     [PHASE_TAKE_TESTED] = take_tested,
-      [PHASE_TEST] = test,
+      [PHASE_TEST] = test,           [PHASE_SEEK] = seek,
   };
   enum json_patch_progress progress = JSON_PATCH_MORE;
   while (progress == JSON_PATCH_MORE && *budget > 0) {
@@ -463,7 +540,20 @@ static bool clear_nulls(struct merger *m, size_t *budget) {
   return true;
 }
 
-static void merge_member(struct json_patch *p, struct slice name, struct slice patch, size_t *budget) {
+/* True if a name that the object does not have is a path into one of its objects or arrays. */
+static bool is_path(const struct json_patch *p, const struct parts *object, struct slice name,
+                    size_t *budget) {
+  const struct slice first = mistake_first_step(name);
+  if (first.n == 0) return false;
+  const struct part *part = parts_member(object, first, name_hash_decoded(first, p->seed), budget);
+  if (part == NULL) return false;
+  const char next = name.at[first.n + 1];
+  return value_type(&part->value) == JSON_OBJECT ||
+         (value_type(&part->value) == JSON_ARRAY && next >= '0' && next <= '9');
+}
+
+/* False: the member is a mistake, which p->advice explains. */
+static bool merge_member(struct json_patch *p, struct slice name, struct slice patch, size_t *budget) {
   struct merger *m = &p->merger;
   const size_t depth = m->path.depth;
   const struct value *object = m->path.values[depth - 1];
@@ -474,6 +564,10 @@ static void merge_member(struct json_patch *p, struct slice name, struct slice p
   const struct slice decoded = slice_of_bytes(&m->name);
   const uint32_t hash = name_hash_decoded(decoded, p->seed);
   struct part *part = parts_member(parts, decoded, hash, budget);
+  if (part == NULL && p->rejects_mistakes && is_path(p, parts, decoded, budget)) {
+    mistake_explain_path(m->members, depth, &p->advice);
+    return false;
+  }
 
   if (json_type(patch) == JSON_NULL) {
     if (part != NULL) parts_remove(parts, part);
@@ -489,6 +583,7 @@ static void merge_member(struct json_patch *p, struct slice name, struct slice p
     expect_nulls(m, &part->value);
   }
   path_resized(&m->path, depth, bytes_before);
+  return true;
 }
 
 static enum json_patch_progress merge(struct json_patch *p, size_t *budget) {
@@ -505,7 +600,7 @@ static enum json_patch_progress merge(struct json_patch *p, size_t *budget) {
     case WALKED_MORE:
       return JSON_PATCH_MORE;
     case WALKED_ITEM:
-      merge_member(p, members->item.name, members->item.value, budget);
+      if (!merge_member(p, members->item.name, members->item.value, budget)) return fail_with_advice(p);
       break;
     case WALKED_ALL:
       /* Nulls further on in the patch may make room, so members are counted at the end of an object. */
@@ -550,12 +645,16 @@ struct json_patch *json_patch_new(enum json_patch_kind kind, struct slice docume
 void json_patch_free(struct json_patch *p) {
   if (p == NULL) return;
   struct operations *o = &p->operations;
-  struct bytes *const buffers[] = {&o->path,          &o->from,          &o->name,       &o->sum,
-                                   &o->locator.token, &o->comparer.name, &p->merger.name};
+  struct bytes *const buffers[] = {&o->path,          &o->from,          &o->name,        &o->sum,
+                                   &o->locator.token, &o->comparer.name, &p->merger.name, &p->advice};
   for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++) bytes_close(buffers[i]);
   arena_close(&o->fresh);
   arena_close(&p->tree.arena);
   free(p);
+}
+
+void json_patch_reject_mistakes(struct json_patch *p) {
+  p->rejects_mistakes = true;
 }
 
 enum json_patch_progress json_patch_go_on(struct json_patch *p, size_t *budget) {

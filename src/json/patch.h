@@ -42,7 +42,7 @@ enum json_patch_fault_kind {
 struct json_patch_fault {
   enum json_patch_fault_kind kind;
   size_t operation;   /* index of the operation, of a JSON_PATCH; else 0 */
-  const char *detail; /* static: a sentence */
+  const char *detail; /* a sentence; borrowed until the patch is freed */
   struct slice
       path; /* a string in quotes, in the patch: the fault is about the value there; .n is 0: see `detail` */
   /* Of OUT_OF_RANGE: the number there (.n is 0: none yet), and the limit. Borrowed until the patch is freed.
@@ -63,6 +63,10 @@ struct json_patch;
 struct json_patch *json_patch_new(enum json_patch_kind, struct slice document, struct slice patch,
                                   size_t result_bytes_max, const uint8_t seed[JSON_SEED_BYTES]);
 void json_patch_free(struct json_patch *); /* NULL is fine */
+/* Makes a new patch fail as INVALID where the RFCs would do something that the sender hardly means: a
+ * "remove" with a value other than the one it removes, a limit on another operation than "increment", and a
+ * path such as "address.city" as the name of a new field. The fault shows the patch that works. */
+void json_patch_reject_mistakes(struct json_patch *);
 
 /* Does about *budget units of work and takes them off the budget, as json_checker_go_on() does. Called again
  * while it returns MORE; any budget but 0 makes progress. The last step may take JSON_STEP_UNITS_MAX more

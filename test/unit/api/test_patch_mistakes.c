@@ -1,0 +1,144 @@
+/* Goal: a patch that would do something else than it says is rejected, and the advice works. Patches that
+ * mean what they do still pass, as do all under the types of the RFCs. Method: tables of patches of one
+ * document, each sent alone and in a transaction, at once and in the smallest slices. The tables have ' for
+ * ". */
+#include <stdio.h>
+
+#include "patch_case.h"
+#include "unit.h"
+
+#define BEFORE "{'id':'a','n':0,'tags':['old','new',{'k':[1]},''],'home':{'city':'A','geo':{}},'home.zip':1}"
+#define INCREMENT(fields) "[{'op':'increment','path':'/n','value':-1," fields "}]"
+#define REMOVE(path, value) "[{'op':'remove','path':'" path "','value':" value "}]"
+
+enum { TEXT_BYTES = 1024, WAYS = 4 };
+
+static const char *with_quotes(const char *text, char out[TEXT_BYTES]) {
+  snprintf(out, TEXT_BYTES, "%s", text);
+  for (char *at = out; (at = strchr(at, '\'')) != NULL;) *at = '"';
+  return out;
+}
+
+/* Opens the client, and patches the document in one of the WAYS. */
+static void send_patch(struct client *c, int way, const char *type, const char *patch) {
+  char text[TEXT_BYTES], transaction[TEXT_BYTES];
+  open_with(c, with_quotes(BEFORE, text));
+  c->budget = (size_t)way % 2;
+  snprintf(transaction, sizeof transaction, "{'operations':[{'method':'patch','path':'items/a','body':%s}]}",
+           patch);
+  if (way < 2)
+    ask(c, "PATCH", A, type, with_quotes(patch, text));
+  else
+    ask(c, "POST", "/v1/transactions", type, with_quotes(transaction, text));
+}
+
+static void assert_rejected(int way, const char *type, const char *patch, const char *advice) {
+  struct client c;
+  char text[TEXT_BYTES];
+  send_patch(&c, way, type, patch);
+  json_t *problem = body_json(&c);
+  if (c.status != 400 ||
+      strstr(json_string_value(json_object_get(problem, "detail")), with_quotes(advice, text)) == NULL)
+    fail_msg("%s: %d, %s", patch, c.status, c.body);
+  json_decref(problem);
+  assert_problem(&c, 400, "invalid_patch");
+  assert_false(c.was_proposed);
+  client_close(&c);
+}
+
+/* `part` is in the document afterwards. */
+static void assert_accepted(int way, const char *type, const char *patch, const char *part) {
+  struct client c;
+  char text[TEXT_BYTES];
+  send_patch(&c, way, type, patch);
+  if (c.status != 200 || strstr(c.body, with_quotes(part, text)) == NULL)
+    fail_msg("%s: %d, %s", patch, c.status, c.body);
+  client_close(&c);
+}
+
+/* No RFC has increment, so the type makes no difference. */
+static void misnamed_fields_of_an_increment_are_rejected(void **state) {
+  (void)state;
+  static const char *const rows[][2] = {
+      {INCREMENT("'minimum':0"), "'minimum'; did you mean min?"},
+      {INCREMENT("'MIN':0"), "did you mean min?"},
+      {INCREMENT("'mni':0"), "did you mean min?"},
+      {INCREMENT("'minValue':'0'"), "did you mean min?"},
+      {INCREMENT("'lower_limit':0,'max':5"), "did you mean min?"},
+      {INCREMENT("'atLeast':0"), "did you mean min?"},
+      {INCREMENT("'Maximum':9"), "did you mean max?"},
+      {INCREMENT("'$max':9"), "did you mean max?"},
+      {INCREMENT("'default':0"), "did you mean from?"},
+      {"[{'form':0,'op':'increment','path':'/other','value':1}]", "did you mean from?"},
+  };
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    for (int way = 0; way < WAYS; way++) assert_rejected(way, JSON, rows[i][0], rows[i][1]);
+    assert_rejected(0, PATCH, rows[i][0], rows[i][1]);
+  }
+}
+
+static void mistakes_in_plain_json_get_advice(void **state) {
+  (void)state;
+  static const struct {
+    const char *patch, *advice;
+    const char *advised; /* is in the document after the advice, if that is a patch */
+  } rows[] = {
+      {REMOVE("/tags", "'new'"),
+       "[{'op':'test','path':'/tags/1','value':'new'},{'op':'remove','path':'/tags/1'}]", "['old',{"},
+      {REMOVE("/tags", "{'k':[1.0]}"),
+       "[{'op':'test','path':'/tags/2','value':{'k':[1.0]}},{'op':'remove','path':'/tags/2'}]", "'new','']"},
+      {REMOVE("/tags", "''"), "'/tags/3'", NULL},
+      {REMOVE("/tags", "'gone'"), "The value is not there.", NULL},
+      {REMOVE("/tags", "['new']"), "The value is not there.", NULL},
+      {REMOVE("/tags/0", "'new'"), "The value is not there.", NULL},
+      {REMOVE("/home", "'city'"), "end the path with its index or name", NULL},
+      {"[{'op':'add','path':'/n','value':-1,'min':0}]", "Only 'op':'increment'", NULL},
+      {"{'home.city':'B'}", "{'home':{'city':'B'}}", "'home':{'city':'B','geo'"},
+      {"{'home[city]':'B'}", "{'home':{'city':'B'}}", NULL},
+      {"{'n':1,'home.city':null}", "{'home':{'city':null}}", "'home':{'geo'"},
+      {"{'home':{'geo.lat':5}}", "{'home':{'geo':{'lat':5}}}", "'geo':{'lat':5}"},
+      {"{'tags.0':'x'}", "[{'op':'replace','path':'/tags/0','value':'x'}]", "['x','new'"},
+      {"{'tags[2].k':null}", "[{'op':'remove','path':'/tags/2/k'}]", "'new',{},"},
+      {"{'$addToSet':{'tags':'x'}}", "/list/-", NULL},
+  };
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    for (int way = 0; way < WAYS; way++) assert_rejected(way, JSON, rows[i].patch, rows[i].advice);
+    if (rows[i].advised != NULL) assert_accepted(0, JSON, rows[i].advice, rows[i].advised);
+    assert_accepted(0, rows[i].patch[0] == '[' ? PATCH : MERGE, rows[i].patch, "'id':'a'");
+  }
+  assert_accepted(0, PATCH, REMOVE("/tags", "'new'"), "'n':0,'home'");
+  assert_accepted(0, MERGE, "{'home.city':'B'}", "'home.city':'B'");
+}
+
+static void patches_that_mean_what_they_do_pass(void **state) {
+  (void)state;
+  static const char *const rows[][2] = {
+      {INCREMENT("'minutes':5,'admin':1,'fromUser':'ada','maximum':null,'':1"), "'n':-1"},
+      {INCREMENT("'min':-5,'minimum':-5"), "'n':-1"},
+      {"[{'op':'replace','path':'/n','value':2,'minimum':0,'max':null},{'op':'increment','path':'/"
+       "n','value':1}]",
+       "'n':3"},
+      {REMOVE("/tags", "['old','new',{'k':[1]},'']"), "'n':0,'home'"},
+      {REMOVE("/tags", "null"), "'n':0,'home'"},
+      {REMOVE("/tags", "{}"), "'n':0,'home'"},
+      {REMOVE("/tags/1", "'new'"), "['old',{"},
+      {REMOVE("/tags/1", "''"), "['old',{"},
+      {REMOVE("/home", "{'city':'before'}"), "],'home.zip'"},
+      {REMOVE("/n", "7"), "'id':'a','tags'"},
+      {"{'home.zip':2}", "'home.zip':2"},
+      {"{'example.com':1,'n.b':2,'tags.txt':3,'home.':4,'.home':5}",
+       "'n.b':2,'tags.txt':3,'home.':4,'.home':5"},
+      {"{'fresh':{'a':{},'a.b':1,'c':null}}", "'fresh':{'a':{},'a.b':1}"},
+  };
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+    for (int way = 0; way < WAYS; way++) assert_accepted(way, JSON, rows[i][0], rows[i][1]);
+}
+
+UNIT(patch_mistakes) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(misnamed_fields_of_an_increment_are_rejected),
+      cmocka_unit_test(mistakes_in_plain_json_get_advice),
+      cmocka_unit_test(patches_that_mean_what_they_do_pass),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
