@@ -134,7 +134,8 @@ enum api_action document_put(struct exchange *x) {
 }
 
 enum api_action document_post(struct exchange *x) {
-  if (content_is(x->request, API_STREAMED_TYPE)) return collection_import(x);
+  if (content_is(x->request, API_STREAMED_TYPE) || content_is(x->request, "text/csv"))
+    return collection_import(x);
   return store_document(x, WRITE_POST, (struct slice){0});
 }
 
