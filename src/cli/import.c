@@ -171,8 +171,8 @@ static bool open_file(struct import *import) {
     is_open = import_open(&import->source, import->options.file, &import->reading.csv, &why);
     if (is_open) break;
     bytes_append(&why, "", 1);
-    is_answered = import->asks && import->source.is_file &&
-                  import_ask_reading(&import->source, &import->reading, (const char *)why.data);
+    is_answered =
+        import->asks && import->source.is_file && import_ask_reading(&import->source.csv, &import->reading);
     if (!is_answered) refuse_file(import, (const char *)why.data);
     import_close(&import->source);
   }
@@ -185,12 +185,13 @@ static bool check_form(const struct import *import) {
   const struct csv_options *csv = &import->options.csv;
   const bool has_other = csv->text != NULL || csv->numbers != NULL || csv->encoding != NULL ||
                          csv->header > 0 || csv->last > 0 || csv->decimal != CSV_DECIMAL_AUTO ||
-                         csv->separator != CSV_SEPARATOR_AUTO;
+                         csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL || csv->exported ||
+                         csv->quotes != CSV_QUOTES_AUTO;
   return import->source.form == IMPORT_TABLE || !has_other ||
          refuse_file(
              import,
-             "this is JSON. --text, --numbers, --decimal, --separator, --header, --last and --encoding "
-             "are for tables");
+             "this is JSON. --text, --numbers, --missing, --decimal, --separator, --quotes, --header, "
+             "--last, --exported and --encoding are for tables");
 }
 
 /* Looks at the first document: it may be the first line of a backup, or have no id. */
@@ -417,6 +418,19 @@ static void append_command(const struct import_options *options, struct bytes *o
   bytes_close(&line);
 }
 
+/* Adds the column to a list that ends with a NUL: by its name, or by its place if a list cannot have that. */
+static void append_column(const struct csv_column *column, size_t place, struct bytes *list) {
+  bool is_plain = column->name.n > 0;
+  for (size_t i = 0; i < column->name.n; i++)
+    is_plain = is_plain && column->name.data[i] != ',' && column->name.data[i] >= ' ';
+  if (list->n > 0) list->data[list->n - 1] = ',';
+  if (is_plain)
+    bytes_append_slice(list, slice_of_bytes(&column->name));
+  else
+    bytes_printf(list, "#%zu", place);
+  bytes_append(list, "", 1);
+}
+
 /* Appends the command for the refused documents. It reads a few rows as all of the table was read. */
 static void append_command_for_refused(const struct import *import, struct bytes *out) {
   const struct csv_columns *columns = &import->source.csv.columns;
@@ -426,21 +440,27 @@ static void append_command_for_refused(const struct import *import, struct bytes
   options.collection = import->target.collection;
   options.new_ids = import->ids.makes_new;
   options.first_id = NULL;
-  options.csv = (struct csv_options){.id = import->reading.csv.id, .numbers = import->reading.csv.numbers};
-  for (size_t i = 0; i < columns->n; i++) {
+  const struct csv_options *reading = &import->reading.csv;
+  struct bytes numbers = {0}, id = {0};
+  options.csv = (struct csv_options){.missing = reading->missing, .exported = reading->exported};
+  if (reading->quotes != CSV_QUOTES_AUTO) options.csv.quotes = CSV_QUOTES_DOUBLE;
+  for (size_t i = 0, place = 1; i < columns->n; i++) {
     const struct csv_column *column = &columns->all[i];
-    const bool has_numbers = column->numbers[CSV_DECIMAL_COMMA] + column->numbers[CSV_DECIMAL_POINT] > 0;
+    if (column->is_left_out) continue;
+    place++; /* the reasons are the first column there */
     if (column->kind == CSV_NUMBERS) options.csv.decimal = columns->decimal;
-    if (column->kind != CSV_TEXT || slice_is(slice_of_bytes(&column->member), "\"id\"") ||
-        !(column->stays_text || has_numbers))
-      continue;
-    if (text.n > 0) bytes_append_string(&text, ",");
-    bytes_append_slice(&text, slice_of_bytes(&column->name));
+    if (column->is_id && reading->id != NULL) append_column(column, place, &id);
+    if (column->has_numbers) append_column(column, place, &numbers);
+    if (column->stays_text || column->could_be_values) append_column(column, place, &text);
   }
-  if (text.n > 0) bytes_append(&text, "", 1);
+  options.csv.id = (const char *)id.data;
+  options.csv.numbers = (const char *)numbers.data;
   options.csv.text = (const char *)text.data;
+  if (import->source.form != IMPORT_TABLE) options.csv.id = reading->id;
   append_command(&options, out);
   bytes_close(&text);
+  bytes_close(&numbers);
+  bytes_close(&id);
 }
 
 /* Says what was not taken, why, and where it is. */
@@ -537,7 +557,7 @@ static int store(struct import *import) {
 }
 
 int import_command(int argc, char **argv) {
-  struct import import = {0};
+  struct import import = {.reading.answers = QUEUE_OF(char *)};
   bool has_id;
   int status = options_read(&COMMAND, argc, argv, &import.options);
   if (status != OPTIONS_GO_ON) return status;
@@ -568,7 +588,8 @@ done:
   bytes_close(&import.collection);
   bytes_close(&import.reasons);
   free(import.id);
-  for (size_t i = 0; i < import.reading.answers_n; i++) free(import.reading.answers[i]);
+  for (size_t i = 0; i < import.reading.answers.n; i++) free(*(char **)queue_at(&import.reading.answers, i));
+  queue_close(&import.reading.answers);
   import_end_by_signal();
   return status;
 }

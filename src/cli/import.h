@@ -33,11 +33,10 @@ struct import_source {
   enum import_form form;
   uint8_t seed[JSON_SEED_BYTES];
 
-  struct csv csv;              /* TABLE; of JSON in UTF-16 the encoding */
-  struct csv_reader first_row; /* likewise */
-  bool has_mark;               /* a byte order mark */
+  struct csv csv; /* TABLE */
+  bool has_mark;  /* a byte order mark */
 
-  struct bytes text;           /* VALUES: all of the file; LINES: what was read last; owned */
+  struct bytes text;           /* all of the file; of LINES what was read last; owned */
   size_t at;                   /* of the next value or line */
   size_t counted;              /* VALUES: bytes whose line ends were counted */
   uint64_t line;               /* of the next line, or of the last value; from 1 on */
@@ -202,18 +201,15 @@ void import_refused_close(struct import_refused *, bool keeps);
 /* Appends the text without characters that could move the cursor, cut to so many columns of a terminal.
  * Returns how many it takes. */
 size_t import_show(struct slice text, size_t columns, struct bytes *out);
-enum { IMPORT_ANSWERS_MAX = 16 };
 
 /* How a table is read. */
 struct import_reading {
   struct csv_options csv;
-  char *answers[IMPORT_ANSWERS_MAX]; /* owned; texts of `csv` that the user has chosen */
-  size_t answers_n;
+  struct queue answers; /* of owned char *; texts of `csv` that the user has chosen */
 };
 
-/* Asks which reading of a table is right. `why` is the message of import_open(). False: there are no choices,
- * or the user takes none. */
-bool import_ask_reading(struct import_source *, struct import_reading *, const char *why);
+/* Shows all questions about a table, and takes the answers. False: the user has given none. */
+bool import_ask_reading(const struct csv *, struct import_reading *);
 /* Asks for the member that has the ids. Returns its name, which is the caller's to free; NULL: new ids are to
  * be made. *is_answered is false at the end of the input. */
 char *import_ask_id(struct import_source *, bool *is_answered);

@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "cli/table_options.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -84,61 +83,60 @@ bool import_ask(const char *question) {
 
 /* ---- Readings of a table ---- */
 
-/* Sets the option of the choice, whose value ends with a NUL and has to live as long as `to`. */
-static void apply(struct import_reading *to, const struct csv_choice *choice) {
-  static const struct option table[] = {TABLE_OPTIONS(struct import_reading)};
-  struct bytes why = {0}; /* stays empty */
-  for (size_t i = 0; i < sizeof table / sizeof *table; i++)
-    if (strcmp(table[i].name, choice->option) == 0)
-      options_set(&table[i], (const char *)choice->value.data, NULL, to, &why);
-  bytes_close(&why);
+/* Sets the answer's option. False: the value is wrong. */
+static bool apply(struct import_reading *reading, const struct csv_answer *answer, struct slice value) {
+  const struct csv_options *options = &reading->csv;
+  const char *list = strcmp(answer->option, "text") == 0      ? options->text
+                     : strcmp(answer->option, "numbers") == 0 ? options->numbers
+                                                              : options->missing;
+  struct bytes text = {0}, allowed = {0};
+  if (answer->kind == CSV_ADDS && list != NULL) bytes_printf(&text, "%s,", list);
+  bytes_append_slice(&text, value);
+  bytes_append(&text, "", 1);
+  *(char **)queue_push(&reading->answers) = (char *)text.data;
+  const bool is_set = csv_set_option(&reading->csv, answer->option, (const char *)text.data, &allowed);
+  if (!is_set) fprintf(stderr, "It has to be %.*s.\n", (int)allowed.n, (const char *)allowed.data);
+  bytes_close(&allowed);
+  return is_set;
 }
 
-/* Appends the choice's document. */
-static void append_document(const char *file, struct import_reading then, const struct csv_choice *choice,
-                            struct bytes *out) {
-  struct import_source source;
-  struct import_document document = {0};
-  struct bytes why = {0};
-  apply(&then, choice);
-  bool is_there = import_open(&source, file, &then.csv, &why);
-  do is_there = is_there && import_next(&source, &document, &why);
-  while (is_there && document.line < choice->line);
-  if (is_there) import_show(document.object, TERMINAL_COLUMNS, out);
-  bytes_close(&why);
-  import_close(&source);
-}
-
-bool import_ask_reading(struct import_source *source, struct import_reading *reading, const char *why) {
-  struct csv *csv = &source->csv;
-  struct bytes text = {0}, answer = {0};
+/* False: the user takes no answer. */
+static bool ask_question(const struct csv_question *question, struct import_reading *reading) {
+  struct bytes text = {0}, typed = {0};
   uint64_t chosen = 0;
-  if (csv->choices_n == 0 || reading->answers_n == IMPORT_ANSWERS_MAX) return false;
-  bytes_printf(&text, "%.*s\n", (int)strcspn(why, "\n"), why); /* further lines have the choices */
-  for (size_t i = 0; i < csv->choices_n; i++) {
-    struct csv_choice *choice = &csv->choices[i];
-    bytes_printf(&text, "  %zu  --%s=", i + 1, choice->option);
+  bytes_append_slice(&text, slice_of_bytes(&question->sentence));
+  for (size_t i = 0; i < question->answers_n; i++) {
+    const struct csv_answer *answer = &question->answers[i];
+    bytes_printf(&text, "\n%3zu  --%s=", i + 1, answer->option);
     const size_t width =
-        strlen(choice->option) + import_show(slice_of_bytes(&choice->value), SIZE_MAX, &text);
+        strlen(answer->option) + import_show(slice_of_bytes(&answer->value), CELL_COLUMNS_MAX, &text);
     bytes_printf(&text, "%*s", width < ANSWER_COLUMNS ? (int)(ANSWER_COLUMNS - width) : 2, "");
-    bytes_append(&choice->value, "", 1);
-    bytes_append_slice(&text, slice_of_bytes(&choice->example));
-    if (choice->example.n == 0) append_document(source->name, *reading, choice, &text);
-    bytes_append_string(&text, "\n");
+    bytes_append_slice(&text, slice_of_bytes(&answer->effect));
   }
-  fwrite(text.data, 1, text.n, stderr);
-  const bool is_chosen = read_answer("Which one, or none? ", &answer) &&
-                         slice_to_u64(slice_of_bytes(&answer), &chosen) && chosen > 0 &&
-                         chosen <= csv->choices_n;
-  if (is_chosen) {
-    struct csv_choice *choice = &csv->choices[chosen - 1];
-    apply(reading, choice);
-    reading->answers[reading->answers_n++] = (char *)choice->value.data;
-    choice->value = (struct bytes){0};
+  bytes_append(&text, "\nWhich one, or none? ", sizeof "\nWhich one, or none? ");
+  bool is_answered = read_answer((const char *)text.data, &typed) &&
+                     slice_to_u64(slice_of_bytes(&typed), &chosen) && chosen > 0 &&
+                     chosen <= question->answers_n;
+  if (is_answered) {
+    const struct csv_answer *answer = &question->answers[chosen - 1];
+    if (answer->kind == CSV_ASKS) is_answered = read_answer("With which value? ", &typed) && typed.n > 0;
+    is_answered = is_answered &&
+                  apply(reading, answer, slice_of_bytes(answer->kind == CSV_ASKS ? &typed : &answer->value));
   }
   bytes_close(&text);
-  bytes_close(&answer);
-  return is_chosen;
+  bytes_close(&typed);
+  return is_answered;
+}
+
+bool import_ask_reading(const struct csv *csv, struct import_reading *reading) {
+  bool is_answered = false;
+  for (size_t i = 0; i < csv->questions_n; i++)
+    if (csv->questions[i].answers_n == 0) return false; /* the file has to be corrected first */
+  for (size_t i = 0; i < csv->questions_n; i++) {
+    if (csv->questions_n > 1) fprintf(stderr, "Question %zu of %zu: ", i + 1, csv->questions_n);
+    is_answered = ask_question(&csv->questions[i], reading) || is_answered;
+  }
+  return is_answered;
 }
 
 /* ---- The ids ---- */

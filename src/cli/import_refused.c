@@ -88,30 +88,6 @@ static void write_file(struct import_refused *refused, struct import_file *file)
 
 /* ---- Documents ---- */
 
-static void append_cell(struct bytes *out, struct slice text) {
-  bytes_append_string(out, "\"");
-  for (size_t i = 0; i < text.n; i++) {
-    if (text.at[i] == '"') bytes_append_string(out, "\"");
-    bytes_append(out, &text.at[i], 1);
-  }
-  bytes_append_string(out, "\"");
-}
-
-/* The names of the columns, as the table's first line. */
-static void append_names(const struct import_source *source, struct bytes *out) {
-  const struct csv *csv = &source->csv;
-  /* Spreadsheets take UTF-8 for something else if it has no mark. */
-  if (source->has_mark || !slice_is(slice_of_bytes(&csv->encoding), "utf-8"))
-    bytes_append_string(out, "\xEF\xBB\xBF");
-  append_cell(out, slice_of(CSV_REFUSED));
-  for (size_t i = 0; i < csv->columns.n; i++) {
-    if (csv->columns.all[i].is_left_out) continue;
-    bytes_append(out, &csv->reader.separator, 1);
-    append_cell(out, slice_of_bytes(&csv->columns.all[i].name));
-  }
-  bytes_append_string(out, "\n");
-}
-
 void import_refuse(struct import_refused *refused, const struct import_source *source, const char *collection,
                    uint64_t line, struct slice document, struct slice why) {
   struct bytes *text = &refused->documents.text;
@@ -119,11 +95,14 @@ void import_refuse(struct import_refused *refused, const struct import_source *s
   const bool is_table = source->form == IMPORT_TABLE;
   if (refused->n++ == 0) {
     make_files(refused, source, collection);
-    if (is_table) append_names(source, text);
+    /* Spreadsheets take UTF-8 for something else if it has no mark. */
+    if (is_table && (source->has_mark || !slice_is(slice_of_bytes(&source->csv.encoding), "utf-8")))
+      bytes_append_string(text, "\xEF\xBB\xBF");
+    if (is_table) csv_append_names(&source->csv, text);
   }
   import_show(why, SIZE_MAX, &reason);
   if (is_table)
-    append_cell(text, slice_of_bytes(&reason));
+    csv_quote(slice_of_bytes(&reason), text);
   else
     bytes_printf(&refused->reasons.text, "line %" PRIu64 " (%" PRIu64 " of the import): %.*s\n", refused->n,
                  line, (int)reason.n, (const char *)reason.data);

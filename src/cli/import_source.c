@@ -148,9 +148,23 @@ static bool open_table(struct import_source *source, const struct csv_options *o
   struct csv_options chosen = *options;
   if (chosen.separator == CSV_SEPARATOR_AUTO && has_ending(source->name, with_tabs))
     chosen.separator = CSV_TAB;
-  if (!csv_open(&source->csv, &source->text, &chosen, why)) return false;
-  source->first_row = source->csv.reader;
-  return true;
+  if (csv_read(&source->csv, slice_of_bytes(&source->text), &chosen)) return true;
+  csv_explain(&source->csv, why);
+  return false;
+}
+
+/* Makes UTF-8 of JSON that is UTF-16. */
+static bool decode(struct import_source *source, struct bytes *why) {
+  struct csv csv;
+  const bool is_decoded = csv_decode(&csv, slice_of_bytes(&source->text));
+  if (!is_decoded) {
+    bytes_append_slice(why, slice_of_bytes(&csv.questions[0].sentence));
+  } else if (csv.decoded.n > 0) {
+    source->text.n = 0;
+    bytes_append_slice(&source->text, csv.text);
+  }
+  csv_close(&csv);
+  return is_decoded;
 }
 
 bool import_open(struct import_source *source, const char *name, const struct csv_options *options,
@@ -188,7 +202,7 @@ bool import_open(struct import_source *source, const char *name, const struct cs
   if (json_trim(slice_of_bytes(&source->text)).n == 0 && source->has_ended)
     return refuse(why, "there is nothing in it");
   if (source->form == IMPORT_TABLE) return open_table(source, options, why);
-  if (is_utf_16 && !csv_decode(&source->csv, &source->text, NULL, why)) return false;
+  if (is_utf_16 && !decode(source, why)) return false;
   if (is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
   if (source->form == IMPORT_LINES) return true;
   blank_notes(&source->text);
@@ -205,7 +219,7 @@ void import_close(struct import_source *source) {
 }
 
 void import_rewind(struct import_source *source) {
-  source->csv.reader = source->first_row;
+  csv_rewind(&source->csv);
   source->elements = (struct json_cursor){0};
   if (source->has_dropped && source->is_file && lseek(source->fd, 0, SEEK_SET) == 0) {
     source->text.n = 0;
@@ -221,15 +235,8 @@ void import_rewind(struct import_source *source) {
 static bool next_row(struct import_source *source, struct import_document *document) {
   struct csv *csv = &source->csv;
   source->document.n = source->row.n = 0;
-  if (!csv_next(csv, &source->document)) return false;
-  for (size_t i = 0; i < csv->row.cells_n; i++) {
-    const struct csv_cell *cell = &csv->row.cells[i];
-    if (i < csv->columns.n && csv->columns.all[i].is_left_out) continue;
-    bytes_append(&source->row, &csv->reader.separator, 1);
-    if (cell->is_quoted) bytes_append_string(&source->row, "\"");
-    bytes_append_slice(&source->row, cell->text);
-    if (cell->is_quoted) bytes_append_string(&source->row, "\"");
-  }
+  if (csv_next(csv, &source->document, &(size_t){SIZE_MAX}) != CSV_DOCUMENT) return false;
+  csv_append_row(csv, &source->row);
   document->line = csv->row.line;
   document->source = slice_of_bytes(&source->row);
   document->object = (struct slice){(const char *)source->document.data, source->document.n - 1};

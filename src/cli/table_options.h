@@ -16,7 +16,7 @@
       .min = 1,                                                                                              \
       .max = 64 * 1024,                                                                                      \
       .help = "Columns that stay text though they have numbers. Numbers like 01067 make a column text by "   \
-              "themselves.",                                                                                 \
+              "themselves. #3 is the third column.",                                                         \
   },                                                                                                         \
       {                                                                                                      \
           .name = "numbers",                                                                                 \
@@ -29,6 +29,18 @@
           .help =                                                                                            \
               "Columns of numbers that have a sign beside them, as in $9.50 or 12%, or now and then a word " \
               "instead, such as n/a. The signs and the words are left out.",                                 \
+      },                                                                                                     \
+      {                                                                                                      \
+          .name = "missing",                                                                                 \
+          .kind = OPTION_TEXT,                                                                               \
+          .offset = offsetof(type, csv.missing),                                                             \
+          .value = "WORD,...",                                                                               \
+          .initial_help = "none",                                                                            \
+          .min = 1,                                                                                          \
+          .max = 256,                                                                                        \
+          .help = "Words that mean \"no value\" in columns of numbers or booleans, such as N/A. These "      \
+                  "cells are "                                                                               \
+                  "left out.",                                                                               \
       },                                                                                                     \
       {                                                                                                      \
           .name = "last",                                                                                    \
@@ -44,7 +56,7 @@
           .name = "decimal",                                                                                 \
           .kind = OPTION_CHOICE,                                                                             \
           .offset = offsetof(type, csv.decimal),                                                             \
-          .choices = "auto|comma|point",                                                                     \
+          .choices = CSV_DECIMALS,                                                                           \
           .initial = "auto",                                                                                 \
           .help =                                                                                            \
               "What stands before the decimals of numbers: 1.234,50 has a comma there, 1,234.50 a point.",   \
@@ -53,9 +65,27 @@
           .name = "separator",                                                                               \
           .kind = OPTION_CHOICE,                                                                             \
           .offset = offsetof(type, csv.separator),                                                           \
-          .choices = "auto|comma|semicolon|tab|bar",                                                         \
+          .choices = CSV_SEPARATORS,                                                                         \
           .initial = "auto",                                                                                 \
           .help = "What stands between two columns.",                                                        \
+      },                                                                                                     \
+      {                                                                                                      \
+          .name = "quotes",                                                                                  \
+          .kind = OPTION_CHOICE,                                                                             \
+          .offset = offsetof(type, csv.quotes),                                                              \
+          .choices = CSV_QUOTES,                                                                             \
+          .initial = "auto",                                                                                 \
+          .help = "With double, a text may stand in quotes. With none, quotes are part of the text, and "    \
+                  "each line "                                                                               \
+                  "is a row. auto is double, but asks where quotes may hide rows.",                          \
+      },                                                                                                     \
+      {                                                                                                      \
+          .name = "exported",                                                                                \
+          .kind = OPTION_FLAG,                                                                               \
+          .offset = offsetof(type, csv.exported),                                                            \
+          .help = "Coracle has exported the table. Each cell gets the type that it had, and loses the "      \
+                  "apostrophe "                                                                              \
+                  "that guards it in a spreadsheet.",                                                        \
       },                                                                                                     \
       {                                                                                                      \
           .name = "header",                                                                                  \

@@ -1,5 +1,7 @@
 coracle_room(csv
+  cells.c
   columns.c
   csv.c
-  encoding.c)
-target_link_libraries(coracle_csv PUBLIC Coracle::base PRIVATE Coracle::json)
+  encoding.c
+  questions.c)
+target_link_libraries(coracle_csv PUBLIC Coracle::base Coracle::json)

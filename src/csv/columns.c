@@ -2,505 +2,575 @@
 
 #include <inttypes.h>
 #include <math.h>
-#include <stdlib.h>
-#include <strings.h>
 
 #include "base/memory.h"
 #include "json/text.h"
 
-/* ---- Numbers as people write them: 1.234,50 and 1,234.50 are the same, and 1.234 is one of two ---- */
-
 enum {
-  GROUP_DIGITS = 3,
   EXCEL_ROWS = 16, /* that Excel saves at a time */
-  DIGITS_MAX = 15, /* of a number in a double, which is what spreadsheets and JavaScript have */
+  WORDS_MAX = 4,   /* different ones in a column that are offered as "no value" */
+  LISTED_MAX = 12, /* columns that a sentence names */
 };
 
-static size_t digits(struct slice text) {
-  size_t n = 0;
-  while (n < text.n && text.at[n] >= '0' && text.at[n] <= '9') n++;
-  return n;
-}
+/* A cell that a message can show. */
+struct csv_example {
+  uint64_t line; /* 0: there is none */
+  struct slice text;
+};
 
-static void pass(struct slice *text, size_t n) {
-  text->at += n;
-  text->n -= n;
-}
+/* What the cells of a column have been so far. Arrays of three are by enum csv_decimal. */
+struct csv_tally {
+  uint64_t copies; /* columns that have the same name, and got a number */
+  uint64_t missing, codes, booleans, words;
+  uint64_t numbers[3];
+  struct csv_example no_number[3];
+  struct csv_example proof[3];  /* a number that has this decimal sign, and no other reading */
+  struct csv_example doubt;     /* a number if its signs stand between thousands, and else something else */
+  struct csv_example shortened; /* see csv_is_shortened() */
+  struct slice distinct[WORDS_MAX]; /* the first different words */
+  size_t distinct_n;                /* WORDS_MAX + 1: there are more */
+  bool needs_groups;                /* a doubtful cell is no plain number with a decimal point */
+  bool has_other;                   /* a cell is neither a word nor a number, even without its signs */
+  bool is_open, is_chosen;          /* it is still to be asked about; the question at hand is about it */
 
-/* True for a code of digits: a zero in front, or more digits than others could keep of a number. */
-static bool is_code(struct slice text) {
-  return digits(text) == text.n && ((text.n > 1 && *text.at == '0') || text.n > DIGITS_MAX);
-}
-
-static bool begins(struct slice text, const char *s) {
-  return text.n >= strlen(s) && memcmp(text.at, s, strlen(s)) == 0;
-}
-
-static bool ends(struct slice text, const char *s) {
-  return text.n >= strlen(s) && memcmp(text.at + text.n - strlen(s), s, strlen(s)) == 0;
-}
-
-/* The bytes of a minus in front, or 0. In Sweden, Norway and Finland programs write U+2212 for it. */
-static size_t minus(struct slice text) {
-  return begins(text, "-") ? 1 : begins(text, "−") ? strlen("−") : 0;
-}
-
-/* is_told: the user has said that the column has numbers. */
-static bool read_number(struct slice text, enum csv_decimal decimal, bool is_told, struct bytes *out) {
-  const char point = decimal == CSV_DECIMAL_COMMA ? ',' : '.',
-             comma = decimal == CSV_DECIMAL_COMMA ? '.' : ',';
-  const size_t out_n = out == NULL ? 0 : out->n;
-  const bool is_negative = minus(text) > 0;
-  pass(&text, minus(text));
-  size_t n = digits(text);
-  if (n == 0 || (n > 1 && *text.at == '0') || is_code(text)) return false;
-  if (out != NULL && is_negative) bytes_append(out, "-", 1);
-  if (out != NULL) bytes_append(out, text.at, n);
-
-  /* A sign may stand between thousands and hundreds, the same one between all groups. A space is believed
-   * only beside a decimal sign, or where it is told: 555 123 456 may be a telephone's. */
-  const bool may_have_groups = n <= GROUP_DIGITS && *text.at != '0';
-  pass(&text, n);
-  const size_t space_n = csv_space(text);
-  const struct slice sign = {text.at, text.n > 0 && (*text.at == '\'' || *text.at == comma) ? 1 : space_n};
-  const bool has_spaces = may_have_groups && space_n > 0;
-  while (may_have_groups && sign.n > 0 && text.n >= sign.n + GROUP_DIGITS &&
-         memcmp(text.at, sign.at, sign.n) == 0) {
-    pass(&text, sign.n);
-    if (digits(text) != GROUP_DIGITS) {
-      if (out != NULL) out->n = out_n;
-      return false;
-    }
-    if (out != NULL) bytes_append(out, text.at, GROUP_DIGITS);
-    pass(&text, GROUP_DIGITS);
-  }
-
-  bool is_whole = !has_spaces || is_told;
-  if (text.n > 1 && *text.at == point && digits((struct slice){text.at + 1, text.n - 1}) > 0) {
-    pass(&text, 1);
-    const size_t decimals = digits(text);
-    if (out != NULL) bytes_append(out, ".", 1);
-    if (out != NULL) bytes_append(out, text.at, decimals);
-    pass(&text, decimals);
-    is_whole = true;
-  }
-  /* As spreadsheets show what is too long for them: 1.23E+12. 1E5 may be a code. */
-  if (n == 1 && sign.n == 0 && text.n > 3 && *text.at == 'E' && (text.at[1] == '+' || text.at[1] == '-') &&
-      digits((struct slice){text.at + 2, text.n - 2}) == text.n - 2) {
-    if (out != NULL) bytes_append_slice(out, text);
-    pass(&text, text.n);
-  }
-  if (text.n == 0 && is_whole) return true;
-  if (out != NULL) out->n = out_n;
-  return false;
-}
-
-bool csv_number(struct slice text, enum csv_decimal decimal, struct bytes *out) {
-  return read_number(text, decimal, false, out);
-}
-
-/* ---- Numbers with signs beside them, in columns of which the user says that they have numbers ---- */
-
-/* Takes a minus and the sign of a currency or of a percentage from both ends: -$9.50, 9,50 €, 12%, EUR 9.50,
- * SAP's 9,50-, and the (9.50) of accountants. */
-static struct slice strip_signs(struct slice text, bool *is_negative) {
-  static const char *const signs[] = {" ",  "\xC2\xA0", "\xE2\x80\xAF", "%",  "€",   "$", "£",
-                                      "¥",  "₹",        "₽",          "₺",  "₴",   "₩", "kr.",
-                                      "kr", "zł",       "Kč",           "Ft", "Fr.", "US"};
-  *is_negative = false;
-  for (size_t n = 0; n != text.n;) {
-    n = text.n;
-    for (size_t i = 0; i < 2 && text.n > 3; i++) {
-      const char *letters = i == 0 ? text.at : text.at + text.n - 3; /* a currency's code */
-      bool is_code_of_currency = true;
-      for (size_t j = 0; j < 3; j++) is_code_of_currency &= letters[j] >= 'A' && letters[j] <= 'Z';
-      if (!is_code_of_currency) continue;
-      if (i == 0) text.at += 3;
-      text.n -= 3;
-    }
-    for (size_t i = 0; i < sizeof signs / sizeof *signs; i++) {
-      if (begins(text, signs[i])) pass(&text, strlen(signs[i]));
-      if (ends(text, signs[i])) text.n -= strlen(signs[i]);
-    }
-    if (*is_negative) continue;
-    const bool has_brackets = begins(text, "(") && ends(text, ")");
-    *is_negative = has_brackets || minus(text) > 0 || ends(text, "-");
-    if (has_brackets)
-      text = (struct slice){text.at + 1, text.n - 2};
-    else if (minus(text) > 0)
-      pass(&text, minus(text));
-    else if (*is_negative)
-      text.n--;
-  }
-  return text;
-}
-
-bool csv_column_number(const struct csv_column *column, struct slice text, enum csv_decimal decimal,
-                       struct bytes *out) {
-  const size_t out_n = out == NULL ? 0 : out->n;
-  bool is_negative;
-  if (!column->has_numbers) return csv_number(text, decimal, out);
-  text = strip_signs(text, &is_negative);
-  if (is_negative && out != NULL) bytes_append(out, "-", 1);
-  if (minus(text) == 0 && read_number(text, decimal, true, out)) return true;
-  if (out != NULL) out->n = out_n;
-  return false;
-}
-
-bool csv_is_left_out(const struct csv_column *column, struct slice text) {
-  if (text.n == 0 || column->is_left_out) return true;
-  if (!column->has_numbers || *text.at == '#') return column->has_numbers; /* #DIV/0! */
-  for (size_t i = 0; i < text.n; i++)
-    if (text.at[i] >= '0' && text.at[i] <= '9') return false;
-  return true;
-}
-
-/* ---- True and false ---- */
-
-bool csv_boolean(struct slice text, bool *is_true) {
-  /* As spreadsheets write them in other languages. */
-  static const char *const words[] = {"WAHR", "VRAI",   "VERO", "VERDADERO", "VERDADEIRO",
-                                      "WAAR", "FALSCH", "FAUX", "FALSO",     "ONWAAR"};
-  enum { TRUE_N = 6 };
-  *is_true = slice_is_caseless(text, "true");
-  if (*is_true || slice_is_caseless(text, "false")) return true;
-  for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-    if (!slice_is(text, words[i])) continue;
-    *is_true = i < TRUE_N;
-    return true;
-  }
-  return false;
-}
+  /* A total below the table is known by these. */
+  double sums[3], last[3]; /* of all rows but the last, and its own number */
+  bool is_filled_last;
+};
 
 /* ---- Names of columns ---- */
 
-/* Tells whether a name is in a list with commas between. A name that has a comma itself is a list of its
- * own. */
-static bool is_listed(const char *list, struct slice name) {
-  if (list == NULL || name.n == 0) return false;
-  if (slice_is(name, list)) return true;
-  for (const char *at = list; at != NULL; at = strchr(at, ',')) {
-    at += *at == ',';
-    if (slice_equal((struct slice){at, strcspn(at, ",")}, name)) return true;
-  }
-  return false;
+/* Returns the column of that name, or NULL. */
+static struct csv_column *find_name(const struct csv_columns *columns, struct slice name) {
+  for (size_t i = 0; i < columns->n && name.n > 0; i++)
+    if (slice_equal(slice_of_bytes(&columns->all[i].name), name)) return &columns->all[i];
+  return NULL;
 }
 
-/* Refuses a list with a name that no column has. */
-static bool all_are_there(const struct csv_columns *columns, const char *list, const char *option,
-                          struct bytes *why) {
-  if (list == NULL) return true;
+/* Returns the column that an option names, by its name or as #3. NULL: there is none. */
+static struct csv_column *find_column(const struct csv_columns *columns, struct slice name) {
+  struct csv_column *column = find_name(columns, name);
+  uint64_t n;
+  if (column != NULL || name.n < 2 || *name.at != '#') return column;
+  const bool is_there = slice_to_u64((struct slice){name.at + 1, name.n - 1}, &n) && n > 0 && n <= columns->n;
+  return is_there ? &columns->all[n - 1] : NULL;
+}
+
+static void refuse_name(struct csv *csv, const char *option, struct slice name) {
+  const struct csv_columns *columns = &csv->columns;
+  if (csv->check->asks_encoding) return; /* the name may be there in the right encoding */
+  struct bytes *sentence =
+      &csv_ask(csv, 0, "%s%s names %s, and line %" PRIu64 " has the columns ",
+               csv->options.is_request ? "the parameter " : "--", option, csv_show(name).text, columns->line)
+           ->sentence;
   for (size_t i = 0; i < columns->n; i++)
-    if (slice_is(slice_of_bytes(&columns->all[i].name), list)) return true;
-  for (const char *at = list; at != NULL; at = strchr(at, ',')) {
-    at += *at == ',';
-    const struct slice name = {at, strcspn(at, ",")};
-    bool is_there = false;
-    for (size_t i = 0; i < columns->n; i++)
-      is_there = is_there || slice_equal(slice_of_bytes(&columns->all[i].name), name);
-    if (is_there) continue;
-    bytes_printf(why, "--%s names ", option);
-    csv_show(name, why);
-    bytes_printf(why, ", and line %" PRIu64 " has the columns ", columns->line);
-    for (size_t i = 0; i < columns->n; i++) {
-      if (i > 0) bytes_append_string(why, ", ");
-      csv_show(slice_of_bytes(&columns->all[i].name), why);
+    bytes_printf(sentence, "%s%s", i > 0 ? ", " : "", csv_show(slice_of_bytes(&columns->all[i].name)).text);
+}
+
+/* Marks the columns of the option `text` or `numbers`. A name that has a comma is a list of its own. */
+static void mark_listed(struct csv *csv, const char *list, bool is_text) {
+  struct slice name;
+  struct csv_column *whole = list == NULL ? NULL : find_name(&csv->columns, slice_of(list));
+  while (csv_next_item(&list, &name)) {
+    struct csv_column *column = whole != NULL ? whole : find_column(&csv->columns, name);
+    if (column == NULL) {
+      refuse_name(csv, is_text ? "text" : "numbers", name);
+      return;
     }
-    return false;
+    column->stays_text = column->stays_text || is_text;
+    column->has_numbers = !column->stays_text && !column->is_id;
   }
+}
+
+/* Gives the column its name, with a number behind it if another one has it. */
+static void name_column(struct csv *csv, size_t i, struct bytes *name) {
+  struct csv_columns *columns = &csv->columns;
+  if (name->n == 0) bytes_printf(name, "column %zu", i + 1);
+  const size_t name_n = name->n;
+  const struct csv_column *first = find_name(columns, slice_of_bytes(name));
+  while (first != NULL && find_name(columns, slice_of_bytes(name)) != NULL) {
+    name->n = name_n;
+    bytes_printf(name, " %" PRIu64, ++csv->check->tallies[first - columns->all].copies + 1);
+  }
+  bytes_append_slice(&columns->all[i].name, slice_of_bytes(name));
+  name_quote(slice_of_bytes(name), &columns->all[i].member);
+}
+
+/* Tells whether to ask about the line with the names, which is done once, and only if no option names it. */
+static bool doubts_names(struct csv *csv) {
+  const bool is_first = csv->options.header == 0 && !csv->check->asks_header;
+  csv->check->asks_header = true;
+  return is_first;
+}
+
+static void offer_header(struct csv_question *question, const char *effect) {
+  char digits[U64_DIGITS_MAX];
+  csv_offer(question, "header", CSV_SETS, slice_of_u64(question->line, digits), "%s", effect);
+  csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the names stand further down");
+}
+
+bool csv_columns_open(struct csv *csv) {
+  struct csv_columns *columns = &csv->columns;
+  struct csv_check *check = csv->check;
+  const struct csv_row *names = &csv->row;
+  struct bytes *name = &csv->cell;
+  columns->line = check->last_line = check->part_line = names->line;
+  check->part = (names->number - 1) / EXCEL_ROWS;
+  check->part_cells_n = columns->n = columns->named_n = names->cells_n;
+  while (columns->named_n > 0 && names->cells[columns->named_n - 1].text.n == 0) columns->named_n--;
+  columns->all = memory_zalloc(columns->n * sizeof *columns->all);
+  check->tallies = memory_zalloc(columns->n * sizeof *check->tallies);
+  for (size_t i = 0; i < columns->n; i++) {
+    const struct slice text = names->cells[i].text;
+    const bool is_number =
+        csv_number(text, CSV_DECIMAL_COMMA, false, name) || csv_number(text, CSV_DECIMAL_POINT, false, name);
+    name->n = 0;
+    csv_cell_append(&names->cells[i], name);
+    if (is_number && doubts_names(csv))
+      offer_header(csv_ask(csv, names->line,
+                           "should have the names of the columns, and has %s. If the table has no names, put "
+                           "a line with them on top",
+                           csv_show(text).text),
+                   "these are the names");
+    if (find_name(columns, slice_of_bytes(name)) != NULL && doubts_names(csv))
+      offer_header(csv_ask(csv, names->line, "should have the names of the columns, and %s is there twice",
+                           csv_show(text).text),
+                   "these are the names, and the second one gets a number");
+    /* A user who names the line has seen it, so all columns get names. */
+    if (name->n > 0 || csv->options.header > 0) name_column(csv, i, name);
+    columns->all[i].is_left_out = slice_is(slice_of_bytes(&columns->all[i].name), CSV_REFUSED);
+  }
+
+  struct csv_column *named_id = find_name(columns, slice_of("id")),
+                    *id =
+                        csv->options.id == NULL ? named_id : find_column(columns, slice_of(csv->options.id));
+  const bool has_none = csv->options.id != NULL && *csv->options.id == '\0';
+  if (id == NULL && csv->options.id != NULL && !has_none) refuse_name(csv, "id", slice_of(csv->options.id));
+  if ((id != NULL || has_none) && named_id != NULL && id != named_id) {
+    const struct csv_column *other = find_name(columns, slice_of("id 2"));
+    if (other != NULL && other != id) {
+      csv_ask(csv, names->line, "has “id” and “id 2” beside the column with the ids. Rename one of them");
+      return false;
+    }
+    named_id->member.n = 0;
+    name_quote(slice_of("id 2"), &named_id->member);
+  }
+  if (id != NULL) {
+    id->is_id = true;
+    id->member.n = 0;
+    name_quote(slice_of("id"), &id->member);
+  }
+  mark_listed(csv, csv->options.text, true);
+  mark_listed(csv, csv->options.numbers, false);
   return true;
 }
 
-static bool is_taken(const struct csv_columns *columns, size_t n, const struct bytes *name) {
-  for (size_t i = 0; i < n; i++)
-    if (slice_equal(slice_of_bytes(&columns->all[i].name), slice_of_bytes(name))) return true;
+/* ---- Cells of columns ---- */
+
+static bool is_missing(const struct csv *csv, const struct csv_column *column, struct slice text) {
+  const char *list = csv->options.missing;
+  struct slice word;
+  while (!column->stays_text && !column->is_id && csv_next_item(&list, &word))
+    if (slice_equal(word, text)) return true;
   return false;
 }
 
-bool csv_columns_open(struct csv *csv, const struct csv_options *options, struct bytes *why) {
-  struct csv_columns *columns = &csv->columns;
-  const struct csv_row *names = &csv->row;
-  const char *text = options->text, *id = options->id;
-  columns->line = columns->last_line = columns->part_line = names->line;
-  columns->part = (names->number - 1) / EXCEL_ROWS;
-  columns->part_cells_n = names->cells_n;
-  columns->n = columns->named_n = names->cells_n;
-  while (columns->named_n > 0 && names->cells[columns->named_n - 1].text.n == 0) columns->named_n--;
-  columns->all = memory_zalloc((columns->n + 1) * sizeof *columns->all);
-  for (size_t i = 0; i < columns->n; i++) {
-    struct csv_column *column = &columns->all[i];
-    csv_cell_append(&names->cells[i], &column->name);
-    if (options->header > 0) { /* the user has seen that line, so all of them get names */
-      if (column->name.n == 0) bytes_printf(&column->name, "column %zu", i + 1);
-      const size_t name_n = column->name.n;
-      for (size_t times = 2; is_taken(columns, i, &column->name); times++) {
-        column->name.n = name_n;
-        bytes_printf(&column->name, " %zu", times);
-      }
-    }
-    const struct slice name = slice_of_bytes(&column->name);
-    const bool is_id = name.n > 0 && (id == NULL ? slice_is(name, "id") : slice_is(name, id));
-    column->has_numbers = !is_id && !is_listed(text, name) && is_listed(options->numbers, name);
-    name_quote(is_id ? slice_of("id") : slice_is(name, "id") ? slice_of("id 2") : name, &column->member);
-    column->stays_text = is_id || is_listed(text, name);
-    column->is_left_out = slice_is(name, CSV_REFUSED);
-    for (size_t j = 0; j < i; j++) {
-      const struct slice other = slice_of_bytes(&columns->all[j].member);
-      if (name.n == 0 || !slice_equal(other, slice_of_bytes(&column->member))) continue;
-      bytes_printf(why, "line %" PRIu64 " should have the names of the columns, and ", columns->line);
-      csv_show(name, why);
-      bytes_printf(why,
-                   " is there twice. Give each its own name, or say --header=%" PRIu64
-                   ", and the second one gets a number",
-                   columns->line);
-      bytes_append_u64(csv_offer(csv, "header", 0), columns->line);
-      return false;
-    }
-  }
-  return all_are_there(columns, id, "id", why) && all_are_there(columns, text, "text", why) &&
-         all_are_there(columns, options->numbers, "numbers", why);
+static bool is_empty(const struct csv_column *column, struct slice text) {
+  return text.n == 0 || column->is_left_out || (column->has_numbers && csv_is_word(text));
 }
 
-/* ---- Cells of columns ---- */
+bool csv_is_left_out(const struct csv *csv, const struct csv_column *column, struct slice text) {
+  /* In a column of text, NA may be Namibia. */
+  return column->filled == 0 || is_empty(column, text) ||
+         (column->kind != CSV_TEXT && is_missing(csv, column, text));
+}
 
 static void note(struct csv_example *example, uint64_t line, struct slice text) {
   if (example->line == 0) *example = (struct csv_example){line, text};
 }
 
-static void look_at_number(struct csv_column *column, uint64_t line, struct slice text) {
-  struct bytes as_json[3] = {0};
-  bool is_number[3] = {0};
-  for (enum csv_decimal d = CSV_DECIMAL_COMMA; d <= CSV_DECIMAL_POINT; d++) {
-    is_number[d] = csv_column_number(column, text, d, &as_json[d]);
-    if (is_number[d]) {
-      column->numbers[d]++;
-      bytes_append(&as_json[d], "", 1);
-      column->last[d] = strtod((const char *)as_json[d].data, NULL);
-    } else {
-      note(&column->no_number[d], line, text);
-    }
+/* Returns about the value of a number in JSON, without its exponent. It only serves to recognise a total. */
+static double value_of(struct slice json) {
+  double value = 0, scale = 1;
+  bool is_fraction = false;
+  for (size_t i = *json.at == '-'; i < json.n && json.at[i] <= '9'; i++) {
+    if (is_fraction) scale *= 10;
+    if (json.at[i] == '.')
+      is_fraction = true;
+    else
+      value = value * 10 + (json.at[i] - '0');
   }
-  const bool with_comma = is_number[CSV_DECIMAL_COMMA], with_point = is_number[CSV_DECIMAL_POINT];
-  if (with_comma && !with_point) note(&column->only[CSV_DECIMAL_COMMA], line, text);
-  if (with_point && !with_comma) note(&column->only[CSV_DECIMAL_POINT], line, text);
-  if (with_comma && with_point &&
-      !slice_equal(slice_of_bytes(&as_json[CSV_DECIMAL_COMMA]), slice_of_bytes(&as_json[CSV_DECIMAL_POINT])))
-    note(&column->only[CSV_DECIMAL_AUTO], line, text);
-  bytes_close(&as_json[CSV_DECIMAL_COMMA]);
-  bytes_close(&as_json[CSV_DECIMAL_POINT]);
+  return (*json.at == '-' ? -value : value) / scale;
 }
 
-static bool refuse_row(struct csv *csv, uint64_t line, size_t cells_n, struct bytes *why) {
-  const struct csv_columns *columns = &csv->columns;
-  bytes_printf(why,
-               "line %" PRIu64 " has %zu cell%s, and line %" PRIu64
-               ", where the names of the columns should be, %zu. ",
-               line, cells_n, cells_n == 1 ? "" : "s", columns->line, columns->named_n);
-  if (cells_n > columns->named_n) {
-    bytes_append_string(why,
-                        "If the names stand further down, say --header=LINE; if a text has the separator "
-                        "in it, put it in quotes");
-    return false;
+static void look_at_cell(struct csv *csv, const struct csv_column *column, struct csv_tally *tally,
+                         struct slice text) {
+  const uint64_t line = csv->row.line;
+  struct bytes *json = &csv->cell;
+  size_t n[3] = {0}; /* of the number in JSON; 0: it is none */
+  bool is_true;
+  tally->codes += csv_is_code(text);
+  tally->booleans += csv_boolean(text, &is_true);
+  json->n = 0;
+  for (enum csv_decimal d = CSV_DECIMAL_COMMA; d <= CSV_DECIMAL_POINT; d++) {
+    const size_t begin = json->n;
+    if (!csv_number(text, d, column->has_numbers, json)) {
+      note(&tally->no_number[d], line, text);
+      continue;
+    }
+    n[d] = json->n - begin;
+    tally->numbers[d]++;
+    tally->last[d] = value_of((struct slice){(const char *)json->data + begin, n[d]});
   }
-  bytes_printf(why, "Add what is missing; if the table ends above, say --last=%" PRIu64, columns->last_line);
-  bytes_append_u64(csv_offer(csv, "last", columns->last_line), columns->last_line);
+
+  const size_t comma_n = n[CSV_DECIMAL_COMMA], point_n = n[CSV_DECIMAL_POINT];
+  if (json->n > 0 && (comma_n == 0 || point_n == 0) && memchr(json->data, '.', json->n) != NULL) {
+    note(&tally->proof[comma_n > 0 ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT], line, text);
+  } else if (comma_n != point_n) {
+    note(&tally->doubt, line, text);
+    tally->needs_groups = tally->needs_groups || point_n == 0 || memchr(text.at, ',', text.n) != NULL;
+  } else if (json->n == 0 && csv_is_word(text)) {
+    size_t i = 0;
+    tally->words++;
+    while (i < tally->distinct_n && i < WORDS_MAX && !slice_equal(tally->distinct[i], text)) i++;
+    if (i < WORDS_MAX) tally->distinct[i] = text;
+    if (i == tally->distinct_n) tally->distinct_n++;
+  } else if (json->n == 0 && !tally->has_other) {
+    tally->has_other =
+        !csv_number(text, CSV_DECIMAL_COMMA, true, json) && !csv_number(text, CSV_DECIMAL_POINT, true, json);
+  }
+}
+
+static void offer_last(struct csv_question *question, uint64_t line) {
+  char digits[U64_DIGITS_MAX];
+  csv_offer(question, "last", CSV_SETS, slice_of_u64(line, digits),
+            "the table ends with line %" PRIu64 ", and all below is left out", line);
+}
+
+/* Asks about the first row that has too few cells, and the first that has too many. Returns false. */
+static bool refuse_row(struct csv *csv, uint64_t line, size_t cells_n) {
+  const struct csv_columns *columns = &csv->columns;
+  const bool is_long = cells_n > columns->named_n;
+  bool *is_asked = is_long ? &csv->check->asks_long_row : &csv->check->asks_short_row;
+  if (*is_asked) return false;
+  *is_asked = true;
+  struct csv_question *question = csv_ask(
+      csv, line,
+      "has %zu cell%s, and line %" PRIu64 ", where the names of the columns should be, has %zu. %s", cells_n,
+      cells_n == 1 ? "" : "s", columns->line, columns->named_n,
+      is_long ? "If a text has the separator in it, put it in quotes" : "If cells are missing, add them");
+  if (is_long)
+    csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the names stand further down");
+  else
+    offer_last(question, csv->check->last_line);
   return false;
 }
 
 /* Refuses a row that has fewer cells than there are names: it may be part of one with a line break in a text.
  * Excel, however, saves 16 rows at a time, and leaves out the columns on the right that are empty in all 16.
  */
-static bool is_complete(struct csv *csv, struct bytes *why) {
-  struct csv_columns *columns = &csv->columns;
+static bool is_complete(struct csv *csv) {
+  const struct csv_columns *columns = &csv->columns;
+  struct csv_check *check = csv->check;
   const struct csv_row *row = &csv->row;
   const uint64_t part = (row->number - 1) / EXCEL_ROWS;
-  if (row->cells_n < columns->named_n && row->cells_n < 2)
-    return refuse_row(csv, row->line, row->cells_n, why);
-  if (part != columns->part) {
-    columns->part = part;
-    columns->part_line = row->line;
-    columns->part_cells_n = row->cells_n;
+  if (row->cells_n < columns->named_n && row->cells_n < 2) return refuse_row(csv, row->line, row->cells_n);
+  if (part != check->part) {
+    check->part = part;
+    check->part_line = row->line;
+    check->part_cells_n = row->cells_n;
   }
-  if (row->cells_n == columns->part_cells_n) return true;
-  if (row->cells_n < columns->named_n) return refuse_row(csv, row->line, row->cells_n, why);
-  if (columns->part_cells_n >= columns->named_n) return true;
-  return refuse_row(csv, columns->part_line, columns->part_cells_n, why);
+  if (row->cells_n == check->part_cells_n) return true;
+  if (row->cells_n < columns->named_n) return refuse_row(csv, row->line, row->cells_n);
+  if (check->part_cells_n >= columns->named_n) return true;
+  return refuse_row(csv, check->part_line, check->part_cells_n);
 }
 
-bool csv_columns_look(struct csv *csv, struct bytes *why) {
+void csv_columns_look(struct csv *csv) {
   struct csv_columns *columns = &csv->columns;
+  struct csv_check *check = csv->check;
   const struct csv_row *row = &csv->row;
   size_t end = row->cells_n, filled_n = 0;
-  struct slice first = {0};
   while (end > 0 && row->cells[end - 1].text.n == 0) end--;
-  if (end > columns->n) return refuse_row(csv, row->line, row->cells_n, why);
-  if (!is_complete(csv, why)) return false;
+  if (!(end > columns->n ? refuse_row(csv, row->line, row->cells_n) : is_complete(csv))) return;
+  check->last_first = (struct slice){0};
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
+    struct csv_tally *tally = &check->tallies[i];
     const struct slice text = i < end ? row->cells[i].text : (struct slice){0};
     for (enum csv_decimal d = CSV_DECIMAL_COMMA; d <= CSV_DECIMAL_POINT; d++) {
-      column->sums[d] += column->last[d];
-      column->last[d] = 0;
+      tally->sums[d] += tally->last[d];
+      tally->last[d] = 0;
     }
-    column->is_filled_last = !csv_is_left_out(column, text);
-    if (!column->is_filled_last) continue;
+    tally->is_filled_last = false;
+    if (is_empty(column, text)) continue;
     if (column->name.n == 0) {
-      bytes_printf(why, "line %" PRIu64 " has no name for column %zu, which has ", columns->line, i + 1);
-      csv_show(text, why);
-      bytes_printf(why,
-                   " in line %" PRIu64 ". If these are the names, say --header=%" PRIu64
-                   ", and it is called “column %zu”; if they stand further down, --header=LINE",
-                   row->line, columns->line, i + 1);
-      bytes_append_u64(csv_offer(csv, "header", 0), columns->line);
-      return false;
+      if (doubts_names(csv))
+        offer_header(csv_ask(csv, columns->line, "has no name for column %zu, which has %s in line %" PRIu64,
+                             i + 1, csv_show(text).text, row->line),
+                     "these are the names, and such a column is called by its number");
+      csv->cell.n = 0;
+      if (column->member.n == 0) name_column(csv, i, &csv->cell);
     }
-    if (filled_n++ == 0) first = text;
+    if (filled_n++ == 0) check->last_first = text;
+    if (is_missing(csv, column, text)) {
+      tally->missing++;
+      continue;
+    }
+    tally->is_filled_last = true;
     column->filled++;
-    if (column->stays_text) continue;
-    bool is_true;
-    column->codes += is_code(text);
-    column->booleans += csv_boolean(text, &is_true);
-    look_at_number(column, row->line, text);
+    if (column->stays_text || csv->options.exported) continue;
+    if (text.n > 1 && *text.at == '\'' && strchr("=+-@0[{", text.at[1]) != NULL) csv->has_apostrophes = true;
+    if (!column->has_numbers && csv_is_shortened(text)) note(&tally->shortened, row->line, text);
+    if (!column->is_id) look_at_cell(csv, column, tally, text);
   }
 
-  if (row->is_apart && columns->rows > 0) {
-    columns->block_line = columns->last_line;
-    columns->is_block_thin = true;
+  if (row->is_apart && check->rows > 0) {
+    check->block_line = check->last_line;
+    check->is_block_thin = true;
   }
-  columns->is_block_thin = columns->is_block_thin && filled_n < 2;
-  columns->rows++;
-  columns->before_line = columns->last_line;
-  columns->last_line = row->line;
-  columns->is_last_apart = row->is_apart;
-  columns->last_first = first;
-  return true;
+  check->is_block_thin = check->is_block_thin && filled_n < 2;
+  check->rows++;
+  check->before_line = check->last_line;
+  check->last_line = row->line;
+  check->is_last_apart = row->is_apart;
+}
+
+/* ---- Questions about columns ---- */
+
+/* Tells whether an answer can have this text as an item of a list. */
+static bool can_be_listed(const struct csv *csv, struct slice text) {
+  const struct csv_shown shown = csv_show(text);
+  for (size_t i = 0; i < text.n; i++)
+    if (text.at[i] == ',' || text.at[i] == '"' || (csv->check->asks_encoding && (uint8_t)text.at[i] >= 0x80))
+      return false;
+  return text.n <= CSV_SHOWN_BYTES && memcmp(shown.text + strlen("“"), text.at, text.n) == 0;
+}
+
+/* Begins a question with a cell of column i. */
+static struct csv_question *ask_about(struct csv *csv, size_t i, struct csv_example example) {
+  const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
+  struct csv_question *question =
+      csv_ask(csv, example.line, "has %s in the column %s", csv_show(example.text).text, csv_show(name).text);
+  bytes_append_slice(&question->column, name);
+  bytes_append_slice(&question->value, csv_shorten(example.text));
+  return question;
+}
+
+/* Names the chosen columns behind the first one in the sentence. */
+static void name_others(const struct csv *csv, struct csv_question *question, size_t first) {
+  size_t n = 0;
+  for (size_t i = 0; i < csv->columns.n; i++)
+    if (i != first && csv->check->tallies[i].is_chosen && ++n <= LISTED_MAX)
+      bytes_printf(&question->sentence, "%s%s", n == 1 ? ". The same goes for " : ", ",
+                   csv_show(slice_of_bytes(&csv->columns.all[i].name)).text);
+  if (n > LISTED_MAX) bytes_printf(&question->sentence, " and %zu more", n - LISTED_MAX);
+}
+
+/* Offers to add the chosen columns to the option. */
+static void offer_columns(const struct csv *csv, struct csv_question *question, const char *option,
+                          const char *effect) {
+  struct bytes *list = &csv_offer(question, option, CSV_ADDS, (struct slice){0}, "%s", effect)->value;
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
+    if (!csv->check->tallies[i].is_chosen) continue;
+    if (list->n > 0) bytes_append(list, ",", 1);
+    if (name.n > 0 && can_be_listed(csv, name))
+      bytes_append_slice(list, name);
+    else
+      bytes_printf(list, "#%zu", i + 1);
+  }
+}
+
+/* True if the column has numbers and no code, and most cells are numbers or all others are the same word. */
+static bool is_numeric(const struct csv *csv, size_t i, enum csv_decimal decimal) {
+  const struct csv_column *column = &csv->columns.all[i];
+  const struct csv_tally *tally = &csv->check->tallies[i];
+  const uint64_t numbers = tally->numbers[decimal];
+  if (column->has_numbers) return column->filled > 0;
+  return tally->codes == 0 && numbers > 0 &&
+         (numbers * 2 > column->filled ||
+          (tally->distinct_n == 1 && numbers + tally->words == column->filled));
+}
+
+static void offer_decimal(struct csv *csv, struct csv_question *question, size_t i, struct slice text,
+                          enum csv_decimal decimal) {
+  struct csv_answer *answer =
+      csv_offer(question, "decimal", CSV_SETS, slice_of(decimal == CSV_DECIMAL_COMMA ? "comma" : "point"),
+                "%s is ", csv_show(text).text);
+  csv->cell.n = 0;
+  const bool is_number = csv_number(text, decimal, csv->columns.all[i].has_numbers, &csv->cell);
+  bytes_append_slice(&answer->effect, is_number ? csv_shorten(slice_of_bytes(&csv->cell)) : slice_of("text"));
+}
+
+/* Settles the decimal sign. False: it is asked for.
+ *
+ * A column proves nothing about another one, since 38,40 may be a list of sizes, and 1.5 a version. Between
+ * commas a decimal comma is rare, so it is always asked for, and a decimal point holds for all columns. */
+static bool find_decimal(struct csv *csv) {
+  struct csv_tally *tallies = csv->check->tallies;
+  const size_t n = csv->columns.n;
+  const bool has_commas = csv->reader.separator == ',';
+  size_t comma = n, point = n, first = n; /* the first column with such a proof, and with a question */
+  for (size_t i = n; i-- > 0;) {
+    if (is_numeric(csv, i, CSV_DECIMAL_COMMA) && tallies[i].proof[CSV_DECIMAL_COMMA].line > 0) comma = i;
+    if (is_numeric(csv, i, CSV_DECIMAL_POINT) && tallies[i].proof[CSV_DECIMAL_POINT].line > 0) point = i;
+  }
+  const bool doubts_comma = comma < n && (point < n || has_commas);
+  for (size_t i = n; i-- > 0;) {
+    struct csv_tally *tally = &tallies[i];
+    const bool with_comma = is_numeric(csv, i, CSV_DECIMAL_COMMA),
+               with_point = is_numeric(csv, i, CSV_DECIMAL_POINT),
+               proves_comma = with_comma && tally->proof[CSV_DECIMAL_COMMA].line > 0,
+               proves_point = with_point && tally->proof[CSV_DECIMAL_POINT].line > 0;
+    tally->is_chosen = doubts_comma ? proves_comma
+                                    : (with_comma || with_point) && tally->doubt.line > 0 && !proves_comma &&
+                                          !proves_point && !(has_commas && point < n && !tally->needs_groups);
+    if (tally->is_chosen) first = i;
+  }
+  csv->columns.decimal = comma < n && !doubts_comma ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
+  if (first == n) return true;
+
+  const struct csv_example example =
+      doubts_comma ? tallies[first].proof[CSV_DECIMAL_COMMA] : tallies[first].doubt;
+  struct csv_question *question = ask_about(csv, first, example);
+  bytes_append_string(&question->sentence, ", which can be read in two ways");
+  name_others(csv, question, first);
+  if (doubts_comma && point < n)
+    bytes_printf(&question->sentence, ". A decimal point is in line %" PRIu64 ": %s",
+                 tallies[point].proof[CSV_DECIMAL_POINT].line,
+                 csv_show(tallies[point].proof[CSV_DECIMAL_POINT].text).text);
+  offer_decimal(csv, question, first, example.text, CSV_DECIMAL_COMMA);
+  offer_decimal(csv, question, first, example.text, CSV_DECIMAL_POINT);
+  offer_columns(csv, question, "text", "such cells stay text, as they are");
+  return false;
+}
+
+/* Returns the decimal sign by which most cells of the column are numbers, unless the sign is settled. */
+static enum csv_decimal decimal_of(const struct csv *csv, size_t i, bool is_settled) {
+  const uint64_t *numbers = csv->check->tallies[i].numbers;
+  if (is_settled) return csv->columns.decimal;
+  return numbers[CSV_DECIMAL_COMMA] > numbers[CSV_DECIMAL_POINT] ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
+}
+
+/* Asks about the cell of column `first` that is no number, and about all open columns that have the same. */
+static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
+  struct csv_tally *tallies = csv->check->tallies;
+  const struct csv_example example = tallies[first].no_number[decimal_of(csv, first, is_settled)];
+  struct slice words[2 * WORDS_MAX];
+  size_t words_n = 0;
+  bool are_words = true, are_numbers = true; /* all such cells, or at least without their signs */
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    struct csv_tally *tally = &tallies[i];
+    const struct csv_column *column = &csv->columns.all[i];
+    const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
+    tally->is_chosen = tally->is_open && slice_equal(tally->no_number[decimal].text, example.text);
+    if (!tally->is_chosen) continue;
+    tally->is_open = false;
+    const enum csv_decimal other = decimal == CSV_DECIMAL_COMMA ? CSV_DECIMAL_POINT : CSV_DECIMAL_COMMA;
+    are_numbers = are_numbers && !column->has_numbers && !tally->has_other && tally->proof[other].line == 0;
+    are_words = are_words && tally->distinct_n <= WORDS_MAX &&
+                tally->numbers[decimal] + tally->words == column->filled;
+    for (size_t j = 0; are_words && j < tally->distinct_n; j++) {
+      size_t k = 0;
+      while (k < words_n && !slice_equal(words[k], tally->distinct[j])) k++;
+      are_words = k < sizeof words / sizeof *words && can_be_listed(csv, tally->distinct[j]);
+      if (are_words && k == words_n) words[words_n++] = tally->distinct[j];
+    }
+  }
+
+  struct csv_question *question = ask_about(csv, first, example);
+  bytes_append_string(&question->sentence, ", which has numbers");
+  name_others(csv, question, first);
+  if (are_words) {
+    struct bytes *list = &csv_offer(question, "missing", CSV_ADDS, words[0], "this means “no value”")->value;
+    for (size_t i = 1; i < words_n; i++) bytes_printf(list, ",%.*s", (int)words[i].n, words[i].at);
+  }
+  offer_columns(csv, question, "text", "all cells stay text, as they are");
+  if (are_numbers) offer_columns(csv, question, "numbers", "words, and signs beside numbers, are left out");
+}
+
+static void ask_about_shortened(struct csv *csv) {
+  struct csv_tally *tallies = csv->check->tallies;
+  size_t first = csv->columns.n;
+  bool are_numbers = true;
+  for (size_t i = csv->columns.n; i-- > 0;) {
+    tallies[i].is_chosen = tallies[i].shortened.line > 0;
+    if (!tallies[i].is_chosen) continue;
+    first = i;
+    are_numbers = are_numbers && !csv->columns.all[i].is_id && !tallies[i].has_other;
+  }
+  if (first == csv->columns.n) return;
+  struct csv_question *question = ask_about(csv, first, tallies[first].shortened);
+  name_others(csv, question, first);
+  bytes_append_string(
+      &question->sentence,
+      ". A spreadsheet saves a long number so, without its last digits. If it is a barcode or "
+      "an id, format the column as text there, and save the table again");
+  if (are_numbers) offer_columns(csv, question, "numbers", "these are amounts, and exact enough");
+  offer_columns(csv, question, "text", "all cells stay text, as they are");
 }
 
 /* ---- Kinds of columns ---- */
 
-/* True if most cells are numbers, and no code is among them. */
-static bool is_numeric(const struct csv_column *column, enum csv_decimal decimal) {
-  if (column->has_numbers) return column->filled > 0;
-  return column->codes == 0 && column->numbers[decimal] * 2 > column->filled;
-}
-
-/* Returns the first cell in a column of numbers that has only this reading, or, for AUTO, two of them. */
-static struct csv_example find_evidence(const struct csv_columns *columns, enum csv_decimal decimal) {
-  for (size_t i = 0; i < columns->n; i++) {
-    const struct csv_column *column = &columns->all[i];
-    const bool counts = decimal == CSV_DECIMAL_AUTO
-                            ? is_numeric(column, CSV_DECIMAL_COMMA) || is_numeric(column, CSV_DECIMAL_POINT)
-                            : is_numeric(column, decimal);
-    if (counts && column->only[decimal].line > 0) return column->only[decimal];
-  }
-  return (struct csv_example){0};
-}
-
-static bool find_decimal(struct csv *csv, struct bytes *why) {
-  struct csv_columns *columns = &csv->columns;
-  const struct csv_example comma = find_evidence(columns, CSV_DECIMAL_COMMA),
-                           point = find_evidence(columns, CSV_DECIMAL_POINT),
-                           both = find_evidence(columns, CSV_DECIMAL_AUTO);
-  const bool has_both = comma.line > 0 && point.line > 0;
-  columns->decimal = comma.line > 0 ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
-  if (!has_both && (comma.line > 0 || point.line > 0 || both.line == 0)) return true;
-  const uint64_t line = has_both ? comma.line : both.line;
-  bytes_append_string(csv_offer(csv, "decimal", line), "comma");
-  bytes_append_string(csv_offer(csv, "decimal", line), "point");
-  if (has_both) {
-    bytes_printf(why, "line %" PRIu64 " has ", comma.line);
-    csv_show(comma.text, why);
-    bytes_printf(why, " and line %" PRIu64 " has ", point.line);
-    csv_show(point.text, why);
-    bytes_append_string(why,
-                        ". Say which are numbers, --decimal=comma or --decimal=point; the others stay text");
-    return false;
-  }
-  bytes_printf(why, "line %" PRIu64 " has ", both.line);
-  csv_show(both.text, why);
-  bytes_append_string(why,
-                      ", which is more than a thousand with one decimal sign and less with the other. Say "
-                      "--decimal=comma or --decimal=point");
-  return false;
-}
-
 /* True if the last row has the sum of a column, and is unlike the others: an empty row stands before it, or
  * it lacks something that all others have, or it has the word for it. */
-static bool is_total(const struct csv_columns *columns) {
+static bool is_total(const struct csv *csv, bool is_settled) {
   static const char *const words[] = {"tota", "sum", "gesamt"}; /* total, totale, summe, suma, gesamtsumme */
-  bool has_sum = false, is_unlike = columns->is_last_apart;
+  const struct csv_check *check = csv->check;
+  bool has_sum = false, is_unlike = check->is_last_apart;
   for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
     const size_t n = strlen(words[i]);
-    const struct slice first = columns->last_first;
+    const struct slice first = check->last_first;
     if (first.n >= n && slice_is_caseless((struct slice){first.at, n}, words[i])) is_unlike = true;
   }
-  for (size_t i = 0; i < columns->n; i++) {
-    const struct csv_column *column = &columns->all[i];
-    const double sum = column->sums[columns->decimal], last = column->last[columns->decimal];
-    if (column->kind == CSV_NUMBERS && last != 0 && fabs(sum - last) <= 1e-9 * fabs(last)) has_sum = true;
-    if (!column->is_filled_last && column->filled == columns->rows - 1) is_unlike = true;
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    const struct csv_tally *tally = &check->tallies[i];
+    const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
+    const double sum = tally->sums[decimal], last = tally->last[decimal];
+    if (is_numeric(csv, i, decimal) && last != 0 && fabs(sum - last) <= 1e-9 * fabs(last)) has_sum = true;
+    if (!tally->is_filled_last && csv->columns.all[i].filled == check->rows - 1) is_unlike = true;
   }
-  return columns->rows > 2 && has_sum && is_unlike;
+  return check->rows > 2 && has_sum && is_unlike;
 }
 
-/* Offers to name the column in an option, behind those that are there already. */
-static void offer_column(struct csv *csv, const char *option, const char *others, uint64_t line,
-                         struct slice name) {
-  struct bytes *value = csv_offer(csv, option, line);
-  if (others != NULL) bytes_printf(value, "%s,", others);
-  bytes_append_slice(value, name);
-}
-
-bool csv_columns_decide(struct csv *csv, const struct csv_options *options, struct bytes *why) {
+void csv_columns_decide(struct csv *csv) {
   struct csv_columns *columns = &csv->columns;
-  columns->decimal = options->decimal;
-  if (options->decimal == CSV_DECIMAL_AUTO && !find_decimal(csv, why)) return false;
+  const struct csv_check *check = csv->check;
+  size_t filled_n = 0;
+  columns->decimal = csv->options.decimal;
+  const bool is_settled = columns->decimal != CSV_DECIMAL_AUTO || find_decimal(csv);
+  const bool has_total = is_total(csv, is_settled);
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
-    if (column->stays_text || column->filled == 0) continue;
-    if (column->booleans == column->filled) column->kind = CSV_BOOLEANS;
-    if (!is_numeric(column, columns->decimal)) continue;
-    const struct csv_example *other = &column->no_number[columns->decimal];
-    if (other->line > 0) {
-      const struct slice name = slice_of_bytes(&column->name);
-      bytes_printf(why, "line %" PRIu64 " has ", other->line);
-      csv_show(other->text, why);
-      bytes_append_string(why, " in the column ");
-      csv_show(name, why);
-      bytes_append_string(
-          why,
-          column->has_numbers
-              ? ", which has numbers. Correct or empty that cell, or keep the column as text, with --text "
-                "and its name"
-              : ", where most are numbers. Correct or empty that cell, keep the column as text, with --text "
-                "and its name, or leave such words out, with --numbers and its name");
-      offer_column(csv, "text", options->text, other->line, name);
-      if (!column->has_numbers) offer_column(csv, "numbers", options->numbers, other->line, name);
-      return false;
-    }
-    column->kind = CSV_NUMBERS;
+    struct csv_tally *tally = &check->tallies[i];
+    const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
+    if (column->filled == 0) continue;
+    filled_n++;
+    if (tally->booleans == column->filled) column->kind = CSV_BOOLEANS;
+    if (tally->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;
+    tally->is_open = is_numeric(csv, i, decimal) && tally->no_number[decimal].line > 0;
   }
-
-  size_t filled_n = 0;
-  for (size_t i = 0; i < columns->n; i++) filled_n += columns->all[i].filled > 0;
-  const bool has_total = is_total(columns), has_note = columns->is_block_thin && filled_n > 2;
-  if (options->last > 0 || (!has_total && !has_note)) return true;
-  const uint64_t before = has_total ? columns->before_line : columns->block_line;
-  bytes_append_u64(csv_offer(csv, "last", before), before);
-  bytes_append_u64(csv_offer(csv, "last", columns->last_line), columns->last_line);
-  bytes_printf(
-      why,
-      "line %" PRIu64 " %s. If it is no row of the table, say --last=%" PRIu64 "; if it is, --last=%" PRIu64,
-      columns->last_line, has_total ? "has the sum of those above" : "has one cell, and stands apart", before,
-      columns->last_line);
-  return false;
-}
-
-void csv_columns_close(struct csv_columns *columns) {
+  for (size_t i = 0; i < columns->n && csv->questions_n < CSV_QUESTIONS_MAX; i++)
+    if (check->tallies[i].is_open) ask_about_words(csv, i, is_settled);
+  ask_about_shortened(csv);
   for (size_t i = 0; i < columns->n; i++) {
-    bytes_close(&columns->all[i].name);
-    bytes_close(&columns->all[i].member);
+    struct csv_column *column = &columns->all[i];
+    const struct csv_tally *tally = &check->tallies[i];
+    if (column->kind != CSV_TEXT || column->filled == 0 || column->stays_text || column->is_id) continue;
+    const uint64_t numbers = tally->numbers[CSV_DECIMAL_COMMA] + tally->numbers[CSV_DECIMAL_POINT];
+    column->has_signs = !column->has_numbers && !tally->has_other && tally->words < column->filled;
+    column->could_be_values = numbers + tally->booleans + tally->missing > 0;
+    column->filled += tally->missing;
   }
-  free(columns->all);
-  *columns = (struct csv_columns){0};
+
+  if (csv->options.last > 0 || csv->options.exported ||
+      !(has_total || (check->is_block_thin && filled_n > 2)))
+    return;
+  char digits[U64_DIGITS_MAX];
+  struct csv_question *question =
+      csv_ask(csv, check->last_line, "%s",
+              has_total ? "has the sum of those above" : "has one cell, and stands apart");
+  offer_last(question, has_total ? check->before_line : check->block_line);
+  csv_offer(question, "last", CSV_SETS, slice_of_u64(check->last_line, digits), "it is a row of the table");
 }

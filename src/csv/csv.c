@@ -7,27 +7,39 @@
 #include "csv/internal.h"
 #include "json/text.h"
 
+enum {
+  ROWS_TRIED = 1000, /* for the separator and the title */
+  BYTES_TRIED = 128 * 1024,
+  BYTE_UNITS = 3, /* of the budget, for each byte of a row */
+  CELL_UNITS = 64,
+};
+
 /* ---- Rows and cells (RFC 4180, with any separator and any line end) ---- */
 
 enum csv_found {
   CSV_ROW,
-  CSV_END,
   CSV_OPEN_QUOTE,   /* the row has a quote that is closed nowhere */
   CSV_BEHIND_QUOTE, /* something stands behind a text in quotes */
+  CSV_NO_ROW,
+  CSV_TOO_LARGE,
 };
 
-static struct csv_reader reader_of(const struct bytes *text, char separator) {
-  const char *begin = (const char *)text->data;
-  return (struct csv_reader){.at = begin, .end = begin + text->n, .separator = separator, .line = 1};
-}
+static const struct slice SPACES[] = {{" ", 1}, {"\xC2\xA0", 2}, {"\xE2\x80\xAF", 3}}; /* U+00A0, U+202F */
+enum { SPACES_N = sizeof SPACES / sizeof *SPACES };
 
 size_t csv_space(struct slice text) {
-  static const char *const spaces[] = {" ", "\xC2\xA0", "\xE2\x80\xAF"}; /* U+00A0 and U+202F */
-  for (size_t i = 0; i < sizeof spaces / sizeof *spaces; i++) {
-    const size_t n = strlen(spaces[i]);
-    if (text.n >= n && memcmp(text.at, spaces[i], n) == 0) return n;
-  }
+  for (size_t i = 0; i < SPACES_N; i++)
+    if (text.n >= SPACES[i].n && memcmp(text.at, SPACES[i].at, SPACES[i].n) == 0) return SPACES[i].n;
   return 0;
+}
+
+static struct slice without_last_spaces(struct slice text) {
+  for (size_t n = 1; n <= SPACES_N && n <= text.n; n++) {
+    if (csv_space((struct slice){text.at + text.n - n, n}) != n) continue;
+    text.n -= n;
+    n = 0;
+  }
+  return text;
 }
 
 static void pass_spaces(struct csv_reader *reader) {
@@ -61,13 +73,9 @@ static enum csv_found read_quoted(struct csv_reader *reader, struct csv_cell *ce
   return is_at_cell_end(reader) ? CSV_ROW : CSV_BEHIND_QUOTE;
 }
 
-/* Reads the next row, whose cells point into the text. */
-static enum csv_found read_row(struct csv_reader *reader, struct csv_row *row) {
-  row->cells_n = 0;
-  row->line = reader->line;
-  if (reader->at == reader->end) return CSV_END;
-  row->number = ++reader->rows;
-  for (;;) {
+static enum csv_found read_cells(struct csv_reader *reader, struct csv_row *row) {
+  for (row->cells_n = 0;; reader->at++) {
+    if (reader->is_limited && row->cells_n == CSV_COLUMNS_MAX) return CSV_TOO_LARGE;
     if (row->cells_n == row->capacity) {
       row->capacity = row->capacity == 0 ? 16 : 2 * row->capacity;
       row->cells = memory_realloc(row->cells, row->capacity * sizeof *row->cells);
@@ -75,26 +83,43 @@ static enum csv_found read_row(struct csv_reader *reader, struct csv_row *row) {
     struct csv_cell *cell = &row->cells[row->cells_n++];
     *cell = (struct csv_cell){0};
     pass_spaces(reader);
-    if (reader->at < reader->end && *reader->at == '"') {
+    if (reader->at < reader->end && *reader->at == '"' && !reader->ignores_quotes) {
       const enum csv_found found = read_quoted(reader, cell);
       if (found != CSV_ROW) return found;
     } else {
-      const char *begin = reader->at, *last = begin; /* behind the last character that is no space */
-      while (!is_at_cell_end(reader)) {
-        const size_t n = csv_space((struct slice){reader->at, (size_t)(reader->end - reader->at)});
-        reader->at += n > 0 ? n : 1;
-        if (n == 0) last = reader->at;
-      }
-      cell->text = (struct slice){begin, (size_t)(last - begin)};
+      const char *begin = reader->at;
+      while (!is_at_cell_end(reader)) reader->at++;
+      cell->text = without_last_spaces((struct slice){begin, (size_t)(reader->at - begin)});
     }
-    if (reader->at == reader->end) return CSV_ROW;
-    if (*reader->at != reader->separator) break;
-    reader->at++;
+    if (reader->at == reader->end || *reader->at != reader->separator) return CSV_ROW;
   }
+}
+
+/* Reads the next row, whose cells point into the text. A row with a wrong quote is read as if quotes meant
+ * nothing, so that the rows below it can be looked at. */
+static enum csv_found read_row(struct csv_reader *reader, struct csv_row *row) {
+  row->cells_n = 0;
+  row->line = reader->line;
+  if (reader->at == reader->end) return CSV_NO_ROW;
+  row->number = ++reader->rows;
+  struct csv_reader start = *reader;
+  if (reader->is_limited && reader->end - reader->at > CSV_ROW_BYTES_MAX)
+    start.end = start.at + CSV_ROW_BYTES_MAX;
+  struct csv_reader within = start;
+  const enum csv_found found = read_cells(&within, row);
+  if (found == CSV_TOO_LARGE || (within.at == within.end && within.end < reader->end)) return CSV_TOO_LARGE;
+  if (found != CSV_ROW) {
+    within = start;
+    within.ignores_quotes = true;
+    if (read_cells(&within, row) != CSV_ROW || (within.at == within.end && within.end < reader->end))
+      return CSV_TOO_LARGE;
+  }
+  reader->at = within.at;
+  reader->line = within.line + 1;
   /* A file of Windows has both characters at a line's end, and that is one. */
-  reader->at += reader->end - reader->at >= 2 && memcmp(reader->at, "\r\n", 2) == 0 ? 2 : 1;
-  reader->line++;
-  return CSV_ROW;
+  if (reader->at < reader->end)
+    reader->at += reader->end - reader->at >= 2 && memcmp(reader->at, "\r\n", 2) == 0 ? 2 : 1;
+  return found;
 }
 
 void csv_cell_append(const struct csv_cell *cell, struct bytes *out) {
@@ -108,33 +133,13 @@ void csv_cell_append(const struct csv_cell *cell, struct bytes *out) {
   }
 }
 
-void csv_show(struct slice text, struct bytes *out) {
-  enum { SHOWN_BYTES = 40 };
-  size_t n = text.n;
-  if (n > SHOWN_BYTES)
-    for (n = SHOWN_BYTES; n > 0 && ((uint8_t)text.at[n] & 0xC0) == 0x80;) n--; /* within a character */
-  bytes_append_string(out, "“");
-  for (size_t i = 0; i < n; i++) {
-    const uint8_t c = (uint8_t)text.at[i];
-    /* U+0080 to U+009F are control characters, too. */
-    const bool is_second_kind = c == 0xC2 && i + 1 < n && (uint8_t)text.at[i + 1] < 0xA0;
-    if (is_second_kind) i++;
-    if (c < ' ' || c == 0x7F || is_second_kind)
-      bytes_append(out, " ", 1);
-    else
-      bytes_append(out, &text.at[i], 1);
-  }
-  bytes_append_string(out, n < text.n ? "…”" : "”");
+static size_t count_filled(const struct csv_row *row) {
+  size_t n = 0;
+  for (size_t i = 0; i < row->cells_n; i++) n += row->cells[i].text.n > 0;
+  return n;
 }
 
-struct bytes *csv_offer(struct csv *csv, const char *option, uint64_t line) {
-  struct csv_choice *choice = &csv->choices[csv->choices_n++];
-  choice->option = option;
-  choice->line = line;
-  return &choice->value;
-}
-
-/* ---- The separator ---- */
+/* ---- The separator and the title, which the beginning of the text shows ---- */
 
 static const struct {
   char separator;
@@ -145,7 +150,16 @@ static const struct {
     [CSV_TAB] = {'\t', "tab"},
     [CSV_BAR] = {'|', "bar"},
 };
-enum { SEPARATORS_N = sizeof separators / sizeof *separators, ROWS_TRIED = 1000 };
+enum { SEPARATORS_N = sizeof separators / sizeof *separators };
+
+/* Returns a reader of the next whole lines, up to BYTES_TRIED. */
+static struct csv_reader sample_of(struct csv_reader reader) {
+  if (reader.end - reader.at <= BYTES_TRIED) return reader;
+  const char *end = reader.end = reader.at + BYTES_TRIED;
+  while (end > reader.at && *end != '\n' && *end != '\r') end--;
+  if (end > reader.at) reader.end = end;
+  return reader;
+}
 
 /* Takes the separator from a first line that is no row but Excel's own way to tell it: sep=; */
 static bool pass_separator_line(struct csv *csv) {
@@ -154,73 +168,46 @@ static bool pass_separator_line(struct csv *csv) {
   struct csv_reader after = *reader;
   after.at += 5;
   after.separator = reader->at[4];
+  if ((uint8_t)after.separator >= 0x80 || strchr("\r\n\"", after.separator) != NULL) return false;
   if (after.at < after.end && *after.at != '\n' && *after.at != '\r') return false;
   read_row(&after, &csv->row);
   *reader = after;
   return true;
 }
 
-/* Chooses the separator that splits most rows, and these into most cells. */
-static bool find_separator(struct csv *csv, struct bytes *why) {
+/* Chooses the separator that splits most rows, and these into most cells. False: two are equally good. */
+static bool find_separator(struct csv *csv) {
   uint64_t best_rows = 0, best_cells = 0;
   unsigned chosen = CSV_COMMA, rival = CSV_SEPARATOR_AUTO;
   for (unsigned s = CSV_COMMA; s < SEPARATORS_N; s++) {
-    struct csv_reader reader = reader_of(&csv->text, separators[s].separator);
+    struct csv_reader reader = sample_of(csv->reader);
     uint64_t rows = 0, cells = 0; /* rows that have more than one cell, and all cells of these */
     enum csv_found found = CSV_ROW;
-    for (size_t i = 0; i < ROWS_TRIED && (found = read_row(&reader, &csv->row)) == CSV_ROW; i++) {
+    bool is_split = false;
+    reader.separator = separators[s].separator;
+    for (size_t i = 0; i < ROWS_TRIED && found < CSV_NO_ROW; i++) {
+      found = read_row(&reader, &csv->row);
       if (csv->row.cells_n < 2) continue;
+      is_split = true;
+      /* A wrong quote before the first good row is likely to come of the wrong separator: "a;b","c" */
+      if (rows == 0 && found != CSV_ROW) continue;
       rows++;
       cells += csv->row.cells_n;
     }
-    if (found == CSV_OPEN_QUOTE || found == CSV_BEHIND_QUOTE) continue;
+    if (is_split && best_rows == 0) chosen = s;
     if (rows == 0 || rows < best_rows || (rows == best_rows && cells < best_cells)) continue;
     rival = rows == best_rows && cells == best_cells ? chosen : CSV_SEPARATOR_AUTO;
     chosen = s;
     best_rows = rows;
     best_cells = cells;
   }
-  csv->reader = reader_of(&csv->text, separators[chosen].separator);
+  csv->reader.separator = separators[chosen].separator;
   if (rival == CSV_SEPARATOR_AUTO) return true;
-  bytes_append_string(csv_offer(csv, "separator", 0), separators[rival].name);
-  bytes_append_string(csv_offer(csv, "separator", 0), separators[chosen].name);
-  bytes_printf(why, "the columns could be separated by %ss or by %ss. Say which, with --separator",
-               separators[rival].name, separators[chosen].name);
-  return false;
-}
-
-/* ---- The table ---- */
-
-static size_t count_filled(const struct csv_row *row) {
-  size_t n = 0;
-  for (size_t i = 0; i < row->cells_n; i++) n += row->cells[i].text.n > 0;
-  return n;
-}
-
-/* Reads the next row that is not blank. False: why has a sentence, or there is none. */
-static bool next_row(struct csv *csv, struct bytes *why) {
-  enum csv_found found;
-  csv->row.is_apart = false;
-  while ((found = read_row(&csv->reader, &csv->row)) == CSV_ROW) {
-    if (csv->last > 0 && csv->row.line > csv->last) return false;
-    if (count_filled(&csv->row) > 0) return true;
-    csv->row.is_apart = true;
-  }
-  if (found == CSV_OPEN_QUOTE)
-    bytes_printf(why,
-                 "line %" PRIu64 " has a quote that is closed nowhere. Write \"\" for a quote within a text",
-                 csv->row.line);
-  if (found == CSV_BEHIND_QUOTE)
-    bytes_printf(why,
-                 "line %" PRIu64
-                 " has a text that goes on behind its closing quote. Write \"\" for a quote within a "
-                 "text",
-                 csv->row.line);
-  return false;
-}
-
-static bool refuse_empty(struct bytes *why) {
-  bytes_append_string(why, "there is nothing in the file");
+  const char *one = separators[rival].name, *other = separators[chosen].name;
+  struct csv_question *question =
+      csv_ask(csv, 0, "the columns could be separated by %ss or by %ss", one, other);
+  csv_offer(question, "separator", CSV_SETS, slice_of(one), "by %ss", one);
+  csv_offer(question, "separator", CSV_SETS, slice_of(other), "by %ss", other);
   return false;
 }
 
@@ -228,18 +215,24 @@ static bool refuse_empty(struct bytes *why) {
  * table with mistakes, unless an empty row follows, or all its other cells are there and empty, or it is a
  * comment. */
 static void pass_title(struct csv *csv) {
-  struct csv_reader ahead = csv->reader;
+  struct csv_reader ahead = sample_of(csv->reader);
   size_t widest = 0, wide_n = 0; /* rows with several cells since the last one that was passed */
-  for (size_t i = 0; i < ROWS_TRIED && read_row(&ahead, &csv->row) == CSV_ROW; i++)
+  bool has_text = false;
+  for (size_t i = 0; i < ROWS_TRIED && read_row(&ahead, &csv->row) < CSV_NO_ROW; i++)
     if (widest < count_filled(&csv->row)) widest = count_filled(&csv->row);
-  ahead = csv->reader;
-  while (read_row(&ahead, &csv->row) == CSV_ROW) {
+  ahead = sample_of(csv->reader);
+  /* The last row of the sample lacks its line end, and cannot be a title anyway. */
+  while (read_row(&ahead, &csv->row) < CSV_NO_ROW && ahead.at < ahead.end) {
     const size_t filled_n = count_filled(&csv->row);
     const struct slice first = csv->row.cells[0].text;
     const bool is_comment = first.n > 1 && *first.at == '#';
     if (filled_n == widest) return;
+    has_text = has_text || filled_n > 0;
     if (filled_n == 0 || is_comment || (filled_n == 1 && widest > 2 && csv->row.cells_n > 2)) {
-      csv->reader = ahead;
+      csv->reader.at = ahead.at;
+      csv->reader.line = ahead.line;
+      csv->reader.rows = ahead.rows;
+      csv->has_title = has_text;
       wide_n = 0;
     } else if (filled_n > 1 && ++wide_n > 1) { /* these could be a table */
       return;
@@ -247,81 +240,258 @@ static void pass_title(struct csv *csv) {
   }
 }
 
-static bool find_names(struct csv *csv, uint64_t header, struct bytes *why) {
-  if (header == 0) pass_title(csv);
-  while (next_row(csv, why))
-    if (csv->row.line >= header) break;
-  if (why->n > 0) return false;
-  if (csv->row.cells_n == 0 || (header > 0 && csv->row.line != header)) {
-    if (header == 0) return refuse_empty(why);
-    bytes_printf(why, "--header is %" PRIu64 ", and no row begins there", header);
-    return false;
-  }
-  for (size_t i = 0; header == 0 && i < csv->row.cells_n; i++) {
-    const struct slice name = csv->row.cells[i].text;
-    if (!csv_number(name, CSV_DECIMAL_COMMA, NULL) && !csv_number(name, CSV_DECIMAL_POINT, NULL)) continue;
-    bytes_printf(why, "line %" PRIu64 " should have the names of the columns, and has ", csv->row.line);
-    csv_show(name, why);
-    bytes_printf(why, ". Put a line with their names on top; if this is one, say --header=%" PRIu64,
-                 csv->row.line);
-    bytes_append_u64(csv_offer(csv, "header", 0), csv->row.line);
-    return false;
-  }
-  return true;
-}
-
-bool csv_open(struct csv *csv, struct bytes *file, const struct csv_options *options, struct bytes *why) {
-  *csv = (struct csv){0};
-  if (file->n == 0) return refuse_empty(why);
-  if (!csv_decode(csv, file, options->encoding, why)) return false;
-  csv->text = *file;
-  *file = (struct bytes){0};
-  if (csv->text.n == 0) return refuse_empty(why);
-  csv->reader = reader_of(&csv->text, separators[options->separator].separator);
-  if (!pass_separator_line(csv) && options->separator == CSV_SEPARATOR_AUTO && !find_separator(csv, why))
-    return false;
+static void find_layout(struct csv *csv, size_t *budget) {
+  const struct csv_options *options = &csv->options;
+  csv->reader = (struct csv_reader){.at = csv->text.at,
+                                    .end = csv->text.at + csv->text.n,
+                                    .ignores_quotes = options->quotes == CSV_QUOTES_NONE,
+                                    .is_limited = options->is_request,
+                                    .line = 1};
+  budget_spend(budget, (size_t)SEPARATORS_N * BYTE_UNITS * smaller_of(csv->text.n, BYTES_TRIED));
+  const bool is_found =
+      pass_separator_line(csv) || options->separator != CSV_SEPARATOR_AUTO || find_separator(csv);
   if (options->separator != CSV_SEPARATOR_AUTO)
     csv->reader.separator = separators[options->separator].separator;
-  if (!find_names(csv, options->header, why)) return false;
-  if (!csv_columns_open(csv, options, why)) return false;
-  csv->last = options->last;
-
-  const struct csv_reader first = csv->reader;
-  while (next_row(csv, why)) {
-    if (!csv_columns_look(csv, why)) return false;
-    csv->documents++;
-  }
-  if (why->n > 0) return false;
-  csv->reader = first;
-  return csv_columns_decide(csv, options, why);
+  if (is_found && options->header == 0) pass_title(csv);
+  csv->check->stage = is_found ? CSV_FINDING_NAMES : CSV_DONE;
 }
 
-bool csv_next(struct csv *csv, struct bytes *out) {
-  struct bytes why = {0}; /* stays empty: all rows were read before */
-  if (!next_row(csv, &why)) return false;
+/* ---- The check ---- */
+
+/* Reads the next row of the table, which may be blank, and takes it off the budget. */
+static enum csv_found take_row(struct csv *csv, size_t *budget) {
+  const char *begin = csv->reader.at;
+  if (csv->columns.n > 0 && csv->options.last > 0 && csv->reader.line > csv->options.last) return CSV_NO_ROW;
+  const enum csv_found found = read_row(&csv->reader, &csv->row);
+  budget_spend(budget, BYTE_UNITS * (size_t)(csv->reader.at - begin) + CELL_UNITS * csv->row.cells_n);
+  return found;
+}
+
+/* Tells whether each line of the last row, which has several, would be a whole row without quoting. Two stray
+ * quotes then have made one cell of all that stands between them. */
+static bool hides_rows(const struct csv *csv, const char *begin) {
+  size_t cells_n = 1;
+  if (csv->reader.line - csv->row.line < 2 || csv->row.cells_n < 2) return false;
+  const size_t wanted = csv->columns.n > 0 ? csv->columns.n : csv->row.cells_n;
+  for (const char *at = begin; at < csv->reader.at; at++) {
+    cells_n += *at == csv->reader.separator;
+    if (*at != '\n' && *at != '\r') continue;
+    if (cells_n > 1 ? cells_n != wanted : at == begin || (at[-1] != '\n' && at[-1] != '\r')) return false;
+    cells_n = 1;
+  }
+  return cells_n == wanted || csv->reader.at[-1] == '\n' || csv->reader.at[-1] == '\r';
+}
+
+static void check_quotes(struct csv *csv, enum csv_found found, const char *begin) {
+  struct csv_question *question;
+  if (csv->check->asks_quotes) return;
+  if (found != CSV_ROW) {
+    question = csv_ask(csv, csv->row.line,
+                       "has %s. Put such a text in quotes, and write \"\" for each quote within it",
+                       found == CSV_OPEN_QUOTE ? "a quote that is closed nowhere"
+                                               : "a text that goes on behind its closing quote");
+  } else if (csv->options.quotes == CSV_QUOTES_AUTO && hides_rows(csv, begin)) {
+    question =
+        csv_ask(csv, csv->row.line,
+                "has a quote that is closed in line %" PRIu64 ", and each of these lines looks like a row",
+                csv->reader.line - 1);
+    csv_offer(question, "quotes", CSV_SETS, slice_of("double"), "it is one row, with line breaks in a text");
+  } else {
+    return;
+  }
+  csv_offer(question, "quotes", CSV_SETS, slice_of("none"),
+            "the file knows no quoting: each line is a row, and quotes are part of the text");
+  csv->check->asks_quotes = true;
+}
+
+/* Looks at one row, which may be above the names, have them, or be below them. */
+static void check_row(struct csv *csv, size_t *budget) {
+  struct csv_check *check = csv->check;
+  const uint64_t header = csv->options.header;
+  const char *begin = csv->reader.at;
+  const enum csv_found found = take_row(csv, budget);
+  const bool has_names = check->stage == CSV_READING_ROWS;
+  const bool is_blank = found >= CSV_NO_ROW || count_filled(&csv->row) == 0;
+  if (found == CSV_TOO_LARGE) {
+    csv_ask(
+        csv, csv->row.line,
+        "begins a row of more than %d cells or %d MiB, or has a quote that is not closed. `coracle import` "
+        "takes larger rows",
+        CSV_COLUMNS_MAX, CSV_ROW_BYTES_MAX >> 20);
+  } else if (!has_names && header > 0 && (found == CSV_NO_ROW || csv->row.line > header)) {
+    csv_ask(csv, 0, "%sheader is %" PRIu64 ", and no row begins there",
+            csv->options.is_request ? "the parameter " : "--", header);
+  } else if (found == CSV_NO_ROW) {
+    if (!has_names) csv_ask(csv, 0, "there is nothing in the file");
+  } else if (is_blank || csv->row.line < header) {
+    csv->row.is_apart = true;
+    return;
+  } else {
+    check_quotes(csv, found, begin);
+    if (has_names) {
+      budget_spend(budget, csv->columns.n * (CELL_UNITS / 8));
+      csv_columns_look(csv);
+      csv->documents++;
+    } else {
+      budget_spend(budget, csv->row.cells_n * csv->row.cells_n); /* each name is compared with each */
+      check->has_quoted_names = csv->row.cells[0].is_quoted;
+      check->stage = csv_columns_open(csv) ? CSV_READING_ROWS : CSV_DONE;
+      if (check->stage != CSV_DONE) csv->first = csv->reader;
+    }
+    csv->row.is_apart = false;
+    return;
+  }
+  if (has_names) csv_columns_decide(csv);
+  check->stage = CSV_DONE;
+}
+
+void csv_open(struct csv *csv, struct slice file, const struct csv_options *options) {
+  *csv = (struct csv){.options = *options, .check = memory_zalloc(sizeof *csv->check)};
+  if (options->exported && options->header == 0) csv->options.header = 1;
+  if (options->exported && options->quotes == CSV_QUOTES_AUTO) csv->options.quotes = CSV_QUOTES_DOUBLE;
+  csv->check->file = file.n > 0 ? file : slice_of("");
+  csv->check->next.line = 1;
+}
+
+/* Works until the budget is used up, or that stage is reached. */
+static void check_until(struct csv *csv, enum csv_stage stage, size_t *budget) {
+  while (*budget > 0 && csv->check->stage < stage) {
+    if (csv->check->stage == CSV_SCANNING)
+      csv_scan(csv, budget);
+    else if (csv->check->stage == CSV_DECODING)
+      csv_convert(csv, budget);
+    else if (csv->check->stage == CSV_FINDING_SEPARATOR)
+      find_layout(csv, budget);
+    else
+      check_row(csv, budget);
+  }
+}
+
+enum csv_step csv_check(struct csv *csv, size_t *budget) {
+  check_until(csv, CSV_DONE, budget);
+  if (csv->check->stage != CSV_DONE) return CSV_MORE;
+  csv_rewind(csv);
+  return CSV_END;
+}
+
+bool csv_read(struct csv *csv, struct slice file, const struct csv_options *options) {
+  csv_open(csv, file, options);
+  while (csv_check(csv, &(size_t){SIZE_MAX}) == CSV_MORE) continue;
+  return csv->questions_n == 0;
+}
+
+bool csv_decode(struct csv *csv, struct slice file) {
+  csv_open(csv, file, &(struct csv_options){0});
+  check_until(csv, CSV_FINDING_SEPARATOR, &(size_t){SIZE_MAX});
+  return csv->questions_n == 0;
+}
+
+size_t csv_bytes(const struct csv *csv) {
+  enum { COLUMN_BYTES = 512 }; /* with its tally */
+  size_t n = csv->decoded.capacity + csv->cell.capacity + csv->row.capacity * sizeof *csv->row.cells;
+  for (size_t i = 0; i < csv->columns.n; i++)
+    n += COLUMN_BYTES + csv->columns.all[i].name.capacity + csv->columns.all[i].member.capacity;
+  return n;
+}
+
+void csv_close(struct csv *csv) {
+  for (size_t i = 0; csv->questions != NULL && i <= CSV_QUESTIONS_MAX; i++)
+    csv_question_close(&csv->questions[i]);
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    bytes_close(&csv->columns.all[i].name);
+    bytes_close(&csv->columns.all[i].member);
+  }
+  if (csv->check != NULL && csv->check->has_converter) iconv_close(csv->check->converter);
+  if (csv->check != NULL) free(csv->check->tallies);
+  free(csv->check);
+  free(csv->questions);
+  free(csv->columns.all);
+  free(csv->row.cells);
+  bytes_close(&csv->decoded);
+  bytes_close(&csv->encoding);
+  bytes_close(&csv->cell);
+  *csv = (struct csv){0};
+}
+
+/* ---- Documents ---- */
+
+void csv_rewind(struct csv *csv) {
+  if (csv->first.at != NULL)
+    csv->reader = csv->first;
+  else
+    csv->reader.at = csv->reader.end;
+}
+
+/* Appends a cell of a table that a node has exported. There a string stands in quotes, and behind an
+ * apostrophe if a spreadsheet would take it for something else. An array or an object is its JSON in quotes.
+ */
+static void append_exported(struct csv *csv, const struct csv_cell *cell, struct bytes *out) {
+  struct json_error error;
+  bool is_true;
+  csv->cell.n = 0;
+  csv_cell_append(cell, &csv->cell);
+  const bool has_mark = cell->text.n > 0 && *cell->text.at == '\'';
+  const struct slice text = has_mark ? (struct slice){(const char *)csv->cell.data + 1, csv->cell.n - 1}
+                                     : slice_of_bytes(&csv->cell);
+  const char first = text.n > 0 ? *text.at : ' ';
+  /* An integer that is too long for a spreadsheet has the apostrophe, too. A spreadsheet that saves the table
+   * again drops most quotes, and then that cannot be told from a string. */
+  const bool is_number = !cell->is_quoted && (first == '-' || (first >= '0' && first <= '9')) &&
+                         (!has_mark || csv->check->has_quoted_names);
+  if ((is_number || (!has_mark && (first == '[' || first == '{'))) &&
+      json_check(text, csv->options.seed, &error)) {
+    for (size_t i = 0; i < text.n; i++)
+      bytes_append(out, text.at[i] == '\n' || text.at[i] == '\r' ? " " : &text.at[i], 1);
+  } else if (!cell->is_quoted && !has_mark && csv_boolean(text, &is_true)) {
+    bytes_append_string(out, is_true ? "true" : "false");
+  } else if (!is_number || has_mark || csv->options.decimal != CSV_DECIMAL_COMMA ||
+             !csv_number(text, CSV_DECIMAL_COMMA, false, out)) {
+    name_quote(text, out);
+  }
+}
+
+enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
+  const size_t out_n = out->n;
+  do {
+    if (*budget == 0) return CSV_MORE;
+    if (take_row(csv, budget) >= CSV_NO_ROW) return CSV_END;
+  } while (count_filled(&csv->row) == 0);
   char before = '{';
   for (size_t i = 0; i < csv->columns.n && i < csv->row.cells_n; i++) {
     const struct csv_column *column = &csv->columns.all[i];
     const struct csv_cell *cell = &csv->row.cells[i];
-    if (csv_is_left_out(column, cell->text)) continue;
+    bool is_true;
+    const bool is_exported = csv->options.exported && !column->stays_text && !column->is_left_out;
+    if (is_exported ? cell->text.n == 0 && !cell->is_quoted : csv_is_left_out(csv, column, cell->text))
+      continue;
     bytes_append(out, &before, 1);
     bytes_append_slice(out, slice_of_bytes(&column->member));
     bytes_append(out, ":", 1);
-    if (column->kind == CSV_NUMBERS) {
-      csv_column_number(column, cell->text, csv->columns.decimal, out);
-    } else if (column->kind == CSV_BOOLEANS) {
-      bool is_true;
-      csv_boolean(cell->text, &is_true);
-      bytes_append_string(out, is_true ? "true" : "false");
-    } else {
-      csv->cell.n = 0;
-      csv_cell_append(cell, &csv->cell);
-      name_quote(slice_of_bytes(&csv->cell), out);
-    }
     before = ',';
+    if (is_exported) {
+      append_exported(csv, cell, out);
+      continue;
+    }
+    /* While questions are open, a cell may not be of its column's kind. */
+    if (column->kind == CSV_NUMBERS && csv_number(cell->text, csv->columns.decimal, column->has_numbers, out))
+      continue;
+    if (column->kind == CSV_BOOLEANS && csv_boolean(cell->text, &is_true)) {
+      bytes_append_string(out, is_true ? "true" : "false");
+      continue;
+    }
+    csv->cell.n = 0;
+    csv_cell_append(cell, &csv->cell);
+    name_quote(slice_of_bytes(&csv->cell), out);
   }
   bytes_append_string(out, before == '{' ? "{}\n" : "}\n");
-  return true;
+  budget_spend(budget, out->n - out_n);
+  return CSV_DOCUMENT;
+}
+
+const char *csv_separator_name(const struct csv *csv) {
+  for (size_t i = CSV_COMMA; i < SEPARATORS_N; i++)
+    if (separators[i].separator == csv->reader.separator) return separators[i].name;
+  return "other";
 }
 
 void csv_describe(const struct csv *csv, struct bytes *out) {
@@ -329,27 +499,53 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
       [CSV_TEXT] = "text", [CSV_NUMBERS] = "numbers", [CSV_BOOLEANS] = "true or false"};
   bytes_printf(out, "%" PRIu64 " document%s, from %.*s", csv->documents, csv->documents == 1 ? "" : "s",
                (int)csv->encoding.n, (const char *)csv->encoding.data);
-  for (size_t i = CSV_COMMA; i < SEPARATORS_N; i++)
-    if (csv->columns.n > 1 && separators[i].separator == csv->reader.separator)
-      bytes_printf(out, " with %ss", separators[i].name);
-  for (size_t i = 0; i < csv->columns.n; i++) {
+  if (csv->columns.n > 1 && strcmp(csv_separator_name(csv), "other") != 0)
+    bytes_printf(out, " with %ss", csv_separator_name(csv));
+  if (csv->has_title)
+    bytes_printf(out, "\nLine %" PRIu64 " has the names of the columns. The text above it is left out.",
+                 csv->columns.line);
+  if (csv->has_apostrophes)
+    bytes_printf(
+        out, "\nSome cells begin with an apostrophe, which stays. If Coracle has exported the table, say %s.",
+        csv->options.is_request ? "exported=true" : "--exported");
+  for (size_t i = 0; i < csv->columns.n && !csv->options.exported; i++) {
     const struct csv_column *column = &csv->columns.all[i];
-    if (column->filled == 0) continue;
-    bytes_append_string(out, "\n  ");
-    csv_show(slice_of_bytes(&column->name), out);
-    bytes_printf(out, " %s", kinds[column->kind]);
+    if (column->filled > 0)
+      bytes_printf(out, "\n  %s %s", csv_show(slice_of_bytes(&column->name)).text, kinds[column->kind]);
   }
 }
 
-void csv_close(struct csv *csv) {
-  bytes_close(&csv->text);
-  free(csv->row.cells);
-  csv_columns_close(&csv->columns);
-  bytes_close(&csv->encoding);
-  bytes_close(&csv->cell);
-  for (size_t i = 0; i < csv->choices_n; i++) {
-    bytes_close(&csv->choices[i].value);
-    bytes_close(&csv->choices[i].example);
+/* ---- A file of refused rows ---- */
+
+void csv_quote(struct slice text, struct bytes *out) {
+  bytes_append_string(out, "\"");
+  for (size_t i = 0; i < text.n; i++) {
+    if (text.at[i] == '"') bytes_append_string(out, "\"");
+    bytes_append(out, &text.at[i], 1);
   }
-  *csv = (struct csv){0};
+  bytes_append_string(out, "\"");
+}
+
+void csv_append_names(const struct csv *csv, struct bytes *out) {
+  csv_quote(slice_of(CSV_REFUSED), out);
+  for (size_t i = 0; i < csv->columns.n; i++) {
+    if (csv->columns.all[i].is_left_out) continue;
+    bytes_append(out, &csv->reader.separator, 1);
+    csv_quote(slice_of_bytes(&csv->columns.all[i].name), out);
+  }
+  bytes_append_string(out, "\n");
+}
+
+void csv_append_row(const struct csv *csv, struct bytes *out) {
+  for (size_t i = 0; i < csv->row.cells_n || i < csv->columns.n; i++) {
+    const struct csv_cell *cell = i < csv->row.cells_n ? &csv->row.cells[i] : &(struct csv_cell){0};
+    if (i < csv->columns.n && csv->columns.all[i].is_left_out) continue;
+    bytes_append(out, &csv->reader.separator, 1);
+    if (cell->is_quoted) bytes_append_string(out, "\"");
+    if (!cell->is_quoted && cell->text.n > 0 && *cell->text.at == '"')
+      csv_quote(cell->text, out); /* of a file without quoting */
+    else
+      bytes_append_slice(out, cell->text);
+    if (cell->is_quoted) bytes_append_string(out, "\"");
+  }
 }

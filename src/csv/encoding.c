@@ -1,58 +1,42 @@
 #include "csv/internal.h"
 
-#include <ctype.h>
 #include <errno.h>
-#include <iconv.h>
 #include <inttypes.h>
+
+#include "base/utf8.h"
+
+enum {
+  STEP_BYTES = 16 * 1024,
+  BYTE_UNITS = 2,  /* of the budget */
+  WORD_BYTES = 16, /* on each side of the byte that a question shows */
+};
 
 static const char UTF_8[] = "utf-8";
 
-/* False: it is no text of the converter's encoding. */
-static bool decode(iconv_t converter, struct slice from, struct bytes *out) {
-  char *at = (char *)(uintptr_t)from.at; /* which iconv() only reads */
-  size_t left = from.n;
-  iconv(converter, NULL, NULL, NULL, NULL);
-  while (left > 0) {
-    size_t room = left + 16;
-    char *to = (char *)bytes_reserve(out, room);
-    const size_t begin = room;
-    const size_t result = iconv(converter, &at, &left, &to, &room);
-    out->n += begin - room;
-    if (result == (size_t)-1 && errno != E2BIG) return false;
+static bool begins(struct slice file, const char *bytes, size_t n) {
+  return file.n >= n && memcmp(file.at, bytes, n) == 0;
+}
+
+static bool ends_line(struct slice text, size_t i) {
+  return text.at[i] == '\n' || (text.at[i] == '\r' && (i + 1 == text.n || text.at[i + 1] != '\n'));
+}
+
+/* Converts the text, and takes what is done off it. Returns 0; EINVAL if it ends within a character; or
+ * another errno if it is no text of the converter's encoding. */
+static int convert(iconv_t converter, struct slice *from, struct bytes *out) {
+  char *at = (char *)(uintptr_t)from->at; /* which iconv() only reads */
+  int error = E2BIG;
+  while (error == E2BIG) {
+    size_t space = from->n + 16;
+    char *to = (char *)bytes_reserve(out, space);
+    error = iconv(converter, &at, &from->n, &to, &space) == (size_t)-1 ? errno : 0;
+    out->n = (size_t)(to - (char *)out->data);
   }
-  return true;
-}
-
-static bool decode_as(const char *encoding, struct slice from, struct bytes *out) {
-  iconv_t converter = iconv_open("UTF-8", encoding);
-  if (converter == (iconv_t)-1) return false;
-  const bool is_right = decode(converter, from, out);
-  iconv_close(converter);
-  return is_right;
-}
-
-/* Returns the line that a byte is in. */
-static uint64_t line_of(const struct bytes *text, size_t at) {
-  uint64_t line = 1;
-  for (size_t i = 0; i < at; i++)
-    line += text->data[i] == '\n' || (text->data[i] == '\r' && i + 1 < text->n && text->data[i + 1] != '\n');
-  return line;
+  from->at = at;
+  return error;
 }
 
 /* ---- Finding out the encoding ---- */
-
-static bool begins(const struct bytes *file, const char *bytes, size_t n) {
-  return file->n >= n && memcmp(file->data, bytes, n) == 0;
-}
-
-/* Recognises UTF-16 by its zeros, one in every other byte of ASCII, of which a table has much. NULL: it is
- * none. */
-static const char *utf_16_without_mark(const struct bytes *file) {
-  size_t zeros[2] = {0};
-  for (size_t i = 0; i < file->n; i++) zeros[i % 2] += file->data[i] == 0;
-  if (file->n % 2 != 0 || (zeros[0] > 0 && zeros[1] > 0) || zeros[0] + zeros[1] < file->n / 4) return NULL;
-  return zeros[0] > 0 ? "utf-16be" : "utf-16le";
-}
 
 /* Letters that Windows has in the same place in the west and in the middle of Europe: ÁÂÄÇÉËÍÎÓÔÖÚÜß and
  * their small ones. A file that has no others, and no sign within a word, reads the same either way. Files of
@@ -64,102 +48,181 @@ static const char COMMON_SIGNS[] =
     "\x80\x82\x84\x85\x91\x92\x93\x94\x96\x97\xA0\xA7\xA9\xAB\xAE\xB0\xB1\xB5\xB7\xBB";
 
 static bool is_letter(uint8_t c) {
-  return isalpha(c) || c >= 0xC0;
+  return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c >= 0xC0;
 }
 
-/* Returns where the first byte stands that more than one encoding could mean; file->n: none. */
-static size_t first_unsure(const struct bytes *file) {
-  for (size_t i = 0; i < file->n; i++) {
-    const uint8_t c = file->data[i];
-    if (c < 0x80 || strchr(COMMON_LETTERS, c) != NULL) continue;
-    const bool is_in_word =
-        i > 0 && i + 1 < file->n && is_letter(file->data[i - 1]) && is_letter(file->data[i + 1]);
-    if (is_in_word || strchr(COMMON_SIGNS, c) == NULL) return i;
-  }
-  return file->n;
+/* Tells whether more than one encoding could mean the byte, which is beyond ASCII. */
+static bool is_unsure(struct slice file, size_t i) {
+  const uint8_t c = (uint8_t)file.at[i], before = i > 0 ? (uint8_t)file.at[i - 1] : 0,
+                after = i + 1 < file.n ? (uint8_t)file.at[i + 1] : 0;
+  if (strchr(COMMON_LETTERS, c) != NULL) return before >= 0xC0 && after >= 0xC0; /* another alphabet */
+  return (is_letter(before) && is_letter(after)) || strchr(COMMON_SIGNS, c) == NULL;
 }
 
-/* Shows the word around that byte as each encoding has it: a reader who knows the word then knows the
- * encoding. */
-static void ask_for_encoding(struct csv *csv, const struct bytes *file, size_t at, struct bytes *why) {
-  static const char *const encodings[] = {"windows-1252", "windows-1250", "windows-1251", "cp850",
-                                          "macintosh"};
+/* The second byte of an East Asian character may be any from 0x40 on. */
+static bool is_in_word(char c) {
+  return (uint8_t)c >= 0x40 && c != '|';
+}
+
+static struct slice word_around(struct slice file, size_t at) {
   size_t begin = at, end = at + 1;
-  while (begin > 0 && at - begin < 16 && (file->data[begin - 1] >= 0x80 || isalnum(file->data[begin - 1])))
-    begin--;
-  while (end < file->n && end - at < 16 && (file->data[end] >= 0x80 || isalnum(file->data[end]))) end++;
-  bytes_printf(why, "line %" PRIu64 " is not UTF-8. Say which encoding shows this word as it should be:",
-               line_of(file, at));
+  while (begin > 0 && at - begin < WORD_BYTES && is_in_word(file.at[begin - 1])) begin--;
+  while (end < file.n && end - at < WORD_BYTES && is_in_word(file.at[end])) end++;
+  return (struct slice){file.at + begin, end - begin};
+}
+
+/* Shows the word around the first unsure byte as each encoding has it: a reader who knows the word then knows
+ * the encoding. */
+static void ask_for_encoding(struct csv *csv) {
+  static const char *const encodings[CSV_ANSWERS_MAX - 1] = {
+      "windows-1252", "windows-1250", "windows-1251", "cp850", "macintosh",
+      "windows-1254", "cp932",        "gbk",          "big5",  "cp949"};
+  const struct csv_check *check = csv->check;
+  const struct slice word = word_around(check->file, check->unsure.at);
+  const bool is_cut = word.at + word.n == check->file.at + check->unsure.at + WORD_BYTES;
+  struct csv_question *question =
+      csv_ask(csv, check->unsure.line, "is not UTF-8. Say which encoding shows this word as it should be");
   for (size_t i = 0; i < sizeof encodings / sizeof *encodings; i++) {
-    struct bytes word = {0};
-    if (decode_as(encodings[i], (struct slice){(const char *)file->data + begin, end - begin}, &word)) {
-      bytes_append_string(csv_offer(csv, "encoding", 0), encodings[i]);
-      struct bytes *example = &csv->choices[csv->choices_n - 1].example;
-      csv_show(slice_of_bytes(&word), example);
-      bytes_printf(why, "\n  --encoding=%-12s  ", encodings[i]);
-      bytes_append_slice(why, slice_of_bytes(example));
-    }
-    bytes_close(&word);
+    iconv_t converter = iconv_open("UTF-8", encodings[i]);
+    struct slice rest = word;
+    if (converter == (iconv_t)-1) continue;
+    csv->cell.n = 0;
+    const int error = convert(converter, &rest, &csv->cell);
+    iconv_close(converter);
+    if (error == 0 || (error == EINVAL && is_cut))
+      csv_offer(question, "encoding", CSV_SETS, slice_of(encodings[i]), "%s",
+                csv_show(slice_of_bytes(&csv->cell)).text);
   }
+  csv_offer(question, "encoding", CSV_ASKS, slice_of("NAME"), "or name another, such as windows-1253");
 }
 
-/* Returns the file's encoding. NULL: why has a sentence. */
-static const char *find_encoding(struct csv *csv, const struct bytes *file, struct bytes *why) {
-  struct bytes text = {0};
-  if (begins(file, "PK\x03\x04", 4) || begins(file, "\xD0\xCF\x11\xE0", 4)) {
-    bytes_append_string(why, "this is a spreadsheet, and no CSV file. Open it and save it as CSV");
-    return NULL;
-  }
-  if (begins(file, "\x1F\x8B", 2)) {
-    bytes_append_string(why, "this is compressed. Use `gunzip -c FILE | coracle csv -`");
-    return NULL;
-  }
+/* Returns the encoding that an option or a byte order mark names, or NULL. */
+static const char *named_encoding(const struct csv *csv) {
+  const struct slice file = csv->check->file;
+  if (csv->options.encoding != NULL) return csv->options.encoding;
+  if (begins(file, "\xFF\xFE\0\0", 4)) return "utf-32le";
+  if (begins(file, "\0\0\xFE\xFF", 4)) return "utf-32be";
   if (begins(file, "\xFF\xFE", 2)) return "utf-16le";
-  if (begins(file, "\xFE\xFF", 2)) return "utf-16be";
-  const uint8_t *zero = memchr(file->data, 0, file->n);
-  if (zero != NULL) {
-    const char *encoding = utf_16_without_mark(file);
-    if (encoding == NULL)
-      bytes_printf(why,
-                   "line %" PRIu64 " has a byte of zero, which no text has. Save the file again, as text",
-                   line_of(file, (size_t)(zero - file->data)));
-    return encoding;
-  }
-  const bool is_utf_8 = decode_as(UTF_8, slice_of_bytes(file), &text);
-  bytes_close(&text);
-  if (is_utf_8) return UTF_8;
-  const size_t unsure = first_unsure(file);
-  if (unsure == file->n) return "windows-1252";
-  ask_for_encoding(csv, file, unsure, why);
-  return NULL;
+  return begins(file, "\xFE\xFF", 2) ? "utf-16be" : NULL;
 }
 
-bool csv_decode(struct csv *csv, struct bytes *file, const char *encoding, struct bytes *why) {
-  struct bytes text = {0};
-  const bool is_said = encoding != NULL;
-  if (!is_said) encoding = find_encoding(csv, file, why);
-  if (encoding == NULL) return false;
-  iconv_t converter = iconv_open("UTF-8", encoding);
-  if (converter == (iconv_t)-1) {
-    bytes_append_string(why, "this system knows no encoding ");
-    csv_show(slice_of(encoding), why);
-    bytes_append_string(why, "; `iconv --list` shows those that it knows");
-    return false;
+/* Returns the encoding, after the scan. NULL: there is a question, and the file cannot be read. */
+static const char *find_encoding(struct csv *csv) {
+  struct csv_check *check = csv->check;
+  const size_t *zeros = check->zeros, n = check->file.n;
+  const bool is_named = csv->options.encoding != NULL; /* as UTF-8 */
+  if (check->zero.line > 0 && !is_named) {
+    /* UTF-16 has a zero in every other byte of ASCII, of which a table has much. */
+    if (n % 2 == 0 && (zeros[0] == 0 || zeros[1] == 0) && zeros[0] + zeros[1] >= n / 4)
+      return zeros[0] > 0 ? "utf-16be" : "utf-16le";
+    csv_ask(csv, check->zero.line, "has a byte of zero, which no text has. Save the file again, as text");
+    return NULL;
   }
-  const bool is_right = decode(converter, slice_of_bytes(file), &text);
-  iconv_close(converter);
-  if (!is_right) {
-    bytes_printf(why, "line %" PRIu64 " is not right as ", line_of(&text, text.n));
-    csv_show(slice_of(encoding), why);
-    bytes_append_string(why, is_said ? ". Leave --encoding out, and the file is looked at"
-                                     : ". Its end may be missing: save the file again");
-    bytes_close(&text);
-    return false;
+  if (check->invalid_n == 0) return UTF_8;
+  if (is_named || check->valid_n >= check->invalid_n || begins(check->file, "\xEF\xBB\xBF", 3)) {
+    struct csv_question *question =
+        csv_ask(csv, check->invalid.line, "is not right as “utf-8”%s. Correct %s there",
+                is_named ? "" : ", which other text of the file is",
+                csv_show(word_around(check->file, check->invalid.at)).text);
+    csv_offer(question, "encoding", CSV_ASKS, slice_of("NAME"), "all of the file has another encoding");
+  } else if (check->unsure.line > 0) {
+    ask_for_encoding(csv);
+  } else {
+    return "windows-1252";
   }
+  /* Every byte is a character of Latin-1, so the other questions can be found meanwhile. */
+  check->asks_encoding = true;
+  return "iso-8859-1";
+}
+
+/* ---- Steps ---- */
+
+static void finish(struct csv *csv, struct slice text) {
+  const size_t mark_n = begins(text, "\xEF\xBB\xBF", 3) ? 3 : 0;
+  csv->text = text.n == 0 ? slice_of("") : (struct slice){text.at + mark_n, text.n - mark_n};
+  csv->check->stage = CSV_FINDING_SEPARATOR;
+}
+
+static void begin_decoding(struct csv *csv, const char *encoding) {
+  struct csv_check *check = csv->check;
+  check->stage = CSV_DONE;
+  if (encoding == NULL) return;
   bytes_append_string(&csv->encoding, encoding);
-  bytes_close(file);
-  *file = text;
-  /* A byte order mark has become a character. */
-  if (begins(file, "\xEF\xBB\xBF", 3)) bytes_consume(file, 3);
-  return true;
+  if (encoding == UTF_8) {
+    finish(csv, check->file);
+    return;
+  }
+  check->converter = iconv_open("UTF-8", encoding);
+  check->has_converter = check->converter != (iconv_t)-1;
+  check->next = (struct csv_place){.line = 1};
+  if (check->has_converter)
+    check->stage = CSV_DECODING;
+  else
+    csv_ask(csv, 0, "this system knows no encoding %s; `iconv --list` shows those that it knows",
+            csv_show(slice_of(encoding)).text);
+}
+
+void csv_scan(struct csv *csv, size_t *budget) {
+  struct csv_check *check = csv->check;
+  const struct slice file = check->file;
+  const char *named = named_encoding(csv);
+  const bool is_sheet = begins(file, "PK\x03\x04", 4) || begins(file, "\xD0\xCF\x11\xE0", 4);
+  if (is_sheet || begins(file, "\x1F\x8B", 2)) {
+    csv_ask(csv, 0, "%s",
+            is_sheet ? "this is a spreadsheet, and no CSV file. Open it and save it as CSV"
+                     : "this is compressed. Unpack it first, with gunzip");
+    check->stage = CSV_DONE;
+    return;
+  }
+  if (named != NULL && !slice_is_caseless(slice_of(named), UTF_8)) {
+    begin_decoding(csv, named);
+    return;
+  }
+
+  struct csv_place here = check->next;
+  const size_t end = smaller_of(here.at + STEP_BYTES, file.n);
+  budget_spend(budget, BYTE_UNITS * (end - here.at));
+  for (size_t n; here.at < end; here.at += n) {
+    bool is_valid;
+    n = utf8_take(file.at + here.at, file.n - here.at, &is_valid);
+    here.line += ends_line(file, here.at);
+    if (file.at[here.at] == 0) {
+      check->zeros[here.at % 2]++;
+      if (check->zero.line == 0) check->zero = here;
+    }
+    if (is_valid && n == 1) continue;
+    check->valid_n += is_valid;
+    if (!is_valid && check->invalid_n++ == 0) check->invalid = here;
+    for (size_t i = here.at; i < here.at + n && check->unsure.line == 0; i++)
+      if (is_unsure(file, i)) check->unsure = (struct csv_place){here.line, i};
+  }
+  check->next = here;
+  if (here.at == file.n) begin_decoding(csv, find_encoding(csv));
+}
+
+void csv_convert(struct csv *csv, size_t *budget) {
+  struct csv_check *check = csv->check;
+  const size_t left = check->file.n - check->next.at, n = smaller_of(left, STEP_BYTES),
+               begin = csv->decoded.n;
+  struct slice rest = {check->file.at + check->next.at, n};
+  const int error = convert(check->converter, &rest, &csv->decoded);
+  const struct slice text = slice_of_bytes(&csv->decoded);
+  budget_spend(budget, BYTE_UNITS * n);
+  check->next.at += n - rest.n;
+  for (size_t i = begin; i < text.n; i++) /* CR LF may lie in two steps */
+    check->next.line += text.at[i] == '\r' || (text.at[i] == '\n' && (i == 0 || text.at[i - 1] != '\r'));
+  if (error != 0 && (error != EINVAL || n == left)) {
+    struct csv_question *question =
+        csv_ask(csv, check->next.line, "is not right as %s%s", csv_show(slice_of_bytes(&csv->encoding)).text,
+                error == EINVAL ? ". The file's end may be missing" : "");
+    csv_offer(question, "encoding", CSV_ASKS, slice_of("NAME"), "the file has another encoding");
+    check->stage = CSV_DONE;
+  } else if (n == left) {
+    /* Some converters hold the last letter back, in case an accent follows. */
+    size_t space = 16;
+    char *to = (char *)bytes_reserve(&csv->decoded, space);
+    iconv(check->converter, NULL, NULL, &to, &space);
+    csv->decoded.n = (size_t)(to - (char *)csv->decoded.data);
+    finish(csv, slice_of_bytes(&csv->decoded));
+  }
 }

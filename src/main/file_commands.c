@@ -86,8 +86,8 @@ int csv_command(int argc, char **argv) {
     bytes_close(&file);
     return status;
   }
-  const bool is_open = csv_open(&csv, &file, &values.csv, &text);
-  if (is_open) csv_describe(&csv, &text);
+  const bool is_open = csv_read(&csv, slice_of_bytes(&file), &values.csv);
+  (is_open ? csv_describe : csv_explain)(&csv, &text);
   bytes_append(&text, "", 1);
   if (!is_open) {
     status = refuse_csv(values.file, (const char *)text.data);
@@ -95,7 +95,7 @@ int csv_command(int argc, char **argv) {
   }
 
   bool is_written = true;
-  while (is_written && csv_next(&csv, &out)) {
+  while (is_written && csv_next(&csv, &out, &(size_t){SIZE_MAX}) == CSV_DOCUMENT) {
     if (out.n < BLOCK_BYTES) continue;
     is_written = fwrite(out.data, out.n, 1, stdout) == 1;
     out.n = 0;

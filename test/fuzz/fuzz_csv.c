@@ -11,9 +11,10 @@
 static const uint8_t seed[JSON_SEED_BYTES] = {3, 1, 4};
 
 static void append_piece(struct bytes *file, uint8_t byte) {
-  static const char *const pieces[] = {
-      "a",  "id", "1.234", "9,5",  "007",      "-3", "true",  "\"", "\"\"", "\n",  "\r\n",  ";", ",",
-      "\t", "|",  "\xE4",  "\xE8", "\xC3\xA4", " ",  "sep=;", "€",  "%",    "EUR", "Total", "#", "E+05"};
+  static const char *const pieces[] = {"a",    "id",       "1.234", "9,5",   "007",  "-3", "true", "\"",
+                                       "\"\"", "\n",       "\r\n",  ";",     ",",    "\t", "|",    "\xE4",
+                                       "\xE8", "\xC3\xA4", " ",     "sep=;", "€",    "%",  "EUR",  "Total",
+                                       "#",    "E+05",     "N/A",   ".",     "E+12", "$",  "'",    "[]"};
   enum { PIECES_N = sizeof pieces / sizeof *pieces };
   bytes_append_string(file, pieces[byte % PIECES_N]);
 }
@@ -33,6 +34,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
       .decimal = (choice >> 5) % (CSV_DECIMAL_POINT + 1),
       .header = choice >> 7,
       .numbers = more & 1 ? "a" : NULL,
+      .missing = more & 2 ? "N/A" : NULL,
+      .quotes = (more >> 2 & 3) % (CSV_QUOTES_NONE + 1),
+      .exported = more % 7 == 0,
+      .is_request = more & 16,
       .last = more >> 5,
   };
   struct bytes file = {0}, out = {0};
@@ -42,18 +47,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
       append_piece(&file, fuzz_byte(&in));
     else
       bytes_append(&file, in.at++, 1);
-  if (csv_open(&csv, &file, &options, &out)) {
-    uint64_t documents = 0;
-    FUZZ_CHECK(out.n == 0);
-    for (; csv_next(&csv, &out); documents++) {
-      struct json_error error;
-      FUZZ_CHECK(out.n > 3 && out.data[0] == '{');
-      FUZZ_CHECK(json_check(slice_of_bytes(&out), seed, &error));
-      out.n = 0;
-    }
-    FUZZ_CHECK(documents == csv.documents);
-    csv_describe(&csv, &out);
+  uint64_t documents = 0;
+  csv_open(&csv, slice_of_bytes(&file), &options);
+  while (csv_check(&csv, &(size_t){1}) == CSV_MORE) continue;
+  for (enum csv_step step; (step = csv_next(&csv, &out, &(size_t){1})) != CSV_END; out.n = 0) {
+    struct json_error error;
+    if (step == CSV_MORE) continue;
+    FUZZ_CHECK(out.n >= 3 && out.data[0] == '{');
+    FUZZ_CHECK(json_check(slice_of_bytes(&out), seed, &error));
+    documents++;
   }
+  FUZZ_CHECK(documents == csv.documents);
+  (csv.questions_n == 0 ? csv_describe : csv_explain)(&csv, &out);
   check_sentence(&out);
   csv_close(&csv);
   bytes_close(&file);

@@ -11,20 +11,19 @@
 
 #include "unit.h"
 
-/* What a file becomes: its documents, or why it has none. */
+/* What a file becomes: its documents, or its questions. The smallest budget interrupts all that can be. */
 static struct bytes convert(struct slice text, const struct csv_options *options) {
   struct csv csv;
-  struct bytes file = {0}, out = {0};
-  bytes_append_slice(&file, text);
-  if (csv_open(&csv, &file, options, &out)) {
-    assert_int_equal(out.n, 0);
-    for (uint64_t i = 0; i < csv.documents; i++) assert_true(csv_next(&csv, &out));
-    assert_false(csv_next(&csv, &out));
-  } else {
-    assert_true(out.n > 0);
-  }
+  struct bytes out = {0};
+  uint64_t documents = 0;
+  csv_open(&csv, text, options);
+  while (csv_check(&csv, &(size_t){1}) == CSV_MORE) continue;
+  for (enum csv_step step; (step = csv_next(&csv, &out, &(size_t){1})) != CSV_END;)
+    documents += step == CSV_DOCUMENT;
+  assert_int_equal(documents, csv.documents);
+  if (csv.questions_n > 0) out.n = 0;
+  csv_explain(&csv, &out);
   csv_close(&csv);
-  bytes_close(&file);
   bytes_append(&out, "", 1);
   return out;
 }
@@ -98,7 +97,19 @@ static void cells(void **state) {
       {"\" kept \"", "\" kept \""},
       {"back\\slash", "\"back\\\\slash\""},
       {"$9.50", "\"$9.50\""},
-      {"1.5E+12", "1.5E+12"},
+      {"1.5E+10", "1.5E+10"},
+      {"1.5e+12", "1.5e+12"},
+      {"1.0E10", "1.0E10"},
+      {"1e-05", "1e-05"},
+      {"-2,5E-3", "-2.5E-3"},
+      {"12E-5", "\"12E-5\""},
+      {".097", "0.097"},
+      {"-.30", "-0.30"},
+      {",5", "0.5"},
+      {".", "\".\""},
+      {"-", "\"-\""},
+      {"1’234.50", "1234.50"},
+      {"192.168.178.101", "\"192.168.178.101\""},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     char file[128], documents[128];
@@ -133,6 +144,26 @@ static void options_decide(void **state) {
   assert_documents(slice_of("a\n-$9.50\nn/a\n5-\n12 %\n\"EUR 1,200\"\n"),
                    &(struct csv_options){.numbers = "a"},
                    "{\"a\":-9.50}\n{}\n{\"a\":-5}\n{\"a\":12}\n{\"a\":1200}\n");
+  assert_documents(
+      slice_of("a\n$-\n\" $ -   \"\n- €\n-\n$.50\n+3\n1e5\n5.\n#DIV/0!\n"),
+      &(struct csv_options){.numbers = "a"},
+      "{\"a\":0}\n{\"a\":0}\n{\"a\":0}\n{}\n{\"a\":0.50}\n{\"a\":3}\n{\"a\":1e5}\n{\"a\":5}\n{}\n");
+  assert_documents(slice_of("land,a,b,c\nNA,NA,true,NA\nDE,1.5,-,NA\n"),
+                   &(struct csv_options){.missing = "NA,-"},
+                   "{\"land\":\"NA\",\"b\":true}\n{\"land\":\"DE\",\"a\":1.5}\n");
+  assert_documents(slice_of("a\tb\n\"x\t1\ny\"\t2\n"), &(struct csv_options){.quotes = CSV_QUOTES_NONE},
+                   "{\"a\":\"\\\"x\",\"b\":1}\n{\"a\":\"y\\\"\",\"b\":2}\n");
+  assert_documents(slice_of("a\tb\n\"x\t1\ny\"\t2\n"), &(struct csv_options){.quotes = CSV_QUOTES_DOUBLE},
+                   "{\"a\":\"x\\u00091\\u000ay\",\"b\":2}\n");
+  assert_documents(slice_of("a;b, c\n1;2\n"), &(struct csv_options){.text = "a,#2"},
+                   "{\"a\":\"1\",\"b, c\":\"2\"}\n");
+  assert_documents(slice_of("a,b\n0.5,1.250\n"), &(struct csv_options){0}, "{\"a\":0.5,\"b\":1.250}\n");
+  assert_documents(slice_of("id\n1\n"), &(struct csv_options){.id = ""}, "{\"id 2\":1}\n");
+  assert_documents(slice_of("\"id\",\"a\",\"b\"\r\n1,\"'=A1\",1.250\r\n\"1\",\"\",'9007199254740993\r\n"
+                            "\"x\",\"[1,\n\"\"a\"\"]\",TRUE\r\n\"y\",\"'[]\",\r\n"),
+                   &(struct csv_options){.exported = true},
+                   "{\"id\":1,\"a\":\"=A1\",\"b\":1.250}\n{\"id\":\"1\",\"a\":\"\",\"b\":9007199254740993}\n"
+                   "{\"id\":\"x\",\"a\":[1, \"a\"],\"b\":true}\n{\"id\":\"y\",\"a\":\"[]\"}\n");
   assert_documents(slice_of("id;No\n1;2\n"), &(struct csv_options){.id = "No"},
                    "{\"id 2\":1,\"id\":\"2\"}\n");
 }
@@ -143,17 +174,19 @@ static void messages(void **state) {
     const char *file, *why;
     struct csv_options options;
   } cases[] = {
-      {"No;Kg\n7;1.234\n", "line 2 has “1.234”, which is more than a thousand with one", {0}},
-      {"a;b\n9,5;1\n8;1.5\n", "line 2 has “9,5” and line 3 has “1.5”. Say which are numbers", {0}},
-      {"a;b\nx;5\ny;none\nz;6\n", "line 3 has “none” in the column “b”, where most are numbers", {0}},
+      {"No;Kg\n7;1.234\n", "line 2 has “1.234” in the column “Kg”, which can be read in two ways", {0}},
+      {"a;b\n9,5;1\n8;1.5\n",
+       "“9,5” in the column “a”, which can be read in two ways. A decimal point is in line 3: “1.5”",
+       {0}},
+      {"a;b\nx;5\ny;none\nz;6\n", "line 3 has “none” in the column “b”, which has numbers", {0}},
       {"List\na;b\n1;2\n", "line 2 has 2 cells, and line 1, where", {0}},
       {"Date;today;\nBy;Ada;\n\na;b;c\n1;2;3\n", "line 1 has no name for column 3", {0}},
       {"a;;c\n1;2;3\n", "line 1 has no name for column 2, which has “2” in line 2", {0}},
       {"a;b\n1;2\nend of list\n", "line 3 has 1 cell, and line 1", {0}},
       {"a;b;a\n1;2;3\n", "“a” is there twice", {0}},
-      {"a;b;c\n1;2;3\n\nSource;;\n", "line 4 has one cell, and stands apart. If it is no row", {0}},
+      {"a;b;c\n1;2;3\n\nSource;;\n", "line 4 has one cell, and stands apart", {0}},
       {"a;b;c\nx;2;3\ny;3;4\nTotal;5;7\n", "line 4 has the sum of those above", {0}},
-      {"a;b\nx;2\ny;3\nSource: z\n", "if the table ends above, say --last=3", {0}},
+      {"a;b\nx;2\ny;3\nSource: z\n", "--last=3                 the table ends with line 3", {0}},
       {"7;Oar\n8;Sail\n", "line 1 should have the names of the columns, and has “7”", {0}},
       {"a;b\n\"x;2\n", "line 2 has a quote that is closed nowhere", {.separator = CSV_SEMICOLON}},
       {"a;b\n\"x\" y;2\n",
@@ -166,6 +199,22 @@ static void messages(void **state) {
       {"n\n\xD6\xE5\xED\xE0\n", "--encoding=windows-1251  “Цена”", {0}},
       {"n\n\xFF\n", "line 2 is not right as “utf-8”", {.encoding = "utf-8"}},
       {"n\n1\n", "knows no encoding “latin-99”", {.encoding = "latin-99"}},
+      {"n\nK\xC3\xB6ln\nOrl\xE9"
+       "ans\n",
+       "line 3 is not right as “utf-8”, which other text of the file is. Correct “Orl?ans”",
+       {0}},
+      {"\xEF\xBB\xBFn\r\na\r\n\xE4\xF6\r\n", "line 3 is not right as “utf-8”", {0}},
+      {"n\n\x93\xFA\x95\x74\n", "--encoding=cp932         “日付”", {0}},
+      {"n\n\xB1\xB1\xBE\xA9\n", "--encoding=gbk           “北京”", {0}},
+      {"n\nI\xFE\xFDk\n", "--encoding=windows-1254  “Işık”", {0}},
+      {"n\n\xE7\xE2\xEE\xED\n", "“звон”", {0}},
+      {"n\n\xE1\xE8\n", "or name another", {0}},
+      {"n\r\na\r\n\x81\n", "line 3 is not right as “windows-1252”", {.encoding = "windows-1252"}},
+      {"day,A,B,C\nd,1.5,2.5,N/A\ne,1.6,2.6,N/A\nf,N/A,N/A,0.58\n",
+       "line 4 has “N/A” in the column “A”, which has numbers. The same goes for “B”, “C”",
+       {0}},
+      {"a;b, c (kg)\nx;1\ny;2\nz;it's\n", "--missing='it'\\''s'", {0}},
+      {"a;b\n1.234;x\n", "\n  decimal=comma", {.is_request = true}},
       {"PK\x03\x04", "this is a spreadsheet", {0}},
       {"\x1F\x8B\x08", "this is compressed", {0}},
       {"", "nothing in the file", {0}},
@@ -183,45 +232,120 @@ static void messages(void **state) {
   }
 }
 
-static void choices(void **state) {
+/* Each question is its line and its answers. */
+static void all_questions_come_together(void **state) {
   (void)state;
   static const struct {
-    const char *file, *choices;
+    const char *file, *questions;
     struct csv_options options;
   } cases[] = {
-      {"a;b,c\n1;2,3\n", "separator=comma 0, separator=semicolon 0, ", {0}},
-      {"n\nMod\xE8le\n",
-       "encoding=windows-1252 0“Modèle”, encoding=windows-1250 0“Modčle”, encoding=windows-1251 0“Modиle”, "
-       "encoding=cp850 0“ModÞle”, encoding=macintosh 0“ModËle”, ",
+      {"a;b,c\n1;2,3\n", "0: separator=comma separator=semicolon; ", {0}},
+      {"a;b\n1;2\n9,5;1.5\n", "3: decimal=comma decimal=point text+a; ", {0}},
+      {"No;Kg\n7;1.234\n", "2: decimal=comma decimal=point text+Kg; ", {0}},
+      {"a;b\nx;5\ny;--last=2\nz;6\n", "3: text+b; ", {.text = "a"}},
+      {"b\n5\n6x\n", "3: text+b; ", {.numbers = "b"}},
+      {"a;b;a\n1;2;3\n", "1: header=1 header?LINE; ", {0}},
+      {"a;;c\n1;2;3\n", "1: header=1 header?LINE; ", {0}},
+      {"7;Oar\n8;Sail\n", "1: header=1 header?LINE; ", {0}},
+      {"a;b\nx;2\ny;3\nSource: z\n", "4: last=3; ", {0}},
+      {"a;b;c\nx;2;3\ny;3;4\nTotal;5;7\n", "4: last=3 last=4; ", {0}},
+      {"a;b\n1;2\n3;4;5\n6;7;8\n", "3: header?LINE; ", {0}},
+      {"a;b\n1;2\n", "0:; ", {.text = "c"}},
+      /* Lists, versions and addresses prove no decimal sign. */
+      {"sku,sizes,kg\nA,\"38,40\",1.250\n", "2: decimal=comma decimal=point text+sizes; ", {0}},
+      {"sku;sizes;kg\nA;38,40;1.250\n", "2: decimal=comma decimal=point text+kg; ", {0}},
+      {"app;version;n\nA;1.5;1.250\n", "2: decimal=comma decimal=point text+n; ", {0}},
+      {"rooms,price\n\"101,102,103\",9.5\n", "2: decimal=comma decimal=point text+rooms; ", {0}},
+      {"app,version\nA,1.200.300\n", "2: decimal=comma decimal=point text+version; ", {0}},
+      /* Stray quotes. */
+      {"sku;name\n1;Oar\n2;\"Sea Star\" rope\n3;Sail\n", "3: quotes=none; ", {0}},
+      {"sku|name\n1|\"Oar\n2|Sail\n", "2: quotes=none; ", {0}},
+      {"sku;\"a\" b\n1;\"c\" d\n", "1: quotes=none; ", {0}},
+      {"sku\tname\n1\t\"Oar\n2\tRope\n3\t12\"\n", "2: quotes=double quotes=none; ", {0}},
+      {"sku,name\r\n1,\"Oar\r\n\r\n3,12\"", "2: quotes=double quotes=none; ", {0}},
+      {"sku,name\n1,\"Oar\nof ash\"\n", "", {0}},
+      /* Numbers that a spreadsheet has cut. */
+      {"ean,n\n4.00638E+12,1\n", "2: numbers+ean text+ean; ", {0}},
+      {"id;n\n4,00638E+12;1\n", "2: text+id; ", {0}},
+      {"ean\n04006381333931\n4E+12\n", "3: text+ean; ", {0}},
+      {"card\n4.00638133393101E+018\n", "2: numbers+card text+card; ", {0}},
+      /* Words among numbers. */
+      {"A,B,C\n1.5,2.5,N/A\n1.6,2.6,N/A\nN/A,N/A,0.58\n", "4: missing+N/A text+A,B,C numbers+A,B,C; ", {0}},
+      {"A\n1\n2\n3\nn/a\n-\n", "5: missing+n/a,- text+A numbers+A; ", {0}},
+      {"A;b, c\nx;1\ny;2\nz;$3\n", "4: text+#2 numbers+#2; ", {0}},
+      {"n;n;Kg;Left;EAN\n\"a\" b;x;1.234;1;4E+12\nc;x;1.000;?;1\nTotal;;2.234;3;\n",
+       "1: header=1 header?LINE; 2: quotes=none; 2: decimal=comma decimal=point text+Kg; "
+       "3: missing+? text+Left numbers+Left; 2: numbers+EAN text+EAN; 4: last=3 last=4; ",
        {0}},
-      {"a;b\n1;2\n9,5;1.5\n", "decimal=comma 3, decimal=point 3, ", {0}},
-      {"No;Kg\n7;1.234\n", "decimal=comma 2, decimal=point 2, ", {0}},
-      {"a;b\nx;5\ny;--last=2\nz;6\n", "text=a,b 3, numbers=b 3, ", {.text = "a"}},
-      {"b\n5\n6x\n", "text=b 3, ", {.numbers = "b"}},
-      {"a;b;a\n1;2;3\n", "header=1 0, ", {0}},
-      {"a;;c\n1;2;3\n", "header=1 0, ", {0}},
-      {"7;Oar\n8;Sail\n", "header=1 0, ", {0}},
-      {"a;b\nx;2\ny;3\nSource: z\n", "last=3 3, ", {0}},
-      {"a;b;c\nx;2;3\ny;3;4\nTotal;5;7\n", "last=3 3, last=4 4, ", {0}},
-      {"a;b\n1;2\n3;4;5\n", "", {0}},
-      {"a;b\n1;2\n", "", {.text = "c"}},
+      {"n;Gr\xC3\xB6\xC3\x9F"
+       "e\n\xE8;1.234\n",
+       "2: encoding?NAME; 2: decimal=comma decimal=point text+#2; ",
+       {0}},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     struct csv csv;
-    struct bytes file = {0}, why = {0}, out = {0};
-    bytes_append_string(&file, cases[i].file);
-    assert_false(csv_open(&csv, &file, &cases[i].options, &why));
-    for (size_t j = 0; j < csv.choices_n; j++) {
-      const struct csv_choice *choice = &csv.choices[j];
-      bytes_printf(&out, "%s=%.*s %d%.*s, ", choice->option, (int)choice->value.n,
-                   (const char *)choice->value.data, (int)choice->line, (int)choice->example.n,
-                   (const char *)choice->example.data);
+    struct bytes out = {0};
+    csv_read(&csv, slice_of(cases[i].file), &cases[i].options);
+    for (const struct csv_question *q = csv.questions; q != NULL && q < csv.questions + csv.questions_n;
+         q++) {
+      bytes_printf(&out, "%d:", (int)q->line);
+      for (const struct csv_answer *answer = q->answers; answer < q->answers + q->answers_n; answer++)
+        bytes_printf(&out, " %s%c%.*s", answer->option, "=+?"[answer->kind], (int)answer -> value.n,
+                     (const char *)answer->value.data);
+      bytes_append_string(&out, "; ");
     }
     bytes_append(&out, "", 1);
-    assert_string_equal((const char *)out.data, cases[i].choices);
+    assert_string_equal((const char *)out.data, cases[i].questions);
     csv_close(&csv);
-    bytes_close(&file);
-    bytes_close(&why);
+    bytes_close(&out);
+  }
+}
+
+static void a_request_has_limits(void **state) {
+  (void)state;
+  static const struct {
+    const char *piece;
+    size_t times;
+  } rows[] = {{",", CSV_COLUMNS_MAX}, {"x", CSV_ROW_BYTES_MAX + 1}};
+  struct csv_options options = {.is_request = true};
+  struct bytes text = {0};
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    struct csv csv;
+    text.n = 0;
+    bytes_append_string(&text, "a\nb");
+    for (size_t j = 0; j < rows[i].times; j++) bytes_append_string(&text, rows[i].piece);
+    struct bytes out = convert(slice_of_bytes(&text), &options);
+    assert_non_null(strstr((const char *)out.data, "line 2 begins a row of more than 1000 cells or 1 MiB"));
+    assert_true(csv_read(&csv, slice_of_bytes(&text), &(struct csv_options){0}));
+    csv_close(&csv);
+    bytes_close(&out);
+  }
+  assert_true(csv_set_option(&options, "encoding", "Shift_JIS", &text));
+  assert_false(csv_set_option(&options, "encoding", "iso-2022-cn-ext", &text));
+  assert_false(csv_set_option(&options, "header", "0", &text));
+  assert_true(csv_set_option(&options, "quotes", "none", &text) && options.quotes == CSV_QUOTES_NONE);
+  bytes_close(&text);
+}
+
+/* Characters lie across the steps of the scan and of the converter. */
+static void a_long_file_is_read_in_steps(void **state) {
+  (void)state;
+  enum { LINES = 20000 };
+  static const char *const lines[] = {"日付a\n", "\x93\xFA\x95\x74"
+                                                 "a\n"};
+  for (size_t i = 0; i < 2; i++) {
+    struct csv csv;
+    struct bytes text = {0}, out = {0};
+    size_t steps = 0;
+    bytes_append_string(&text, "nn\n");
+    for (size_t j = 0; j < LINES; j++) bytes_append_string(&text, lines[i]);
+    csv_open(&csv, slice_of_bytes(&text), &(struct csv_options){.encoding = i == 0 ? NULL : "cp932"});
+    while (csv_check(&csv, &(size_t){10000}) == CSV_MORE) steps++;
+    assert_true(steps > 100 && csv.questions_n == 0 && csv.documents == LINES);
+    for (; csv_next(&csv, &out, &(size_t){SIZE_MAX}) == CSV_DOCUMENT; out.n = 0)
+      assert_true(slice_is(slice_of_bytes(&out), "{\"nn\":\"日付a\"}\n"));
+    csv_close(&csv);
+    bytes_close(&text);
     bytes_close(&out);
   }
 }
@@ -237,13 +361,15 @@ static void a_zero_in_a_text(void **state) {
 static void what_is_said_of_it(void **state) {
   (void)state;
   struct csv csv;
-  struct bytes file = {0}, out = {0};
-  bytes_append_string(&file, "Name;Kg;Neu;Leer\nS\xE4ge;1,5;true;\n");
-  assert_true(csv_open(&csv, &file, &(struct csv_options){0}, &out));
+  struct bytes out = {0};
+  assert_true(
+      csv_read(&csv, slice_of("Stock\n\nName;Kg;Neu;Leer\nS\xE4ge;1,5;true;\n"), &(struct csv_options){0}));
   csv_describe(&csv, &out);
   bytes_append(&out, "", 1);
-  assert_string_equal((const char *)out.data, "1 document, from windows-1252 with semicolons\n  “Name” text\n"
-                                              "  “Kg” numbers\n  “Neu” true or false");
+  assert_string_equal((const char *)out.data,
+                      "1 document, from windows-1252 with semicolons\n"
+                      "Line 3 has the names of the columns. The text above it is left out.\n  “Name” text\n"
+                      "  “Kg” numbers\n  “Neu” true or false");
   csv_close(&csv);
   bytes_close(&out);
 }
@@ -255,7 +381,9 @@ UNIT(csv) {
       cmocka_unit_test(cells),
       cmocka_unit_test(options_decide),
       cmocka_unit_test(messages),
-      cmocka_unit_test(choices),
+      cmocka_unit_test(all_questions_come_together),
+      cmocka_unit_test(a_request_has_limits),
+      cmocka_unit_test(a_long_file_is_read_in_steps),
       cmocka_unit_test(a_zero_in_a_text),
       cmocka_unit_test(what_is_said_of_it),
   };

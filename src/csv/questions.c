@@ -1,0 +1,208 @@
+#include "csv/internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "base/utf8.h"
+
+/* ---- Options ---- */
+
+/* The converters of rare encodings have had bugs that end the process, so a request cannot name them. */
+static const char REQUEST_ENCODINGS[] =
+    "utf-8|utf-16le|utf-16be|utf-32le|utf-32be|windows-1250|windows-1251|windows-1252|windows-1253|"
+    "windows-1254|windows-1255|windows-1256|windows-1257|windows-874|iso-8859-1|iso-8859-2|iso-8859-5|"
+    "iso-8859-7|iso-8859-9|iso-8859-15|latin1|koi8-r|koi8-u|cp437|cp850|cp852|cp866|macintosh|cp932|"
+    "shift_jis|euc-jp|gbk|gb18030|big5|cp949|euc-kr";
+
+enum {
+  MISSING_BYTES_MAX = 256, /* each cell is compared with this list */
+  LIST_BYTES_MAX = 64 * 1024,
+};
+
+bool csv_next_item(const char **list, struct slice *item) {
+  if (*list == NULL) return false;
+  *item = (struct slice){*list, strcspn(*list, ",")};
+  *list = item->at[item->n] == ',' ? item->at + item->n + 1 : NULL;
+  return true;
+}
+
+static bool choose(const char *choices, const char *value, unsigned *chosen, struct bytes *why) {
+  const char *at = choices;
+  for (unsigned i = 0; *at != '\0'; i++) {
+    const size_t n = strcspn(at, "|");
+    if (slice_equal_caseless((struct slice){at, n}, slice_of(value))) {
+      *chosen = i;
+      return true;
+    }
+    at += n + (at[n] == '|');
+  }
+  bytes_printf(why, "one of %s", choices);
+  return false;
+}
+
+static bool set_line(uint64_t *line, const char *value, struct bytes *why) {
+  if (slice_to_u64(slice_of(value), line) && *line > 0) return true;
+  bytes_append_string(why, "the number of a line, from 1 on");
+  return false;
+}
+
+static bool set_text(const char **text, const char *value, size_t bytes_max, struct bytes *why) {
+  size_t commas = 0;
+  for (const char *at = value; *at != '\0'; at++) commas += *at == ',';
+  *text = value;
+  if (*value != '\0' && strlen(value) <= bytes_max && commas < CSV_COLUMNS_MAX) return true;
+  bytes_printf(why, "a text of 1 to %zu bytes", bytes_max);
+  if (commas >= CSV_COLUMNS_MAX) bytes_printf(why, " with at most %d items", CSV_COLUMNS_MAX);
+  return false;
+}
+
+bool csv_set_option(struct csv_options *options, const char *name, const char *value, struct bytes *why) {
+  unsigned chosen = 0;
+  bool is_right = false;
+  if (strcmp(name, "header") == 0) return set_line(&options->header, value, why);
+  if (strcmp(name, "last") == 0) return set_line(&options->last, value, why);
+  if (strcmp(name, "id") == 0) {
+    options->id = value;
+    return true;
+  }
+  if (strcmp(name, "text") == 0) return set_text(&options->text, value, LIST_BYTES_MAX, why);
+  if (strcmp(name, "numbers") == 0) return set_text(&options->numbers, value, LIST_BYTES_MAX, why);
+  if (strcmp(name, "missing") == 0) return set_text(&options->missing, value, MISSING_BYTES_MAX, why);
+  if (strcmp(name, "encoding") == 0) {
+    is_right = !options->is_request || choose(REQUEST_ENCODINGS, value, &chosen, why);
+    if (is_right) options->encoding = value;
+  } else if (strcmp(name, "separator") == 0) {
+    is_right = choose(CSV_SEPARATORS, value, &chosen, why);
+    options->separator = chosen;
+  } else if (strcmp(name, "decimal") == 0) {
+    is_right = choose(CSV_DECIMALS, value, &chosen, why);
+    options->decimal = chosen;
+  } else if (strcmp(name, "exported") == 0) {
+    is_right = choose("false|true", value, &chosen, why);
+    options->exported = chosen;
+  } else if (strcmp(name, "quotes") == 0) {
+    is_right = choose(CSV_QUOTES, value, &chosen, why);
+    options->quotes = chosen;
+  }
+  return is_right;
+}
+
+/* ---- Text of the file in messages ---- */
+
+struct slice csv_shorten(struct slice text) {
+  if (text.n > CSV_SHOWN_BYTES)
+    for (text.n = CSV_SHOWN_BYTES; text.n > 0 && ((uint8_t)text.at[text.n] & 0xC0) == 0x80;) text.n--;
+  return text;
+}
+
+struct csv_shown csv_show(struct slice whole) {
+  const struct slice text = csv_shorten(whole);
+  struct csv_shown shown = {"“"};
+  char *to = shown.text + strlen(shown.text);
+  for (size_t i = 0, n; i < text.n; i += n) {
+    bool is_valid;
+    const uint8_t c = (uint8_t)text.at[i];
+    n = utf8_take(text.at + i, text.n - i, &is_valid);
+    /* U+0080 to U+009F are control characters, too. */
+    if (!is_valid || c < ' ' || c == 0x7F || (c == 0xC2 && (uint8_t)text.at[i + 1] < 0xA0))
+      *to++ = is_valid ? ' ' : '?';
+    else
+      to = mempcpy(to, text.at + i, n);
+  }
+  const char *end = text.n < whole.n ? "…”" : "”";
+  memcpy(to, end, strlen(end) + 1);
+  return shown;
+}
+
+/* ---- Questions ---- */
+
+__attribute__((format(printf, 2, 0))) static void append(struct bytes *out, const char *format,
+                                                         va_list arguments) {
+  char text[512]; /* the file's text comes through csv_show(), so it is short */
+  vsnprintf(text, sizeof text, format, arguments);
+  bytes_append_string(out, text);
+}
+
+struct csv_question *csv_ask(struct csv *csv, uint64_t line, const char *format, ...) {
+  /* Questions beyond the limit are written to a spare place, which nobody reads. */
+  if (csv->questions == NULL)
+    csv->questions = memory_zalloc((CSV_QUESTIONS_MAX + 1) * sizeof *csv->questions);
+  struct csv_question *question = &csv->questions[csv->questions_n];
+  csv->questions_n += csv->questions_n < CSV_QUESTIONS_MAX;
+  csv_question_close(question);
+  question->line = line;
+  if (line > 0) bytes_printf(&question->sentence, "line %" PRIu64 " ", line);
+  va_list arguments;
+  va_start(arguments, format);
+  append(&question->sentence, format, arguments);
+  va_end(arguments);
+  return question;
+}
+
+struct csv_answer *csv_offer(struct csv_question *question, const char *option, enum csv_answer_kind kind,
+                             struct slice value, const char *format, ...) {
+  struct csv_answer *answer = &question->answers[question->answers_n++];
+  answer->option = option;
+  answer->kind = kind;
+  bytes_append_slice(&answer->value, value);
+  va_list arguments;
+  va_start(arguments, format);
+  append(&answer->effect, format, arguments);
+  va_end(arguments);
+  return answer;
+}
+
+void csv_question_close(struct csv_question *question) {
+  bytes_close(&question->column);
+  bytes_close(&question->value);
+  bytes_close(&question->sentence);
+  for (size_t i = 0; i < question->answers_n; i++) {
+    bytes_close(&question->answers[i].value);
+    bytes_close(&question->answers[i].effect);
+  }
+  question->answers_n = 0;
+}
+
+/* Appends the value so that it can be pasted into a shell. */
+static void append_word(struct slice value, struct bytes *out) {
+  bool is_plain = true;
+  for (size_t i = 0; i < value.n; i++)
+    is_plain = is_plain && strchr(" !\"$&'()*;<>?[\\]^`{|}~", value.at[i]) == NULL;
+  if (!is_plain) bytes_append_string(out, "'");
+  for (size_t i = 0; i < value.n; i++)
+    bytes_append_slice(out, value.at[i] == '\'' ? slice_of("'\\''") : (struct slice){&value.at[i], 1});
+  if (!is_plain) bytes_append_string(out, "'");
+}
+
+void csv_explain(const struct csv *csv, struct bytes *out) {
+  enum { OPTION_COLUMNS = 26 };
+  const bool is_request = csv->options.is_request;
+  size_t additions = 0;
+  if (csv->questions_n > 1)
+    bytes_printf(out, "%s%zu questions are open.\n", csv->questions_n == CSV_QUESTIONS_MAX ? "at least " : "",
+                 csv->questions_n);
+  for (size_t i = 0; i < csv->questions_n; i++) {
+    const struct csv_question *question = &csv->questions[i];
+    bool adds = false;
+    if (i > 0) bytes_append_string(out, "\n");
+    bytes_append_slice(out, slice_of_bytes(&question->sentence));
+    for (size_t j = 0; j < question->answers_n; j++) {
+      const struct csv_answer *answer = &question->answers[j];
+      const size_t begin = out->n;
+      bytes_printf(out, "\n  %s%s=", is_request ? "" : "--", answer->option);
+      if (is_request)
+        bytes_append_slice(out, slice_of_bytes(&answer->value));
+      else
+        append_word(slice_of_bytes(&answer->value), out);
+      bytes_printf(out, "  %*s", (int)(OPTION_COLUMNS - smaller_of(out->n - begin, OPTION_COLUMNS)), "");
+      bytes_append_slice(out, slice_of_bytes(&answer->effect));
+      adds = adds || answer->kind == CSV_ADDS;
+    }
+    additions += adds;
+  }
+  const bool has_list =
+      csv->options.text != NULL || csv->options.numbers != NULL || csv->options.missing != NULL;
+  if (additions + has_list > 1)
+    bytes_append_string(out, "\nGive each option once, with commas between its columns or words.");
+}
