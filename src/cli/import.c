@@ -29,6 +29,7 @@ struct import_options {
   const char *collection;
   enum import_existing existing;
   struct csv_options csv; /* its id is that of all files */
+  const char *documents;
   bool new_ids;
   const char *first_id;
   bool yes;
@@ -107,6 +108,18 @@ static const struct option OPTIONS[] = {
         .help = "The first of the new ids. An import that has stopped tells it, and goes on with it: the "
                 "documents that are stored are found.",
     },
+    {
+        .name = "documents",
+        .kind = OPTION_TEXT,
+        .offset = offsetof(struct import_options, documents),
+        .value = "FIELD",
+        .initial_help = "they are at the top",
+        .min = 1,
+        .max = 1024,
+        .help =
+            "The field of a JSON file that has the documents, such as features or hits/hits; . is the whole "
+            "file. It is an array, or an object whose keys become the ids of documents that have none.",
+    },
     TABLE_OPTIONS(struct import_options),
     {
         .name = "yes",
@@ -168,7 +181,7 @@ static bool open_file(struct import *import) {
   bool is_open = false, is_answered = true;
   while (!is_open && is_answered) {
     why.n = 0;
-    is_open = import_open(&import->source, import->options.file, &import->reading.csv, &why);
+    is_open = import_open(&import->source, import->options.file, &import->reading, &why);
     if (is_open) break;
     bytes_append(&why, "", 1);
     is_answered =
@@ -187,11 +200,41 @@ static bool check_form(const struct import *import) {
                          csv->header > 0 || csv->last > 0 || csv->decimal != CSV_DECIMAL_AUTO ||
                          csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL || csv->exported ||
                          csv->quotes != CSV_QUOTES_AUTO;
-  return import->source.form == IMPORT_TABLE || !has_other ||
+  if (import->source.form == IMPORT_TABLE)
+    return import->options.documents == NULL ||
+           refuse_file(import, "this is a table. --documents is for JSON");
+  return !has_other ||
          refuse_file(
              import,
              "this is JSON. --text, --numbers, --missing, --decimal, --separator, --quotes, --header, "
              "--last, --exported and --encoding are for tables");
+}
+
+/* Refuses a file that is one object without an id, and has documents within it. With new ids it only warns.
+ */
+static bool check_wrapper(struct import *import, struct slice first) {
+  struct import_source *source = &import->source;
+  const struct import_options *options = &import->options;
+  struct import_document second;
+  struct slice name, value;
+  struct bytes id = {0}, text = {0}, ignored = {0};
+  const bool makes_new = options->new_ids || options->first_id != NULL;
+  name_quote(slice_of(options->csv.id != NULL ? options->csv.id : "id"), &id);
+  bytes_append_string(
+      &text, makes_new ? "all of this is stored as one document. To store those within it, name them:"
+                       : "this is one object without an id. Name the documents within it:");
+  const size_t sentence_n = text.n;
+  if (source->form != IMPORT_TABLE && options->documents == NULL && source->elements.rest.at == NULL &&
+      !import_member(first, slice_of_bytes(&id), &name, &value))
+    import_offer_documents(first, &text);
+  const bool is_wrapper = text.n > sentence_n && !import_next(source, &second, &ignored);
+  if (!makes_new) bytes_append_string(&text, "\nIf it is one document, say --id=FIELD or --new-ids.");
+  bytes_append(&text, "", 1);
+  if (is_wrapper) refuse_file(import, (const char *)text.data);
+  bytes_close(&id);
+  bytes_close(&text);
+  bytes_close(&ignored);
+  return !is_wrapper || makes_new;
 }
 
 /* Looks at the first document: it may be the first line of a backup, or have no id. */
@@ -208,10 +251,12 @@ static bool look_at_first(struct import *import, bool *has_id) {
   const bool is_backup =
       has_first && import_member(document.object, slice_of("\"coracle_backup\""), &name, &value);
   *has_id = *has_id || (has_first && import_member(document.object, slice_of("\"id\""), &name, &value));
+  const bool is_right = !has_first || is_backup || check_wrapper(import, document.object);
   import_rewind(&import->source);
   import->source.keeps_begin = false;
   bytes_close(&why);
-  return !is_backup || refuse_file(import, "this is a backup of a whole cluster: coracle restore FILE");
+  return is_backup ? refuse_file(import, "this is a backup of a whole cluster: coracle restore FILE")
+                   : is_right;
 }
 
 static bool is_collection(struct slice name) {
@@ -368,27 +413,11 @@ static bool is_plausible(const struct import *import) {
 
 /* ---- The end ---- */
 
-/* Appends a word of a shell's command. */
-static void append_word(struct bytes *out, struct slice word) {
-  static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_./:,+@%";
-  size_t plain_n = 0;
-  while (plain_n < word.n && memchr(plain, word.at[plain_n], sizeof plain - 1) != NULL) plain_n++;
-  const bool is_plain = plain_n == word.n && word.n > 0;
-  if (!is_plain) bytes_append_string(out, "'");
-  for (size_t i = 0; i < word.n; i++) {
-    if (word.at[i] == '\'')
-      bytes_append_string(out, "'\\''");
-    else
-      bytes_append(out, &word.at[i], 1);
-  }
-  if (!is_plain) bytes_append_string(out, "'");
-}
-
 /* Appends the command with all options that are not as they are by default. */
 static void append_command(const struct import_options *options, struct bytes *out) {
   struct bytes line = {0};
   bytes_append_string(&line, "  coracle import ");
-  append_word(&line, slice_of(options->file));
+  csv_shell_word(slice_of(options->file), &line);
   for (size_t i = 0; i < COMMAND.options_n; i++) {
     const struct option *option = &OPTIONS[i];
     const void *field = (const char *)options + option->offset;
@@ -410,7 +439,7 @@ static void append_command(const struct import_options *options, struct bytes *o
       if (is_set) bytes_append_string(&value, text);
     }
     if (is_set) bytes_printf(&line, " --%s%s", option->name, value.n > 0 ? "=" : "");
-    if (is_set && value.n > 0) append_word(&line, slice_of_bytes(&value));
+    if (is_set && value.n > 0) csv_shell_word(slice_of_bytes(&value), &line);
     bytes_close(&value);
   }
   import_show(slice_of_bytes(&line), SIZE_MAX, out); /* names may have characters that move the cursor */
@@ -439,7 +468,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
   options.file = import->refused.documents.name;
   options.collection = import->target.collection;
   options.new_ids = import->ids.makes_new;
-  options.first_id = NULL;
+  options.first_id = options.documents = NULL;
   const struct csv_options *reading = &import->reading.csv;
   struct bytes numbers = {0}, id = {0};
   options.csv = (struct csv_options){.missing = reading->missing, .exported = reading->exported};
@@ -565,6 +594,7 @@ int import_command(int argc, char **argv) {
   setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters in the preview */
   client_open(&import.client, COMMAND.name, &import.options.client);
   import.reading.csv = import.options.csv;
+  import.reading.documents = import.options.documents;
   import.asks = !import.options.yes && strcmp(import.options.file, "-") != 0 && isatty(STDIN_FILENO) &&
                 isatty(STDERR_FILENO);
   if (!open_file(&import)) goto done;

@@ -25,6 +25,13 @@ enum import_form {
   IMPORT_LINES,  /* NDJSON */
 };
 
+/* How the file is read. */
+struct import_reading {
+  struct csv_options csv; /* its id is that of all files */
+  const char *documents;  /* JSON: the path of the field that has them; NULL: they are at the top */
+  struct queue answers;   /* of owned char *; texts of `csv` that the user has chosen */
+};
+
 struct import_source {
   const char *name; /* "-": standard input */
   int fd;
@@ -36,15 +43,17 @@ struct import_source {
   struct csv csv; /* TABLE */
   bool has_mark;  /* a byte order mark */
 
-  struct bytes text;           /* all of the file; of LINES what was read last; owned */
-  size_t at;                   /* of the next value or line */
-  size_t counted;              /* VALUES: bytes whose line ends were counted */
-  uint64_t line;               /* of the next line, or of the last value; from 1 on */
-  bool keeps_begin;            /* LINES: the beginning of the file stays in `text` */
-  bool has_dropped;            /* LINES: the beginning of the file is no longer in `text` */
-  bool has_ended;              /* LINES: nothing follows `text` */
-  struct json_cursor elements; /* VALUES: the rest of an array */
-  struct bytes document, row;  /* TABLE: the last one, and its row; owned */
+  struct bytes text;                    /* all of the file; of LINES what was read last; owned */
+  size_t at;                            /* of the next value or line */
+  size_t counted;                       /* VALUES: bytes whose line ends were counted */
+  uint64_t line;                        /* of the next line, or of the last value; from 1 on */
+  bool keeps_begin;                     /* LINES: the beginning of the file stays in `text` */
+  bool has_dropped;                     /* LINES: the beginning of the file is no longer in `text` */
+  bool has_ended;                       /* LINES: nothing follows `text` */
+  const struct import_reading *reading; /* not owned */
+  struct json_cursor elements;          /* VALUES: the rest of an array, or of an object of documents */
+  bool has_keys;                        /* VALUES: it is such an object */
+  struct bytes document, row;           /* the last one, if it is not so in the file, and its row; owned */
 };
 
 struct import_document {
@@ -55,11 +64,14 @@ struct import_document {
 
 /* Opens the file, and reads a table or an array to its end: mistakes in it are found before anything is
  * stored. False: `why` has the rest of a sentence about the file. To be closed either way. */
-bool import_open(struct import_source *, const char *name, const struct csv_options *, struct bytes *why);
+bool import_open(struct import_source *, const char *name, const struct import_reading *, struct bytes *why);
 void import_close(struct import_source *);
 /* Finds the next document, which lives until the next call. If it is no object, `why` gets the reason. False:
  * there is none, or the file could not be read: source->error. */
 bool import_next(struct import_source *, struct import_document *, struct bytes *why);
+/* Appends a line for each array or object within the value that could have the documents, with the option
+ * that names it. */
+void import_offer_documents(struct slice value, struct bytes *out);
 /* Goes to the first document. Standard input and pipes can only do that while source->keeps_begin is set. */
 void import_rewind(struct import_source *);
 
@@ -201,12 +213,6 @@ void import_refused_close(struct import_refused *, bool keeps);
 /* Appends the text without characters that could move the cursor, cut to so many columns of a terminal.
  * Returns how many it takes. */
 size_t import_show(struct slice text, size_t columns, struct bytes *out);
-
-/* How a table is read. */
-struct import_reading {
-  struct csv_options csv;
-  struct queue answers; /* of owned char *; texts of `csv` that the user has chosen */
-};
 
 /* Shows all questions about a table, and takes the answers. False: the user has given none. */
 bool import_ask_reading(const struct csv *, struct import_reading *);

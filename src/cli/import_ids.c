@@ -69,8 +69,21 @@ bool import_member(struct slice object, struct slice quoted, struct slice *name,
   return false;
 }
 
+/* Returns the string within {"$oid": "…"} and the like, which is how MongoDB exports ids; else the value. */
+static struct slice unwrap(struct slice value) {
+  struct slice name, inner, other;
+  if (json_type(value) != JSON_OBJECT) return value;
+  struct json_cursor cursor = json_open(value);
+  const bool is_wrapped = json_next_member(&cursor, &name, &inner) && json_type(inner) == JSON_STRING &&
+                          (slice_is(name, "\"$oid\"") || slice_is(name, "\"$uuid\"") ||
+                           slice_is(name, "\"$numberLong\"") || slice_is(name, "\"$numberInt\"")) &&
+                          !json_next_member(&cursor, &name, &other);
+  return is_wrapped ? inner : value;
+}
+
 /* Appends the id that the value is. False: it is none. */
 static bool decode_id(struct slice value, struct bytes *id) {
+  value = unwrap(value);
   if (json_type(value) == JSON_STRING)
     json_decode(value, id);
   else if (json_type(value) == JSON_NUMBER && json_is_integer(value))
@@ -144,7 +157,7 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
   }
   bytes_append_string(text, "\"id\":");
   if (has_id)
-    bytes_append_slice(text, value);
+    bytes_append_slice(text, unwrap(value));
   else
     name_quote(decoded, text);
   if (!has_member && json_trim((struct slice){rest, (size_t)(end - rest)}).n > 1)

@@ -10,6 +10,8 @@
 
 enum {
   READ_BYTES = 256 * 1024,
+  OFFERS_MAX = 12, /* of paths that could have the documents */
+  OFFER_DEPTH_MAX = 3,
   JSON_BYTES_MAX = INT32_MAX, /* that json_check() takes */
 };
 
@@ -141,6 +143,97 @@ static bool check_values(struct import_source *source, struct bytes *why) {
   return true;
 }
 
+/* ---- Documents within an object, as in GeoJSON or an export of Firebase ---- */
+
+/* Goes to the field of that path, such as hits/hits; "." is the value itself. False: there is none. */
+static bool find_path(struct slice *value, const char *path, struct bytes *decoded) {
+  struct slice name, inner;
+  if (strcmp(path, ".") == 0) return true;
+  if (json_type(*value) != JSON_OBJECT) return false;
+  for (struct json_cursor cursor = json_open(*value); json_next_member(&cursor, &name, &inner);) {
+    decoded->n = 0;
+    json_decode(name, decoded);
+    const size_t n = decoded->n;
+    if (n > strlen(path) || !slice_equal(slice_of_bytes(decoded), (struct slice){path, n})) continue;
+    if (path[n] != '\0' && (path[n] != '/' || !find_path(&inner, path + n + 1, decoded))) continue;
+    *value = inner;
+    return true;
+  }
+  return false;
+}
+
+/* Returns the number of objects in an array or object that has nothing else but null; else 0. */
+static uint64_t count_objects(struct slice value) {
+  struct slice name, inner;
+  uint64_t n = 0;
+  if (json_type(value) < JSON_ARRAY) return 0;
+  struct json_cursor cursor = json_open(value);
+  while (json_type(value) == JSON_ARRAY ? json_next_element(&cursor, &inner)
+                                        : json_next_member(&cursor, &name, &inner)) {
+    if (json_type(inner) != JSON_OBJECT && json_type(inner) != JSON_NULL) return 0;
+    n += json_type(inner) == JSON_OBJECT;
+  }
+  return n;
+}
+
+static void offer_path(struct slice value, struct bytes *path, unsigned depth, unsigned *offers,
+                       struct bytes *out) {
+  const uint64_t n = count_objects(value);
+  const size_t path_n = path->n;
+  struct slice name, inner;
+  if (n > 0 && (*offers)++ < OFFERS_MAX) {
+    struct bytes word = {0};
+    csv_shell_word(depth == 0 ? slice_of(".") : slice_of_bytes(path), &word);
+    bytes_append_string(out, "\n  --documents=");
+    import_show(slice_of_bytes(&word), SIZE_MAX, out);
+    bytes_printf(out, "  %" PRIu64 " document%s%s", n, n == 1 ? "" : "s",
+                 json_type(value) == JSON_OBJECT ? ", with the keys as ids" : "");
+    bytes_close(&word);
+  }
+  /* Below the top, what could be documents is not searched for further ones. */
+  if (json_type(value) != JSON_OBJECT || depth == OFFER_DEPTH_MAX || (n > 1 && depth > 0)) return;
+  for (struct json_cursor cursor = json_open(value); json_next_member(&cursor, &name, &inner);
+       path->n = path_n) {
+    if (depth > 0) bytes_append_string(path, "/");
+    json_decode(name, path);
+    offer_path(inner, path, depth + 1, offers, out);
+  }
+}
+
+void import_offer_documents(struct slice value, struct bytes *out) {
+  struct bytes path = {0};
+  unsigned offers = 0;
+  offer_path(value, &path, 0, &offers, out);
+  if (offers > OFFERS_MAX) bytes_append_string(out, "\n  …");
+  bytes_close(&path);
+}
+
+/* Takes the next value at the top of the text, which was checked. False: there is none. */
+static bool take_value(struct import_source *source, struct slice *value) {
+  const char *const text = (const char *)source->text.data;
+  const struct slice rest = json_trim((struct slice){text + source->at, source->text.n - source->at});
+  struct json_skip skip = {0};
+  const char *at = rest.at;
+  if (rest.n == 0) return false;
+  json_skip(&skip, &at, text + source->text.n);
+  source->at = (size_t)(at - text);
+  *value = (struct slice){rest.at, (size_t)(at - rest.at)};
+  return true;
+}
+
+static bool check_path(struct import_source *source, struct bytes *why) {
+  for (struct slice top; take_value(source, &top);) {
+    struct slice value = top;
+    if (find_path(&value, source->reading->documents, &source->document) && json_type(value) >= JSON_ARRAY)
+      continue;
+    bytes_append_string(why, "--documents names no array or object in it");
+    import_offer_documents(top, why);
+    return false;
+  }
+  source->at = 0;
+  return true;
+}
+
 /* ---- Opening ---- */
 
 static bool open_table(struct import_source *source, const struct csv_options *options, struct bytes *why) {
@@ -167,11 +260,11 @@ static bool decode(struct import_source *source, struct bytes *why) {
   return is_decoded;
 }
 
-bool import_open(struct import_source *source, const char *name, const struct csv_options *options,
+bool import_open(struct import_source *source, const char *name, const struct import_reading *reading,
                  struct bytes *why) {
   static const char mark[] = "\xEF\xBB\xBF";
   struct stat status;
-  *source = (struct import_source){.name = name, .fd = STDIN_FILENO, .line = 1};
+  *source = (struct import_source){.name = name, .reading = reading, .fd = STDIN_FILENO, .line = 1};
   if (strcmp(name, "-") == 0 && isatty(STDIN_FILENO))
     return refuse(why, "this is the terminal; name a file, or pipe one in");
   if (strcmp(name, "-") != 0) source->fd = open(name, O_RDONLY | O_CLOEXEC);
@@ -193,7 +286,8 @@ bool import_open(struct import_source *source, const char *name, const struct cs
   const bool is_utf_16 = begins(&source->text, "\xFF\xFE", 2) ||
                          memchr(source->text.data, '\0', smaller_of(source->text.n, 4)) != NULL;
   source->form = is_table(source) ? IMPORT_TABLE : IMPORT_VALUES;
-  if (source->form == IMPORT_VALUES && !is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
+  const bool may_be_lines = source->form == IMPORT_VALUES && reading->documents == NULL;
+  if (may_be_lines && !is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
   while (source->form != IMPORT_LINES && read_more(source, &source->text)) continue;
   if (source->error != 0) {
     bytes_printf(why, "cannot be read: %s", strerror(source->error));
@@ -201,12 +295,12 @@ bool import_open(struct import_source *source, const char *name, const struct cs
   }
   if (json_trim(slice_of_bytes(&source->text)).n == 0 && source->has_ended)
     return refuse(why, "there is nothing in it");
-  if (source->form == IMPORT_TABLE) return open_table(source, options, why);
+  if (source->form == IMPORT_TABLE) return open_table(source, &reading->csv, why);
   if (is_utf_16 && !decode(source, why)) return false;
-  if (is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
+  if (may_be_lines && is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
   if (source->form == IMPORT_LINES) return true;
   blank_notes(&source->text);
-  return check_values(source, why);
+  return check_values(source, why) && (reading->documents == NULL || check_path(source, why));
 }
 
 void import_close(struct import_source *source) {
@@ -221,6 +315,7 @@ void import_close(struct import_source *source) {
 void import_rewind(struct import_source *source) {
   csv_rewind(&source->csv);
   source->elements = (struct json_cursor){0};
+  source->has_keys = false;
   if (source->has_dropped && source->is_file && lseek(source->fd, 0, SEEK_SET) == 0) {
     source->text.n = 0;
     source->has_dropped = source->has_ended = false;
@@ -243,23 +338,32 @@ static bool next_row(struct import_source *source, struct import_document *docum
   return true;
 }
 
-/* The text was checked when it was opened. */
+/* Returns the object with its key as its id, unless it has one, or the user has named another field. */
+static struct slice with_key(struct import_source *source, struct slice key, struct slice object) {
+  struct slice id;
+  if (json_type(object) != JSON_OBJECT || source->reading->csv.id != NULL || json_member(object, "id", &id))
+    return object;
+  const struct slice rest = json_trim((struct slice){object.at + 1, object.n - 1});
+  source->document.n = 0;
+  bytes_printf(&source->document, "{\"id\":%.*s%s", (int)key.n, key.at, rest.n > 1 ? "," : "");
+  bytes_append_slice(&source->document, rest);
+  return slice_of_bytes(&source->document);
+}
+
 static bool next_value(struct import_source *source, struct import_document *document) {
-  const char *const text = (const char *)source->text.data, *const end = text + source->text.n;
-  struct slice value;
-  while (!json_next_element(&source->elements, &value)) {
-    const struct slice rest = json_trim((struct slice){text + source->at, source->text.n - source->at});
-    struct json_skip skip = {0};
-    const char *at = rest.at;
-    if (rest.n == 0) return false;
-    json_skip(&skip, &at, end);
-    source->at = (size_t)(at - text);
-    value = (struct slice){rest.at, (size_t)(at - rest.at)};
-    if (json_type(value) != JSON_ARRAY) break;
+  const char *const text = (const char *)source->text.data, *const path = source->reading->documents;
+  struct slice key = {0}, value;
+  while (!(source->has_keys ? json_next_member(&source->elements, &key, &value)
+                            : json_next_element(&source->elements, &value))) {
+    if (!take_value(source, &value)) return false;
+    if (path != NULL) find_path(&value, path, &source->document);
+    if (path == NULL && json_type(value) != JSON_ARRAY) break;
+    source->has_keys = json_type(value) == JSON_OBJECT;
     source->elements = json_open(value);
   }
   for (; source->counted < (size_t)(value.at - text); source->counted++)
     source->line += text[source->counted] == '\n';
+  if (source->has_keys) value = with_key(source, key, value);
   *document = (struct import_document){source->line, value, value};
   return true;
 }

@@ -194,6 +194,8 @@ void csv_rewind(struct csv *);
 void csv_explain(const struct csv *, struct bytes *out);
 /* Appends how the file was read, likewise. */
 void csv_describe(const struct csv *, struct bytes *out);
+/* Appends the text as one word of a command that can be pasted into a shell. */
+void csv_shell_word(struct slice, struct bytes *out);
 /* Returns "comma", "semicolon", "tab" or "bar"; "other" if the file has named another with sep=. */
 const char *csv_separator_name(const struct csv *);
 

@@ -164,14 +164,14 @@ void csv_question_close(struct csv_question *question) {
   question->answers_n = 0;
 }
 
-/* Appends the value so that it can be pasted into a shell. */
-static void append_word(struct slice value, struct bytes *out) {
-  bool is_plain = true;
-  for (size_t i = 0; i < value.n; i++)
-    is_plain = is_plain && strchr(" !\"$&'()*;<>?[\\]^`{|}~", value.at[i]) == NULL;
+void csv_shell_word(struct slice word, struct bytes *out) {
+  static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_./:,+@%";
+  bool is_plain = word.n > 0;
+  for (size_t i = 0; i < word.n; i++)
+    is_plain = is_plain && memchr(plain, word.at[i], sizeof plain - 1) != NULL;
   if (!is_plain) bytes_append_string(out, "'");
-  for (size_t i = 0; i < value.n; i++)
-    bytes_append_slice(out, value.at[i] == '\'' ? slice_of("'\\''") : (struct slice){&value.at[i], 1});
+  for (size_t i = 0; i < word.n; i++)
+    bytes_append_slice(out, word.at[i] == '\'' ? slice_of("'\\''") : (struct slice){&word.at[i], 1});
   if (!is_plain) bytes_append_string(out, "'");
 }
 
@@ -194,7 +194,7 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
       if (is_request)
         bytes_append_slice(out, slice_of_bytes(&answer->value));
       else
-        append_word(slice_of_bytes(&answer->value), out);
+        csv_shell_word(slice_of_bytes(&answer->value), out);
       bytes_printf(out, "  %*s", (int)(OPTION_COLUMNS - smaller_of(out->n - begin, OPTION_COLUMNS)), "");
       bytes_append_slice(out, slice_of_bytes(&answer->effect));
       adds = adds || answer->kind == CSV_ADDS;

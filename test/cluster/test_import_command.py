@@ -107,6 +107,34 @@ def test_json_in_all_its_forms(shared_trio, tmp_path):
     assert leader.get("/v1/collections/array/1").body == b'{"id":1,"n":1.10,"m":2}'
 
 
+def test_documents_within_an_object(shared_trio, tmp_path):
+    """Goal: a file that wraps its documents is not stored as one; the message offers an option that imports them."""
+    leader, _ = shared_trio.wait_formed()
+    expected = [{"id": "a", "n": 1}, {"id": "b"}]
+    keyed = {"a": {"n": 1}, "b": {}}
+    cases = {
+        "geo": ({"type": "FeatureCollection", "features": expected}, "features"),
+        "server": ({"posts": expected, "notes": [{"id": 1}], "profile": {"name": "x"}}, "posts"),
+        "search": ({"took": 1, "hits": {"total": 2, "hits": expected}}, "hits/hits"),
+        "firebase": ({"users": keyed}, "users"),
+        "keyed": (keyed, "."),
+    }
+    for i, (name, (content, path)) in enumerate(cases.items()):
+        file = tmp_path / f"{name}.json"
+        file.write_text(json.dumps(content, indent=i % 2 or None))
+        done = run(leader, file)
+        assert done.returncode == 1 and f"--documents={path}  2 documents" in done.stderr.decode(), done
+        assert run(leader, file, f"--documents={path}").stdout == counts(created=2)
+        assert leader.get(f"/v1/collections/{name}").json() == expected
+    done = run(leader, tmp_path / "geo.json", "--documents=type")
+    assert done.returncode == 1 and b"--documents=features" in done.stderr
+    done = run(leader, tmp_path / "geo.json", "--new-ids")
+    assert done.stdout == counts(created=1) and b"stored as one document" in done.stderr
+    mongo = b'{"_id":{"$oid":"a"},"n":1}\n{"_id":{"$oid":"b"}}\n'
+    assert run(leader, "-", "--collection=mongo", "--id=_id", stdin=mongo).stdout == counts(created=2)
+    assert leader.get("/v1/collections/mongo").json() == expected
+
+
 def test_what_is_refused_as_a_whole(shared_trio, tmp_path):
     """Goal: a file that is no table and no JSON, or is read in a wrong way, leaves nothing in the cluster, and the
     message names the remedy."""
