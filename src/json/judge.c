@@ -117,17 +117,14 @@ static void fold_character(utf8proc_int32_t character, struct bytes *out) {
   }
 }
 
-/* Makes the text lower case as long as it is ASCII, eight bytes at a time. Returns the number of bytes done.
- */
+/* Makes the text lower case as long as it is ASCII. Returns the number of bytes done. */
 static size_t lower_ascii(uint8_t *text, size_t n) {
   size_t i = 0;
-  for (uint64_t eight; n - i >= sizeof eight; i += sizeof eight) {
-    memcpy(&eight, text + i, sizeof eight);
-    if ((eight & SCAN_HIGHS) != 0) break;
-    /* The sums set a byte's high bit from 'A' on, and behind 'Z'. */
-    const uint64_t upper = (eight + SCAN_ONES * (0x80 - 'A')) & ~(eight + SCAN_ONES * (0x7f - 'Z'));
-    eight |= (upper & SCAN_HIGHS) >> 2;
-    memcpy(text + i, &eight, sizeof eight);
+  /* Compilers use vector instructions for blocks of a fixed size. */
+  for (uint64_t block[4]; n - i >= sizeof block; i += sizeof block) {
+    memcpy(block, text + i, sizeof block);
+    if (((block[0] | block[1] | block[2] | block[3]) & SCAN_HIGHS) != 0) break;
+    search_lower(text + i, sizeof block);
   }
   for (; i < n && text[i] < 0x80; i++) search_lower(text + i, 1);
   return i;

@@ -187,7 +187,7 @@ static void a_search_knows_letters(void **state) {
       {"ollampe", "{\"a\":\"Öl\\u00adlam\\u200cpe\"}", true},
       {"❤\ufe0f", "{\"a\":\"❤\"}", true},
       /* Only letters have a lower case. */
-      {"@az[`az{", "{\"a\":\"@AZ[`az{@AZ[`az{\"}", true},
+      {"@az[`az{", "{\"a\":\"@AZ[`az{@AZ[`az{@AZ[`az{@AZ[`az{\"}", true},
       {"`az{`az{", "{\"a\":\"@AZ[@AZ[@AZ[@AZ[\"}", false},
       {"lampe blaue", "{\"a\":\"Blaue Lampe\"}", true},
       {"lampe  blaue ", "{\"a\":\"Lampe\",\"b\":[\"blaue\"]}", true},
