@@ -198,7 +198,8 @@ static bool check_form(const struct import *import) {
   const struct csv_options *csv = &import->options.csv;
   const bool has_other = csv->text != NULL || csv->numbers != NULL || csv->encoding != NULL ||
                          csv->header > 0 || csv->last > 0 || csv->decimal != CSV_DECIMAL_AUTO ||
-                         csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL || csv->exported ||
+                         csv->separator != CSV_SEPARATOR_AUTO || csv->missing != NULL ||
+                         csv->short_rows != CSV_SHORT_REFUSE || csv->exported ||
                          csv->quotes != CSV_QUOTES_AUTO;
   if (import->source.form == IMPORT_TABLE)
     return import->options.documents == NULL ||
@@ -207,7 +208,7 @@ static bool check_form(const struct import *import) {
          refuse_file(
              import,
              "this is JSON. --text, --numbers, --missing, --decimal, --separator, --quotes, --header, "
-             "--last, --exported and --encoding are for tables");
+             "--last, --short, --exported and --encoding are for tables");
 }
 
 /* Refuses a file that is one object without an id, and has documents within it. With new ids it only warns.

@@ -88,6 +88,15 @@
                   "that guards it in a spreadsheet.",                                                        \
       },                                                                                                     \
       {                                                                                                      \
+          .name = "short",                                                                                   \
+          .kind = OPTION_CHOICE,                                                                             \
+          .offset = offsetof(type, csv.short_rows),                                                          \
+          .choices = CSV_SHORTS,                                                                             \
+          .initial = "refuse",                                                                               \
+          .help =                                                                                            \
+              "Whether a row may have fewer cells than there are columns. Its last columns are empty then.", \
+      },                                                                                                     \
+      {                                                                                                      \
           .name = "header",                                                                                  \
           .kind = OPTION_NUMBER,                                                                             \
           .offset = offsetof(type, csv.header),                                                              \

@@ -259,10 +259,12 @@ static bool refuse_row(struct csv *csv, uint64_t line, size_t cells_n) {
       "has %zu cell%s, and line %" PRIu64 ", where the names of the columns should be, has %zu. %s", cells_n,
       cells_n == 1 ? "" : "s", columns->line, columns->named_n,
       is_long ? "If a text has the separator in it, put it in quotes" : "If cells are missing, add them");
-  if (is_long)
+  if (is_long) {
     csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the names stand further down");
-  else
-    offer_last(question, csv->check->last_line);
+    return false;
+  }
+  if (csv->check->rows > 0) offer_last(question, csv->check->last_line);
+  csv_offer(question, "short", CSV_SETS, slice_of("allow"), "such rows have no values in their last columns");
   return false;
 }
 
@@ -274,6 +276,7 @@ static bool is_complete(struct csv *csv) {
   struct csv_check *check = csv->check;
   const struct csv_row *row = &csv->row;
   const uint64_t part = (row->number - 1) / EXCEL_ROWS;
+  if (csv->options.short_rows == CSV_SHORT_ALLOW) return true;
   if (row->cells_n < columns->named_n && row->cells_n < 2) return refuse_row(csv, row->line, row->cells_n);
   if (part != check->part) {
     check->part = part;

@@ -25,11 +25,13 @@
 enum csv_separator { CSV_SEPARATOR_AUTO, CSV_COMMA, CSV_SEMICOLON, CSV_TAB, CSV_BAR };
 enum csv_decimal { CSV_DECIMAL_AUTO, CSV_DECIMAL_COMMA, CSV_DECIMAL_POINT };
 enum csv_quotes { CSV_QUOTES_AUTO, CSV_QUOTES_DOUBLE, CSV_QUOTES_NONE };
+enum csv_short { CSV_SHORT_REFUSE, CSV_SHORT_ALLOW };
 
 /* The values of these options, in the order of their enums. */
 #define CSV_SEPARATORS "auto|comma|semicolon|tab|bar"
 #define CSV_DECIMALS "auto|comma|point"
 #define CSV_QUOTES "auto|double|none"
+#define CSV_SHORTS "refuse|allow"
 
 /* Limits of a table in a request. They bound the work of one step. */
 enum { CSV_COLUMNS_MAX = 1000, CSV_ROW_BYTES_MAX = 1024 * 1024 };
@@ -41,13 +43,14 @@ struct csv_options {
   enum csv_separator separator;
   enum csv_decimal decimal;
   enum csv_quotes quotes;
-  uint64_t header;     /* the line with the names of the columns; 0: the first that is no title */
-  uint64_t last;       /* the last line of the table; 0: that of the file */
-  const char *text;    /* list of the columns that stay text */
-  const char *numbers; /* list of the columns whose cells may have signs or words, which are left out */
-  const char *missing; /* list of the words that mean "no value" among numbers or booleans */
-  const char *id;      /* the column that becomes the field "id"; NULL: the one of this name; "": none */
-  bool exported;       /* a node has written the table: each cell shows its own type, and columns have none */
+  enum csv_short short_rows; /* the option `short`: rows that have fewer cells than there are names */
+  uint64_t header;           /* the line with the names of the columns; 0: the first that is no title */
+  uint64_t last;             /* the last line of the table; 0: that of the file */
+  const char *text;          /* list of the columns that stay text */
+  const char *numbers;       /* list of the columns whose cells may have signs or words, which are left out */
+  const char *missing;       /* list of the words that mean "no value" among numbers or booleans */
+  const char *id; /* the column that becomes the field "id"; NULL: the one of this name; "": none */
+  bool exported;  /* a node has written the table: each cell shows its own type, and columns have none */
   uint8_t seed[JSON_SEED_BYTES]; /* for json_check() of such cells; secret and random in a request */
 
   /* The table comes in a request. The limits above hold, only common encodings may be named, and messages

@@ -81,6 +81,9 @@ bool csv_set_option(struct csv_options *options, const char *name, const char *v
   } else if (strcmp(name, "exported") == 0) {
     is_right = choose("false|true", value, &chosen, why);
     options->exported = chosen;
+  } else if (strcmp(name, "short") == 0) {
+    is_right = choose(CSV_SHORTS, value, &chosen, why);
+    options->short_rows = chosen;
   } else if (strcmp(name, "quotes") == 0) {
     is_right = choose(CSV_QUOTES, value, &chosen, why);
     options->quotes = chosen;

@@ -37,6 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
       .missing = more & 2 ? "N/A" : NULL,
       .quotes = (more >> 2 & 3) % (CSV_QUOTES_NONE + 1),
       .exported = more % 7 == 0,
+      .short_rows = more % 3 == 0,
       .is_request = more & 16,
       .last = more >> 5,
   };
