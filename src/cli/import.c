@@ -473,6 +473,7 @@ static void append_command_for_refused(const struct import *import, struct bytes
   const struct csv_options *reading = &import->reading.csv;
   struct bytes numbers = {0}, id = {0};
   options.csv = (struct csv_options){.missing = reading->missing, .exported = reading->exported};
+  options.csv.header = reading->header > 0;
   if (reading->quotes != CSV_QUOTES_AUTO) options.csv.quotes = CSV_QUOTES_DOUBLE;
   for (size_t i = 0, place = 1; i < columns->n; i++) {
     const struct csv_column *column = &columns->all[i];

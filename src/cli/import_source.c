@@ -92,11 +92,15 @@ static bool is_table(const struct import_source *source) {
   return has_ending(source->name, tables) || !is_json;
 }
 
-/* JSON is in lines if the file's name says so, or if the first line is a document. */
+/* JSON is in lines if the file's name says so, or if the first line is a document. An array of documents
+ * never is. */
 static bool is_in_lines(struct import_source *source) {
   static const char *const lines[] = {".ndjson", ".jsonl", NULL};
   struct json_error error;
   const struct slice text = pass_notes(slice_of_bytes(&source->text));
+  const struct slice within =
+      text.n > 0 && *text.at == '[' ? json_trim((struct slice){text.at + 1, text.n - 1}) : (struct slice){0};
+  if (within.n > 0 && *within.at == '{') return false;
   if (has_ending(source->name, lines)) return true;
   if (text.n == 0 || *text.at != '{') return false;
   const size_t begin = (size_t)(text.at - (const char *)source->text.data);

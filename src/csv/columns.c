@@ -562,7 +562,8 @@ void csv_columns_decide(struct csv *csv) {
     const struct csv_tally *tally = &check->tallies[i];
     if (column->kind != CSV_TEXT || column->filled == 0 || column->stays_text || column->is_id) continue;
     const uint64_t numbers = tally->numbers[CSV_DECIMAL_COMMA] + tally->numbers[CSV_DECIMAL_POINT];
-    column->has_signs = !column->has_numbers && !tally->has_other && tally->words < column->filled;
+    column->has_signs =
+        !column->has_numbers && !tally->has_other && numbers == 0 && tally->words * 2 < column->filled;
     column->could_be_values = numbers + tally->booleans + tally->missing > 0;
     column->filled += tally->missing;
   }

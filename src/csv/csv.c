@@ -10,7 +10,8 @@
 enum {
   ROWS_TRIED = 1000, /* for the separator and the title */
   BYTES_TRIED = 128 * 1024,
-  BYTE_UNITS = 3, /* of the budget, for each byte of a row */
+  BYTE_UNITS = 3,   /* of the budget, for each byte of a row */
+  SIGNS_UNITS = 24, /* likewise, where signs are taken off numbers */
   CELL_UNITS = 64,
 };
 
@@ -263,7 +264,8 @@ static enum csv_found take_row(struct csv *csv, size_t *budget) {
   const char *begin = csv->reader.at;
   if (csv->columns.n > 0 && csv->options.last > 0 && csv->reader.line > csv->options.last) return CSV_NO_ROW;
   const enum csv_found found = read_row(&csv->reader, &csv->row);
-  budget_spend(budget, BYTE_UNITS * (size_t)(csv->reader.at - begin) + CELL_UNITS * csv->row.cells_n);
+  const size_t byte_units = csv->options.numbers != NULL ? SIGNS_UNITS : BYTE_UNITS;
+  budget_spend(budget, byte_units * (size_t)(csv->reader.at - begin) + CELL_UNITS * csv->row.cells_n);
   return found;
 }
 
@@ -512,6 +514,8 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
     const struct csv_column *column = &csv->columns.all[i];
     if (column->filled > 0)
       bytes_printf(out, "\n  %s %s", csv_show(slice_of_bytes(&column->name)).text, kinds[column->kind]);
+    if (column->has_signs)
+      bytes_printf(out, " (%s takes only the numbers)", csv->options.is_request ? "numbers=" : "--numbers");
   }
 }
 

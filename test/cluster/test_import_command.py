@@ -85,6 +85,7 @@ def test_json_in_all_its_forms(shared_trio, tmp_path):
     first, second = b'{"id":1,"n":1.10}', b'{"id":"\xc3\xa4,\\"b","n":12345678901234567890.10}'
     forms = {
         "array.json": b"\xef\xbb\xbf[" + first + b",\n" + second + b"]",
+        "misnamed.jsonl": b"[\n" + first + b",\n" + second + b"]",
         "jq.json": first.replace(b",", b",\n") + b"\n" + second,
         "lines.ndjson": first + b"\r\n\r\n" + second,
         "refused.ndjson": b"// 1 exists\n" + first + b"\n  // {\n" + second,
