@@ -5,6 +5,7 @@ coracle_room(api
   beginning.c
   changes.c
   cluster.c
+  csv_export.c
   documents.c
   export.c
   feed.c

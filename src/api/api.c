@@ -467,8 +467,9 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   /* Of a request that is passed on, the follower tells. */
   call->lacks_token = access == ACCESS_ADMITTED && route->need != NEED_NOTHING && api->grants.tokens_n > 0 &&
                       call->grant == api->grants.anyone && !request_is_forwarded(request);
-  x.limit = x.media == MEDIA_NDJSON ? UINT64_MAX : LIST_LIMIT_DEFAULT;
-  if (request->parameters_n > 0 && !parameters_read(&x, route->parameters)) return API_RESPONDED;
+  x.limit = x.media & MEDIA_EXPORTS ? UINT64_MAX : LIST_LIMIT_DEFAULT;
+  if ((request->parameters_n > 0 || x.media == MEDIA_CSV) && !parameters_read(&x, route->parameters))
+    return API_RESPONDED;
   if (x.collection.at != NULL && !collection_name_is_valid(x.collection)) {
     answer_problem(&x.answer, PROBLEM_INVALID_COLLECTION, "%s", answer_invalid_collection_detail);
     return API_RESPONDED;

@@ -158,7 +158,9 @@ enum media {
   MEDIA_TEXT = 4,
   MEDIA_EVENTS = 8,
   MEDIA_PAGE = 16,
+  MEDIA_CSV = 32,
 };
+enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* a list in these has all documents, not a page */
 
 /* The nodes that may answer. */
 enum responder {
@@ -528,6 +530,7 @@ void selection_free(struct selection *);
 enum api_action selection_get(struct exchange *);
 enum api_action selection_page(struct exchange *);   /* lists.c */
 enum api_action selection_export(struct exchange *); /* export.c */
+enum api_action csv_export(struct exchange *);       /* csv_export.c */
 
 /* ---- Conditions: writes.c ----
  *

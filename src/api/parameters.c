@@ -1,5 +1,6 @@
 /* Query parameters: each is known, given once, and within its range, or the request is refused. "_" is
  * ignored. Those that choose among the documents of a list are gathered in the call's selection. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -108,7 +109,7 @@ static bool read_parameter(struct exchange *x, size_t p, struct slice value) {
     break;
   case PARAMETER_LIMIT:
     is_right = slice_to_u64(value, &x->limit) && x->limit >= 1;
-    if (x->media == MEDIA_NDJSON) /* an export is sent while it is gathered, so it may have any length */
+    if (x->media & MEDIA_EXPORTS) /* an export is sent while it is gathered, so it may have any length */
       allowed = "a number from 1 on";
     else
       is_right = is_right && x->limit <= LIST_LIMIT_MAX;
@@ -246,6 +247,8 @@ static void refuse_unknown(struct exchange *x, unsigned known, struct slice name
     answer_problem(a, PROBLEM_INVALID_PARAMETER,
                    "expires_in is allowed where documents are written (PUT, PATCH, POST to a collection), "
                    "as " EXPIRES_IN_ALLOWED "; leave it out here.");
+  else if (slice_is(name, "where") && known & SELECTING)
+    answer_problem(a, PROBLEM_INVALID_PARAMETER, "where takes one filter, as in where=left:lt=5.");
   else if (nearest != NULL)
     answer_problem(a, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request; did you mean %s?",
                    n, name.at, nearest);
@@ -302,7 +305,7 @@ static bool read_plain_page(struct exchange *x, struct selection *s, unsigned se
   if (!(seen & PARAMETER_PLAIN_END)) return true;
   if (!read_plain_number(x, "_end", &end)) return false;
   x->limit = end - s->offset;
-  if (end > s->offset && (x->limit <= LIST_LIMIT_MAX || x->media == MEDIA_NDJSON)) return true;
+  if (end > s->offset && (x->limit <= LIST_LIMIT_MAX || x->media & MEDIA_EXPORTS)) return true;
   answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER,
                  "_end is %" PRIu64 "; it can be 1 to %d greater than _start, which is %" PRIu64 ".", end,
                  LIST_LIMIT_MAX, s->offset);
@@ -357,7 +360,7 @@ static bool finish_selection(struct exchange *x, struct selection *s, unsigned s
   if (x->media == MEDIA_NDJSON && s->query.keys_n > 0)
     return refuse(
         x, "An export is in the order of ids; leave out sort, or ask for pages (Accept: application/json).");
-  if (!(seen & (PARAMETER_LIMIT | PLAIN_PAGE)) && x->media != MEDIA_NDJSON && query_ids(&s->query) != NULL)
+  if (!(seen & (PARAMETER_LIMIT | PLAIN_PAGE)) && !(x->media & MEDIA_EXPORTS) && query_ids(&s->query) != NULL)
     x->limit = LIST_LIMIT_MAX; /* a request that names documents wants all of them */
   bytes_append_slice(&s->after, x->after);
   if (s->query.keys_n == 0 || x->after.n == 0)
@@ -380,6 +383,7 @@ void selection_free(struct selection *s) {
 }
 
 enum api_action selection_get(struct exchange *x) {
+  if (x->media == MEDIA_CSV) return csv_export(x);
   if (!slot_take(x, SLOT_FILTERED_LIST)) return API_RESPONDED;
   return x->media == MEDIA_NDJSON ? selection_export(x) : selection_page(x);
 }
@@ -397,11 +401,23 @@ static bool is_condition(const struct http_request *request, struct slice name) 
   return false;
 }
 
+/* Splits where=left:lt=5 into the name and value of left:lt=5. Generated clients need this form, since they
+ * send only parameters with fixed names. Any other value stays, as a field may be called "where". */
+static void unwrap_filter(struct slice *name, struct slice *value) {
+  const char *equals = value->n > 0 ? memchr(value->at, '=', value->n) : NULL, *op = equals;
+  if (equals == NULL) return;
+  while (op > value->at && isalpha((unsigned char)op[-1])) op--;
+  if (op == value->at || op[-1] != ':') return;
+  *name = (struct slice){value->at, (size_t)(equals - value->at)};
+  *value = (struct slice){equals + 1, value->n - name->n - 1};
+}
+
 bool parameters_read(struct exchange *x, unsigned known) {
   unsigned seen = 0;
   for (size_t i = 0; i < x->request->parameters_n; i++) {
-    const struct slice name = x->request->parameters[i].name, value = x->request->parameters[i].value;
+    struct slice name = x->request->parameters[i].name, value = x->request->parameters[i].value;
     size_t p = 0;
+    if (known & SELECTING && slice_is(name, "where")) unwrap_filter(&name, &value);
     if (slice_is(name, "_")) continue; /* jQuery and others put the time there, so that no cache answers */
     while (p < PARAMETERS_N && !(known & parameters[p].bit && slice_is(name, parameters[p].name))) p++;
     if (p == PARAMETERS_N && known & SELECTING && is_condition(x->request, name)) {
@@ -433,5 +449,6 @@ bool parameters_read(struct exchange *x, unsigned known) {
   }
   if (x->consistency.bounded && !x->consistency.stale)
     return refuse(x, "max_stale_ms comes with consistency=stale only: no other read is stale at all.");
+  if (x->media == MEDIA_CSV) selection_of(x); /* csv_export() needs one, even if it is empty */
   return x->call->selection == NULL || finish_selection(x, x->call->selection, seen);
 }

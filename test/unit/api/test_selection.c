@@ -49,6 +49,10 @@ static void documents_are_selected(void **state) {
     c.budget = budget;
     assert_list(&c, "left:lt=5", "2", "[" A "," B "]");
     assert_list(&c, "left:lt=5&price%3Agt=50", "1", "[" B "]");
+    assert_list(&c, "where=left:lt=5&where=price%3Agt%3D50", "1", "[" B "]");
+    assert_list(&c, "where=name:contains=OAR&limit=1", "2", "[" A "]");
+    assert_header(&c, "Link",
+                  "</v1/collections/items?where=name:contains=OAR&limit=1&after=a>; rel=\"next\"");
     assert_list(&c, "name:contains=OAR&limit=1", "2", "[" A "]");
     assert_header(&c, "Link", "</v1/collections/items?name:contains=OAR&limit=1&after=a>; rel=\"next\"");
     assert_list(&c, "name:contains=OAR&limit=1&after=a", "2", "[" C "]");
@@ -85,6 +89,7 @@ static void json_server_is_understood(void **state) {
   assert_list(&c, "_order=DESC&_sort=price&_start=2&_end=4", "4", "[" SEVEN "," C "]");
   assert_list(&c, "name=Oar&_end=10&_order=ASC&_sort=id&_start=0", "1", "[" A "]");
   assert_list(&c, "name=Oar&name=Rope&price_gte=10&_start=0&_end=10", "1", "[" A "]");
+  assert_list(&c, "where=left=5&_start=0", "0", "[]"); /* a field of that name */
   assert_list(&c, "q=ROPE&_end=10&_start=0", "1", "[" SEVEN "]");
   assert_list(&c, "id=7&id=c&id=x", "2", "[" SEVEN "," C "]");
   client_close(&c);
@@ -197,6 +202,9 @@ static void what_is_wrong_is_said(void **state) {
   (void)state;
   static const char *const rows[][2] = {
       {"price:like=5", "startsWith"},
+      {"where=price:like=5", "startsWith"},
+      {"where=price", "where=left:lt=5"},
+      {"where=", "where=left:lt=5"},
       {"a..b:eq=1", "address.city"},
       {"sort=+price", "a plus is a space"},
       {"sort=a&sort=b", "sort=price,name"},
