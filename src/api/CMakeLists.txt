@@ -10,6 +10,7 @@ coracle_room(api
   export.c
   feed.c
   grants.c
+  ignored_bodies.c
   import.c
   import_reader.c
   indexes.c

@@ -479,6 +479,8 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
     answer_problem(&x.answer, PROBLEM_INVALID_ID, "%s", answer_invalid_id_detail);
     return API_RESPONDED;
   }
+  const bool has_body = request->body.n > 0 || request->streams;
+  if (has_body && route->body_types == NULL && !body_may_be_ignored(&x)) return API_RESPONDED;
 
   /* The request is well formed. It goes to its endpoint if this node may answer it. */
   enum api_action action;

@@ -148,15 +148,6 @@ enum api_action document_delete(struct exchange *x) {
 
 enum api_action collection_drop(struct exchange *x) {
   const struct command command = {.type = COMMAND_DROP, .collection = x->collection};
-  const struct slice body = json_trim(x->body);
-  /* Other servers take a list of ids here. A client that sends one does not mean the whole collection. */
-  if (x->request->streams || (body.n > 0 && !slice_is(body, "{}") && !slice_is(body, "null"))) {
-    answer_problem(
-        &x->answer, PROBLEM_INVALID_ID,
-        "This would drop the whole collection, whatever the body says. Delete documents at their own "
-        "URLs, or several in a transaction; to drop the collection, leave the body out.");
-    return API_RESPONDED;
-  }
   if (!conditions_refuse(
           x, "A collection has no ETag; leave If-Match and If-None-Match out, or delete documents one "
              "by one.") ||

@@ -472,6 +472,8 @@ void body_explain(const struct json_error *, struct fault *);
 bool body_is_json(struct exchange *);
 /* Answers with the fault; where the body may be many documents, with the way to import them. */
 void body_refuse(struct exchange *, struct fault *);
+/* For a route that reads no body (ignored_bodies.c). False: the request's body asks for something. */
+bool body_may_be_ignored(struct exchange *);
 
 struct body {
   struct slice object; /* not owned: within the text */
