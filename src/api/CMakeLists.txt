@@ -13,6 +13,7 @@ coracle_room(api
   ignored_bodies.c
   import.c
   import_reader.c
+  import_table.c
   indexes.c
   leadership.c
   lists.c
@@ -33,5 +34,5 @@ coracle_room(api
   writes.c)
 target_link_libraries(coracle_api
   PUBLIC Coracle::base Coracle::http Coracle::replica
-  PRIVATE Coracle::json Coracle::page PkgConfig::libsodium)
+  PRIVATE Coracle::csv Coracle::json Coracle::page PkgConfig::libsodium)
 coracle_embed(coracle_api ${PROJECT_SOURCE_DIR}/docs/openapi.json openapi_json)

@@ -489,6 +489,8 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
     return reads_begin(&x, route->endpoint);
   case BY_WRITER:
     call->minimal = prefers_minimal(request);
+    if (route->endpoint == document_post && content_is(request, API_TABLE_TYPE) && !import_table_admits(&x))
+      return API_RESPONDED;
     if (!reaches_leader(&x, &action)) return action;
     if (leads_in_a_moment(view) && leaderless_waits(&x, &action)) return action;
     if (access == ACCESS_UNSETTLED) break;

@@ -192,9 +192,13 @@ struct api_view {
 
 /* ---- A request ---- */
 
-/* A body of this type is streamed, whatever its length: tell http_parser_new(). Clients that use another name
- * for the type are told this one. */
+/* The types of imports. Clients that use another name for one are told this one. */
 #define API_STREAMED_TYPE "application/x-ndjson"
+#define API_TABLE_TYPE "text/csv"
+/* Bodies of these types are streamed, whatever their length: tell http_parser_new(). */
+#define API_STREAMED_TYPES API_STREAMED_TYPE ", " API_TABLE_TYPE
+
+enum { API_TABLE_BYTES_MAX = 16 * 1024 * 1024 }; /* the console knows it too: page/table_file.js */
 
 /* An answer that is streamed pauses (API_WORKING) when so much of it waits to be sent. */
 enum { API_STREAM_BYTES = 64 * 1024 };
@@ -246,6 +250,7 @@ struct api_call {
   bool http_1_0;
   bool minimal;        /* Prefer: return=minimal */
   bool streams;        /* the answer may leave in parts: `out` has one */
+  bool has_no_effect;  /* a write has stored nothing so far, so it may still be refused with 503 */
   bool follows;        /* the request waits for changes, and may never end by itself */
   bool hurries;        /* set by the caller: a request that follows changes ends with what there is */
   size_t units;        /* work, in units of api_work(), done without a budget; the caller subtracts it */

@@ -1,4 +1,4 @@
-/* An import stores many documents (application/x-ndjson), and answers line by line.
+/* An import stores many documents (NDJSON, or the rows of a table), and answers line by line.
  *
  * Each line is a write of its own and succeeds or fails alone, since an import has any size, and no entry of
  * the log could hold it. Lines share an entry, a batch at a time: an entry for each would cost each the way
@@ -19,6 +19,7 @@
 
 #include "api/backup.h"
 #include "api/import_reader.h"
+#include "api/import_table.h"
 #include "api/internal.h"
 #include "api/transactions.h"
 #include "base/bytes.h"
@@ -130,6 +131,7 @@ struct import {
   bool has_begun;          /* the answer has */
   bool is_over;            /* this node does not lead any more: no further line is tried */
   struct import_reader reader;
+  struct import_table *table; /* is read instead of `reader`; owned; NULL: the body is JSON */
   uint64_t number; /* of the line that is dealt with */
   struct import_batch batch;
   uint64_t created, replaced, failed; /* lines that were answered */
@@ -364,9 +366,12 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
   const struct slice json = body_text(text);
   struct json_error error;
   struct fault fault;
-  import_reader_take(&i->reader);
-  i->number = i->reader.number;
-  if (found == IMPORT_LONG) {
+  if (i->table == NULL) import_reader_take(&i->reader);
+  i->number = i->table != NULL ? import_table_take(i->table) : i->reader.number;
+  if (found == IMPORT_LONG && i->table != NULL) {
+    fault_set_too_large(&fault, i->api);
+    fail(i, (struct slice){0}, &fault);
+  } else if (found == IMPORT_LONG) {
     fault_set(
         &fault, PROBLEM_DOCUMENT_TOO_LARGE,
         "A document can have %zu bytes, its id included; split it. If this is many documents, each needs a "
@@ -505,8 +510,10 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
       if (i->again_offset == i->again.n) i->again_offset = i->again.n = 0;
       continue;
     }
-    const enum import_found found =
-        import_reader_next(&i->reader, x->call, i->api->document_bytes_max, budget, &text);
+    const size_t bytes_max = i->api->document_bytes_max;
+    const enum import_found found = i->table != NULL
+                                        ? import_table_next(i->table, bytes_max, budget, &text)
+                                        : import_reader_next(&i->reader, x->call, bytes_max, budget, &text);
     if (found == IMPORT_MORE) break;
     const bool is_text = found == IMPORT_DOCUMENT || found == IMPORT_LONG;
     if (i->batch.lines_n > 0 && (!is_text || merges_again || import_batch_is_full(&i->batch, text.n))) {
@@ -524,7 +531,8 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
     if (found == IMPORT_END) return finish(x, i);
     if (found == IMPORT_PART) return API_STARVED;
     budget_spend(budget, IMPORT_LINE_UNITS);
-    if (i->reader.number == 0 && found == IMPORT_DOCUMENT && refuse_backup(x, i, text)) return API_RESPONDED;
+    const bool is_first = i->table == NULL && i->reader.number == 0;
+    if (is_first && found == IMPORT_DOCUMENT && refuse_backup(x, i, text)) return API_RESPONDED;
     take_line(x, i, found, text, budget);
   }
   return API_WORKING;
@@ -532,9 +540,12 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
 
 static enum api_action go_on(struct exchange *x, struct work *work, size_t *budget) {
   struct import *i = CONTAINER_OF(work, struct import, work);
-  const enum api_action action = take_lines(x, i, budget);
-  import_reader_make_room(&i->reader, x->call, action == API_STARVED);
+  enum api_action action;
+  if (i->table == NULL || import_table_prepare(x, i->table, budget, &action))
+    action = take_lines(x, i, budget);
+  if (i->table == NULL) import_reader_make_room(&i->reader, x->call, action == API_STARVED);
   work->bytes = i->batch.text.capacity + i->large.capacity + i->change.capacity + i->again.capacity;
+  if (i->table != NULL) work->bytes += import_table_bytes(i->table);
   return action;
 }
 
@@ -542,6 +553,7 @@ static void release(struct replica *replica, struct work *work) {
   struct import *i = CONTAINER_OF(work, struct import, work);
   (void)replica;
   end_merging(i);
+  import_table_free(i->table);
   json_checker_free(i->checker);
   bytes_close(&i->collection);
   bytes_close(&i->batch.text);
@@ -559,14 +571,22 @@ enum api_action collection_import(struct exchange *x) {
     answer_fault(&x->answer, &fault);
     return API_RESPONDED;
   }
-  if (!imports_begin(x, x->api->document_bytes_max)) return API_RESPONDED;
+  const bool is_table = content_is(x->request, API_TABLE_TYPE);
+  struct import_table *table = is_table ? import_table_new(x) : NULL;
+  if (is_table && table == NULL) return API_RESPONDED;
+  if (!imports_begin(x, is_table ? API_TABLE_BYTES_MAX : x->api->document_bytes_max)) {
+    import_table_free(table);
+    return API_RESPONDED;
+  }
   struct import *i = memory_zalloc(sizeof *i);
+  i->table = table;
   i->api = x->api;
   i->replaces = x->replaces;
   i->merges = x->merges;
   i->summarizes = x->summarizes;
   i->lasts_ms = x->lasts_ms;
   bytes_append_slice(&i->collection, x->collection);
-  x->call->streams = true;
+  x->call->streams = !is_table;
+  x->call->has_no_effect = is_table;
   return work_begin(x, &i->work, &type);
 }

@@ -149,6 +149,9 @@ enum parameter {
   PARAMETER_PLAIN_LIMIT = 4194304,
   PARAMETER_CREATE = 8388608,
   PARAMETER_TOKENS = 16777216,
+  PARAMETER_DRY_RUN = 33554432,
+  PARAMETER_ROWS = 67108864,
+  PARAMETER_TABLE = 134217728, /* all options of csv/csv.h */
 };
 
 /* Media types of answers, as bits: a route lists those that it produces. */
@@ -208,7 +211,9 @@ endpoint indexes_get;
 endpoint backup_get; /* collections_get() in NDJSON */
 endpoint backup_post;
 endpoint collection_export; /* collection_get() in NDJSON */
-endpoint collection_import; /* document_post() in NDJSON */
+endpoint collection_import; /* document_post() in NDJSON or CSV */
+/* Checks the head of a table's import, at any node. False: it is too large, or a node is too old for it. */
+bool import_table_admits(struct exchange *);
 
 /* feed.c */
 endpoint changes_get;
@@ -303,6 +308,9 @@ struct exchange {
   uint64_t lasts_ms;     /* ?expires_in=; 0: it was not given */
   bool creates;          /* ?create=true */
   bool with_tokens;      /* ?tokens=true */
+  bool is_dry_run;       /* ?dry_run=true */
+  bool has_rows;         /* ?rows= was given */
+  uint64_t rows;         /* its value */
 };
 
 /* ---- Answers: answer.c ----
@@ -505,6 +513,8 @@ enum {
  * False: a parameter is unknown, given twice, or out of its range. A node that ignored one, such as
  * min_revision, would answer another question than was asked. */
 bool parameters_read(struct exchange *, unsigned known);
+/* Returns the name as a static string if it is that of a table's option, else NULL. */
+const char *parameters_table_option(struct slice name);
 /* Reads an expires_in, of a request or a backup. False: it is not EXPIRES_IN_ALLOWED; nothing is answered. */
 bool expiry_read(struct slice text, uint64_t *lasts_ms);
 

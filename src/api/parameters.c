@@ -27,6 +27,20 @@ static const struct {
     {"expires_in", PARAMETER_EXPIRES_IN, EXPIRES_IN_ALLOWED},
     {"create", PARAMETER_CREATE, "true or false"},
     {"tokens", PARAMETER_TOKENS, "true or false"},
+    {"dry_run", PARAMETER_DRY_RUN, "true or false"},
+    {"rows", PARAMETER_ROWS, "a number from 0 on"},
+    {"id", PARAMETER_TABLE, NULL},
+    {"text", PARAMETER_TABLE, NULL},
+    {"numbers", PARAMETER_TABLE, NULL},
+    {"missing", PARAMETER_TABLE, NULL},
+    {"decimal", PARAMETER_TABLE, NULL},
+    {"separator", PARAMETER_TABLE, NULL},
+    {"quotes", PARAMETER_TABLE, NULL},
+    {"short", PARAMETER_TABLE, NULL},
+    {"header", PARAMETER_TABLE, NULL},
+    {"last", PARAMETER_TABLE, NULL},
+    {"encoding", PARAMETER_TABLE, NULL},
+    {"exported", PARAMETER_TABLE, NULL},
     {"sort", PARAMETER_SORT, NULL},
     {"offset", PARAMETER_OFFSET, "a number from 0 on"},
     {"fields", PARAMETER_FIELDS, NULL},
@@ -45,6 +59,7 @@ static const struct {
 enum { PARAMETERS_N = sizeof parameters / sizeof *parameters };
 _Static_assert(LIST_LIMIT_MAX == 1000 && WAIT_MAX_MS == 60000, "as the table says");
 
+static const unsigned OF_TABLE = PARAMETER_DRY_RUN | PARAMETER_ROWS | PARAMETER_TABLE;
 /* Routes that take one of these take conditions on members, too. */
 static const unsigned SELECTING = PARAMETER_SORT | PARAMETER_SINCE;
 static const unsigned PLAIN_PAGE =
@@ -74,10 +89,16 @@ bool expiry_read(struct slice text, uint64_t *lasts_ms) {
 }
 
 static bool is_of_import(struct exchange *x, const char *name, const char *advice) {
-  if (content_is(x->request, API_STREAMED_TYPE)) return true;
+  if (content_is(x->request, API_STREAMED_TYPE) || content_is(x->request, API_TABLE_TYPE)) return true;
   answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER,
                  "%s comes with an import only (Content-Type: " API_STREAMED_TYPE "); %s.", name, advice);
   return false;
+}
+
+const char *parameters_table_option(struct slice name) {
+  for (size_t p = 0; p < PARAMETERS_N; p++)
+    if (parameters[p].bit == PARAMETER_TABLE && slice_is(name, parameters[p].name)) return parameters[p].name;
+  return NULL;
 }
 
 /* Returns the call's selection, made when the first parameter needs it. */
@@ -147,6 +168,16 @@ static bool read_parameter(struct exchange *x, size_t p, struct slice value) {
       return refuse(x, "tokens comes with a backup only (Accept: " API_STREAMED_TYPE "); leave it out.");
     x->with_tokens = slice_is(value, "true");
     is_right = x->with_tokens || slice_is(value, "false");
+    break;
+  case PARAMETER_DRY_RUN:
+    x->is_dry_run = slice_is(value, "true");
+    is_right = x->is_dry_run || slice_is(value, "false");
+    break;
+  case PARAMETER_ROWS:
+    x->has_rows = true;
+    is_right = slice_to_u64(value, &x->rows);
+    break;
+  case PARAMETER_TABLE: /* import_table_new() reads it */
     break;
   case PARAMETER_SORT:
     return refuse_unless(x, query_set_order(&selection_of(x)->query, value, &fault), &fault);
@@ -414,6 +445,8 @@ static void unwrap_filter(struct slice *name, struct slice *value) {
 
 bool parameters_read(struct exchange *x, unsigned known) {
   unsigned seen = 0;
+  bool is_given[PARAMETERS_N] = {0};
+  const bool lacks_table = known & OF_TABLE && !content_is(x->request, API_TABLE_TYPE);
   for (size_t i = 0; i < x->request->parameters_n; i++) {
     struct slice name = x->request->parameters[i].name, value = x->request->parameters[i].value;
     size_t p = 0;
@@ -430,10 +463,16 @@ bool parameters_read(struct exchange *x, unsigned known) {
       continue;
     }
     if (p == PARAMETERS_N) {
-      refuse_unknown(x, known, name);
+      refuse_unknown(x, lacks_table ? known & ~OF_TABLE : known, name);
       return false;
     }
-    if (seen & parameters[p].bit) {
+    if (lacks_table && parameters[p].bit & OF_TABLE) {
+      answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER,
+                     "%s comes with a table only (Content-Type: " API_TABLE_TYPE "), and nothing was stored.",
+                     parameters[p].name);
+      return false;
+    }
+    if (is_given[p]) {
       const char *twice = parameters[p].name;
       if (parameters[p].bit & (PARAMETER_SORT | PARAMETER_FIELDS | PARAMETER_PLAIN_SORT))
         answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER,
@@ -445,8 +484,11 @@ bool parameters_read(struct exchange *x, unsigned known) {
       return false;
     }
     seen |= parameters[p].bit;
+    is_given[p] = true;
     if (!read_parameter(x, p, value)) return false;
   }
+  if (x->has_rows && !x->is_dry_run)
+    return refuse(x, "rows comes with dry_run=true only; last=LINE ends a table early.");
   if (x->consistency.bounded && !x->consistency.stale)
     return refuse(x, "max_stale_ms comes with consistency=stale only: no other read is stale at all.");
   if (x->media == MEDIA_CSV) selection_of(x); /* csv_export() needs one, even if it is empty */

@@ -36,6 +36,7 @@ struct store_record;
   X(INVALID_TRANSACTION, 400, "invalid_transaction", "The transaction is not understood")                    \
   X(DUPLICATE_OPERATION, 400, "duplicate_operation", "Two operations are on one document")                   \
   X(INVALID_PATCH, 400, "invalid_patch", "The patch is not understood")                                      \
+  X(INVALID_TABLE, 400, "invalid_table", "The table has a mistake, or several readings")                     \
   X(INVALID_BACKUP, 400, "invalid_backup", "The backup is not understood")                                   \
   X(INCOMPLETE_BACKUP, 400, "incomplete_backup", "The backup is not whole")                                  \
   X(NOT_LEADER_REFUSED, 403, "not_leader", "This node is not the leader")                                    \
@@ -64,6 +65,7 @@ struct store_record;
   X(TRANSACTION_FAILED, 409, "transaction_failed", "An operation failed, so none took effect")               \
   X(PRECONDITION_FAILED, 412, "precondition_failed", "The precondition does not hold")                       \
   X(DOCUMENT_TOO_LARGE, 413, "document_too_large", "The document is too large")                              \
+  X(TABLE_TOO_LARGE, 413, "table_too_large", "The table is too large")                                       \
   X(TRANSACTION_TOO_LARGE, 413, "transaction_too_large", "The transaction is too large")                     \
   X(UNSUPPORTED_MEDIA_TYPE, 415, "unsupported_media_type", "The body is not declared as JSON")               \
   X(UNSUPPORTED_CONTENT_ENCODING, 415, "unsupported_content_encoding", "The body is not sent as it is")      \

@@ -617,9 +617,9 @@ static void append_url(const struct exchange *x, struct bytes *out) {
 }
 
 /* Appends the command that imports a file to the request's URL. */
-static void append_import(const struct exchange *x, const char *file, struct bytes *out) {
+static void append_import(const struct exchange *x, const char *type, struct bytes *out) {
   /* --data-binary, since -d would take the line ends away. */
-  bytes_printf(out, "curl -L --data-binary %s -H 'Content-Type: %s' ", file, media_name(MEDIA_NDJSON));
+  bytes_printf(out, "curl -L --data-binary @FILE -H 'Content-Type: %s' ", type);
   append_url(x, out);
 }
 
@@ -636,7 +636,6 @@ static const struct {
     {"application/x-jsonlines", false},
     {"text/x-ndjson", false},
     {"text/jsonl", false},
-    {"text/csv", true},
     {"application/csv", true},
     {"application/vnd.ms-excel", true},
     {"application/vnd.openxmlformats-officedocument.spreadsheetml.sheet", true},
@@ -657,17 +656,16 @@ static void append_advice(const struct exchange *x, struct bytes *out) {
     bytes_append_string(
         out, "A collection is there once it has a document: POST that to /v1/collections/NAME. Here a "
              "backup is restored: ");
-    append_import(x, "@FILE", out);
+    append_import(x, API_STREAMED_TYPE, out);
   } else if (field_lists(types_taken, slice_of("application/json-patch+json"))) {
     bytes_append_string(out, "Send the members to change with Content-Type: application/merge-patch+json (or "
                              "application/json), or a list of operations with application/json-patch+json.");
   } else if (i < MANY_N && many[i].is_table) {
-    bytes_append_string(out, "A table is imported as JSON, an object a row, which 'coracle csv' makes of it: "
-                             "coracle csv FILE | ");
-    append_import(x, "@-", out);
+    bytes_append_string(out, "Save the table as CSV, and send: ");
+    append_import(x, API_TABLE_TYPE, out);
   } else if (i < MANY_N) {
     bytes_append_string(out, "To store many documents, a line each, send: ");
-    append_import(x, "@FILE", out);
+    append_import(x, API_STREAMED_TYPE, out);
   } else {
     bytes_append_string(
         out, "Send Content-Type: application/json, as does: curl -L --json '{\"name\": \"value\"}' ");
@@ -844,7 +842,7 @@ void body_explain(const struct json_error *error, struct fault *fault) {
 void body_refuse(struct exchange *x, struct fault *fault) {
   struct bytes import = {0};
   if (fault->is_many && x->request->method == HTTP_POST_) {
-    append_import(x, "@FILE", &import);
+    append_import(x, API_STREAMED_TYPE, &import);
     snprintf(fault->detail, sizeof fault->detail,
              "This takes one document, a JSON object. To store many, from a file: %.*s", (int)import.n,
              (const char *)import.data);

@@ -63,7 +63,7 @@ static struct client *client_new(struct clients *c, struct node_stream *stream) 
   stream->kind = STREAM_CLIENT;
   stream->owner = client;
   stream->deadline_ms = client_deadline_ms(c, HTTP_WAITING_IDLE);
-  client->parser = http_parser_new(c->document_bytes_max, API_STREAMED_TYPE);
+  client->parser = http_parser_new(c->document_bytes_max, API_STREAMED_TYPES);
   client->request = memory_zalloc(sizeof *client->request);
   list_init(&client->calls);
   accounts_enter(c, client, ACCOUNT_OF_NEWCOMERS);
@@ -275,7 +275,8 @@ void client_evict(struct clients *c, struct client *client, const char *detail) 
   const struct call *first = client_first_call(client);
   const bool has_asked = first != NULL || client->deferred || client->waiting != HTTP_WAITING_IDLE;
   const bool is_untouched =
-      first == NULL || (client->calls_n == 1 && !first->begun && (!first->is_write || first->is_head));
+      first == NULL || (client->calls_n == 1 && !first->begun &&
+                        (!first->is_write || first->is_head || first->api.has_no_effect));
   const bool is_told = has_asked && is_untouched && !client->last_request && client->body != BODY_SKIPPED &&
                        !client_has_output(client);
   calls_close(c, client);

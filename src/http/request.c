@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 /* The target of a request (RFC 9112, 3.2). Fields of the same name are explained in struct http_request. */
 struct target {
@@ -28,15 +29,15 @@ struct http_parser {
   int minor; /* of HTTP/1.minor */
   bool keep_alive;
   bool upgrade;
-  const char *streamed_type; /* static; NULL: none */
+  const char *streamed_types; /* static; NULL: none */
   bool waits;                /* the client waits for 100 Continue, and was not told yet */
   struct target target;
   char detail[80]; /* of the error for a body over the limit, which it names */
 };
 
-struct http_parser *http_parser_new(size_t body_bytes_max, const char *streamed_type) {
+struct http_parser *http_parser_new(size_t body_bytes_max, const char *streamed_types) {
   struct http_parser *p = memory_zalloc(sizeof *p);
-  p->streamed_type = streamed_type;
+  p->streamed_types = streamed_types;
   message_init(&p->message, HTTP_REQUEST, body_bytes_max);
   return p;
 }
@@ -252,7 +253,7 @@ static enum http_fault read_head(struct http_parser *p) {
   if (fault != HTTP_FAULT_NONE) return fault;
 
   size_t hosts_n = 0;
-  bool invalid_host = false, names_protocol = false, streamed_type = false;
+  bool invalid_host = false, names_protocol = false, streamed_type = false, is_forwarded = false;
   bool continue_100 = false, other_expectation = false;
   for (size_t i = 0; i < m->fields_n; i++) {
     struct slice value = message_slice(m, m->fields[i].value);
@@ -263,7 +264,11 @@ static enum http_fault read_head(struct http_parser *p) {
       if (value.n > 0) names_protocol = true;
     } else if (m->known[i] == HTTP_CONTENT_TYPE) {
       const struct slice type = http_trim(take_until(&value, ';')); /* without parameters (RFC 9110, 8.3.1) */
-      if (p->streamed_type != NULL && slice_is_caseless(type, p->streamed_type)) streamed_type = true;
+      struct slice list = slice_of(p->streamed_types != NULL ? p->streamed_types : ""), listed;
+      while (http_list_next(&list, &listed))
+        if (listed.n == type.n && strncasecmp(listed.at, type.at, type.n) == 0) streamed_type = true;
+    } else if (m->known[i] == HTTP_CORACLE_FORWARDED_BY) {
+      is_forwarded = true;
     } else if (m->known[i] == HTTP_EXPECT) {
       if (slice_is_caseless(value, "100-continue"))
         continue_100 = true;
@@ -281,7 +286,8 @@ static enum http_fault read_head(struct http_parser *p) {
    * instead. */
   p->keep_alive = p->minor > 0 && !framing.close;
   bool has_body = framing.body == MESSAGE_BODY_CHUNKED || framing.length > 0;
-  bool streams = streamed_type && has_body;
+  /* A follower streams in chunks. Other requests of its clients share one connection, which must not end. */
+  bool streams = streamed_type && has_body && (!is_forwarded || framing.body == MESSAGE_BODY_CHUNKED);
   /* Bytes after the head are the body's. A server may ignore an upgrade (RFC 9110, 7.8). */
   p->upgrade = p->minor > 0 && framing.upgrade && names_protocol && !streams;
   p->waits = p->minor > 0 && continue_100 && has_body;

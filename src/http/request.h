@@ -110,13 +110,14 @@ struct http_parser;
 
 /* `body_bytes_max` bounds one request's body. Released with http_parser_free().
  *
- * Requests whose Content-Type is `streamed_type` ("TYPE/SUBTYPE", without case, whatever its parameters;
- * static; NULL: none) and which have a body are streamed: the body may have any length, and the parser keeps
- * nothing of it. The caller gets HTTP_HEAD_READY, then HTTP_CONTINUE if the client waits for that (to refuse
- * the request, just stop calling), then the body in pieces as they come. *request, but for its `body`, holds
- * until the call after HTTP_BODY_END. From HTTP_HEAD_READY on call until the result is HTTP_NEED_MORE, also
- * with no bytes left: HTTP_CONTINUE and HTTP_BODY_END take none. A streamed request is never an upgrade. */
-struct http_parser *http_parser_new(size_t body_bytes_max, const char *streamed_type);
+ * Requests whose Content-Type is one of `streamed_types` (a list with commas; without case, whatever its
+ * parameters; static; NULL: none) and which have a body are streamed, unless a follower forwards them with a
+ * Content-Length. The body may then have any length, and the parser keeps nothing of it. The caller gets
+ * HTTP_HEAD_READY, then HTTP_CONTINUE if the client waits for that (to refuse the request, just stop
+ * calling), then the body in pieces as they come. *request, but for its `body`, holds until the call after
+ * HTTP_BODY_END. From HTTP_HEAD_READY on call until the result is HTTP_NEED_MORE, also with no bytes left:
+ * HTTP_CONTINUE and HTTP_BODY_END take none. A streamed request is never an upgrade. */
+struct http_parser *http_parser_new(size_t body_bytes_max, const char *streamed_types);
 void http_parser_free(struct http_parser *); /* NULL is fine */
 /* Raises the limits to those of forwarded requests, and that of bodies to `body_bytes_max`. */
 void http_parser_take_forwarded(struct http_parser *, size_t body_bytes_max);

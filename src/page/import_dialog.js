@@ -1,7 +1,6 @@
 // The window that takes a file into a collection: the file, how it is read, and what became of its documents.
 
 import { documents, load } from './collections.js';
-import { Table } from './csv.js';
 import { curl, quote } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
@@ -11,6 +10,7 @@ import { Importer } from './importer.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { pathOf } from './request.js';
+import { TableFile } from './table_file.js';
 import { save } from './transfer.js';
 import { written } from './written.js';
 
@@ -41,7 +41,7 @@ export class ImportDialog {
     this.download = button('Save what was not taken', () => this.saveRefused(), { hidden: true });
     this.line = new CurlLine();
     this.name = ''; // of the file
-    this.reading = new Reading((isReady) => {
+    this.reading = new Reading(collection, (isReady) => {
       this.start.disabled = !isReady;
       this.showLine();
     }, (share) => this.showShare(share)); // prettier-ignore
@@ -105,16 +105,12 @@ export class ImportDialog {
 
   /** The same for a terminal. */
   showLine() {
-    const { source, options } = this.reading;
-    const isTable = source instanceof Table;
-    const request = curl(here().url + pathOf(this.collection), {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/x-ndjson' },
-      options: isTable ? ['--data-binary', '@-'] : ['-T', 'documents.ndjson'],
-    });
-    const words = Object.entries(options).flatMap(([name, value]) => (value ? [quote(`--${name}=${value}`)] : []));
-    const table = ['coracle csv', quote(this.name || 'table.csv'), ...words].join(' ');
-    this.line.show(isTable ? `${table} | ${request}` : request);
+    const { source } = this.reading;
+    const [path, type, options] =
+      source instanceof TableFile
+        ? [source.path(), 'text/csv', ['--data-binary', quote(`@${this.name || 'table.csv'}`)]]
+        : [pathOf(this.collection), 'application/x-ndjson', ['-T', 'documents.ndjson']];
+    this.line.show(curl(here().url + path, { method: 'POST', headers: { 'Content-Type': type }, options }));
   }
 
   async run() {
@@ -163,7 +159,7 @@ export class ImportDialog {
   }
 
   saveRefused() {
-    const ending = this.reading.source instanceof Table ? 'csv' : 'ndjson';
+    const ending = this.reading.source instanceof TableFile ? 'csv' : 'ndjson';
     save(new Blob(this.importer?.refused), `${this.collection}.refused.${ending}`);
   }
 }

@@ -2,26 +2,30 @@
 // the first documents as a table.
 
 import { cell, columnsOf, restOf } from './columns.js';
-import { Table } from './csv.js';
-import { isSigned } from './csv_columns.js';
-import { SEPARATORS } from './csv_head.js';
-import { ENCODINGS, Question } from './csv_text.js';
 import { button, make, renew } from './dom.js';
 import { read } from './json.js';
 import { JsonFile } from './json_file.js';
+import { TableFile } from './table_file.js';
 
 const SHOWN = 10; // documents
 const LOOKED_AT = 1000; // for the id
+const SEPARATORS = ['comma', 'semicolon', 'tab', 'bar'];
+const ENCODINGS = [
+  ...['utf-8', 'utf-16le', 'utf-16be', 'windows-1252', 'windows-1250', 'windows-1251', 'windows-1254', 'cp850'],
+  ...['macintosh', 'shift_jis', 'gbk', 'big5', 'euc-kr'],
+];
+const NO_OR_YES = [['', 'no'], ['true', 'yes']]; // prettier-ignore
 const ID_NAME = /^(?:_?id|key|sku|ean|gtin|isbn|code|slug|uuid|guid|nr|no|number|nummer)\.?$/i;
 const ID_ENDING = /(?:_id|Id|ID|[-_ ](?:[Nn]r|[Nn]o|[Cc]ode|[Kk]ey))\.?$/;
+const ID_VALUE = /^(?:"[^]+"|\d+|\{\s*"\$oid"[^]+)$/;
 const JSON_NAME = /\.(?:ndjson|jsonl?|geojson)$/i;
 const JSON_TEXT = /^(?:\s*\/\/.*)*\s*(?:\{|\[\s*(?:[{\]]|$))/;
 
-/** @param {File} file @returns {Promise<Source>} */
-async function sourceOf(file) {
+/** @param {File} file @param {string} collection @returns {Promise<Source>} */
+async function sourceOf(file, collection) {
   const bytes = new Uint8Array(await file.slice(0, 2000).arrayBuffer()).filter((byte) => byte > 0 && byte < 128);
   const isJson = JSON_NAME.test(file.name) || JSON_TEXT.test(new TextDecoder().decode(bytes));
-  return isJson ? new JsonFile(file) : new Table(file);
+  return isJson ? new JsonFile(file) : new TableFile(file, collection);
 }
 
 /** The member that tells the documents apart: by its name, and since no two have the same. @param {string[]} names
@@ -29,7 +33,7 @@ async function sourceOf(file) {
 function proposeId(names, rows) {
   const isId = (/** @type {string} */ name) => {
     const values = rows.map(({ members }) => members.get(name)?.source ?? '');
-    return values.every((value) => /^(?:"[^]+"|\d+)$/.test(value)) && new Set(values).size === values.length;
+    return values.every((value) => ID_VALUE.test(value)) && new Set(values).size === values.length;
   };
   if (names.includes('id')) return 'id';
   return names.find((name) => (ID_NAME.test(name) || ID_ENDING.test(name)) && isId(name)) ?? '';
@@ -44,93 +48,86 @@ function choose(label, options, value = '', onChoice) {
   return make('label', {}, label, select);
 }
 
-/** Whether all values of the member are texts with a number and a currency's sign or the like. @param {Row[]} rows
- * @param {string} name */
-const hasSigns = (rows, name) =>
-  rows.some(({ members }) => members.has(name)) &&
-  rows.every(({ members }) => {
-    const value = members.get(name);
-    return !value || (value.kind === 'string' && isSigned(value.text ?? ''));
+/** The first documents; one that is wrong is told in the import. @param {Source} source @returns {Row[]} */
+const rowsOf = (source) =>
+  source.items.map((item) => {
+    try {
+      return { id: '', revision: 0, members: read(source.documentOf(item)).members ?? new Map() };
+    } catch {
+      return { id: '', revision: 0, members: new Map() };
+    }
   });
 
 export class Reading {
-  /** @param {(isReady: boolean) => void} onChange @param {(share: number) => void} onRead */
-  constructor(onChange, onRead) {
+  /** @param {string} collection @param {(isReady: boolean) => void} onChange
+   * @param {(share: number) => void} onRead */
+  constructor(collection, onChange, onRead) {
     this.element = make('div', { class: 'reading', tabindex: -1 });
+    this.collection = collection;
     this.onChange = onChange;
     this.onRead = onRead;
     /** @type {Source | undefined} */
     this.source = undefined;
-    /** @type {TableOptions} */
+    /** @type {ReadingOptions} */
     this.options = {};
     /** Of the members. @type {string[]} */
     this.names = [];
     this.isOpen = false; // the part with how the table is read
-    this.turn = 0; // of looking at a file; a newer one ends those before
+    this.looking = new AbortController();
+  }
+
+  /** Ends the look at a file that is under way, and returns the signal of the next. */
+  restart() {
+    this.looking.abort();
+    this.looking = new AbortController();
+    this.onChange(false);
+    return this.looking.signal;
   }
 
   /** @param {File | undefined} file */
   async take(file) {
-    const turn = ++this.turn;
     this.source = undefined;
     this.options = {};
     this.element.replaceChildren();
-    this.onChange(false);
-    const source = file && (await sourceOf(file));
-    if (turn !== this.turn) return;
+    this.onRead(1);
+    const signal = this.restart();
+    const source = file && (await sourceOf(file, this.collection));
+    if (signal.aborted) return;
     this.source = source;
     this.look({});
   }
 
-  /** Reads the file with what was chosen now. @param {TableOptions} chosen */
+  /** Reads the file with what was chosen now. @param {ReadingOptions} chosen */
   async look(chosen) {
-    const turn = ++this.turn;
+    const signal = this.restart();
     const { source } = this;
     if (!source) return;
     const { id } = this.options;
+    const open = () => source.open(this.options, LOOKED_AT, signal, this.onRead);
     this.options = { ...this.options, id: undefined, ...chosen };
-    this.onChange(false);
-    const onRead = (/** @type {number} */ share) => {
-      if (turn !== this.turn) throw new Error('Something else was chosen');
-      this.onRead(share);
-    };
+    this.onRead(0);
+    /** @type {Question[]} */
+    let questions;
     try {
-      await source.open(this.options, onRead);
-      let rows = await this.first(source);
-      if (this.options.id === undefined) {
+      questions = await open();
+      signal.throwIfAborted();
+      if (questions.length === 0 && this.options.id === undefined) {
+        const rows = rowsOf(source);
         this.names = [...new Set(rows.flatMap(({ members }) => [...members.keys()]))];
         const isThere = id === '' || (id !== undefined && this.names.includes(id));
         this.options.id = isThere ? id : proposeId(this.names, rows);
-        await source.open(this.options, onRead);
-        rows = await this.first(source);
+        if (this.options.id !== (this.names.includes('id') ? 'id' : '')) questions = await open();
       }
-      if (turn !== this.turn) return;
-      if (rows.length > 0) this.show(rows);
-      else this.ask(new Question('', 'There are no documents in it.'));
-      this.onChange(rows.length > 0);
+      if (questions.length === 0 && source.items.length === 0) throw new Error('There are no documents in it.');
     } catch (error) {
-      if (turn !== this.turn) return;
-      this.ask(error);
-      this.onRead(1);
+      questions = [{ detail: error instanceof Error ? error.message : String(error), choices: [] }];
     }
-  }
-
-  /** The first documents; one that is wrong is told in the import. @param {Source} source @returns {Promise<Row[]>} */
-  async first(source) {
-    /** @type {Row[]} */
-    const rows = [];
-    for await (const items of source.documents()) {
-      for (const item of items.slice(0, LOOKED_AT - rows.length)) {
-        try {
-          const { members = new Map() } = read(source.documentOf(item));
-          rows.push({ id: '', revision: 0, members });
-        } catch {
-          rows.push({ id: '', revision: 0, members: new Map() });
-        }
-      }
-      if (rows.length === LOOKED_AT) break;
-    }
-    return rows;
+    if (signal.aborted) return;
+    this.options.id ??= id;
+    if (questions.length > 0) this.ask(questions);
+    else this.show(rowsOf(source));
+    this.onRead(1);
+    this.onChange(questions.length === 0);
   }
 
   /** @param {Child[]} children */
@@ -140,15 +137,22 @@ export class Reading {
     if (hadFocus && !this.element.contains(document.activeElement)) this.element.focus();
   }
 
-  /** @param {unknown} error */
-  ask(error) {
-    const choices = error instanceof Question ? error.choices : [];
-    const buttons = choices.map(({ text, options }) => button(text, () => this.look(options)));
-    this.renew(
-      make('p', { role: 'alert' }, error instanceof Error ? error.message : String(error)),
-      choices.length > 0 && make('div', { class: 'choices' }, ...buttons),
-      this.ways(),
-    );
+  /** @param {Choice} choice */
+  offer({ label, parameter, value }) {
+    const text = parameter === 'encoding' && value ? `${label} (${value})` : label;
+    if (value !== undefined) return button(text, () => this.look({ [parameter]: value }));
+    const input = make('input', { autocomplete: 'off', spellcheck: 'false' });
+    input.addEventListener('change', () => this.look({ [parameter]: input.value.trim() || undefined }));
+    return make('label', {}, parameter === 'encoding' ? label : `${label} (${parameter})`, input);
+  }
+
+  /** @param {Question[]} questions */
+  ask(questions) {
+    const parts = questions.flatMap(({ detail, choices }) => [
+      make('p', { role: 'alert' }, detail),
+      choices.length > 0 && make('div', { class: 'choices' }, ...choices.map((choice) => this.offer(choice))),
+    ]);
+    this.renew(...parts, this.ways());
   }
 
   /** @param {Row[]} rows */
@@ -173,13 +177,16 @@ export class Reading {
     const head = make('thead', {}, make('tr', {}, ...heads, more));
     const table = make('table', {}, head, make('tbody', {}, ...lines));
     const ids = [['', 'make new ones'], ...(this.names ?? []).map((name) => [name])];
-    const signed = this.source instanceof Table ? columns.filter((name) => hasSigns(rows, name)) : [];
-    const { numbers = [] } = this.options;
+    const report = this.source instanceof TableFile ? this.source.report : {};
+    const signed = report.columns?.filter((column) => column.has_signs) ?? [];
+    const before = this.options.numbers ? `${this.options.numbers},` : '';
     this.renew(
       choose('The id of each document', ids, this.options.id, (id = '') => this.look({ id })),
       make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
-      ...signed.map((name) =>
-        button(`Take only the numbers of ${name}`, () => this.look({ numbers: [...numbers, name] })),
+      report.looks_exported &&
+        this.offer({ label: 'Read it as an export of Coracle', parameter: 'exported', value: 'true' }),
+      ...signed.map(({ name }) =>
+        this.offer({ label: `Take only the numbers of ${name}`, parameter: 'numbers', value: before + name }),
       ),
       this.ways(),
     );
@@ -188,19 +195,18 @@ export class Reading {
   /** How the table is read, to be changed. */
   ways() {
     const { source, options } = this;
-    if (!(source instanceof Table)) return undefined;
-    const { encoding, separator, decimal, header, last } = options;
-    const line = (/** @type {string} */ label, /** @type {'header' | 'last'} */ name, value = 0) => {
+    if (!(source instanceof TableFile)) return undefined;
+    const { encoding, separator, decimal, quotes, exported, header, last } = options;
+    const line = (/** @type {string} */ label, /** @type {'header' | 'last'} */ name, value = '') => {
       const input = make('input', { type: 'number', min: 1, value: value || undefined, 'data-key': name });
-      input.addEventListener('change', () => this.look({ [name]: Number(input.value) || undefined }));
+      input.addEventListener('change', () => this.look({ [name]: input.value || undefined }));
       return make('label', {}, label, input);
     };
     const found = (/** @type {string | undefined} */ what) => ['', what ? `found: ${what}` : 'to be found'];
-    const sign = Object.entries(SEPARATORS).find(([, character]) => character === source.separator)?.[0];
-    const isKnown = source.names !== undefined;
-    const encodings = [found(source.encoding), ...ENCODINGS.map((name) => [name])];
-    const separators = [found(isKnown ? sign : ''), ...Object.keys(SEPARATORS).map((name) => [name])];
-    const decimals = [found(isKnown ? source.decimal : ''), ['comma'], ['point']];
+    const { report } = source;
+    const encodings = [found(report.encoding), ...ENCODINGS.map((name) => [name])];
+    const separators = [found(report.separator), ...SEPARATORS.map((name) => [name])];
+    const decimals = [found(report.decimal), ['comma'], ['point']];
     return make(
       'details',
       { open: this.isOpen, ontoggle: (/** @type {any} */ { target }) => (this.isOpen = target.open) },
@@ -211,7 +217,9 @@ export class Reading {
         choose('Encoding', encodings, encoding, (value) => this.look({ encoding: value })),
         choose('Separator', separators, separator, (value) => this.look({ separator: value })),
         choose('Decimal sign', decimals, decimal, (value) => this.look({ decimal: value })),
-        line('Line with the names', 'header', header ?? source.names?.line),
+        choose('Quotes', [found(''), ['double'], ['none']], quotes, (value) => this.look({ quotes: value })),
+        choose('Exported by Coracle', NO_OR_YES, exported, (value) => this.look({ exported: value })),
+        line('Line with the names', 'header', header ?? report.header?.toString()),
         line('Last line', 'last', last),
       ),
     );

@@ -58,17 +58,20 @@ export class Importer {
     };
     this.source = source;
     const onRead = (/** @type {number} */ share) => (this.progress.share = share);
-    for await (const items of source.documents(onRead)) {
-      for (const item of items) {
-        if (!this.prepare(item)) continue;
-        batch.push(item);
-        length += item.text.length;
-        if (batch.length >= BATCH || length >= BATCH_TEXT) await send();
+    try {
+      for await (const items of source.documents(cancel, onRead)) {
+        for (const item of items) {
+          if (cancel.aborted) return;
+          if (!this.prepare(item)) continue;
+          batch.push(item);
+          length += item.text.length;
+          if (batch.length >= BATCH || length >= BATCH_TEXT) await send();
+        }
       }
-      if (cancel.aborted) break;
+      if (!cancel.aborted) await send();
+    } finally {
+      await sending;
     }
-    if (!cancel.aborted) await send();
-    await sending;
   }
 
   /** Gives it its id. False: it is no document. @param {Item} item */

@@ -2,12 +2,13 @@
 // an array.
 
 import { compact, readDocument } from './json.js';
-import { findEncoding, Question, texts } from './csv_text.js';
 import { Splitter } from './splitter.js';
 
 const [QUOTE, BACKSLASH, COLON] = Array.from('"\\:', (character) => character.charCodeAt(0));
 const [OPEN, CLOSE, FIRST, LAST] = Array.from('{}[]', (character) => character.charCodeAt(0));
 const ONE_MAX = 4 << 20; // characters of a text that can be one document
+const PIECE = 1 << 18; // bytes that are read at a time, since a file may be larger than the memory of a tab
+const ENCODINGS = { 'windows-1252': 'Western', 'windows-1250': 'Central European', 'windows-1251': 'Cyrillic' };
 const BREAK = /\s/;
 const LINE_END = /[\r\n]/;
 const STRING_OR_LINE_END = /"(?:[^"\\]+|\\.)*"?|[\r\n]/gs;
@@ -16,6 +17,27 @@ const STRING_OR_LINE_END = /"(?:[^"\\]+|\\.)*"?|[\r\n]/gs;
  * @param {string} text */
 const inOneLine = (text) =>
   LINE_END.test(text) ? text.replace(STRING_OR_LINE_END, (part) => (part[0] === '"' ? part : ' ')) : text;
+
+/** JSON is UTF-8, but PowerShell saves it as UTF-16, which has a mark or a zero beside the first character.
+ * @param {Blob} file */
+async function encodingOf(file) {
+  const [first, second] = new Uint8Array(await file.slice(0, 2).arrayBuffer());
+  if (first === 0xfe || first === 0) return 'utf-16be';
+  return first === 0xff || second === 0 ? 'utf-16le' : 'utf-8';
+}
+
+/** The text in pieces, without a byte order mark. @param {Blob} file @param {string} encoding
+ * @param {AbortSignal} signal @param {(share: number) => void} [onProgress] @throws {TypeError} */
+async function* texts(file, encoding, signal, onProgress) {
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  for (let from = 0; from < file.size; from += PIECE) {
+    const end = Math.min(from + PIECE, file.size);
+    const bytes = await file.slice(from, end).arrayBuffer();
+    signal.throwIfAborted();
+    yield decoder.decode(bytes, { stream: end < file.size });
+    onProgress?.(end / file.size);
+  }
+}
 
 /** The arrays of objects that the members of the first object are. */
 class Outline {
@@ -85,47 +107,64 @@ export class JsonFile {
     this.scanned = ''; // the options that `part` depends on
     /** The array that has the documents. @type {{from: number, to: number}} */
     this.part = { from: 0, to: Infinity };
-    /** @type {TableOptions} */
+    /** @type {ReadingOptions} */
     this.options = {};
+    /** @type {Item[]} */
+    this.items = [];
   }
 
-  /** @param {TableOptions} options @param {(share: number) => void} [onProgress] @throws {Question} */
-  async open(options, onProgress) {
+  /** @param {ReadingOptions} options @param {number} count @param {AbortSignal} signal
+   * @param {(share: number) => void} [onProgress] @returns {Promise<Question[]>} */
+  async open(options, count, signal, onProgress) {
     this.options = options;
     const scanned = JSON.stringify([options.encoding, options.member]);
-    if (scanned === this.scanned) return;
-    this.part = { from: 0, to: Infinity };
-    await this.scan(onProgress);
+    if (scanned === this.scanned) return [];
+    this.scanned = '';
+    const question = await this.scan(signal, onProgress);
+    if (question) return [question];
+    const first = [];
+    for await (const items of this.documents(signal)) {
+      first.push(...items.slice(0, count - first.length));
+      if (first.length === count) break;
+    }
+    this.items = first;
     this.scanned = scanned;
+    return [];
   }
 
-  /** @param {(share: number) => void} [onProgress] @throws {Question} */
-  async scan(onProgress) {
+  /** Checks the encoding of the whole file, and finds the part with the documents. @param {AbortSignal} signal
+   * @param {(share: number) => void} [onProgress] @returns {Promise<Question | undefined>} */
+  async scan(signal, onProgress) {
     const { options } = this;
-    this.encoding = options.encoding ?? (await findEncoding(this.file));
     const outline = new Outline();
-    for await (const text of texts(this.file, this.encoding, onProgress)) {
-      if (outline.offset === 0 && !/^\s*\{/.test(text)) return;
-      outline.push(text);
-      if (outline.hasMore) return;
+    this.part = { from: 0, to: Infinity };
+    this.encoding = options.encoding ?? (await encodingOf(this.file));
+    try {
+      for await (const text of texts(this.file, this.encoding, signal, onProgress)) {
+        if (outline.offset === 0 && !/^\s*\{/.test(text)) outline.hasMore = true;
+        outline.push(text);
+      }
+    } catch (error) {
+      if (!(error instanceof TypeError)) throw error;
+      const choices = Object.entries(ENCODINGS).map(([value, label]) => ({ label, parameter: 'encoding', value }));
+      return { detail: `This file is not ${this.encoding}. Save it as UTF-8, or choose its encoding.`, choices };
     }
+    if (outline.hasMore) return undefined;
     const arrays = outline.arrays.filter(({ documents }) => documents > 0);
     const isWrapper = arrays.length === 1 && (outline.members === 1 || outline.offset > ONE_MAX);
     const part = arrays.find(({ name }) => name === options.member) ?? (isWrapper ? arrays[0] : undefined);
     if (part) this.part = part;
-    else if (arrays.length > 0 && options.member === undefined) {
-      const inside = arrays.map(({ name, documents }) => ({
-        text: `The ${documents} in “${name}”`,
-        options: { member: name },
-      }));
-      const whole = { text: 'The whole file is one', options: { member: '' } };
-      throw new Question('member', 'Which are the documents?', [...inside, whole]);
-    }
+    if (part || arrays.length === 0 || options.member !== undefined) return undefined;
+    const choices = [
+      ...arrays.map(({ name, documents }) => ({ label: `The ${documents} in “${name}”`, value: name })),
+      { label: 'The whole file is one', value: '' },
+    ];
+    return { detail: 'Which are the documents?', choices: choices.map((one) => ({ ...one, parameter: 'member' })) };
   }
 
-  /** The documents, in batches, each on one line. @param {(share: number) => void} [onProgress]
-   * @returns {AsyncGenerator<Item[], void>} */
-  async *documents(onProgress) {
+  /** The documents, in batches, each on one line. @param {AbortSignal} signal
+   * @param {(share: number) => void} [onProgress] @returns {AsyncGenerator<Item[], void>} */
+  async *documents(signal, onProgress) {
     const { from, to } = this.part;
     const splitter = new Splitter();
     let offset = 0;
@@ -139,7 +178,7 @@ export class JsonFile {
       }
       return items;
     };
-    for await (const text of texts(this.file, this.encoding, onProgress)) {
+    for await (const text of texts(this.file, this.encoding, signal, onProgress)) {
       yield itemsOf(splitter.push(text.slice(Math.max(0, from - offset), Math.max(0, to - offset))));
       offset += text.length;
     }
@@ -153,7 +192,8 @@ export class JsonFile {
     const { members } = readDocument(text);
     const renamed = Array.from(members, ([name, value]) => {
       const member = name === id ? 'id' : name === 'id' ? 'id 2' : name;
-      return `${JSON.stringify(member)}:${compact(value)}`;
+      const objectId = name === id ? value.members?.get('$oid') : undefined; // of mongoexport
+      return `${JSON.stringify(member)}:${compact(objectId ?? value)}`;
     });
     return `{${renamed.join(',')}}`;
   }

@@ -167,85 +167,48 @@ interface Stored {
   expires?: number;
 }
 
-type Decimal = 'comma' | 'point';
-type Separator = 'comma' | 'semicolon' | 'tab' | 'bar';
+/** How a file is to be read, as the parameters of a table's import; what is missing is found out, or asked for. `id`
+ * is the column or member that becomes the id; '': none. `member` is the array of a JSON file that has the
+ * documents; '': the file is one document. */
+type ReadingOptions = Record<string, string | undefined>;
 
-/** How a table is to be read; what is missing is found out, or asked for. */
-interface TableOptions {
-  encoding?: string;
-  separator?: Separator;
-  decimal?: Decimal;
-  /** The line with the names of the columns. */
-  header?: number;
-  /** The last line of the table. */
-  last?: number;
-  /** Columns that stay text. */
-  text?: string[];
-  /** Columns of numbers that have signs or words among them, which are left out. */
-  numbers?: string[];
-  /** The column or member that becomes the id; '': none, and each document gets a new one. */
-  id?: string;
-  /** Of JSON: the array that has the documents; '': the file is one document. */
-  member?: string;
-}
-
-/** An answer to a question, and the options that say it. */
 interface Choice {
-  text: string;
-  options: Record<string, any>;
+  label: string;
+  parameter: string;
+  /** Missing: the user types it. */
+  value?: string;
 }
 
-interface TableRow {
-  cells: string[];
-  /** Its first one, from 1 on. */
-  line: number;
-  /** In the file, from 1 on, with empty rows. */
-  number: number;
-  /** An empty row stands before it. */
-  isApart: boolean;
-  fault?: Error;
+/** Why a file cannot be read yet. Without choices, the file has to be corrected. */
+interface Question {
+  detail: string;
+  choices: Choice[];
 }
 
-/** A cell that a message can show. */
-interface Example {
-  line: number;
-  text: string;
-}
-
-interface Column {
-  name: string;
-  /** Its name in the documents. */
-  member: string;
-  kind: 'text' | 'number' | 'boolean';
-  staysText: boolean;
-  hasNumbers: boolean;
-  isLeftOut: boolean;
-  /** How many cells have something, and how many of them are codes of digits, booleans and numbers. */
-  filled: number;
-  codes: number;
-  booleans: number;
-  numbers: Record<Decimal, number>;
-  /** The first cell that is a number with this decimal sign alone, or another one with each. */
-  only: Partial<Record<Decimal | 'both', Example>>;
-  noNumber: Partial<Record<Decimal, Example>>;
-  /** Of all rows but the last, and its own number. */
-  sums: Record<Decimal, number>;
-  last: Record<Decimal, number>;
-  isFilledLast: boolean;
+/** What a dry run has found out about a table. */
+interface TableReport {
+  encoding?: string;
+  separator?: string;
+  decimal?: string;
+  header?: number;
+  rows?: number;
+  looks_exported?: boolean;
+  columns?: { name: string; has_signs: boolean }[];
+  cells?: string;
 }
 
 /** A file whose documents can be read, in batches. */
 interface Source {
   /** What the number of an item counts. */
   unit: string;
-  encoding: string;
-  /** Finds out how to read it, or throws a question. */
-  open(options: TableOptions, onProgress?: (share: number) => void): Promise<void>;
-  documents(onProgress?: (share: number) => void): AsyncGenerator<Item[], void>;
+  /** The first documents, after open() has had no questions. */
+  items: Item[];
+  open(options: ReadingOptions, count: number, signal: AbortSignal, onProgress: (share: number) => void): Promise<Question[]>;
+  documents(signal: AbortSignal, onProgress: (share: number) => void): AsyncGenerator<Item[], void>;
   documentOf(item: Item): string;
   /** For a file with those that were refused: its beginning, and one of them. */
   refusalHead(): string;
-  refusal(source: any, why: string): string;
+  refusal(source: string, why: string): string;
 }
 
 /** Of an import; `faults` are the first ones, as sentences. */
@@ -263,5 +226,5 @@ interface Progress {
 interface Item {
   text: string;
   number: number;
-  source: any;
+  source: string;
 }

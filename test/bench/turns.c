@@ -17,6 +17,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/api.h"
 #include "host.h"
 #include "http/response.h"
 
@@ -207,6 +208,45 @@ static void restore_text(struct bench *b) {
   send_now(b);
   take_answer(b, 200);
   bytes_close(&lines);
+}
+
+/* Posts a table of as many rows as the limit allows. */
+static void post_table(struct bench *b, const char *query, const char *names, const char *row) {
+  struct bytes table = {0};
+  bytes_append_string(&table, names);
+  while (table.n + strlen(row) <= API_TABLE_BYTES_MAX) bytes_append_string(&table, row);
+  bytes_printf(&b->sent,
+               "POST /v1/collections/d%s HTTP/1.1\r\nHost: x\r\nContent-Type: text/csv\r\n"
+               "Prefer: return=minimal\r\nContent-Length: %zu\r\n\r\n",
+               query, table.n);
+  bytes_append_slice(&b->sent, slice_of_bytes(&table));
+  send_now(b);
+  take_answer(b, 200);
+  bytes_close(&table);
+}
+
+static void import_table(struct bench *b) {
+  post_table(b, "?encoding=windows-1252", "name;price;in stock;note\n",
+             "S\xe4ge of some length;1.234,50;WAHR;\"A note; with \"\"quotes\"\" in it\"\n");
+  b->second_is_full = true;
+}
+
+static void check_wide_table(struct bench *b) {
+  enum { COLUMNS = 1000 };
+  struct bytes names = {0}, row = {0};
+  for (int i = 1; i <= COLUMNS; i++) {
+    bytes_printf(&names, "%01000d%c", i, i < COLUMNS ? ',' : '\n');
+    bytes_printf(&row, "%01000d%c", i, i < COLUMNS ? ',' : '\n');
+  }
+  bytes_append(&names, "", 1);
+  bytes_append(&row, "", 1);
+  post_table(b, "?dry_run=true&header=1", (const char *)names.data, (const char *)row.data);
+  bytes_close(&names);
+  bytes_close(&row);
+}
+
+static void check_small_cells(struct bench *b) {
+  post_table(b, "?dry_run=true", "a,b,c,d\n", "1,2,3,4\n");
 }
 
 static void fill_second(struct bench *b) {
@@ -511,6 +551,9 @@ static const struct kind kinds[] = {
     {"a sorted list, at its document 50,000", NULL, sort_all},
     {"a search of all strings", NULL, search_all},
     {"an import of up to 200,000 lines", empty_second, import_second},
+    {"a table of 16 MiB, imported", empty_second, import_table},
+    {"a table of 16 MiB, rows of a megabyte, dry run", NULL, check_wide_table},
+    {"a table of 16 MiB, cells of one digit, dry run", NULL, check_small_cells},
     {"a backup", NULL, back_up},
     {"a restore of up to 200,000 documents", empty_second, restore_second},
     {"a restore of a megabyte of escapes", NULL, restore_text},

@@ -1,10 +1,8 @@
-// The page's import: it reads each table as `coracle csv` does, asks where that would ask for an option, and shows
-// what it will store.
+// The page's import: a node reads its tables, and it asks the node's questions and shows what it will store.
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { Table } from '../../src/page/csv.js';
 import { JsonFile } from '../../src/page/json_file.js';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
@@ -12,47 +10,27 @@ import { LIMIT_MS, open, press, type } from './page/browser.js';
 
 const cluster = withCluster();
 const CASES = JSON.parse(readFileSync(new URL('../tables/cases.json', import.meta.url), 'utf8'));
-const lists = ({ text, numbers, ...others }) => ({ ...others, text: text?.split(','), numbers: numbers?.split(',') });
-
-/** Some versions of Node take windows-1252 for Latin-1; browsers do not. */
-class Decoder extends TextDecoder {
-  decode(...bytes) {
-    const text = super.decode(...bytes);
-    return this.encoding === 'windows-1252' ? text.replaceAll('\x80', '€').replaceAll('\x84', '„') : text;
-  }
-}
+const { signal } = new AbortController();
 
 async function documentsOf(source, options) {
-  await source.open(options);
+  assert.deepEqual(await source.open(options, 1, signal), []);
   const documents = [];
-  for await (const items of source.documents())
+  for await (const items of source.documents(signal))
     documents.push(...items.map((item) => JSON.parse(source.documentOf(item))));
   return documents;
 }
 
-test('each form of a table, as coracle csv reads it', async (t) => {
-  t.after(() => (globalThis.TextDecoder = Object.getPrototypeOf(Decoder)));
-  globalThis.TextDecoder = Decoder;
-  for (const { what, text, bytes, options = {}, documents, asks, line } of CASES) {
-    const table = new Table(new Blob([text ?? Buffer.from(bytes, 'latin1')]));
-    if (documents) {
-      assert.deepEqual(await documentsOf(table, lists(options)), documents, what);
-      continue;
-    }
-    const question = await table.open(lists(options)).catch((error) => error);
-    assert.equal(question?.asks, asks, `${what}: ${question}`);
-    if (line) assert.match(question.message, new RegExp(`ine ${line}\\b`), what);
-    if (asks) assert.ok(question.choices.length > 0, what);
+test('a dry run reads each form of a table as coracle csv does', async () => {
+  for (const { what, text, bytes, options = {}, documents, asks } of CASES) {
+    const query = new URLSearchParams({ ...options, dry_run: true, rows: 1000 });
+    const request = { headers: { 'content-type': 'text/csv' }, body: Buffer.from(text ?? bytes, bytes ? 'latin1' : 'utf8') };
+    const response = await ask(cluster.leader, 'POST', `/v1/collections/cases?${query}`, request);
+    if (response.status === 400 && !documents) continue; // a wrong option
+    const [{ questions }, ...rows] = response.text.trim().split('\n').map((line) => JSON.parse(line));
+    assert.equal(questions.length === 0, documents !== undefined, what);
+    if (documents) assert.deepEqual(rows.map(({ document }) => document), documents, what);
+    if (asks) assert.ok(questions.some(({ choices }) => choices.some(({ parameter }) => parameter === asks)), what);
   }
-});
-
-test('a row that goes over the pieces of a large file', async () => {
-  const long = 'ä, "x"\r\n'.repeat(100000); // over 1 MB
-  const rows = [`a,"${long.replaceAll('"', '""')}"`, ...Array.from({ length: 50000 }, (_, i) => `${i}é,${i}`)];
-  const documents = await documentsOf(new Table(new Blob([['id,t', ...rows].join('\r\n')])), { text: ['t'] });
-  assert.equal(documents.length, 50001);
-  assert.equal(documents[0].t, long);
-  assert.deepEqual(documents.at(-1), { id: '49999é', t: '49999' });
 });
 
 test('documents as JSON, and what is around them', async () => {
@@ -65,10 +43,16 @@ test('documents as JSON, and what is around them', async () => {
 
   const order = { no: 7, lines: two, total: 12 };
   const file = new JsonFile(new Blob([JSON.stringify(order)]));
-  const { asks, choices } = await file.open({}).catch((error) => error);
-  assert.deepEqual([asks, choices.length], ['member', 2]);
-  assert.deepEqual(await documentsOf(file, choices[0].options), two);
-  assert.deepEqual(await documentsOf(file, { ...choices[1].options, id: 'no' }), [{ id: 7, lines: two, total: 12 }]);
+  const [{ choices }] = await file.open({}, 1, signal);
+  assert.deepEqual(choices.map(({ parameter, value }) => `${parameter}=${value}`), ['member=lines', 'member=']);
+  assert.deepEqual(await documentsOf(file, { member: 'lines' }), two);
+  assert.deepEqual(await documentsOf(file, { member: '', id: 'no' }), [{ id: 7, lines: two, total: 12 }]);
+
+  const mongo = new JsonFile(new Blob(['{"_id": {"$oid": "65a1"}}']));
+  assert.deepEqual(await documentsOf(mongo, { id: '_id' }), [{ id: '65a1' }]);
+  const latin = new JsonFile(new Blob([Buffer.from('[{"n": "é"}]', 'latin1')]));
+  assert.match((await latin.open({}, 1, signal))[0].detail, /not utf-8/);
+  assert.deepEqual(await documentsOf(latin, { encoding: 'windows-1252' }), [{ n: 'é' }]);
 });
 
 const choose = (page, name, text) =>
@@ -97,7 +81,7 @@ test('a table, its questions, and what was refused', { timeout: LIMIT_MS }, asyn
   await press(page, 'Import');
   await choose(page, 'goods.csv', 'SKU;Name;Kg;Price\r\nA1;S\xe4ge;1.234;9,50 \x80\r\nA2;"Mod\xe8le";9.500;7 \x80\r\n');
   await press(dialog, '“Modèle” (windows-1252)');
-  await press(dialog, '1234');
+  await press(dialog, '“1.234” is 1234');
   await press(dialog, 'Take only the numbers of Price');
   await dialog.getByRole('cell', { name: '9.50', exact: true }).waitFor();
   assert.deepEqual(await rows(), ['A1\tSäge\t1234\t9.50', 'A2\tModèle\t9500\t7']);
@@ -114,8 +98,8 @@ test('a table, its questions, and what was refused', { timeout: LIMIT_MS }, asyn
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Save what was not taken')]);
   assert.equal(download.suggestedFilename(), 'goods.refused.csv');
   const refused = readFileSync(await download.path(), 'utf8');
-  const lines = ['\ufeffrefused because;SKU;Name;Left', 'A1 exists already;A1;"Saw; long";2', ''];
-  assert.deepEqual(refused.split('\r\n'), lines);
+  const lines = ['\ufeff"refused because";"SKU";"Name";"Left"', '"A1 exists already";A1;"Saw; long";2', ''];
+  assert.deepEqual(refused.split('\n'), lines);
   await choose(page, 'goods.refused.csv', Buffer.from(refused.replace(';A1;', ';A4;')).toString('latin1'));
   await dialog.getByRole('cell', { name: 'A4' }).waitFor();
   await press(dialog, 'Import');
@@ -192,4 +176,20 @@ test('a large import is cancelled', { timeout: LIMIT_MS }, async (t) => {
   const there = (await get('')).find(({ name }) => name === 'large').count;
   assert.equal(/read: ([\d,]+) new/.exec(said)[1].replaceAll(',', ''), String(there));
   await dialog.getByRole('button', { name: 'Import' }).waitFor();
+});
+
+test('a table over the limit, one with a title, and one with markup', { timeout: LIMIT_MS }, async (t) => {
+  const page = await open(t, `${cluster.followers[0].url}/#/c/limit`);
+  const dialog = page.getByRole('dialog');
+  await press(page, 'Import');
+  await drop(dialog, 'large.csv', `id;text\nA#;${'x'.repeat(1000)}`, 17000);
+  await dialog.getByText('A table can have 16 MiB here. Use “coracle import” for this one.').waitFor();
+  await choose(page, 'title.csv', 'Report,2024\nSKU,Name,Price\nA1,Saw,3\n');
+  await press(dialog, 'Names in line 2: SKU,Name,Price');
+  await dialog.getByRole('cell', { name: 'Saw' }).waitFor();
+  await choose(page, 'tags.csv', '<i>n</i>,m\n1,<b>x</b>\n2,y\n3,y\n<img src=x>,y\n');
+  await dialog.getByRole('alert').filter({ hasText: '<img src=x>' }).waitFor();
+  await dialog.locator('.choices').getByRole('button', { name: /text/ }).click();
+  await dialog.getByRole('cell', { name: '<b>x</b>' }).waitFor();
+  assert.equal(await dialog.locator('.reading').locator('i, b, img').count(), 0);
 });

@@ -1,7 +1,6 @@
 """Tables that spreadsheets have saved, and who sends one as it is."""
 
 import json
-import os
 import pathlib
 import subprocess
 import threading
@@ -19,18 +18,15 @@ DOCUMENTS = [
 
 
 def test_the_refusal_names_the_way(shared_trio, tmp_path):
-    """Goal: a node that is sent a table as it is answers with the command that imports it, which works as it stands: a
-    price can be compared then, and a postal code has its zero."""
-    leader, _ = shared_trio.wait_formed()
+    """Goal: a node that is sent a table with another type answers with the command that imports it. That works at a
+    follower too: a price can be compared then, and a postal code has its zero."""
+    leader, followers = shared_trio.wait_formed()
     (tmp_path / "FILE").write_bytes(TABLE.encode("windows-1252"))
-    (tmp_path / "coracle").symlink_to(BINARY)
-    reply = leader.request("POST", "/v1/collections/tables", TABLE.encode(), {"Content-Type": "text/csv"})
+    reply = leader.request("POST", "/v1/collections/tables", TABLE.encode(), {"Content-Type": "application/csv"})
     assert reply.status == 415
-    command = reply.json()["detail"].rpartition(": coracle csv")
-    environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "CORACLE_ID": "SKU"}
-    options = {"cwd": tmp_path, "env": environment, "capture_output": True, "text": True, "check": True}
-    done = subprocess.run(f"coracle csv{command[2]}", shell=True, **options)
-    assert done.stdout.count('"status":201') == 2 and "“Preis” numbers" in done.stderr
+    command = reply.json()["detail"].partition("send: ")[2].replace(str(leader.port), str(followers[0].port))
+    done = subprocess.run(f"{command}?id=SKU", shell=True, cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert done.stdout.count('"status":201') == 2
     assert leader.get("/v1/collections/tables").json() == DOCUMENTS
     assert leader.get("/v1/collections/tables?Preis:lt=20").json() == DOCUMENTS[1:]
 

@@ -81,16 +81,15 @@ static inline void receive(struct wire *wire, size_t piece_bytes, struct api_cal
 }
 
 /* Posts them, and appends the answer. */
-static inline void post_lines(struct node *node, const char *target, struct slice lines, size_t piece_bytes,
-                              size_t slice_units, struct bytes *out) {
-  struct wire wire = {.parser = http_parser_new(node->document_bytes_max, API_STREAMED_TYPE)};
+static inline void post_as(const char *type, struct node *node, const char *target, struct slice lines,
+                           size_t piece_bytes, size_t slice_units, struct bytes *out) {
+  struct wire wire = {.parser = http_parser_new(node->document_bytes_max, API_STREAMED_TYPES)};
   struct http_request request;
   struct http_error error;
   struct api_call call;
   bytes_printf(&wire.text,
-               "POST %s HTTP/1.1\r\nHost: 127.0.0.1:1\r\nContent-Type: " API_STREAMED_TYPE
-               "\r\nContent-Length: %zu\r\n\r\n",
-               target, lines.n);
+               "POST %s HTTP/1.1\r\nHost: 127.0.0.1:1\r\nContent-Type: %s\r\nContent-Length: %zu\r\n\r\n",
+               target, type, lines.n);
   bytes_append_slice(&wire.text, lines);
   FUZZ_CHECK(http_parser_execute(wire.parser, wire.text.data, wire.text.n, &wire.taken, &request, &error) ==
              (lines.n > 0 ? HTTP_HEAD_READY : HTTP_REQUEST_READY));
@@ -108,6 +107,26 @@ static inline void post_lines(struct node *node, const char *target, struct slic
   api_call_close(&call);
   http_parser_free(wire.parser);
   bytes_close(&wire.text);
+}
+
+static inline void post_lines(struct node *node, const char *target, struct slice lines, size_t piece_bytes,
+                              size_t slice_units, struct bytes *out) {
+  post_as(API_STREAMED_TYPE, node, target, lines, piece_bytes, slice_units, out);
+}
+
+/* What came in chunks, as one text. */
+static inline void put_together(const struct bytes *answer, struct bytes *text) {
+  const char *at = memmem(answer->data, answer->n, "\r\n\r\n", 4);
+  FUZZ_CHECK(at != NULL && memcmp(answer->data, "HTTP/1.1 200 ", 13) == 0);
+  for (at += 4;;) {
+    char *end;
+    const size_t n = strtoull(at, &end, 16);
+    FUZZ_CHECK(end[0] == '\r' && end[1] == '\n');
+    if (n == 0) break;
+    bytes_append(text, end + 2, n);
+    at = end + 2 + n + 2;
+  }
+  bytes_append(text, "", 1);
 }
 
 /* They have the same documents. */

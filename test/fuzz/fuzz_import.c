@@ -22,21 +22,6 @@ static void import(struct node *node, struct slice lines, size_t piece_bytes, si
   post_lines(node, COLLECTION, lines, piece_bytes, slice_units, out);
 }
 
-/* What came in chunks, as one text. */
-static void put_together(const struct bytes *answer, struct bytes *text) {
-  const char *at = memmem(answer->data, answer->n, "\r\n\r\n", 4);
-  FUZZ_CHECK(at != NULL && memcmp(answer->data, "HTTP/1.1 200 ", 13) == 0);
-  for (at += 4;;) {
-    char *end;
-    const size_t n = strtoull(at, &end, 16);
-    FUZZ_CHECK(end[0] == '\r' && end[1] == '\n');
-    if (n == 0) break;
-    bytes_append(text, end + 2, n);
-    at = end + 2 + n + 2;
-  }
-  bytes_append(text, "", 1);
-}
-
 /* ---- A POST ---- */
 
 struct outcome {

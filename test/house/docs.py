@@ -19,7 +19,7 @@ ROUTE = re.compile(
     r"^    \{((?:\"[^\"]*\"|[A-Z_]+)(?: \"[^\"]*\")?), HTTP_(\w+)_, \w+, NEED_(\w+), ([^,]+),", re.MULTILINE
 )
 DEFINE = re.compile(r"^#define (PATH_\w+) (.+)$", re.MULTILINE)
-PARAMETER_SET = re.compile(r"^  (\w+) = ((?:\w+ \|\s+)*\w+),$", re.MULTILINE)
+PARAMETER_SET = re.compile(r"^  (\w+) =\s+((?:\w+ \|\s+)*\w+),$", re.MULTILINE)
 PARAMETER = re.compile(r'^    \{"(\w+)", (PARAMETER_\w+), ', re.MULTILINE)
 PROBLEM = re.compile(r'X\(\w+, (\d+), "(\w+)",')
 TIMEOUT = re.compile(r'(408), "(\w+)",')  # the one problem that is made where the clock is
@@ -38,13 +38,13 @@ def routes_of(source):
     """({path: {method: set of query parameters}}, {(path, method)} that need a right), of the route table. It has
     neither HEAD nor OPTIONS, which openapi.json states as a rule (test/clients/lib/described.js)."""
     text = (source / "src/api/routes.c").read_text()
-    names = dict((bit, name) for name, bit in PARAMETER.findall((source / "src/api/parameters.c").read_text()))
+    names = PARAMETER.findall((source / "src/api/parameters.c").read_text())
     paths, sets = paths_of(text), {}
 
     def parameters(expression):
         found = set()
         for word in (part.strip() for part in expression.split("|")):
-            found |= sets[word] if word in sets else set() if word == "0" else {names[word]}
+            found |= sets[word] if word in sets else {name for name, bit in names if bit == word}
         return found
 
     for name, value in PARAMETER_SET.findall(text):

@@ -33,7 +33,7 @@ MAY_USE = {
     "outbox": {"base", RAFT_H},
     "replica": {"raft", RAFT_H, "store", "disk", "base"},
     "peers": {"outbox", "join", "replica", "base", RAFT_H},
-    "api": {"http", "json", "page", "replica", "store", "base", RAFT_H},
+    "api": {"csv", "http", "json", "page", "replica", "store", "base", RAFT_H},
     "clients": {"outbox", "api", "http", "replica", "base"},
     "node": {"clients", "peers", "outbox", "api", "join", "replica", "store", "base", RAFT_H},
     "tls": {"disk", "base"},

@@ -45,7 +45,7 @@ void client_open_with(struct client *c, enum client_view which, struct api_optio
   *c = (struct client){.verdict = REPLICA_APPLIED, .read_verdict = REPLICA_READABLE};
   c->api = api_new(&options);
   c->replica = fake_replica_new();
-  c->parser = http_parser_new(CLIENT_DOCUMENT_BYTES_MAX, API_STREAMED_TYPE);
+  c->parser = http_parser_new(CLIENT_DOCUMENT_BYTES_MAX, API_STREAMED_TYPES);
   view_init(c, which);
   c->view.applied = replica_applied(c->replica);
 }
@@ -209,7 +209,7 @@ void ask_end(struct client *c) {
   assert_null(fake_replica_read(c->replica));
   if (c->request.streams) { /* its connection was closed, or has all of it */
     http_parser_free(c->parser);
-    c->parser = http_parser_new(CLIENT_DOCUMENT_BYTES_MAX, API_STREAMED_TYPE);
+    c->parser = http_parser_new(CLIENT_DOCUMENT_BYTES_MAX, API_STREAMED_TYPES);
   }
   api_call_close(&c->call);
   read_answer(c);

@@ -73,6 +73,24 @@ static void a_refusal_ends_it(void **state) {
   world_free(w);
 }
 
+/* The follower passes a table on in pieces too, though the leader answers only when it has all. */
+static void a_table_goes_through(void **state) {
+  (void)state;
+  int follower;
+  struct world *w = formed_by_default(1, &follower);
+  struct talk t;
+  talk_open(&t, w, follower);
+  say(&t, "POST /v1/collections/c?id=sku HTTP/1.1\r\nHost: x\r\nContent-Type: text/csv\r\n" CODING "\r\n");
+  say_chunk(&t, "sku;n\nk", 7);
+  WORLD_UNTIL(w, is_relaying(w, follower), 100);
+  say_chunk(&t, ";2\n", 3);
+  say(&t, LAST_CHUNK "GET /v1/collections/c/k HTTP/1.1\r\nHost: x\r\n\r\n");
+  WORLD_UNTIL(w, heard(&t) == 2, 300);
+  assert_true(slice_is(slice_of_bytes(&t.last.body), "{\"id\":\"k\",\"n\":2}"));
+  talk_close(&t);
+  world_free(w);
+}
+
 /* Megabytes go through; the follower holds some hundred kilobytes at the most, also while the leader does not
  * read, or the client. */
 static void it_is_not_gathered(void **state) {
@@ -176,6 +194,7 @@ UNIT(relay) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(it_is_answered_while_it_is_sent),
       cmocka_unit_test(a_refusal_ends_it),
+      cmocka_unit_test(a_table_goes_through),
       cmocka_unit_test(it_is_not_gathered),
       cmocka_unit_test(a_leader_that_dies_cuts_it_off),
       cmocka_unit_test(a_client_that_goes_ends_it),
