@@ -126,6 +126,7 @@ bool csv_columns_open(struct csv *csv) {
         csv_number(text, CSV_DECIMAL_COMMA, false, name) || csv_number(text, CSV_DECIMAL_POINT, false, name);
     name->n = 0;
     csv_cell_append(&names->cells[i], name);
+    if (csv->options.exported && name->n > 0 && name->data[0] == '\'') bytes_consume(name, 1);
     if (is_number && doubts_names(csv))
       offer_header(csv_ask(csv, names->line,
                            "should have the names of the columns, and has %s. If the table has no names, put "
@@ -485,7 +486,7 @@ static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
   struct csv_question *question = ask_about(csv, first, example);
   bytes_append_string(&question->sentence, ", which has numbers");
   name_others(csv, question, first);
-  if (are_words) {
+  if (are_words && words_n > 0) {
     struct bytes *list = &csv_offer(question, "missing", CSV_ADDS, words[0], "this means “no value”")->value;
     for (size_t i = 1; i < words_n; i++) bytes_printf(list, ",%.*s", (int)words[i].n, words[i].at);
   }
