@@ -259,7 +259,11 @@ bool accounts_evict_stalled(struct clients *c, struct client *client) {
       now_ms - stream->undrained_since_ms >= GUEST_MS + stream->undrained_bytes / UNREAD_BYTES_PER_MS;
   const bool is_sending = client->receiving != NULL || client->waiting != HTTP_WAITING_IDLE;
   const bool sends_slowly = is_sending && !stream->paused && now_ms - client->progress_ms >= GUEST_MS;
-  if (!has_given_up && !(is_in_the_way && (reads_slowly || sends_slowly))) return false;
+  /* Reads may wait a minute for a revision that never comes. */
+  const struct call *first = client_first_call(client);
+  const bool reads_ahead = first != NULL && !first->is_write && first->state == CALL_WAITS &&
+                           timing_now_us(c) - first->begun_us >= (uint64_t)GUEST_MS * 1000;
+  if (!has_given_up && !(is_in_the_way && (reads_slowly || sends_slowly || reads_ahead))) return false;
   evict(c, client);
   return true;
 }

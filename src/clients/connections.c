@@ -156,6 +156,7 @@ bool client_check_head(struct clients *c, struct client *client, bool lacks_body
   const bool keep_alive = request->keep_alive;
   struct call *call = call_new(client);
   call->is_head = client->is_checked = true;
+  call->begun_us = timing_now_us(c);
   request->keep_alive = keep_alive && !closes && !c->draining;
   const enum api_action action = api_request_head(c->api, c->view, c->replica, request, &arrival, lacks_body,
                                                   &call->api, call, &call->answer);
