@@ -31,6 +31,7 @@ enum {
   HANDSHAKES_US_MAX = 100000, /* turn after turn, when there were none for a while */
   STRANGERS_LOG_MS = 60000,   /* between two lines about those who do not get in */
   SEALED_KEPT_BYTES = 256 * 1024,
+  GATHERED_BYTES_MAX = 16 * 1024,
 };
 
 enum stream_state { CONNECTING, OPEN, FLUSHING, LINGERING, CLOSED };
@@ -51,6 +52,7 @@ struct stream {
   bool is_new;                     /* nothing was read yet, so it may be TLS */
   struct tls *tls;                 /* owned; NULL: it speaks no TLS */
   struct bytes unread;             /* of its handshake, while that waits */
+  struct bytes gathered; /* small writes behind a queued one, which would each take 200 bytes more */
   struct list_link handshake_link; /* in shell->handshakes, OPEN only */
   uint64_t read_turn;              /* shell->turns when it was last read */
   uint64_t deadline_ms;            /* FLUSHING, LINGERING: closed then in any case */
@@ -76,6 +78,7 @@ static void on_closed(uv_handle_t *handle) {
       (struct node_event){.type = NODE_CLOSED, .stream = stream->node_stream, .refused = stream->refused});
   tls_free(stream->tls);
   bytes_close(&stream->unread);
+  bytes_close(&stream->gathered);
   free(stream);
 }
 
@@ -91,24 +94,28 @@ static void finish(struct stream *stream) {
 
 /* ---- Writing ---- */
 
+static bool is_drained(const struct stream *stream) {
+  return stream->tcp.write_queue_size == 0 && stream->gathered.n == 0;
+}
+
 /* Notes that everything has left. The node is told once, when the effects are carried out: libuv may finish
  * several writes before it calls back for the first. */
 static void note_if_drained(struct stream *stream) {
-  if (stream->tcp.write_queue_size == 0 && !list_is_linked(&stream->drained_link))
+  if (is_drained(stream) && !list_is_linked(&stream->drained_link))
     list_append(&stream->shell->drained, &stream->drained_link);
 }
+
+static void write_gathered(struct stream *);
 
 static void on_written(uv_write_t *request, int status) {
   struct stream *stream = request->data;
   free(CONTAINER_OF(request, struct queued_write, request));
-  if (status != 0)
-    finish(stream);
-  else if (stream->state == OPEN)
-    note_if_drained(stream);
+  if (status != 0) finish(stream);
+  if (stream->state == OPEN && stream->tcp.write_queue_size == 0) write_gathered(stream);
+  if (stream->state == OPEN) note_if_drained(stream);
 }
 
-/* Writes bytes as they are. */
-static void write_bytes(struct stream *stream, const void *data, size_t n) {
+static void write_now(struct stream *stream, const void *data, size_t n) {
   union {
     const void *given;
     char *wanted;
@@ -132,6 +139,23 @@ static void write_bytes(struct stream *stream, const void *data, size_t n) {
   if (uv_write(&write->request, (uv_stream_t *)&stream->tcp, &buffer, 1, on_written) == 0) return;
   free(write);
   finish(stream);
+}
+
+static void write_gathered(struct stream *stream) {
+  struct bytes gathered = stream->gathered;
+  stream->gathered = (struct bytes){0};
+  if (gathered.n > 0) write_now(stream, gathered.data, gathered.n);
+  bytes_close(&gathered);
+}
+
+/* Writes bytes as they are. */
+static void write_bytes(struct stream *stream, const void *data, size_t n) {
+  if (stream->state == OPEN && !is_drained(stream) && stream->gathered.n + n <= GATHERED_BYTES_MAX) {
+    bytes_append(&stream->gathered, data, n);
+    return;
+  }
+  write_gathered(stream);
+  if (stream->state != CLOSED) write_now(stream, data, n);
 }
 
 /* Writes what was sealed, and empties the buffer. */
@@ -158,8 +182,7 @@ void streams_tell_drained(struct shell *shell) {
   while ((link = list_first(&shell->drained)) != NULL) {
     struct stream *stream = CONTAINER_OF(link, struct stream, drained_link);
     list_remove(link);
-    if (stream->tcp.write_queue_size == 0 && !node_drained_quietly(stream->node_stream))
-      tell(stream, NODE_DRAINED, NULL, 0);
+    if (is_drained(stream) && !node_drained_quietly(stream->node_stream)) tell(stream, NODE_DRAINED, NULL, 0);
   }
 }
 
@@ -201,8 +224,9 @@ void stream_close(struct node_stream *node_stream) {
   if (stream->tls != NULL) {
     tls_end(stream->tls, &shell->sealed);
     write_sealed(stream);
-    if (stream->state != OPEN) return;
   }
+  if (stream->state == OPEN) write_gathered(stream);
+  if (stream->state != OPEN) return;
   /* Written bytes leave first. Bytes that still come in are read and thrown away. */
   stream->state = FLUSHING;
   stream->deadline_ms = shell_now_ms() + FLUSH_MS;
