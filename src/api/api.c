@@ -64,6 +64,10 @@ void api_free(struct api *api) {
   free(api);
 }
 
+bool api_has_tls(const struct api *api) {
+  return api->has_tls;
+}
+
 uint64_t secret_hash(const struct api *api, const void *data, size_t n) {
   uint64_t hash;
   _Static_assert(API_SECRET_BYTES == crypto_shorthash_KEYBYTES, "the secret is a key");

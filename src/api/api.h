@@ -310,6 +310,7 @@ void api_abandoned(struct api *, const struct api_view *, const struct api_call 
 void api_call_close(struct api_call *);
 /* The cluster takes tokens, and there is something that needs one. */
 bool api_is_closed(const struct api *);
+bool api_has_tls(const struct api *); /* as in struct api_options */
 
 /* Answers bytes that are no request (HTTP_FAILED), or a connection that is too slow (408), and closes the
  * connection. `head` has the headers that were read (http_parser_headers()). */

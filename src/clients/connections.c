@@ -523,7 +523,6 @@ void clients_receive(struct clients *c, const struct api_view *view, struct node
     if (client->waiting == HTTP_WAITING_IDLE || client->progress_bytes >= STREAMED_PROGRESS_BYTES)
       begin_progress(c, client);
   }
-  c->has_tls = c->has_tls || stream->is_encrypted;
   if (stream->in.n > 0) {
     bytes_append(&stream->in, data, n);
     take_kept_input(c, client);

@@ -189,7 +189,6 @@ struct clients {
   size_t places_max;        /* connections_max, or fewer while memory is short */
   size_t left_n, guests_n;  /* of numbers.connections, those without a place */
   size_t reserved_n;        /* of the guests */
-  bool has_tls;             /* a client has spoken TLS */
   struct list idle;         /* answered, and waiting for nothing but a next request */
   struct list silent;       /* have sent nothing yet */
   struct list slow;         /* a part of their next request is here */
@@ -304,7 +303,7 @@ bool accounts_evict_stalled(struct clients *, struct client *);
 void accounts_enforce(struct clients *);
 
 /* places.c */
-/* New connections may take so much memory. */
+/* Connections may take so much more memory. Idle ones are closed if there are too many for that. */
 void places_limit_memory(struct clients *, uint64_t bytes);
 bool places_are_free(const struct clients *);
 /* The client has a place from now on, and the time that any client has. */

@@ -31,17 +31,12 @@
 #include "api/api.h"
 #include "clients/internal.h"
 
-bool places_are_free(const struct clients *c) {
-  return c->numbers.connections - c->left_n - c->guests_n < c->places_max;
+static size_t count_taken(const struct clients *c) {
+  return c->numbers.connections - c->left_n - c->guests_n;
 }
 
-void places_limit_memory(struct clients *c, uint64_t bytes) {
-  enum { PLAIN_BYTES = 12 * 1024, TLS_BYTES = 64 * 1024 }; /* of a connection, beside its account */
-  const uint64_t open_n = c->numbers.connections - c->left_n - c->guests_n;
-  const uint64_t n = open_n + bytes / (c->has_tls ? TLS_BYTES : PLAIN_BYTES),
-                 least = 2 * (uint64_t)GUESTS_MAX;
-  c->places_max = n > least ? n : least;
-  if (c->places_max > c->connections_max) c->places_max = c->connections_max;
+bool places_are_free(const struct clients *c) {
+  return count_taken(c) < c->places_max;
 }
 
 void places_end_guest(struct clients *c, struct client *client) {
@@ -215,6 +210,17 @@ static bool make_room(struct clients *c) {
     places_leave(c, longest);
     return true;
   }
+}
+
+void places_limit_memory(struct clients *c, uint64_t bytes) {
+  /* An open connection can take so much at any time, which no account counts. */
+  enum { PLAIN_BYTES = 8 * 1024, TLS_BYTES = 64 * 1024, PLACES_MIN = 128 };
+  const uint64_t n = bytes / (api_has_tls(c->api) ? TLS_BYTES : PLAIN_BYTES);
+  c->places_max = n > PLACES_MIN ? n : PLACES_MIN;
+  if (c->places_max >= c->connections_max)
+    c->places_max = c->connections_max;
+  else
+    while (count_taken(c) > c->places_max && make_room(c)) continue;
 }
 
 void places_end_turn(struct clients *c) {

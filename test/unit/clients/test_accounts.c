@@ -1,0 +1,367 @@
+/* Goal: the clients of one token take no more than their bound of memory, whatever they send or leave unread,
+ * and no more than their share of connections and long requests. Other tokens and the operator are served
+ * meanwhile. Method: one_node.h, with the heap measured by malloc's own count. */
+#include "one_node.h"
+
+#include <malloc.h>
+
+#define SHOP "shop-0123456789abcdefghijklmnopqrstuvwxyz"
+#define BLOG "blog-0123456789abcdefghijklmnopqrstuvwxyz"
+#define WITH(token) "Authorization: Bearer " token "\r\n"
+#define HEAD(line, headers) line " HTTP/1.1\r\nHost: localhost\r\n" headers "\r\n"
+#define JSON "Content-Type: application/json\r\n"
+#define LINES "Accept: application/x-ndjson\r\n"
+#define CHUNKS "Transfer-Encoding: chunked\r\n"
+#define UPLOAD(path, headers) HEAD("PUT /v1/collections/" path, JSON "Content-Length: 1000000\r\n" headers)
+#define SMALL_WRITE(path, headers)                                                                           \
+  HEAD("PUT /v1/collections/" path, JSON "Content-Length: 2\r\n" headers) "{}"
+#define IMPORT(path, token)                                                                                  \
+  HEAD("POST /v1/collections/" path, "Content-Type: application/x-ndjson\r\n" CHUNKS WITH(token))
+
+enum {
+  MIB = 1024 * 1024,
+  MEMORY = 256 * MIB,
+  BOUND = MEMORY / CLIENTS_MEMORY_PART,
+  BODY_BYTES = 1000 * 1000
+};
+
+static char document[BODY_BYTES + 1];
+
+static void tell_memory(uint64_t max_bytes, uint64_t left_bytes) {
+  node_step(node,
+            &(struct node_event){
+                .type = NODE_MEMORY, .now_ms = now_ms, .max_bytes = max_bytes, .left_bytes = left_bytes});
+}
+
+/* Sends bytes as the shell does: a buffer at a time, while the connection is read. Returns how many. */
+static size_t send_some(struct connection *c, const char *text, size_t n) {
+  enum { BUFFER_BYTES = 64 * 1024 };
+  size_t sent = 0;
+  while (sent < n && is_open(c) && !c->stream->paused) {
+    const size_t piece = n - sent < BUFFER_BYTES ? n - sent : BUFFER_BYTES;
+    node_step(node, &(struct node_event){.type = NODE_RECEIVED,
+                                         .now_ms = now_ms,
+                                         .stream = c->stream,
+                                         .data = (const uint8_t *)text + sent,
+                                         .n = piece});
+    end_turn();
+    sent += piece;
+  }
+  return sent;
+}
+
+/* Lets the node finish what takes several turns, while no time passes. */
+static void settle(void) {
+  for (int i = 0; i < 50; i++) {
+    tell(NODE_TICK, NULL, NULL);
+    end_turn();
+  }
+}
+
+static int upload(const char *head) {
+  struct connection *c = come();
+  ask(c, head);
+  assert_int_equal(send_some(c, document, BODY_BYTES), BODY_BYTES);
+  settle();
+  return c->status;
+}
+
+/* The tokens "shop" and "blog" may write their collections. blog/large has a megabyte. */
+static void start_shared(size_t places) {
+  start_closed(places);
+  tell_memory(MEMORY, MEMORY / 2);
+  change_tokens("POST", "",
+                "{\"name\":\"s\",\"may\":\"write\",\"collections\":[\"shop*\"],\"token\":\"" SHOP "\"}");
+  change_tokens("POST", "",
+                "{\"name\":\"b\",\"may\":\"write\",\"collections\":[\"blog*\"],\"token\":\"" BLOG "\"}");
+  snprintf(document, sizeof document, "{\"text\":\"%*s\"}", BODY_BYTES - (int)strlen("{'text':''}"), "");
+  assert_int_equal(upload(UPLOAD("blog/large", WITH(BLOG))), 201);
+  now_ms += ASKS_AGAIN_MS;
+}
+
+/* The heap, and the output that a shell would keep. Sanitizers have a heap of their own, and count none. */
+static size_t used_bytes(void) {
+  const struct mallinfo2 heap = mallinfo2();
+  size_t bytes = heap.uordblks + heap.hblkhd;
+  for (int i = 0; i < connections_n; i++)
+    if (is_open(&connections[i])) bytes += connections[i].stream->undrained_bytes;
+  return bytes;
+}
+
+/* A client that reads nothing. */
+static struct connection *hold(const char *request) {
+  struct connection *c = come();
+  end_turn();
+  c->reads = false;
+  c->is_cut = true;
+  send_some(c, request, strlen(request));
+  return c;
+}
+
+static void expect_shop_served(void) {
+  assert_in_range(upload(UPLOAD("shop/large", WITH(SHOP))), 200, 201);
+  const struct connection *reader = ask_anew(HEAD("GET /v1/collections/shop/large", WITH(SHOP)));
+  settle();
+  assert_int_equal(reader->status, 200);
+}
+
+/* ---- Memory ---- */
+
+static void memory_has_one_bound(void **state) {
+  static const struct {
+    const char *request;
+    int pipelined;
+    size_t body_bytes;
+  } ways[] = {
+      {UPLOAD("blog/x", WITH(BLOG)), 1, BODY_BYTES - 1},
+      {UPLOAD("blog/x", WITH(TOKEN)), 1, 0},
+      {HEAD("PUT /v1/collections/blog/x", JSON CHUNKS WITH(BLOG)) "f4240\r\n", 1, BODY_BYTES - 1},
+      {HEAD("GET /v1/collections/blog/large", WITH(BLOG)), 1, 0},
+      {HEAD("GET /v1/collections/blog?consistency=stale", WITH(BLOG)), 20, 0},
+      {HEAD("GET /v1/collections/blog/x?min_revision=999999&wait_ms=60000", WITH(BLOG)), PIPELINE_MAX, 0},
+      {SMALL_WRITE("blog/large", "If-Match: \"1\"\r\n" WITH(BLOG)), 100, 0}, /* 412, with the document */
+      {HEAD("GET /v1/changes?since=0", LINES WITH(BLOG)), 1, 0},
+      {IMPORT("blog", BLOG) "f4240\r\n", 1, BODY_BYTES - 1},
+  };
+  enum { CLIENTS = 300, BESIDE = CLIENTS * 16 * 1024 + 4 * MIB };
+  (void)state;
+  for (size_t way = 0; way < sizeof ways / sizeof *ways; way++) {
+    struct bytes requests = {0};
+    for (int i = 0; i < ways[way].pipelined; i++) bytes_append_string(&requests, ways[way].request);
+    bytes_append(&requests, "", 1);
+    start_shared(CONNECTIONS_MAX);
+    const size_t before = used_bytes();
+    for (int i = 0; i < CLIENTS; i++) {
+      send_some(hold((const char *)requests.data), document, ways[way].body_bytes);
+      if (i % 10 != 9) continue;
+      settle();
+      if (used_bytes() > before + BOUND + BESIDE)
+        fail_msg("%s: %zu bytes", ways[way].request, used_bytes() - before);
+    }
+    expect_shop_served();
+    bytes_close(&requests);
+    node_free(node);
+  }
+}
+
+/* The node keeps buffers for the next request only while there is room. */
+static void idle_clients_keep_little(void **state) {
+  enum { CLIENTS = 600, BYTES = 60 * 1000 };
+  (void)state;
+  start_shared(CONNECTIONS_MAX);
+  const size_t before = used_bytes();
+  for (int i = 0; i < CLIENTS; i++) {
+    struct connection *c = come();
+    ask(c, HEAD("PUT /v1/collections/blog/x", JSON "Content-Length: 60000\r\n" WITH(BLOG)));
+    send_some(c, document, BYTES);
+    settle();
+    assert_true(is_open(c) && c->status == 400);
+  }
+  assert_true(used_bytes() < before + BOUND / 2);
+  node_free(node);
+}
+
+/* More uploads than fit come at once, and all succeed one after the other. */
+static void uploads_wait_for_memory(void **state) {
+  enum { CLIENTS = 60 };
+  size_t sent[CLIENTS] = {0};
+  (void)state;
+  start_shared(CONNECTIONS_MAX);
+  struct connection *c = &connections[connections_n];
+  for (int i = 0; i < CLIENTS; i++) ask(come(), UPLOAD("blog/large", WITH(BLOG)));
+  assert_true(!c[0].stream->paused && c[CLIENTS - 1].stream->paused);
+  assert_int_equal(ask_anew(SMALL_WRITE("blog/small", WITH(BLOG)))->status, 201);
+  for (int round = 0; round < CLIENTS; round++) {
+    for (int i = 0; i < CLIENTS; i++) sent[i] += send_some(&c[i], document + sent[i], BODY_BYTES - sent[i]);
+    settle();
+  }
+  for (int i = 0; i < CLIENTS; i++) assert_int_equal(c[i].status, 200);
+  node_free(node);
+}
+
+static void stalled_uploads_go_only_when_others_wait(void **state) {
+  (void)state;
+  start_shared(CONNECTIONS_MAX);
+  struct connection *first = come(), *last = first;
+  ask(first, UPLOAD("blog/x", WITH(BLOG)));
+  tick(5);
+  assert_true(is_open(first));
+  while (!last->stream->paused) ask(last = come(), UPLOAD("blog/x", WITH(BLOG) "Expect: 100-continue\r\n"));
+  assert_int_equal(last->status, 0);
+  tick(1);
+  assert_true(!is_open(first) && first->status == 503);
+  assert_int_equal(last->status, 100);
+  node_free(node);
+}
+
+static void short_memory_lowers_the_bounds(void **state) {
+  enum { CLIENTS = 20 };
+  (void)state;
+  start_shared(CONNECTIONS_MAX);
+  tell_memory(MEMORY, MEMORY / 16);
+  const size_t before = used_bytes();
+  for (int i = 0; i < CLIENTS; i++) hold(UPLOAD("blog/x", WITH(BLOG)));
+  assert_true(used_bytes() < before + 8 * MIB);
+  for (int i = 0; i < 500; i++) ask_anew(HEAD("GET /v1/changes", LINES WITH(BLOG)));
+  assert_in_range(count_open(), GUESTS_MAX, 3 * GUESTS_MAX);
+  node_free(node);
+}
+
+static void rights_are_checked_before_the_body(void **state) {
+  static const struct {
+    const char *head;
+    int status;
+  } cases[] = {
+      {UPLOAD("blog/x", ""), 401},
+      {UPLOAD("blog/x", WITH(GUESS) "Expect: 100-continue\r\n"), 401},
+      {UPLOAD("blog/x", WITH(SHOP)), 403},
+      {UPLOAD("blog/x", WITH(BLOG) "Origin: http://elsewhere.example\r\n"), 403},
+      {HEAD("POST /v1/tokens", JSON CHUNKS WITH(BLOG)), 403},
+  };
+  (void)state;
+  start_shared(CONNECTIONS_MAX);
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    const struct connection *c = ask_anew(cases[i].head);
+    assert_true(!is_open(c) && c->answers_n == 1 && c->status == cases[i].status);
+  }
+  /* A small body is skipped, and the connection stays. */
+  struct connection *c = come();
+  assert_int_equal(ask(c, HEAD("PUT /v1/collections/blog/x", JSON "Content-Length: 2\r\n")), 401);
+  assert_int_equal(ask(c, "{}" LIVEZ), 200);
+  assert_int_equal(c->answers_n, 2);
+  node_free(node);
+}
+
+/* ---- Connections ---- */
+
+static int count_open_from(const struct connection *first, int n) {
+  int open_n = 0;
+  for (int i = 0; i < n; i++) open_n += is_open(&first[i]);
+  return open_n;
+}
+
+static void tokens_share_the_connections(void **state) {
+  enum { MANY = 10 };
+  static const char *const ways[] = {
+      HEAD("GET /v1/changes", LINES WITH(BLOG)),
+      HEAD("GET /v1/collections/blog/x?min_revision=999999&wait_ms=60000", WITH(BLOG)),
+      UPLOAD("blog/x", WITH(BLOG)),
+  };
+  (void)state;
+  for (size_t way = 0; way < sizeof ways / sizeof *ways; way++) {
+    start_shared(MANY);
+    const struct connection *blog = &connections[connections_n], *shop = blog + MANY;
+    for (int i = 0; i < MANY; i++) ask_anew(ways[way]);
+    for (int i = 0; i < MANY; i++) ask_anew(HEAD("GET /v1/changes", LINES WITH(SHOP)));
+    assert_int_equal(count_open_from(blog, MANY), MANY / 2);
+    assert_int_equal(count_open_from(shop, MANY), MANY / 2);
+    assert_int_equal(shop[MANY - 1].status, 503);
+    node_free(node);
+  }
+}
+
+/* Also when streams of its own token have all connections. A command first needs the nonce of a 401. */
+static void the_right_to_manage_gets_in(void **state) {
+  (void)state;
+  start_shared(PLACES);
+  const struct connection *streams = &connections[connections_n];
+  for (int i = 0; i < PLACES; i++) ask_anew(HEAD("GET /v1/changes", LINES WITH(TOKEN)));
+  assert_int_equal(ask_anew(READ_WITH(SHOP))->status, 503);
+  assert_int_equal(ask_anew(HEAD("DELETE /v1/tokens/b", ""))->status, 401);
+  assert_int_equal(ask_anew(HEAD("DELETE /v1/tokens/b", WITH(TOKEN)))->status, 204);
+  for (int i = 0; i < 2 * RESERVED_GUESTS_MAX; i++) assert_int_equal(ask_anew(READ_WITH(TOKEN))->status, 200);
+  assert_int_equal(count_open_from(streams, PLACES), PLACES);
+  node_free(node);
+}
+
+static void streams_without_a_token_give_way(void **state) {
+  (void)state;
+  start_shared(PLACES);
+  change_tokens("PUT", "/anyone", "{\"may\":\"read\"}");
+  now_ms += ASKS_AGAIN_MS;
+  const struct connection *streams = &connections[connections_n];
+  for (int i = 0; i < PLACES; i++) ask_anew(HEAD("GET /v1/changes", LINES));
+  assert_int_equal(ask_anew(HEAD("GET /v1/changes", LINES))->status, 503);
+  assert_int_equal(ask_anew(READ)->status, 404);
+  for (int i = 1; i < PLACES; i++)
+    assert_int_equal(ask_anew(HEAD("GET /v1/changes", LINES WITH(SHOP)))->status, 200);
+  assert_int_equal(count_open_from(streams, PLACES), 0);
+  node_free(node);
+}
+
+/* ---- Long requests ---- */
+
+static void tokens_share_the_long_requests(void **state) {
+  static const struct {
+    int max;
+    const char *held, *of_shop, *of_manager;
+  } kinds[] = {
+      {32, HEAD("GET /v1/collections/blog", LINES WITH(BLOG)),
+       HEAD("GET /v1/collections/shop", LINES WITH(SHOP)), HEAD("GET /v1/collections", LINES WITH(TOKEN))},
+      {64, HEAD("GET /v1/collections/blog?text:exists=true", LINES WITH(BLOG)),
+       HEAD("GET /v1/collections/shop?n:eq=1", WITH(SHOP)),
+       HEAD("GET /v1/collections/c?n:eq=1", WITH(TOKEN))},
+      {16, IMPORT("blog", BLOG), IMPORT("shop", SHOP) "0\r\n\r\n", IMPORT("c", TOKEN) "0\r\n\r\n"},
+  };
+  (void)state;
+  for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
+    start_shared(CONNECTIONS_MAX);
+    tell_memory(UINT32_MAX, UINT32_MAX);
+    const struct connection *held = &connections[connections_n];
+    for (int i = 0; i < kinds[k].max; i++) hold(kinds[k].held);
+    assert_int_equal(ask_anew(kinds[k].held)->status, 503);
+    const struct connection *shop = ask_anew(kinds[k].of_shop);
+    settle();
+    assert_int_equal(shop->status, 200);
+    assert_int_equal(count_open_from(held, kinds[k].max), kinds[k].max - 1);
+    hold(kinds[k].held);
+    const struct connection *manager = ask_anew(kinds[k].of_manager);
+    settle();
+    assert_int_equal(manager->status, 200);
+    node_free(node);
+  }
+}
+
+/* Asks for 64 indexes in one turn, and returns how many were declared. */
+static int declare_indexes(const char *collection, const char *token) {
+  const struct connection *c = &connections[connections_n];
+  int declared_n = 0;
+  for (int i = 0; i < STORE_INDEXES_MAX; i++) {
+    char request[200];
+    snprintf(request, sizeof request, HEAD("PUT /v1/collections/%s%d/indexes/n", WITH("%s")), collection, i,
+             token);
+    tell(NODE_RECEIVED, come()->stream, request);
+  }
+  tick(1);
+  for (int i = 0; i < STORE_INDEXES_MAX; i++) {
+    assert_true(c[i].status == 201 || c[i].status == 409);
+    declared_n += c[i].status == 201;
+  }
+  return declared_n;
+}
+
+static void tokens_share_the_indexes(void **state) {
+  (void)state;
+  start_shared(CONNECTIONS_MAX);
+  assert_int_equal(declare_indexes("blog", BLOG), 32);
+  assert_int_equal(declare_indexes("shop", SHOP), 16);
+  assert_int_equal(declare_indexes("c", TOKEN), 16);
+  node_free(node);
+}
+
+UNIT(accounts) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(memory_has_one_bound),
+      cmocka_unit_test(idle_clients_keep_little),
+      cmocka_unit_test(uploads_wait_for_memory),
+      cmocka_unit_test(stalled_uploads_go_only_when_others_wait),
+      cmocka_unit_test(short_memory_lowers_the_bounds),
+      cmocka_unit_test(rights_are_checked_before_the_body),
+      cmocka_unit_test(tokens_share_the_connections),
+      cmocka_unit_test(the_right_to_manage_gets_in),
+      cmocka_unit_test(streams_without_a_token_give_way),
+      cmocka_unit_test(tokens_share_the_long_requests),
+      cmocka_unit_test(tokens_share_the_indexes),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
