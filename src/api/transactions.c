@@ -599,6 +599,15 @@ static bool has_moved(struct exchange *x, const struct change *c) {
   return false;
 }
 
+/* A patch of many small values takes far more memory than its text. The factors are from measurements. */
+static bool has_memory_for(const struct exchange *x, struct slice document, struct slice patch) {
+  enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
+  const struct measures *measures = x->view->measures;
+  if (measures == NULL || measures->memory_max_bytes == 0) return true;
+  return DOCUMENT_TIMES * (uint64_t)document.n + PATCH_TIMES * (uint64_t)patch.n <=
+         measures->memory_left_bytes;
+}
+
 static enum api_action calculate(struct exchange *x, struct change *c, size_t *budget) {
   struct fault fault;
   if (x->view->memory_full && !writes_have_room(x, 1))
@@ -620,6 +629,11 @@ static enum api_action calculate(struct exchange *x, struct change *c, size_t *b
     struct operation *op = &c->operations[c->at];
     if (!op->is_patch) continue;
     const struct slice document = op->base != NULL ? store_record_body(op->base) : slice_of("{}");
+    if (!patched_is_open(&c->patched) && !has_memory_for(x, document, op->patch)) {
+      answer_problem(&x->answer, PROBLEM_BUSY,
+                     "There is not enough memory for so large a patch now; try again, or PUT the document.");
+      return API_RESPONDED;
+    }
     if (!patched_is_open(&c->patched) &&
         !patched_open(&c->patched, x->api, op->kind, document, op->patch, budget)) {
       return API_WORKING;

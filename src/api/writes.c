@@ -454,8 +454,17 @@ bool replay_known(struct exchange *x) {
 
 enum { REPLACEMENT_GROWTH = 1 }; /* of a replacement that is no larger, while memory is short */
 
+/* A deletion that finds nothing frees nothing, and its idempotency key still takes memory. */
+static bool only_adds_a_key(const struct exchange *x, const struct command *command) {
+  const struct store *store = replica_store(x->replica);
+  if (idempotency_once(x->call) == NULL) return false;
+  return command->type == COMMAND_DROP ? store_count(store, command->collection) == 0
+                                       : store_get(store, command->collection, command->id) == NULL;
+}
+
 uint64_t writes_growth(const struct exchange *x, const struct command *command) {
-  if (command->type != COMMAND_PUT) return 0;
+  if (command->type != COMMAND_PUT)
+    return x->view->memory_full && only_adds_a_key(x, command) ? REPLACEMENT_GROWTH : 0;
   const struct store_record *current = store_get(replica_store(x->replica), command->collection, command->id);
   const uint64_t replaced = current != NULL ? current->body_bytes : 0;
   const uint64_t names = current != NULL ? 0 : command->collection.n + command->id.n;

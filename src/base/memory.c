@@ -12,26 +12,26 @@
 
 static bool is_capped; /* see memory_heed_limits() */
 
-static void *checked(void *p, size_t bytes) {
-  if (p == NULL) {
-    fprintf(stderr,
-            "coracle: out of memory allocating %zu bytes: add memory, or raise this process's limit\n",
-            bytes);
-    _exit(1); /* no fault of the program, so no core dump */
-  }
+void memory_exhausted(void) {
+  fputs("coracle: out of memory: add memory, or raise the limit of this process\n", stderr);
+  _exit(1); /* no fault of the program, so no core dump */
+}
+
+static void *checked(void *p) {
+  if (p == NULL) memory_exhausted();
   return p;
 }
 
 void *memory_alloc(size_t bytes) {
-  return checked(malloc(bytes > 0 ? bytes : 1), bytes);
+  return checked(malloc(bytes > 0 ? bytes : 1));
 }
 
 void *memory_zalloc(size_t bytes) {
-  return checked(calloc(1, bytes > 0 ? bytes : 1), bytes);
+  return checked(calloc(1, bytes > 0 ? bytes : 1));
 }
 
 void *memory_realloc(void *old, size_t bytes) {
-  return checked(realloc(old, bytes > 0 ? bytes : 1), bytes);
+  return checked(realloc(old, bytes > 0 ? bytes : 1));
 }
 
 char *memory_strndup(const char *s, size_t n) {
@@ -164,6 +164,9 @@ static struct {
   struct reserve small, huge; /* by the pages that are wanted there */
   uint64_t used_bytes[SLOTS_KINDS];
   uint64_t touched_bytes; /* of slots that were ever used, and of huge pages */
+  struct span *waiting[SLOTS_KINDS]; /* empty, with all their memory: see slots_pace_returns() */
+  bool is_paced;
+  size_t returns_left;    /* until the next call of that */
   uint64_t empty_bytes;   /* of the spans in `empty` */
 } slots;
 
@@ -218,7 +221,7 @@ static void reserve_more(struct reserve *reserve) {
   const size_t alignment = is_capped ? SPAN_BYTES : HUGE_BYTES;
   uint8_t *at = mmap(NULL, bytes + alignment, PROT_READ | PROT_WRITE,
                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-  checked(at != MAP_FAILED ? at : NULL, bytes);
+  if (at == MAP_FAILED) memory_exhausted();
   madvise(at, bytes + alignment, MADV_NOHUGEPAGE); /* some kernels give them unasked */
   /* The upper part is kept: it lies next to the mapping before, and the kernel joins the two. */
   const size_t before = alignment - (uintptr_t)at % alignment;
@@ -270,6 +273,26 @@ static void give_back(enum slots_kind kind, struct span *span) {
   slots.empty_bytes += SPAN_BYTES;
 }
 
+/* False: no span waits. */
+static bool give_back_waiting(void) {
+  for (enum slots_kind kind = 0; kind < SLOTS_KINDS; kind++) {
+    struct span *span = slots.waiting[kind];
+    if (span == NULL) continue;
+    slots.waiting[kind] = span->next;
+    give_back(kind, span);
+    return true;
+  }
+  return false;
+}
+
+bool slots_pace_returns(void) {
+  enum { RETURNS_PER_TURN = 16 };
+  slots.is_paced = true;
+  slots.returns_left = RETURNS_PER_TURN;
+  while (slots.returns_left > 0 && give_back_waiting()) slots.returns_left--;
+  return slots.waiting[SLOTS_DOCUMENTS] != NULL || slots.waiting[SLOTS_LOG] != NULL;
+}
+
 void *slots_alloc(enum slots_kind kind, size_t bytes) {
   uint32_t slot_bytes;
   assert(is_owner());
@@ -278,6 +301,7 @@ void *slots_alloc(enum slots_kind kind, size_t bytes) {
   if (spans->with_room == NULL) {
     const bool wants_huge = kind == SLOTS_DOCUMENTS && !is_capped &&
                             slots.used_bytes[kind] >= HUGE_FROM_BYTES && spans->n >= HUGE_FROM_SPANS;
+    give_back_waiting(); /* the process does not grow while it has empty spans */
     put_in(&spans->with_room, new_span(kind, slot_bytes, wants_huge));
     spans->n++;
   }
@@ -316,6 +340,12 @@ void slots_free(enum slots_kind kind, void *p, size_t bytes) {
   if (span->used > 0 || (span->next == NULL && span->previous == NULL)) return;
   take_out(&spans->with_room, span);
   spans->n--;
+  if (slots.is_paced && slots.returns_left == 0) {
+    span->next = slots.waiting[kind];
+    slots.waiting[kind] = span;
+    return;
+  }
+  slots.returns_left -= slots.is_paced;
   give_back(kind, span);
 }
 

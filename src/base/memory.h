@@ -7,8 +7,12 @@
 #ifndef CORACLE_BASE_MEMORY_H
 #define CORACLE_BASE_MEMORY_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+/* Ends the process with that line, and status 1. */
+_Noreturn void memory_exhausted(void);
 
 /* Results are never NULL, owned by the caller, and released with free(). */
 __attribute__((malloc, returns_nonnull)) void *memory_alloc(size_t bytes);  /* uninitialised */
@@ -56,6 +60,11 @@ enum slots_kind { SLOTS_DOCUMENTS, SLOTS_LOG, SLOTS_KINDS };
 /* Never NULL, as memory_alloc(); released with slots_free() and the same number of bytes. */
 __attribute__((malloc, returns_nonnull)) void *slots_alloc(enum slots_kind, size_t bytes);
 void slots_free(enum slots_kind, void *, size_t bytes);
+
+/* For a process with turns, to be called in each. The last documents of a large collection may each leave a
+ * span empty, and each span takes some 50 microseconds to go back. So only a few do until the next call, and
+ * the others wait. Returns whether some still wait. */
+bool slots_pace_returns(void);
 
 /* Bytes of the pieces in use, and bytes that are free for further pieces before the system is asked for more.
  * Pieces that came from malloc are in neither. */

@@ -48,7 +48,7 @@ bool log_record_get(struct reader *r, struct log_record *record) {
 static struct coracle_raft_entry *log_record_entry(const struct log_record *record) {
   struct coracle_raft_entry *entry =
       coracle_raft_entry_new((enum coracle_raft_entry_type)record->entry_type, record->data.n);
-  if (entry == NULL) abort(); /* as base/memory.h does */
+  if (entry == NULL) memory_exhausted();
   entry->index = record->index;
   entry->term = record->term;
   if (record->data.n > 0) memcpy(entry->data, record->data.at, record->data.n);

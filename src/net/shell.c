@@ -7,6 +7,7 @@
 #include "disk/secret.h"
 #include "net/internal.h"
 
+#include "base/memory.h"
 #include "node/node.h"
 
 #include <assert.h>
@@ -218,10 +219,13 @@ static void on_again(uv_idle_t *idle) {
 static void turn(struct shell *shell) {
   const struct memory_watch *memory = &shell->memory;
   size_t units = 0;
-  if (!shell->exiting && memory_watch_look(&shell->memory, shell_now_ms()))
+  if (!shell->exiting && memory_watch_look(&shell->memory, shell_now_ms())) {
+    shell->measures.memory_max_bytes = memory->max_bytes;
+    shell->measures.memory_left_bytes = memory->left_bytes;
     shell_step(shell, (struct node_event){.type = NODE_MEMORY,
                                           .max_bytes = memory->max_bytes,
                                           .left_bytes = memory->left_bytes});
+  }
 
   for (int round = 0; round < ROUNDS_PER_TURN_MAX && units < NODE_TURN_UNITS; round++) {
     if (shell->stepped && !shell->exiting) {
@@ -239,12 +243,13 @@ static void turn(struct shell *shell) {
     if (bind != BIND_NOTHING)
       shell_step(shell, (struct node_event){.type = bind == BIND_BOUND ? NODE_BOUND : NODE_TAKEN});
     streams_tell_drained(shell);
-    if (shell->exiting || !shell->stepped) {
-      uv_idle_stop(&shell->again);
-      return;
-    }
+    if (shell->exiting || !shell->stepped) break;
   }
-  uv_idle_start(&shell->again, on_again);
+  const bool returns_memory = slots_pace_returns();
+  if (!shell->exiting && (shell->stepped || returns_memory))
+    uv_idle_start(&shell->again, on_again);
+  else
+    uv_idle_stop(&shell->again);
 }
 
 static void on_after_sleep(uv_check_t *check) {
@@ -261,8 +266,6 @@ static void on_before_sleep(uv_prepare_t *prepare) {
   if (!shell->exiting && process_watch_look(&shell->process, measures)) {
     measures->resident_bytes = shell->memory.resident_bytes;
     measures->virtual_bytes = shell->memory.virtual_bytes;
-    measures->memory_max_bytes = shell->memory.max_bytes;
-    measures->memory_left_bytes = shell->memory.left_bytes;
     if (shell->disk_thread != NULL) disk_thread_look(shell->disk_thread, shell->data_dir, shell->data_lock);
   }
 

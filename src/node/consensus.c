@@ -2,6 +2,7 @@
  * bind. The two rooms do not know each other. This file tells each of them about the changes that the other
  * makes. */
 #include "base/level.h"
+#include "base/memory.h"
 #include "node/internal.h"
 
 #include <assert.h>
@@ -162,10 +163,7 @@ bool consensus_step(struct node *node, struct coracle_raft_event *event) {
   const struct coracle_raft_effects *effects;
   event->now_ms = node->outbox.now_ms;
   const int error = replica_step(node->replica, event, &effects);
-  if (error == CORACLE_RAFT_ENOMEM) {
-    outbox_log(&node->outbox, NODE_LOG_ERROR, "out of memory in the consensus core");
-    abort();
-  }
+  if (error == CORACLE_RAFT_ENOMEM) memory_exhausted();
   if (error != 0) return false;
   carry_out(node, effects);
   return true;
@@ -263,6 +261,7 @@ void consensus_restore(struct node *node, const struct node_restored *restored) 
                                       .context = restored->image,
                                       .lacks_members = restored->image_lacks_members};
   const int error = replica_restore(node->replica, &restored->raft, &image, node->outbox.now_ms, &effects);
+  if (error == CORACLE_RAFT_ENOMEM) memory_exhausted();
   if (error != 0) {
     fprintf(stderr, "coracle: what storage holds does not fit together: %s\n", coracle_raft_strerror(error));
     abort();

@@ -4,7 +4,6 @@
 #include "peers/internal.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 static const uint8_t zeros[SEAL_TAG_BYTES];
@@ -350,10 +349,7 @@ static void get_entries(struct reader *r, struct coracle_raft_message *message) 
     const uint8_t *data = get_raw(r, bytes);
     if (data == NULL) return;
     struct coracle_raft_entry *entry = coracle_raft_entry_new((enum coracle_raft_entry_type)type, bytes);
-    if (entry == NULL) { /* out of memory ends the process, as base/memory.h explains */
-      fprintf(stderr, "coracle: out of memory allocating an entry of %zu bytes\n", (size_t)bytes);
-      abort();
-    }
+    if (entry == NULL) memory_exhausted();
     entry->index = message->append.previous_index + 1 + i;
     entry->term = term;
     memcpy(entry->data, data, bytes);

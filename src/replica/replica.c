@@ -27,6 +27,7 @@ struct replica *replica_new(const struct replica_options *options) {
     raft.trailing_bytes = (uint32_t)trailing_bytes + 1; /* 0 is no choice */
   r->snapshots.trailing_bytes = raft.trailing_bytes;
   int error = coracle_raft_new(&raft, &r->raft);
+  if (error == CORACLE_RAFT_ENOMEM) memory_exhausted();
   if (error != 0) {
     fprintf(stderr, "coracle: cannot make the consensus core: %s\n", coracle_raft_strerror(error));
     abort();

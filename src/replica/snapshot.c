@@ -13,6 +13,8 @@
  * Memory that is no longer needed is released a little at a time. */
 #include "replica/internal.h"
 
+#include "base/memory.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -276,8 +278,8 @@ void replica_tend(struct replica *r, uint64_t now_ms, const struct coracle_raft_
   if (has_entries || s->requests.n > 0) {
     if (!has_entries) answer_request(r, &event);
     int error = replica_core_step(r, &event);
+    if (error == CORACLE_RAFT_ENOMEM) memory_exhausted();
     assert(error == 0);
-    (void)error;
   } else if (s->own == OWN_STORED) {
     const struct image *image = &s->images[s->images_n - 1];
     s->own = OWN_NONE;

@@ -149,6 +149,40 @@ static void beyond_the_limit_there_is_a_way_back(void **state) {
   client_close(&c);
 }
 
+static void a_key_alone_does_not_take_the_last_memory(void **state) {
+  (void)state;
+  static const char key[] = "Idempotency-Key: k\r\n";
+  struct client c;
+  open_limited(&c);
+  put(&c, 'a', LIMIT / 2);
+  c.view.memory_short = "There is no room.";
+  c.view.memory_full = true;
+  ask(&c, "DELETE", TARGET "b", key, NULL);
+  assert_problem(&c, 503, "busy");
+  ask(&c, "DELETE", "/v1/collections/none", key, NULL);
+  assert_problem(&c, 503, "busy");
+  ask(&c, "DELETE", TARGET "a", key, NULL);
+  assert_int_equal(c.status, 204);
+  ask(&c, "DELETE", TARGET "a", key, NULL); /* a retry */
+  assert_int_equal(c.status, 204);
+  client_close(&c);
+}
+
+static void a_patch_needs_more_memory_than_its_text(void **state) {
+  (void)state;
+  struct measures measures = {.memory_max_bytes = UINT32_MAX, .memory_left_bytes = LIMIT};
+  struct client c;
+  open_limited(&c);
+  put(&c, 'a', LIMIT / 2);
+  c.view.measures = &measures;
+  ask(&c, "PATCH", TARGET "a", JSON, "{\"x\":1}");
+  assert_problem(&c, 503, "busy");
+  measures.memory_left_bytes = UINT32_MAX;
+  ask(&c, "PATCH", TARGET "a", JSON, "{\"x\":1}");
+  assert_int_equal(c.status, 200);
+  client_close(&c);
+}
+
 /* The bytes of a dropped collection count no more, though its memory is not free yet. */
 static void a_drop_makes_room_at_once(void **state) {
   (void)state;
@@ -197,6 +231,8 @@ UNIT(full) {
       cmocka_unit_test(the_documents_fill_their_room_to_the_byte),
       cmocka_unit_test(what_does_not_grow_them_is_taken),
       cmocka_unit_test(beyond_the_limit_there_is_a_way_back),
+      cmocka_unit_test(a_key_alone_does_not_take_the_last_memory),
+      cmocka_unit_test(a_patch_needs_more_memory_than_its_text),
       cmocka_unit_test(a_drop_makes_room_at_once),
       cmocka_unit_test(what_is_not_applied_yet_counts),
       cmocka_unit_test(without_a_limit_nothing_is_refused),

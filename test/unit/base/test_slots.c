@@ -107,6 +107,27 @@ static void goes_back(void **state) {
   assert_true(slots_used_bytes() == used);
 }
 
+/* In a process of its own, since the pace stays. The exit status is the number of turns. */
+static void goes_back_a_little_in_each_turn(void **state) {
+  enum { N = 16384, BYTES = 1024 };
+  static void *pieces[N];
+  int status, turns = 0;
+  (void)state;
+  if (is_watched()) SKIP("sanitizers switch the allocator off");
+  const pid_t child = fork();
+  if (child == 0) {
+    for (size_t i = 0; i < N; i++) pieces[i] = slots_alloc(SLOTS_LOG, BYTES);
+    const uint64_t free_before = slots_free_bytes();
+    slots_pace_returns();
+    for (size_t i = 0; i < N; i++) slots_free(SLOTS_LOG, pieces[i], BYTES);
+    while (slots_pace_returns()) turns++;
+    _exit(slots_free_bytes() < free_before + (uint64_t)N * BYTES / 8 ? turns : 0);
+  }
+  assert_int_equal(waitpid(child, &status, 0), child);
+  assert_true(WIFEXITED(status));
+  assert_in_range(WEXITSTATUS(status), 2, 4);
+}
+
 /* ---- Huge pages ---- */
 
 enum { MIB = 1024 * 1024 };
@@ -233,6 +254,7 @@ UNIT(slots) {
       cmocka_unit_test(in_any_order),
       cmocka_unit_test(sizes_up_to_the_greatest),
       cmocka_unit_test(goes_back),
+      cmocka_unit_test(goes_back_a_little_in_each_turn),
       cmocka_unit_test(another_thread_ends_the_process),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

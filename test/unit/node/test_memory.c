@@ -192,11 +192,58 @@ static void an_index_needs_memory(void **state) {
   world_free(w);
 }
 
-/* ---- A snapshot that does not come ---- */
+/* ---- Memory for the next start ---- */
 
 static struct replica *replica_of(struct world *w, int node) {
   return node_replica(world_node(w, node));
 }
+
+static uint64_t snapshot_of(struct world *w, int node) {
+  return coracle_raft_snapshot(replica_raft(replica_of(w, node)))->index;
+}
+
+static struct world *alone(uint64_t compact_bytes, uint64_t resident_bytes) {
+  struct world *w = world_new(&(struct world_options){.seed = 1,
+                                                      .nodes = 1,
+                                                      .durable = true,
+                                                      .compact_bytes = compact_bytes,
+                                                      .resident_bytes = resident_bytes});
+  world_start_all(w);
+  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  return w;
+}
+
+static void add_document(struct world *w, int number, int padding) {
+  char target[64], body[1000];
+  snprintf(target, sizeof target, COLLECTION "/%d", number);
+  snprintf(body, sizeof body, "{\"x\":\"%0*d\"}", padding, 0);
+  assert_answer(w, 0, "PUT", target, body, 201, NULL);
+}
+
+/* Their bytes alone would leave enough. */
+static void small_evicted_entries_count_with_their_heads(void **state) {
+  (void)state;
+  struct world *w = alone(0, 1);
+  for (int i = 0; i < 200; i++) add_document(w, i, 1);
+  set_left(w, 0, ENOUGH_LEFT);
+  assert_answer(w, 0, "PUT", TARGET, "{}", 507, NULL);
+  world_free(w);
+}
+
+/* A start would load the dropped documents from the snapshot, and the log as well. */
+static void the_log_stays_short_while_the_snapshot_has_dropped_documents(void **state) {
+  (void)state;
+  struct world *w = alone(40000, 0);
+  for (int i = 0; snapshot_of(w, 0) == 0; i++) add_document(w, i, 500);
+  const uint64_t before = snapshot_of(w, 0);
+  assert_answer(w, 0, "DELETE", COLLECTION, NULL, 204, NULL);
+  set_left(w, 0, (enum left)MAX_BYTES);
+  for (int i = 0; i < 4; i++) add_document(w, i, 500);
+  WORLD_UNTIL(w, snapshot_of(w, 0) > before, FORM_MS);
+  world_free(w);
+}
+
+/* ---- A snapshot that does not come ---- */
 
 /* Node 2 drops its documents for a snapshot of node 0. That is killed, and node 1 has the whole log. */
 static struct world *lose_documents(bool durable) {
@@ -210,11 +257,7 @@ static struct world *lose_documents(bool durable) {
   WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
   assert_answer(w, 0, "PUT", TARGET, "{\"n\":1}", 201, NULL);
   set_left(w, 2, NOTHING_LEFT);
-  for (int i = 0; coracle_raft_snapshot(replica_raft(replica_of(w, 0)))->index == 0; i++) {
-    char target[64];
-    snprintf(target, sizeof target, COLLECTION "/%d", i);
-    assert_answer(w, 0, "PUT", target, "{}", 201, NULL);
-  }
+  for (int i = 0; snapshot_of(w, 0) == 0; i++) add_document(w, i, 1);
   world_cut(w, 0, 2); /* with the entries that were waiting in it */
   world_run(w, NEWS_MS);
   world_limit_memory(w, 2, 31);
@@ -296,6 +339,8 @@ UNIT(memory) {
       cmocka_unit_test(a_new_leader_takes_nobody_for_absent_at_first),
       cmocka_unit_test(a_follower_takes_no_more_than_it_can),
       cmocka_unit_test(an_index_needs_memory),
+      cmocka_unit_test(small_evicted_entries_count_with_their_heads),
+      cmocka_unit_test(the_log_stays_short_while_the_snapshot_has_dropped_documents),
       cmocka_unit_test(lost_documents_come_back_from_the_disk),
       cmocka_unit_test(a_signal_ends_a_node_that_was_to_restart),
       cmocka_unit_test(without_a_disk_the_node_votes_until_it_is_spare),
