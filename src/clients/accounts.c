@@ -22,6 +22,7 @@ enum {
   UNCOUNTED_BYTES = 4 * 1024,         /* of a connection's buffers, and of its only call */
   SMALL_ACCOUNT_PART = 16,            /* of the bound */
   BOUND_BASE_BYTES = 4 * 1024 * 1024, /* the bound is at least this and four documents */
+  END_BYTES_MAX = 64 * 1024 * 1024,   /* of the node's memory, which clients leave alone */
   UNREAD_BYTES_PER_MS = 1024,         /* a client that reads slower has stalled */
 };
 
@@ -171,7 +172,8 @@ void accounts_count(struct clients *c, struct client *client) {
 
 void clients_limit_memory(struct clients *c, uint64_t max_bytes, uint64_t left_bytes) {
   /* The rest of the node needs what is left too, so clients take half of it, and nothing of its end. */
-  const uint64_t spare_bytes = left_bytes > max_bytes / 16 ? (left_bytes - max_bytes / 16) / 2 : 0;
+  const uint64_t end_bytes = max_bytes / 16 < END_BYTES_MAX ? max_bytes / 16 : END_BYTES_MAX;
+  const uint64_t spare_bytes = left_bytes > end_bytes ? (left_bytes - end_bytes) / 2 : 0;
   const uint64_t least = BOUND_BASE_BYTES + 4 * (uint64_t)c->document_bytes_max;
   uint64_t bound = c->numbers.bytes + spare_bytes;
   if (bound > max_bytes / CLIENTS_MEMORY_PART) bound = max_bytes / CLIENTS_MEMORY_PART;
@@ -196,7 +198,8 @@ static bool has_room(const struct clients *c, const struct client *client, bool 
 
 bool accounts_must_wait(struct clients *c, struct client *client, bool for_body) {
   struct account *account = client->account;
-  if (account == NULL || client->is_shared || c->abandoning || has_room(c, client, for_body)) {
+  if (account == NULL) return false;
+  if (client->is_shared || c->abandoning || has_room(c, client, for_body)) {
     stop_waiting(c, client);
     return false;
   }

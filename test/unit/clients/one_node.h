@@ -92,7 +92,7 @@ static inline int count_answers(const uint8_t *data, size_t n) {
 
 static inline void carry_out(const struct node_effect *effect) {
   struct connection *c = effect->stream != NULL ? node_stream_user(effect->stream) : NULL;
-  if (effect->type == NODE_WRITE) {
+  if (c != NULL && effect->type == NODE_WRITE) {
     c->answers_n += count_answers(effect->data, effect->n);
     if (effect->n > 9 && memcmp(effect->data, "HTTP/1.1 ", 9) == 0)
       c->status = atoi((const char *)effect->data + strlen("HTTP/1.1 "));
@@ -104,7 +104,7 @@ static inline void carry_out(const struct node_effect *effect) {
     assert_null(strstr(effect->text, GUESS));
   } else if (effect->type == NODE_BIND) {
     is_bound = true;
-  } else if (effect->type == NODE_CLOSE) {
+  } else if (c != NULL && effect->type == NODE_CLOSE) {
     assert_true(!c->is_closing && (c->reads || c->is_cut));
     c->is_closing = true;
   }
