@@ -664,9 +664,13 @@ void api_abandoned(struct api *api, const struct api_view *view, const struct ap
 }
 
 size_t api_call_bytes(const struct api_call *call) {
-  enum { SELECTION_GROWTH = 32 }; /* parsed conditions take up to so many times the bytes of their text */
-  return call->body.capacity + (call->work != NULL ? call->work->bytes : 0) +
-         (call->selection != NULL ? call->selection->link.n * SELECTION_GROWTH : 0);
+  enum { TEXT_GROWTH = 32, OPERAND_BYTES = 256 }; /* of a parsed query, at most */
+  const struct selection *s = call->selection;
+  size_t bytes = call->body.capacity + (call->work != NULL ? call->work->bytes : 0);
+  if (s == NULL) return bytes;
+  for (size_t i = 0; i < s->query.conditions_n; i++)
+    bytes += s->query.conditions[i].operands_n * OPERAND_BYTES;
+  return bytes + sizeof *s + sizeof(struct judge) + (s->link.n + s->after.n) * TEXT_GROWTH;
 }
 
 void api_call_close(struct api_call *call) {

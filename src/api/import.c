@@ -534,7 +534,8 @@ static enum api_action go_on(struct exchange *x, struct work *work, size_t *budg
   struct import *i = CONTAINER_OF(work, struct import, work);
   const enum api_action action = take_lines(x, i, budget);
   import_reader_make_room(&i->reader, x->call, action == API_STARVED);
-  work->bytes = i->batch.text.capacity + i->large.capacity + i->change.capacity + i->again.capacity;
+  work->bytes = i->batch.text.capacity + i->large.capacity + i->change.capacity + i->again.capacity +
+                i->patched.text_bytes;
   return action;
 }
 

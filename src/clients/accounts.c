@@ -72,7 +72,9 @@ static void stop_waiting(struct clients *c, struct client *client) {
 /* Returns the memory that the client cannot free without getting more. An unread answer is not of that kind.
  */
 static size_t waiting_bytes_of(const struct client *client) {
-  return client_has_output(client) ? 0 : client->bytes + client->calls_bytes;
+  const struct call *first = client_first_call(client);
+  if (client_has_output(client)) return 0;
+  return client->bytes + client->calls_bytes - (first != NULL ? first->stream_bytes : 0);
 }
 
 static void count_waiting(struct client *client) {
@@ -115,6 +117,7 @@ void accounts_begin_call(struct clients *c, struct call *call) {
 void accounts_end_call(struct clients *c, struct call *call) {
   if (call->account == NULL) return;
   set_bytes(c, call->account, &call->bytes, 0);
+  call->account->stream_bytes -= call->stream_bytes;
   call->account->pipelined_n -= call->is_pipelined;
   c->pipelined_n -= call->is_pipelined;
   account_unref(call->account);
@@ -128,11 +131,15 @@ bool accounts_may_pipeline(const struct clients *c, const struct client *client)
 /* ---- Counting ---- */
 
 void accounts_count_call(struct clients *c, struct call *call) {
-  size_t bytes = sizeof *call + call->request_bytes + call->answer.capacity + api_call_bytes(&call->api);
+  const size_t kept_bytes = sizeof *call + call->request_bytes + api_call_bytes(&call->api);
+  size_t bytes = kept_bytes + call->answer.capacity;
   if (bytes <= UNCOUNTED_BYTES && !call->is_pipelined && call->client != NULL) bytes = 0;
   if (bytes == call->bytes || call->account == NULL) return;
   if (call->client != NULL) call->client->calls_bytes += bytes - call->bytes;
   set_bytes(c, call->account, &call->bytes, bytes);
+  const size_t stream_bytes = call->api.follows && bytes > 0 ? kept_bytes : 0;
+  call->account->stream_bytes += stream_bytes - call->stream_bytes;
+  call->stream_bytes = stream_bytes;
 }
 
 static size_t buffer_bytes(const struct client *client) {
@@ -186,9 +193,11 @@ bool accounts_are_tight(const struct clients *c) {
   return c->numbers.bytes > c->numbers.bytes_max / 2;
 }
 
-/* Clients that wait do not count here, or they would wait for themselves. `own_bytes` are of one more. */
+/* Only memory that will be freed counts here: not that of streams, nor of clients that wait, which would wait
+ * for themselves. `own_bytes` are of one more such client. */
 static bool is_small(const struct clients *c, const struct account *account, size_t own_bytes) {
-  return account->bytes <= account->waiting_bytes + own_bytes + c->numbers.bytes_max / SMALL_ACCOUNT_PART;
+  return account->bytes <= account->stream_bytes + account->waiting_bytes + own_bytes +
+                               c->numbers.bytes_max / SMALL_ACCOUNT_PART;
 }
 
 static bool has_room(const struct clients *c, const struct client *client, bool for_body) {
@@ -207,6 +216,7 @@ bool accounts_must_wait(struct clients *c, struct client *client, bool for_body)
   list_append(&account->waiting[for_body], &client->waiting_link);
   c->waiting_n++;
   client->waiting_bytes = 0;
+  client->waiting_since_ms = c->outbox->now_ms;
   count_waiting(client);
   return true;
 }
@@ -254,7 +264,9 @@ bool accounts_evict_stalled(struct clients *c, struct client *client) {
   const struct node_stream *stream = client->stream;
   const uint64_t now_ms = c->outbox->now_ms;
   if (client->account == NULL || client->is_shared) return false;
-  const bool has_given_up = client->body == BODY_WAITS && now_ms >= stream->deadline_ms;
+  const bool has_given_up = list_is_linked(&client->waiting_link) &&
+                            (now_ms - client->waiting_since_ms >= BODY_DEADLINE_MS ||
+                             (client->body == BODY_WAITS && now_ms >= stream->deadline_ms));
   const bool is_in_the_way =
       c->waiting_n > 0 && client->bytes + client->calls_bytes > 0 && !is_small(c, client->account, 0);
   const bool reads_slowly =

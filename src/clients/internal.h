@@ -32,6 +32,7 @@ struct call {
   struct list_link runnable; /* in clients->runnable, while it can be worked at */
   struct account *account;   /* a reference; NULL: the request was not begun */
   size_t bytes;              /* that are counted there */
+  size_t stream_bytes;       /* the part of them that it keeps as long as it follows changes */
   size_t request_bytes;      /* of the copies of its request: in a work, in the log, or at the leader */
   bool is_pipelined;         /* it began behind another one */
   bool is_head;              /* it only checks the rights of a request: api_request_head() */
@@ -85,6 +86,7 @@ struct account {
   size_t pipelined_n;     /* calls that began behind another one */
   size_t bytes;           /* of its clients and calls */
   size_t waiting_bytes;   /* the part of `bytes` that clients hold while they wait for more */
+  size_t stream_bytes;    /* another part: the sum of call->stream_bytes */
   struct list waiting[2]; /* of struct client: with a request or an answer, and with a body */
 };
 #define ACCOUNT_OF_NEWCOMERS "new connections" /* no token has this name */
@@ -136,6 +138,7 @@ struct client {
   size_t bytes;                  /* of its buffers, as they are counted in the account */
   size_t calls_bytes;            /* the sum of call->bytes */
   size_t waiting_bytes;          /* as counted in account->waiting_bytes */
+  uint64_t waiting_since_ms;     /* while it is in account->waiting */
   uint64_t progress_ms;          /* when progress_bytes was last 0 */
   bool awaits_drain;             /* it is counted again as soon as its output has left */
   bool is_shared;                /* a follower forwards the writes of all its clients over it */

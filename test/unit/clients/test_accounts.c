@@ -144,6 +144,23 @@ static void memory_has_one_bound(void **state) {
   }
 }
 
+/* Parsed conditions take a hundred times their text. Streams keep them, and must not make their token wait.
+ */
+static void conditions_of_streams_count(void **state) {
+  struct bytes request = {0};
+  (void)state;
+  bytes_append_string(&request, "GET /v1/changes?collection=blog&n:in=0");
+  for (int i = 0; i < 2000; i++) bytes_append_string(&request, ",1");
+  bytes_printf(&request, HEAD("", LINES WITH(BLOG)));
+  start_shared(CONNECTIONS_MAX);
+  const size_t before = used_bytes();
+  for (int i = 0; i < 200; i++) ask_anew((const char *)request.data);
+  assert_true(used_bytes() < before + BOUND);
+  assert_int_equal(ask_anew(READ_WITH(BLOG))->status, 200);
+  bytes_close(&request);
+  node_free(node);
+}
+
 /* The node keeps buffers for the next request only while there is room. */
 static void idle_clients_keep_little(void **state) {
   enum { CLIENTS = 600, BYTES = 60 * 1000 };
@@ -352,6 +369,7 @@ static void tokens_share_the_indexes(void **state) {
 UNIT(accounts) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(memory_has_one_bound),
+      cmocka_unit_test(conditions_of_streams_count),
       cmocka_unit_test(idle_clients_keep_little),
       cmocka_unit_test(uploads_wait_for_memory),
       cmocka_unit_test(stalled_uploads_go_only_when_others_wait),
