@@ -544,7 +544,8 @@ static enum api_action go_on(struct exchange *x, struct work *work, size_t *budg
   if (i->table == NULL || import_table_prepare(x, i->table, budget, &action))
     action = take_lines(x, i, budget);
   if (i->table == NULL) import_reader_make_room(&i->reader, x->call, action == API_STARVED);
-  work->bytes = i->batch.text.capacity + i->large.capacity + i->change.capacity + i->again.capacity;
+  work->bytes = i->batch.text.capacity + i->large.capacity + i->change.capacity + i->again.capacity +
+                i->patched.text_bytes;
   if (i->table != NULL) work->bytes += import_table_bytes(i->table);
   return action;
 }

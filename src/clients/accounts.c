@@ -22,6 +22,7 @@ enum {
   UNCOUNTED_BYTES = 4 * 1024,         /* of a connection's buffers, and of its only call */
   SMALL_ACCOUNT_PART = 16,            /* of the bound */
   BOUND_BASE_BYTES = 4 * 1024 * 1024, /* the bound is at least this and four documents */
+  END_BYTES_MAX = 64 * 1024 * 1024,   /* of the node's memory, which clients leave alone */
   UNREAD_BYTES_PER_MS = 1024,         /* a client that reads slower has stalled */
 };
 
@@ -71,7 +72,9 @@ static void stop_waiting(struct clients *c, struct client *client) {
 /* Returns the memory that the client cannot free without getting more. An unread answer is not of that kind.
  */
 static size_t waiting_bytes_of(const struct client *client) {
-  return client_has_output(client) ? 0 : client->bytes + client->calls_bytes;
+  const struct call *first = client_first_call(client);
+  if (client_has_output(client)) return 0;
+  return client->bytes + client->calls_bytes - (first != NULL ? first->stream_bytes : 0);
 }
 
 static void count_waiting(struct client *client) {
@@ -114,6 +117,7 @@ void accounts_begin_call(struct clients *c, struct call *call) {
 void accounts_end_call(struct clients *c, struct call *call) {
   if (call->account == NULL) return;
   set_bytes(c, call->account, &call->bytes, 0);
+  call->account->stream_bytes -= call->stream_bytes;
   call->account->pipelined_n -= call->is_pipelined;
   c->pipelined_n -= call->is_pipelined;
   account_unref(call->account);
@@ -127,11 +131,15 @@ bool accounts_may_pipeline(const struct clients *c, const struct client *client)
 /* ---- Counting ---- */
 
 void accounts_count_call(struct clients *c, struct call *call) {
-  size_t bytes = sizeof *call + call->request_bytes + call->answer.capacity + api_call_bytes(&call->api);
+  const size_t kept_bytes = sizeof *call + call->request_bytes + api_call_bytes(&call->api);
+  size_t bytes = kept_bytes + call->answer.capacity;
   if (bytes <= UNCOUNTED_BYTES && !call->is_pipelined && call->client != NULL) bytes = 0;
   if (bytes == call->bytes || call->account == NULL) return;
   if (call->client != NULL) call->client->calls_bytes += bytes - call->bytes;
   set_bytes(c, call->account, &call->bytes, bytes);
+  const size_t stream_bytes = call->api.follows && bytes > 0 ? kept_bytes : 0;
+  call->account->stream_bytes += stream_bytes - call->stream_bytes;
+  call->stream_bytes = stream_bytes;
 }
 
 static size_t buffer_bytes(const struct client *client) {
@@ -171,7 +179,8 @@ void accounts_count(struct clients *c, struct client *client) {
 
 void clients_limit_memory(struct clients *c, uint64_t max_bytes, uint64_t left_bytes) {
   /* The rest of the node needs what is left too, so clients take half of it, and nothing of its end. */
-  const uint64_t spare_bytes = left_bytes > max_bytes / 16 ? (left_bytes - max_bytes / 16) / 2 : 0;
+  const uint64_t end_bytes = max_bytes / 16 < END_BYTES_MAX ? max_bytes / 16 : END_BYTES_MAX;
+  const uint64_t spare_bytes = left_bytes > end_bytes ? (left_bytes - end_bytes) / 2 : 0;
   const uint64_t least = BOUND_BASE_BYTES + 4 * (uint64_t)c->document_bytes_max;
   uint64_t bound = c->numbers.bytes + spare_bytes;
   if (bound > max_bytes / CLIENTS_MEMORY_PART) bound = max_bytes / CLIENTS_MEMORY_PART;
@@ -184,9 +193,11 @@ bool accounts_are_tight(const struct clients *c) {
   return c->numbers.bytes > c->numbers.bytes_max / 2;
 }
 
-/* Clients that wait do not count here, or they would wait for themselves. `own_bytes` are of one more. */
+/* Only memory that will be freed counts here: not that of streams, nor of clients that wait, which would wait
+ * for themselves. `own_bytes` are of one more such client. */
 static bool is_small(const struct clients *c, const struct account *account, size_t own_bytes) {
-  return account->bytes <= account->waiting_bytes + own_bytes + c->numbers.bytes_max / SMALL_ACCOUNT_PART;
+  return account->bytes <= account->stream_bytes + account->waiting_bytes + own_bytes +
+                               c->numbers.bytes_max / SMALL_ACCOUNT_PART;
 }
 
 static bool has_room(const struct clients *c, const struct client *client, bool for_body) {
@@ -196,7 +207,8 @@ static bool has_room(const struct clients *c, const struct client *client, bool 
 
 bool accounts_must_wait(struct clients *c, struct client *client, bool for_body) {
   struct account *account = client->account;
-  if (account == NULL || client->is_shared || c->abandoning || has_room(c, client, for_body)) {
+  if (account == NULL) return false;
+  if (client->is_shared || c->abandoning || has_room(c, client, for_body)) {
     stop_waiting(c, client);
     return false;
   }
@@ -204,6 +216,7 @@ bool accounts_must_wait(struct clients *c, struct client *client, bool for_body)
   list_append(&account->waiting[for_body], &client->waiting_link);
   c->waiting_n++;
   client->waiting_bytes = 0;
+  client->waiting_since_ms = c->outbox->now_ms;
   count_waiting(client);
   return true;
 }
@@ -251,7 +264,9 @@ bool accounts_evict_stalled(struct clients *c, struct client *client) {
   const struct node_stream *stream = client->stream;
   const uint64_t now_ms = c->outbox->now_ms;
   if (client->account == NULL || client->is_shared) return false;
-  const bool has_given_up = client->body == BODY_WAITS && now_ms >= stream->deadline_ms;
+  const bool has_given_up = list_is_linked(&client->waiting_link) &&
+                            (now_ms - client->waiting_since_ms >= BODY_DEADLINE_MS ||
+                             (client->body == BODY_WAITS && now_ms >= stream->deadline_ms));
   const bool is_in_the_way =
       c->waiting_n > 0 && client->bytes + client->calls_bytes > 0 && !is_small(c, client->account, 0);
   const bool reads_slowly =
@@ -259,7 +274,11 @@ bool accounts_evict_stalled(struct clients *c, struct client *client) {
       now_ms - stream->undrained_since_ms >= GUEST_MS + stream->undrained_bytes / UNREAD_BYTES_PER_MS;
   const bool is_sending = client->receiving != NULL || client->waiting != HTTP_WAITING_IDLE;
   const bool sends_slowly = is_sending && !stream->paused && now_ms - client->progress_ms >= GUEST_MS;
-  if (!has_given_up && !(is_in_the_way && (reads_slowly || sends_slowly))) return false;
+  /* Reads may wait a minute for a revision that never comes. */
+  const struct call *first = client_first_call(client);
+  const bool reads_ahead = first != NULL && !first->is_write && first->state == CALL_WAITS &&
+                           timing_now_us(c) - first->begun_us >= (uint64_t)GUEST_MS * 1000;
+  if (!has_given_up && !(is_in_the_way && (reads_slowly || sends_slowly || reads_ahead))) return false;
   evict(c, client);
   return true;
 }
