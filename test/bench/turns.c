@@ -210,11 +210,13 @@ static void restore_text(struct bench *b) {
   bytes_close(&lines);
 }
 
-/* Posts a table of as many rows as the limit allows. */
+/* Posts a table of as many rows as the limit allows; a run with few documents has a smaller one. */
 static void post_table(struct bench *b, const char *query, const char *names, const char *row) {
   struct bytes table = {0};
   bytes_append_string(&table, names);
-  while (table.n + strlen(row) <= API_TABLE_BYTES_MAX) bytes_append_string(&table, row);
+  const size_t bytes = b->documents < API_TABLE_BYTES_MAX / 128 ? b->documents * 128 : API_TABLE_BYTES_MAX;
+  do bytes_append_string(&table, row);
+  while (table.n + strlen(row) <= bytes);
   bytes_printf(&b->sent,
                "POST /v1/collections/d%s HTTP/1.1\r\nHost: x\r\nContent-Type: text/csv\r\n"
                "Prefer: return=minimal\r\nContent-Length: %zu\r\n\r\n",
@@ -551,9 +553,9 @@ static const struct kind kinds[] = {
     {"a sorted list, at its document 50,000", NULL, sort_all},
     {"a search of all strings", NULL, search_all},
     {"an import of up to 200,000 lines", empty_second, import_second},
-    {"a table of 16 MiB, imported", empty_second, import_table},
-    {"a table of 16 MiB, rows of a megabyte, dry run", NULL, check_wide_table},
-    {"a table of 16 MiB, cells of one digit, dry run", NULL, check_small_cells},
+    {"a table of up to 16 MiB, imported", empty_second, import_table},
+    {"such a table with rows of a megabyte, dry run", NULL, check_wide_table},
+    {"such a table with cells of a digit, dry run", NULL, check_small_cells},
     {"a backup", NULL, back_up},
     {"a restore of up to 200,000 documents", empty_second, restore_second},
     {"a restore of a megabyte of escapes", NULL, restore_text},
