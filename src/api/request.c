@@ -445,6 +445,7 @@ static const struct {
 } types[] = {
     {MEDIA_JSON, "application/json", false},
     {MEDIA_NDJSON, API_STREAMED_TYPE, false},
+    {MEDIA_CSV, "text/csv", true}, /* a client that also accepts JSON has always been given that */
     {MEDIA_TEXT, "text/plain", false},
     {MEDIA_EVENTS, "text/event-stream", false},
     /* Only browsers name application/xhtml+xml. Java and others name text/html first, and want JSON. */

@@ -246,7 +246,7 @@ static void what_is_not_there_is_406(void **state) {
   (void)state;
   static const char *const accepts[] = {
       "text/html",
-      "application/xml, text/*;q=0.5",
+      "application/xml, image/*;q=0.5",
       "*/*;q=0",
       "application/*;q=0.0",
       "application/jso",
@@ -260,9 +260,10 @@ static void what_is_not_there_is_406(void **state) {
     get(&c, ITEMS, accepts[i]);
     assert_problem(&c, 406, "not_acceptable");
     json_t *problem = body_json(&c), *available = json_object_get(problem, "available");
-    assert_int_equal(json_array_size(available), 2);
+    assert_int_equal(json_array_size(available), 3);
     assert_string_equal(json_string_value(json_array_get(available, 0)), "application/json");
     assert_string_equal(json_string_value(json_array_get(available, 1)), "application/x-ndjson");
+    assert_string_equal(json_string_value(json_array_get(available, 2)), "text/csv");
     assert_non_null(strstr(json_string_value(json_object_get(problem, "detail")),
                            "application/json, application/x-ndjson"));
     json_decref(problem);
