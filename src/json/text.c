@@ -348,7 +348,8 @@ void name_quote(struct slice decoded, struct bytes *out) {
   for (size_t i = 0; i < decoded.n; i++) {
     const char c = decoded.at[i];
     if ((uint8_t)c < ' ') {
-      bytes_printf(out, "\\u%04x", (unsigned)c);
+      const char escape[] = {'\\', 'u', '0', '0', c < 16 ? '0' : '1', "0123456789abcdef"[c & 15]};
+      bytes_append(out, escape, sizeof escape);
     } else {
       if (c == '"' || c == '\\') bytes_append(out, "\\", 1);
       bytes_append(out, &c, 1);
