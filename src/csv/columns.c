@@ -114,6 +114,13 @@ bool csv_columns_open(struct csv *csv) {
   struct csv_check *check = csv->check;
   const struct csv_row *names = &csv->row;
   struct bytes *name = &csv->cell;
+  size_t names_bytes = 0; /* each name is compared with all before it, in one step */
+  for (size_t i = 0; i < names->cells_n; i++) names_bytes += names->cells[i].text.n;
+  if (csv->options.is_request && names_bytes > CSV_NAMES_BYTES_MAX) {
+    csv_ask(csv, names->line, "has more than %d KiB of column names. 'coracle import' takes such a table",
+            CSV_NAMES_BYTES_MAX / 1024);
+    return false;
+  }
   columns->line = check->last_line = check->part_line = names->line;
   check->part = (names->number - 1) / EXCEL_ROWS;
   check->part_cells_n = columns->n = columns->named_n = names->cells_n;

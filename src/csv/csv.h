@@ -34,7 +34,7 @@ enum csv_short { CSV_SHORT_REFUSE, CSV_SHORT_ALLOW };
 #define CSV_SHORTS "refuse|allow"
 
 /* Limits of a table in a request. They bound the work of one step. */
-enum { CSV_COLUMNS_MAX = 1000, CSV_ROW_BYTES_MAX = 1024 * 1024 };
+enum { CSV_COLUMNS_MAX = 1000, CSV_ROW_BYTES_MAX = 1024 * 1024, CSV_NAMES_BYTES_MAX = 64 * 1024 };
 
 /* All zero: the defaults. The texts are not owned, and live until csv_close(). Lists have commas between
  * their items. In a list of columns, #3 is the third one. */

@@ -322,6 +322,10 @@ static void a_request_has_limits(void **state) {
     csv_close(&csv);
     bytes_close(&out);
   }
+  struct bytes out = convert((struct slice){(const char *)text.data + 2, CSV_NAMES_BYTES_MAX + 1}, &options);
+  assert_string_equal((const char *)out.data,
+                      "line 1 has more than 64 KiB of column names. 'coracle import' takes such a table");
+  bytes_close(&out);
   assert_true(csv_set_option(&options, "encoding", "Shift_JIS", &text));
   assert_false(csv_set_option(&options, "encoding", "iso-2022-cn-ext", &text));
   assert_false(csv_set_option(&options, "header", "0", &text));
