@@ -256,6 +256,11 @@ bool import_table_prepare(struct exchange *x, struct import_table *t, size_t *bu
   }
   if (t->state == TABLE_RECEIVING && call->body_ended) {
     t->state = TABLE_CHECKING;
+    /* The node's bound counts the capacity, which may be twice the length. */
+    if (call->body.n > 0) {
+      call->body.data = memory_realloc(call->body.data, call->body.n);
+      call->body.capacity = call->body.n;
+    }
     csv_open(&t->csv, slice_of_bytes(&call->body), &t->options);
   }
   if (t->state == TABLE_RECEIVING) {

@@ -237,7 +237,7 @@ static void check_wide_table(struct bench *b) {
   enum { COLUMNS = 1000 };
   struct bytes names = {0}, row = {0};
   for (int i = 1; i <= COLUMNS; i++) {
-    bytes_printf(&names, "%01000d%c", i, i < COLUMNS ? ',' : '\n');
+    bytes_printf(&names, "%064d%c", i, i < COLUMNS ? ',' : '\n');
     bytes_printf(&row, "%01000d%c", i, i < COLUMNS ? ',' : '\n');
   }
   bytes_append(&names, "", 1);
@@ -295,6 +295,14 @@ static void export_all(struct bench *b) {
 static void back_up(struct bench *b) {
   static const char request[] =
       "GET /v1/collections HTTP/1.1\r\nHost: x\r\nAccept: application/x-ndjson\r\n\r\n";
+  double most_mib = 0;
+  host_send(b->client, request, sizeof request - 1);
+  read_export(b, &most_mib);
+}
+
+static void export_csv(struct bench *b) {
+  static const char request[] =
+      "GET /v1/collections/c?sort=-price&limit=50000 HTTP/1.1\r\nHost: x\r\nAccept: text/csv\r\n\r\n";
   double most_mib = 0;
   host_send(b->client, request, sizeof request - 1);
   read_export(b, &most_mib);
@@ -549,6 +557,7 @@ static void drop_all(struct bench *b) {
 static const struct kind kinds[] = {
     {"a page of 1000 documents", NULL, page},
     {"an export", NULL, export_all},
+    {"a sorted export as CSV", NULL, export_csv},
     {"a list with two conditions", NULL, select_some},
     {"a sorted list, at its document 50,000", NULL, sort_all},
     {"a search of all strings", NULL, search_all},

@@ -17,6 +17,7 @@
   HEAD("PUT /v1/collections/" path, JSON "Content-Length: 2\r\n" headers) "{}"
 #define IMPORT(path, token)                                                                                  \
   HEAD("POST /v1/collections/" path, "Content-Type: application/x-ndjson\r\n" CHUNKS WITH(token))
+#define TABLE(path, token) HEAD("POST /v1/collections/" path, "Content-Type: text/csv\r\n" CHUNKS WITH(token))
 
 enum {
   MIB = 1024 * 1024,
@@ -224,6 +225,30 @@ static void short_memory_lowers_the_bounds(void **state) {
   node_free(node);
 }
 
+/* Sends a table without a length, until the node answers or it has that many megabytes. */
+static const struct connection *send_table(const char *head, int megabytes) {
+  struct connection *c = come();
+  ask(c, head);
+  for (int i = 0; i < megabytes && c->status == 0; i++) {
+    send_some(c, "f4240\r\n", strlen("f4240\r\n"));
+    send_some(c, document, BODY_BYTES);
+    send_some(c, "\r\n", 2);
+  }
+  settle();
+  return c;
+}
+
+static void tables_stay_within_the_bounds(void **state) {
+  (void)state;
+  start_shared(20);
+  assert_int_equal(send_table(TABLE("shop", BLOG), 1)->status, 403);
+  tell_memory(8 * (uint64_t)MEMORY, 4 * (uint64_t)MEMORY);
+  assert_int_equal(send_table(TABLE("blog", BLOG), 17)->status, 413);
+  tell_memory(MEMORY / 4, MEMORY / 8);
+  assert_int_equal(send_table(TABLE("blog", BLOG), 15)->status, 503);
+  expect_shop_served();
+}
+
 static void rights_are_checked_before_the_body(void **state) {
   static const struct {
     const char *head;
@@ -374,6 +399,7 @@ UNIT(accounts) {
       cmocka_unit_test(uploads_wait_for_memory),
       cmocka_unit_test(stalled_uploads_go_only_when_others_wait),
       cmocka_unit_test(short_memory_lowers_the_bounds),
+      cmocka_unit_test(tables_stay_within_the_bounds),
       cmocka_unit_test(rights_are_checked_before_the_body),
       cmocka_unit_test(tokens_share_the_connections),
       cmocka_unit_test(the_right_to_manage_gets_in),
