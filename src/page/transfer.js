@@ -38,38 +38,42 @@ export function openExport(collection, query) {
   const state = make('p', { class: 'about', role: 'status' });
   const line = new CurlLine();
   line.show(curl(here().url + path, { headers: { Accept: NDJSON }, options: ['-o', 'documents.ndjson'] }));
-  const start = button('Download', async () => {
-    start.disabled = true;
+  const download = async (/** @type {string} */ type, /** @type {string} */ name) => {
+    for (const start of starts) start.disabled = true;
     try {
-      save(await fetched(path, window.closing.signal, (text) => fill(state, text)), `${collection}.ndjson`);
+      save(await fetched(path, type, window.closing.signal, (text) => fill(state, text)), name);
       window.close();
-      tell(`${collection}.ndjson is on its way to your downloads.`);
+      tell(`${name} is on its way to your downloads.`);
     } catch (error) {
       fill(state, sentence(error));
-      start.disabled = false;
+      for (const start of starts) start.disabled = false;
     }
-  }, { class: 'main' }); // prettier-ignore
+  };
+  const starts = [
+    button('Download', () => download(NDJSON, `${collection}.ndjson`), { class: 'main' }),
+    button('As CSV', () => download('text/csv', `${collection}.csv`)),
+  ];
   const what = conditions.length > 0 ? 'All documents that meet the conditions' : 'All documents';
   window.open(
-    make('p', {}, `${what}, one on each line (NDJSON), as of one moment.`),
+    make('p', {}, `${what}, one on each line (NDJSON), as of one moment. For a spreadsheet, take them as CSV.`),
     state,
-    make('footer', { class: 'actions' }, start),
+    make('footer', { class: 'actions' }, ...starts),
     line.element,
   );
 }
 
-/** All of an answer; from the beginning again if its node is lost. @param {string} path @param {AbortSignal} signal
- * @param {(text: string) => void} say @returns {Promise<Blob>} */
-async function fetched(path, signal, say) {
+/** All of an answer; from the beginning again if its node is lost. @param {string} path @param {string} type
+ * @param {AbortSignal} signal @param {(text: string) => void} say @returns {Promise<Blob>} */
+async function fetched(path, type, signal, say) {
   for (let turn = 1; ; turn++) {
-    const response = await ask(path, { headers: { Accept: NDJSON }, signal });
+    const response = await ask(path, { headers: { Accept: type }, signal });
     const reader = /** @type {ReadableStream<Uint8Array<ArrayBuffer>>} */ (response.body).getReader();
     const pieces = [];
     let bytes = 0;
     try {
       for (;;) {
         const { done, value } = await reader.read();
-        if (done) return new Blob(pieces, { type: NDJSON });
+        if (done) return new Blob(pieces, { type });
         pieces.push(value);
         bytes += value.length;
         say(`${written(Math.round(bytes / MEGABYTE))} MB`);

@@ -108,6 +108,10 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
   await press(page, 'Export');
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
   assert.match(readFileSync(await download.path(), 'utf8'), /"oar".*\n.*"sail".*\n.*"tar".*\n/);
+  await press(page, 'Export');
+  const [table] = await Promise.all([page.waitForEvent('download'), press(page, 'As CSV')]);
+  assert.equal(table.suggestedFilename(), 'items.csv');
+  assert.match(readFileSync(await table.path(), 'utf8'), /^\uFEFF"id",.*\r\n"oar",.*\r\n"sail",.*80.*\r\n"tar",/);
 
   await page.goto(`${cluster.leader.url}/#/c/secrets`);
   await page.getByText('The token shop may write in items; this needs to read here.').waitFor();
