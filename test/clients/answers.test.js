@@ -47,7 +47,7 @@ function checkBody(told, place, response, type, text) {
   assert.ok(response.content && type in response.content, `${told}: ${type} is not in the file`);
   const validate = ajv.getSchema(pointer(...place, 'content', type, 'schema'));
   assert.ok(validate, `${told}: no schema at ${place}`);
-  const value = type === LINES ? text : JSON.parse(text);
+  const value = type === LINES || type === 'text/csv' ? text : JSON.parse(text);
   assert.ok(validate(value), `${told}: ${ajv.errorsText(validate.errors)} in ${text.slice(0, 500)}`);
   if (type === LINES) checkLines(told, response.content[type].schema.$ref.split('/').at(-1), text);
 }
@@ -66,7 +66,7 @@ async function check(method, path, options = {}, wanted = undefined) {
   if (wanted !== undefined) assert.equal(answer.status, wanted, `${told}: ${answer.text}`);
   const { place, response, description } = responseOf(method, path, answer.status);
   if (answer.text && answer.code) assert.ok(description.includes(`\`${answer.code}\``), `${told}: ${answer.code} is not in: ${description}`);
-  checkBody(told, place, response, answer.headers['content-type'], answer.text);
+  checkBody(told, place, response, answer.headers['content-type']?.replace(/^(text\/csv);.*/, '$1'), answer.text);
   const documented = Object.keys(response.headers ?? {}).map((name) => name.toLowerCase());
   for (const name of Object.keys(answer.headers)) {
     assert.ok(GENERAL.includes(name) || documented.includes(name), `${told}: ${name} is not in the file`);
@@ -116,6 +116,7 @@ const REQUESTS = [
   ['POST', items, { body: { n: 1 } }, 201], ['POST', items, { body: { id: 17 } }, 201], ['POST', items, { body: { id: 17 } }, 409],
   ['POST', items, { body: {}, headers: minimal }, 201], ['POST', items, { body: {}, headers: { ...key('two') } }, 201],
   ['POST', items, { body: {}, headers: { ...key('two') } }, 201], ['POST', items, { body: {}, headers: { 'if-match': '*' } }, 412],
+  ['GET', `${items}?where=n:gt=0`, { headers: { accept: 'text/csv' } }, 200],
   ['POST', items, { body: '{"id":"l1"}\n{"id":"l1"}\n{\n', headers: { 'content-type': LINES } }, 200],
   ['POST', `${items}?existing=replace`, { body: '{"id":"l1"}\n', headers: { 'content-type': LINES, ...minimal } }, 200],
   ['POST', items, { body: '{}\n', headers: { 'content-type': LINES, ...key('three') } }, 400],
