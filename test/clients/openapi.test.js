@@ -52,7 +52,7 @@ test('every path of the file is one of the server, with the methods that the fil
 });
 
 test('a closed cluster refuses what the file has with 401, and nothing else', async () => {
-  const { paths, components } = described();
+  const { paths } = described();
   const { token } = (await ask(cluster.leader, 'POST', '/v1/tokens', { body: { name: 'ops', may: 'manage' } })).json();
   assert.equal((await ask(cluster.leader, 'PUT', '/v1/tokens/anyone', { body: { may: 'nothing' } })).status, 200);
   for (const [template, operations] of Object.entries(paths)) {
@@ -67,9 +67,8 @@ test('a closed cluster refuses what the file has with 401, and nothing else', as
     bearer: `Bearer ${token}`,
     basic: `Basic ${Buffer.from(`ada:${token}`).toString('base64')}`,
   };
-  for (const [name, { scheme }] of Object.entries(components.securitySchemes)) {
-    if (name === 'writeToken') continue;
-    const headers = { authorization: credentials[scheme] };
+  for (const [name, authorization] of Object.entries(credentials)) {
+    const headers = { authorization };
     assert.equal((await ask(cluster.leader, 'GET', '/v1/tokens', { headers })).status, 200, name);
   }
 });

@@ -77,9 +77,9 @@ def resolve(document, thing):
 
 
 def parameters_of(document, item, operation):
-    """Those with a name of their own: an object stands for parameters that the client names."""
+    """Those in the table of parameters. `where` is not: it stands for filters, whose names the client chooses."""
     every = [resolve(document, p) for p in item.get("parameters", []) + operation.get("parameters", [])]
-    return {p["name"] for p in every if p["in"] == "query" and p.get("schema", {}).get("type") != "object"}
+    return {p["name"] for p in every if p["in"] == "query" and p["name"] != "where"}
 
 
 def check_routes(source, document):

@@ -104,7 +104,7 @@ class Docs(unittest.TestCase):
         self.expect()
 
     def test_parameters_that_the_client_names(self):
-        free = {"name": "conditions", "in": "query", "schema": {"type": "object"}}
+        free = {"name": "where", "in": "query"}
         self.document["paths"]["/items"]["get"]["parameters"].append(free)
         self.expect()
 
