@@ -167,7 +167,7 @@ struct member_index {
   struct declaration *declaration; /* a reference */
   struct index entries;            /* as store_view_index() describes them */
   bool is_ready, lacks_memory;
-  uint64_t entry_bytes; /* of memory for each document, estimated */
+  uint64_t entry_bytes; /* of memory for each document, estimated; 0: not yet */
   struct bytes built; /* until it is ready: the id of the last document in it; owned */
 };
 

@@ -82,7 +82,9 @@ static uint64_t estimate_entry(const struct member_index *index, const struct in
 /* The memory that the missing entries of an index will take. */
 static uint64_t bytes_to_build(const struct member_index *index, const struct index *documents) {
   const uint64_t n = index_count(documents, declaration_collection(index->declaration));
-  return (n - index_records(&index->entries)) * index->entry_bytes;
+  const uint64_t entry_bytes =
+      index->entry_bytes != 0 ? index->entry_bytes : estimate_entry(index, documents);
+  return (n - index_records(&index->entries)) * entry_bytes;
 }
 
 /* ---- Declarations ---- */
@@ -172,7 +174,6 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   m->all = memory_realloc(m->all, (m->n + 1) * sizeof *m->all);
   memmove(m->all + at + 1, m->all + at, (m->n - at) * sizeof *m->all);
   m->all[at] = (struct member_index){.declaration = d};
-  m->all[at].entry_bytes = estimate_entry(&m->all[at], &store->index);
   m->n++;
   state_hash_add(&store->state_hash, declaration_state_hash(d));
   return STORE_CREATED;
@@ -254,6 +255,8 @@ void member_indexes_change(struct member_indexes *m, const struct store_record *
 static void build(struct member_indexes *m, struct member_index *index, const struct index *documents,
                   size_t until) {
   const struct slice collection = declaration_collection(index->declaration);
+  /* Not when it is declared: an image declares its indexes before its documents are known to be intact. */
+  if (index->entry_bytes == 0) index->entry_bytes = estimate_entry(index, documents);
   if (index->built.n == 0 && bytes_to_build(index, documents) > m->budget.bytes) {
     index->lacks_memory = true;
     return;
@@ -328,8 +331,7 @@ void store_limit_indexes(struct store *store, struct index_budget budget) {
 bool store_index_fits(const struct store *store, struct slice collection, struct slice member,
                       uint64_t *bytes) {
   const struct member_indexes *m = &store->indexes;
-  struct member_index index = {.declaration = declaration_new(collection, member)};
-  index.entry_bytes = estimate_entry(&index, &store->index);
+  const struct member_index index = {.declaration = declaration_new(collection, member)};
   uint64_t all_bytes = *bytes = bytes_to_build(&index, &store->index);
   declaration_unref(index.declaration);
   for (size_t i = 0; i < m->n; i++)
