@@ -209,7 +209,7 @@ static void take_request(struct clients *c, struct client *client) {
   const struct api_arrival arrival = arrival_of(c, client);
   const enum api_action action =
       api_request(c->api, c->view, c->replica, request, &arrival, &call->api, call, &call->answer);
-  client->is_proven = action == API_LEADERLESS && call->api.is_proven; /* only for the same request again */
+  client->is_proven = false;
   accounts_begin_call(c, call);
   if (call->api.is_shared) share(client);
   if (call->body_streams) client->is_shared = false;
@@ -225,6 +225,7 @@ static void take_request(struct clients *c, struct client *client) {
                             c->relays_n < RELAYS_MAX && c->outbox->now_ms < call->api.give_up_ms;
   if (action == API_LEADERLESS || awaits_relay) {
     client->deferred = client->was_leaderless = true;
+    client->is_proven = call->api.is_proven; /* only for the same request again */
     client->give_up_ms = call->api.give_up_ms;
     if (client->give_up_ms < c->give_up_ms) c->give_up_ms = client->give_up_ms;
     list_append(&c->leaderless, &client->leaderless);

@@ -193,7 +193,9 @@ static struct client *first_silent(const struct clients *c) {
 static bool make_room(struct clients *c) {
   struct client *stranger = strangers_find(c), *silent = first_silent(c);
   if (stranger != NULL) {
-    places_cut_off(c, silent != NULL && silent->stranger == stranger->stranger ? silent : stranger);
+    if (silent != NULL && silent->stranger == stranger->stranger && !silent->stream->closing)
+      stranger = silent;
+    places_cut_off(c, stranger);
     return true;
   }
   for (;;) {

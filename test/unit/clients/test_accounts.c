@@ -224,6 +224,20 @@ static void short_memory_lowers_the_bounds(void **state) {
   node_free(node);
 }
 
+/* One of them is closing already, and cannot make room. */
+static void short_memory_closes_silent_clients(void **state) {
+  (void)state;
+  start_shared(CONNECTIONS_MAX);
+  const struct connection *first = &connections[connections_n];
+  for (int i = 0; i < 300; i++) come_from(1);
+  now_ms += ASKS_AGAIN_MS;
+  first->stream->closing = true;
+  tell_memory(MEMORY, MEMORY / 16);
+  end_turn();
+  assert_in_range(count_open(), GUESTS_MAX, 3 * GUESTS_MAX);
+  node_free(node);
+}
+
 static void rights_are_checked_before_the_body(void **state) {
   static const struct {
     const char *head;
@@ -374,6 +388,7 @@ UNIT(accounts) {
       cmocka_unit_test(uploads_wait_for_memory),
       cmocka_unit_test(stalled_uploads_go_only_when_others_wait),
       cmocka_unit_test(short_memory_lowers_the_bounds),
+      cmocka_unit_test(short_memory_closes_silent_clients),
       cmocka_unit_test(rights_are_checked_before_the_body),
       cmocka_unit_test(tokens_share_the_connections),
       cmocka_unit_test(the_right_to_manage_gets_in),
