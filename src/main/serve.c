@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 /* Refuses an address that other hosts cannot use, though a process may bind it. */
@@ -351,6 +352,13 @@ static void fill_standard_descriptors(void) {
   if (fd >= 0) close(fd);
 }
 
+/* libuv aborts without a word if it cannot open its first descriptors. */
+static bool has_too_few_descriptors(void) {
+  enum { DESCRIPTORS_MIN = 20 };
+  struct rlimit limit;
+  return getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < DESCRIPTORS_MIN;
+}
+
 int serve_command(int argc, char **argv) {
   struct serve_options options = {0};
   struct bytes warnings = {0};
@@ -364,7 +372,13 @@ int serve_command(int argc, char **argv) {
   signal(SIGUSR2, SIG_IGN);
   signal(SIGXFSZ, SIG_IGN); /* the log on stderr may reach the limit on the size of files */
   fill_standard_descriptors();
-  status = serve(&options);
+  if (has_too_few_descriptors()) {
+    report(argc, argv,
+           "the limit on open files is too low to start: raise it with ulimit -n, or LimitNOFILE=");
+    status = 1;
+  } else {
+    status = serve(&options);
+  }
   bytes_close(&warnings);
   return status;
 }

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* Making and sealing a mebibyte takes some milliseconds, and a turn should not take longer. So at most one
  * append of the log goes out beyond those under way, and four chunks of an image. */
@@ -264,7 +265,7 @@ void consensus_restore(struct node *node, const struct node_restored *restored) 
   if (error == CORACLE_RAFT_ENOMEM) memory_exhausted();
   if (error != 0) {
     fprintf(stderr, "coracle: what storage holds does not fit together: %s\n", coracle_raft_strerror(error));
-    abort();
+    _exit(1);
   }
   node->member = true;
   tell_rooms(node);

@@ -10,6 +10,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 enum { APPLIED_BYTES_PER_TURN = 4 * 1024 * 1024 };
 
@@ -232,7 +233,7 @@ static void apply_committed(struct replica *r) {
         fprintf(stderr,
                 "coracle: log entry %llu holds a command this version does not know: upgrade this node\n",
                 (unsigned long long)entry->index);
-        abort();
+        _exit(1);
       }
       const size_t more = result.store.operations_n > 1 ? result.store.operations_n - 1 : 0;
       budget_spend(&r->work_left, more + store_take_index_work(r->store));

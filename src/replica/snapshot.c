@@ -18,6 +18,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 void snapshots_init(struct replica *r, const struct replica_options *options) {
   static const uint64_t COMPACT_BYTES_DEFAULT = (uint64_t)64 * 1024 * 1024;
@@ -310,7 +311,7 @@ static void check(bool good, uint64_t index) {
   fprintf(stderr,
           "coracle: the snapshot of index %llu is none that this version can read: upgrade this node\n",
           (unsigned long long)index);
-  abort();
+  _exit(1);
 }
 
 struct store *snapshots_receive(struct replica *r, const struct coracle_raft_persist *persist) {
@@ -368,7 +369,7 @@ struct store *snapshots_restore(struct replica *r, const struct coracle_raft_sna
     if (!image->next(image->context, &piece)) {
       fprintf(stderr, "coracle: the snapshot of index %llu cannot be read from storage\n",
               (unsigned long long)snapshot->index);
-      abort();
+      _exit(1);
     }
     if (piece.n == 0) break;
     check(image_decoder_feed(decoder, piece.at, piece.n) == 0, snapshot->index);

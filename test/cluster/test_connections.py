@@ -2,6 +2,7 @@
 
 import socket
 
+import pytest
 from client import Connection, document_path, request_bytes, wait_until
 from documents import wait_same
 
@@ -127,6 +128,15 @@ def test_connections_over_the_limit(make_cluster):
         for connection in waiting:
             connection.socket.close()
     assert cluster.wait_formed()[0] is leader
+
+
+@pytest.mark.parametrize("limit", [7, 15])
+def test_too_few_open_files_to_start(make_cluster, limit):
+    """Goal: the node ends with status 1 and says why."""
+    (node,) = make_cluster(1).nodes
+    node.wrapper = ["prlimit", f"--nofile={limit}:{limit}"]
+    node.start().expected_down = True
+    assert node.exit_status() == 1 and "open files" in node.log()
 
 
 def test_more_idle_clients_than_open_files(make_cluster):

@@ -199,7 +199,7 @@ def test_an_image_of_another_version(stopped):
     assert "no image of this version" in found["next_start"]["sentence"]
     node.start()
     node.expected_down = True
-    assert node.exit_status() != 0
+    assert node.exit_status() == 1
     assert "none that this version can read" in node.log()
     assert digest(node.data_dir) == before
 

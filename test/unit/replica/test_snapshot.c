@@ -336,13 +336,12 @@ static void assert_ends_the_process(struct slice unread) {
   if (child == 0) {
     const struct coracle_raft_effects *effects;
     dup2(open("/dev/null", O_WRONLY), STDERR_FILENO);
-    signal(SIGABRT, SIG_DFL);
     const struct replica_image source = {.next = next_image, .context = &unread};
     int error = replica_restore(new_replica(1), &restored, &source, 1, &effects);
-    _exit(error == 0 ? 0 : 1);
+    _exit(error == 0 ? 0 : 2);
   }
   assert_int_equal(waitpid(child, &status, 0), child);
-  assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
+  assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 1);
 }
 
 static void an_unknown_image_ends_the_process(void **state) {
