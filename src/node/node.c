@@ -430,7 +430,10 @@ static void set_wake(struct node *node) {
   if (!list_is_empty(&node->outbox.streams)) at_ms = smaller_of(at_ms, node->deadline_check_ms);
   if (at_ms < node->reading_until_ms) at_ms = node->reading_until_ms;
   if (node->stopping) at_ms = node->stop_deadline_ms;
-  if (at_ms == node->wake_ms) return;
+  /* A wake-up that is due needs no other. On a busy node, each new one would be followed by the next as the
+   * clock moves on, and the turn would never end. */
+  const bool both_are_due = at_ms <= node->outbox.now_ms && node->wake_ms <= node->outbox.now_ms;
+  if (at_ms == node->wake_ms || both_are_due) return;
   node->wake_ms = at_ms;
   outbox_push(&node->outbox, NODE_WAKE, NULL)->at_ms = at_ms;
 }

@@ -455,6 +455,23 @@ static void no_request_is_lost(void **state) {
   }
 }
 
+/* More work waits than a turn takes, and the clock moves on between any two effects. */
+static void the_turn_of_a_slow_node_ends(void **state) {
+  (void)state;
+  struct node_effect effect;
+  int wakes_n = 0;
+  start(CONNECTIONS_MAX);
+  for (int i = 0; i < CONNECTIONS_MAX; i++) {
+    come();
+    end_turn();
+  }
+  for (int i = 0; i < CONNECTIONS_MAX; i++) tell(NODE_RECEIVED, connections[i].stream, LIVEZ);
+  while (node_next_effect(node, now_ms, &effect) && effect.type != NODE_WAKE) carry_out(&effect);
+  assert_true(effect.type == NODE_WAKE && effect.at_ms <= now_ms);
+  while (node_next_effect(node, ++now_ms, &effect)) assert_true(effect.type != NODE_WAKE || ++wakes_n < 10);
+  node_free(node);
+}
+
 UNIT(places) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(who_has_been_idle_for_longest_makes_room),
@@ -477,6 +494,7 @@ UNIT(places) {
       cmocka_unit_test(a_slow_guest_gets_a_place_that_is_free),
       cmocka_unit_test(any_number_of_idle_clients_keeps_nobody_out),
       cmocka_unit_test(no_request_is_lost),
+      cmocka_unit_test(the_turn_of_a_slow_node_ends),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
