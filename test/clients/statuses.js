@@ -18,6 +18,13 @@ const UNSEEN = {
   'DELETE /v1/tokens/{id} 409': 'likewise',
   'DELETE /v1/tokens/{id}/former 409': 'likewise',
   'DELETE /v1/tokens/{id}/latter 409': 'likewise',
+  'DELETE /v1/tokens/{id} 507': 'tokens use the reserve of a full disk (test_node_rights has a disk that is gone)',
+  'POST /v1/tokens 507': 'likewise',
+  'PUT /v1/tokens/{id} 507': 'likewise',
+  'PATCH /v1/tokens/{id} 507': 'likewise',
+  'POST /v1/tokens/{id} 507': 'likewise',
+  'DELETE /v1/tokens/{id}/former 507': 'likewise',
+  'DELETE /v1/tokens/{id}/latter 507': 'likewise',
 };
 
 // Of a node that does not know yet who may ask it: a test may meet one that has just joined, or may not.

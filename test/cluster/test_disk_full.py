@@ -27,12 +27,6 @@ WRITES = [
     ("PUT", "/v1/collections/items/indexes/n", None),
     ("DELETE", "/v1/collections/items/indexes/n", None),
     ("POST", "/v1/transactions", '{"operations":[{"method":"delete","path":"items/{id}"}]}'),
-    ("POST", "/v1/tokens", '{"name":"t","may":"read"}'),
-    ("PUT", "/v1/tokens/t", '{"may":"read"}'),
-    ("POST", "/v1/tokens/t", "{}"),
-    ("DELETE", "/v1/tokens/t", None),
-    ("DELETE", "/v1/tokens/t/former", None),
-    ("DELETE", "/v1/tokens/t/latter", None),
 ]
 
 
@@ -180,6 +174,8 @@ def test_all_are_full(make_cluster, tmp_path, measured, end):
         for method, path, body in WRITES:
             answer = leader.request(method, path.replace("{id}", acknowledged[0]), body)
             assert (answer.status, answer.code) == (507, "disk_full"), (method, path, answer)
+        assert leader.request("POST", "/v1/tokens", '{"name":"t","may":"read"}').status == 201  # from the reserve
+        assert leader.request("DELETE", "/v1/tokens/t").status == 204
 
         for node in cluster.nodes:
             if end == "SIGKILL":
