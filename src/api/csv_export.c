@@ -12,14 +12,13 @@
 #include "api/internal.h"
 #include "api/matches.h"
 #include "base/memory.h"
+#include "csv/csv.h"
 #include "http/response.h"
 
 enum {
-  COLUMNS_MAX = 1000,
-  NAMES_BYTES_MAX = 64 * 1024, /* of all columns together */
-  CODE_DIGITS_MIN = 12,        /* spreadsheets show and save so many digits with an exponent */
-  NUMBER_DIGITS_MAX = 15,      /* spreadsheets round a number with more */
-  PIECE_BYTES = 4096,          /* of a value, in one step */
+  CODE_DIGITS_MIN = 12,   /* spreadsheets show and save so many digits with an exponent */
+  NUMBER_DIGITS_MAX = 15, /* spreadsheets round a number with more */
+  PIECE_BYTES = 4096,     /* of a value, in one step */
   STEP_UNITS = 16,
 };
 
@@ -44,7 +43,7 @@ struct csv_export {
   uint64_t passed;                   /* documents in this pass, with those before the offset */
   const struct store_record *record; /* the current one; the view's; NULL: the next one is due */
 
-  struct column columns[COLUMNS_MAX];
+  struct column columns[CSV_COLUMNS_MAX];
   size_t columns_n, names_bytes;
 
   /* The search for the values of the current document. */
@@ -132,7 +131,8 @@ static struct column *column_of(struct csv_export *e, struct slice name, size_t 
   const size_t first = e->named != NULL ? (size_t)(e->named - e->columns) + 1 : 0;
   struct bytes decoded = {0}, plain = {0};
   struct column *column = NULL;
-  if (name.n <= NAMES_BYTES_MAX && memchr(name.at, '\\', name.n) != NULL) { /* one spelling for each name */
+  if (name.n <= CSV_NAMES_BYTES_MAX &&
+      memchr(name.at, '\\', name.n) != NULL) { /* one spelling for each name */
     json_decode(name, &decoded);
     name_quote(slice_of_bytes(&decoded), &plain);
     name = slice_of_bytes(&plain);
@@ -142,7 +142,7 @@ static struct column *column_of(struct csv_export *e, struct slice name, size_t 
     if (slice_equal(slice_of_bytes(&next->name), name)) column = next;
     budget_spend(budget, 2);
   }
-  if (column == NULL && e->columns_n < COLUMNS_MAX && e->names_bytes + name.n <= NAMES_BYTES_MAX) {
+  if (column == NULL && e->columns_n < CSV_COLUMNS_MAX && e->names_bytes + name.n <= CSV_NAMES_BYTES_MAX) {
     column = &e->columns[e->columns_n++];
     bytes_append_slice(&column->name, name);
     e->names_bytes += name.n;

@@ -72,7 +72,7 @@ TRIED = {
 CONSTANTS = {
     "Bytes of a [table](import-export.md#import-over-http) sent to a node or the console": ("API_TABLE_BYTES_MAX", 1),
     "Columns of such a table; bytes of their names; of a row": ("CSV_COLUMNS_MAX", 1),
-    "Export as CSV": ("COLUMNS_MAX", 1),
+    "Export as CSV": ("CSV_COLUMNS_MAX", 1),
     "Indexes of a collection": ("STORE_INDEXES_OF_ONE_MAX", 1),
     "Bytes of a transaction's documents, after its patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
     "Idempotency keys remembered": ("STORE_KEYS_MAX", 1),
