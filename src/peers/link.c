@@ -121,6 +121,7 @@ void peers_connected(struct peers *p, struct node_stream *stream) {
 
 void peers_accept(struct peers *p, struct node_stream *stream) {
   stream->kind = STREAM_LEADER;
+  outbox_stream_pause(p->outbox, stream, false); /* a busy node pauses a client whose request has to wait */
   p->heard_leader = true;
   if (stream->has_tokens) p->heard_of_tokens = true;
   if (stream->peer_level > p->level)
@@ -382,8 +383,8 @@ bool peers_next(struct peers *p, struct node_stream *stream, struct peers_event 
 
 struct node_stream *peers_find_paused(struct peers *p) {
   for (struct link *link = NULL; (link = link_next(&p->links, link)) != NULL;)
-    if (link->stream->kind == STREAM_LEADER && link->stream->paused && !link->stream->closing &&
-        !has_to_wait(p, link))
+    if (link->stream->kind == STREAM_LEADER && link->state == LINK_OPEN && link->stream->paused &&
+        !link->stream->closing && !has_to_wait(p, link))
       return link->stream;
   return NULL;
 }

@@ -229,7 +229,7 @@ def test_another_secret(make_cluster, tmp_path):
 def test_clients_without_a_token(make_cluster, authority, tmp_path):
     """Goal: Prometheus scrapes a closed cluster with a token that expires soon, as the node's certificate does; others
     have none."""
-    certificate, key = authority.certify(LOOPBACK)
+    certificate, key = authority.certify(LOOPBACK, begins_in_s=-89 * 86400)  # the last of its 90 days
     cluster = make_cluster(1, ["--tls-cert", certificate, "--tls-key", key]).start()
     (node,) = cluster.nodes
     cluster.wait_formed()

@@ -157,6 +157,7 @@ void impostor_take_hello(struct impostor *b, struct wire *wire) {
 struct wire *impostor_stream(struct impostor *b, int node) {
   struct wire *wire = world_connect(b->world, node);
   struct bytes request = {0};
+  if (b->before != NULL) bytes_append_string(&request, b->before);
   bytes_printf(&request,
                "GET /v1/replication HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\n"
                "Upgrade: coracle-%s/1\r\nAuthorization: Bearer ",
@@ -165,8 +166,8 @@ struct wire *impostor_stream(struct impostor *b, int node) {
   bytes_printf(&request, "\r\n%s\r\n", b->level != NULL ? b->level : "");
   wire_send(b->world, wire, request.data, request.n);
   bytes_close(&request);
-  WORLD_UNTIL(b->world, wire_has(wire, "\r\n\r\n"), 200);
-  assert_memory_equal(wire->received.data, "HTTP/1.1 101 ", 13);
+  WORLD_UNTIL(b->world, wire_has(wire, "HTTP/1.1 101 "), 200);
+  if (b->before == NULL) assert_memory_equal(wire->received.data, "HTTP/1.1 101 ", 13);
   wire->received.n = 0;
   impostor_greet(b, wire, true);
   impostor_take_hello(b, wire);

@@ -32,6 +32,7 @@ struct impostor {
   struct address http;
   bool leads;
   bool for_writes;                  /* its streams are for the writes that the node passes on */
+  const char *before;               /* a request that it sends ahead of those for a stream; NULL: none */
   const char *level;                /* a header line of its requests for a stream, with its end; NULL: none */
   uint64_t heard_from, heard_start; /* of the last impostor_heard() */
   struct join_message heard;

@@ -100,6 +100,15 @@ static void only_the_exact_token_admits(void **state) {
 
 /* ---- The first words ---- */
 
+/* The node stops reading a connection while a request waits. It must read it again as a stream. */
+static void a_stream_that_had_to_wait_is_read(void **state) {
+  (void)state;
+  struct impostor b;
+  open_led(&b);
+  b.before = "GET /v1/collections/c/x?wait_ms=20 HTTP/1.1\r\nHost: localhost\r\n\r\n";
+  close_led(&b, 2);
+}
+
 static void a_hello_must_be_true(void **state) {
   (void)state;
   struct impostor b, lie;
@@ -537,6 +546,7 @@ UNIT(stream) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_leaders_stream_is_followed),
       cmocka_unit_test(only_the_exact_token_admits),
+      cmocka_unit_test(a_stream_that_had_to_wait_is_read),
       cmocka_unit_test(a_hello_must_be_true),
       cmocka_unit_test(a_second_stream_replaces_the_first),
       cmocka_unit_test(silence_ends_a_stream),
