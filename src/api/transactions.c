@@ -607,8 +607,9 @@ static bool has_memory_for(const struct exchange *x, struct slice document, stru
   enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
   const struct measures *measures = x->view->measures;
   if (measures == NULL || measures->memory_max_bytes == 0) return true;
+  /* Up to half of what is left may lie in pieces that are too small. */
   return DOCUMENT_TIMES * (uint64_t)document.n + PATCH_TIMES * (uint64_t)patch.n <=
-         measures->memory_left_bytes;
+         measures->memory_left_bytes / 2;
 }
 
 static enum api_action calculate(struct exchange *x, struct change *c, size_t *budget) {

@@ -117,6 +117,9 @@ struct memory_watch {
 };
 /* To be called in every turn. True when max_bytes and left_bytes are new, for NODE_MEMORY. */
 bool memory_watch_look(struct memory_watch *, uint64_t now_ms);
+/* Returns how much memory counts as left: what the system has, and a part of what the process has released
+ * but still holds. */
+uint64_t memory_usable_bytes(uint64_t max_bytes, uint64_t left_bytes, uint64_t released_bytes);
 
 /* When to measure the process next, for GET /metrics. All zero: it was never measured. */
 struct process_watch {

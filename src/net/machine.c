@@ -200,6 +200,12 @@ static void look_at_heap(struct memory_watch *w, uint64_t left, uint64_t now_ms)
   w->heap_next_ms = now_ms + HEAP_SHARE * (uv_hrtime() - begun_ns) / 1000000;
 }
 
+uint64_t memory_usable_bytes(uint64_t max_bytes, uint64_t left_bytes, uint64_t released_bytes) {
+  /* Released memory is used again first, but its pieces may be too small for a large buffer. Clients may take
+   * half of the result beyond a sixteenth of the maximum, and that much has to be there in one piece. */
+  return left_bytes + smaller_of(released_bytes, left_bytes - smaller_of(left_bytes, max_bytes / 16));
+}
+
 bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
   uint64_t check_ms = w->left_bytes / GROWTH_BYTES_PER_MS;
   if (check_ms < CHECK_MS_MIN) check_ms = CHECK_MS_MIN;
@@ -231,10 +237,7 @@ bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
   w->mapped_bytes = w->virtual_bytes;
   look_at_heap(w, left, now_ms);
   w->max_bytes = own + left;
-  w->left_bytes = left;
-  /* Memory that was released inside the process counts as left, since it is used again first. Near the limit
-   * it does not: it may lie in pieces that are too small. */
-  if (left > w->max_bytes / 32) w->left_bytes += w->heap_free + slots_free_bytes() / 4 * 3;
+  w->left_bytes = memory_usable_bytes(w->max_bytes, left, w->heap_free + slots_free_bytes() / 4 * 3);
   return true;
 }
 

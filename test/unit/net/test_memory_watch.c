@@ -28,9 +28,17 @@ static void growing_is_seen(void **state) {
   free(some);
 }
 
+static void released_pieces_count_less_near_the_limit(void **state) {
+  (void)state;
+  assert_int_equal(memory_usable_bytes(256, 100, 40), 140);
+  assert_int_equal(memory_usable_bytes(256, 30, 40), 44);
+  assert_int_equal(memory_usable_bytes(256, 10, 40), 10);
+}
+
 UNIT(memory_watch) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(growing_is_seen),
+      cmocka_unit_test(released_pieces_count_less_near_the_limit),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
