@@ -23,6 +23,7 @@ struct certificate {
 
   /* A look at the files that is under way. */
   bool is_looking, is_asked; /* `is_asked`: by SIGHUP, so the log has an answer in any case */
+  bool is_outdated;          /* a SIGHUP came meanwhile, so the files may have changed behind this look */
   struct tls_identity *found;
   char why[TLS_WHY_BYTES];
 
@@ -99,6 +100,12 @@ static void on_looked(void *argument) {
     tls_identity_free(found);
     return;
   }
+  if (c->is_outdated) {
+    c->is_outdated = false;
+    tls_identity_free(found);
+    certificate_look(shell, true);
+    return;
+  }
   if (found != NULL && tls_identity_equal(found, c->identity)) {
     if (is_asked) log_printf(&shell->log, NODE_LOG_INFO, "certificate %s is the same", c->file);
     c->told[0] = '\0';
@@ -119,6 +126,7 @@ void certificate_look(struct shell *shell, bool is_asked) {
   struct certificate *c = shell->certificate;
   if (c == NULL) return;
   c->is_asked = c->is_asked || is_asked;
+  c->is_outdated = c->is_outdated || (c->is_looking && is_asked);
   if (c->is_looking) return;
   c->is_looking = true;
   const int error = job_start(&shell->loop, look, on_looked, shell);

@@ -123,7 +123,7 @@ def test_renewed_under_load(sealed_trio, authority, context):
         shutil.copy(key, authority.folder + f"/{LOOPBACK}.key")
         for node in sealed_trio.nodes if tells else []:
             node.send_signal(signal.SIGHUP)
-        wait_until("the new certificate is shown", lambda: is_shown(certificate), 150)
+        wait_until("the new certificate is shown", lambda: is_shown(certificate), 40 if tells else 150)
 
     with Clients(sealed_trio.nodes, context) as clients:
         for _ in range(RENEWALS):
