@@ -121,7 +121,7 @@ class Container(Node):
         for path, (text, mode) in self.files.items():
             lines.append(f"mkdir -p {Path(path).parent}; printf %s {shlex.quote(text)} >{path}")
             lines.append(f"chgrp {USER} {path}; chmod {mode:o} {path}")
-        lines.append("mount -t tmpfs -o ro tmpfs /tmp; cd /")
+        lines.append("mount -t tmpfs -o ro tmpfs /tmp; cd /; PATH=/usr/bin:/bin")  # the tests' own PATH is in /tmp
         lines.append(f'exec setpriv --reuid {USER} --regid {USER} --clear-groups env -i PATH=/run:/usr/bin:/bin "$@"')
         variables = [f"{name}={value}" for name, value in self.variables.items()]
         script = ["unshare", "--mount", "sh", "-c", "\n".join(lines), "sh"]
