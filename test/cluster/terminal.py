@@ -21,10 +21,15 @@ class Terminal:
 
     def __init__(self, folder, *arguments, **environment):
         self.text = ""
+        gate, opener = os.pipe()  # the command must not change the terminal's settings before they are noted
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
+            os.read(gate, 1)
             os.execve(BINARY, [BINARY, *arguments], clean_environment(folder) | {"TERM": "xterm"} | environment)
         self.keys = termios.tcgetattr(self.fd)
+        os.write(opener, b"!")
+        os.close(opener)
+        os.close(gate)
 
     def read(self, deadline_s=0.0):
         """What has come, and is not left out: the command waits for its reader."""
