@@ -1,14 +1,16 @@
-# The rooms of the house: one static library each, which links exactly the rooms whose headers it may include.
-# test/house/ holds the #include lines against the same table.
+# Each module is a folder and a static library, which links exactly the modules whose headers it may include.
+# test/house/ checks the #include lines against the same rules.
 
-# coracle_room(ROOM [TARGET NAME] SOURCE...): the library coracle_ROOM, or NAME, known to the others as Coracle::ROOM.
-function(coracle_room room)
+# coracle_module(MODULE [TARGET NAME] [GENERATED_SOURCE...]) builds all C files in and below the current folder as the
+# library coracle_MODULE, or NAME. Other targets link it as Coracle::MODULE.
+function(coracle_module module)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "TARGET" "")
   if(NOT arg_TARGET)
-    set(arg_TARGET coracle_${room})
+    set(arg_TARGET coracle_${module})
   endif()
-  add_library(${arg_TARGET} STATIC ${arg_UNPARSED_ARGUMENTS})
-  add_library(Coracle::${room} ALIAS ${arg_TARGET})
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
+  add_library(${arg_TARGET} STATIC ${sources} ${arg_UNPARSED_ARGUMENTS})
+  add_library(Coracle::${module} ALIAS ${arg_TARGET})
   target_include_directories(${arg_TARGET} PUBLIC
     ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/include ${PROJECT_BINARY_DIR}/include)
   coracle_compile(${arg_TARGET})
@@ -42,6 +44,6 @@ add_subdirectory(csv)
 add_executable(coracle main/file_commands.c main/main.c main/serve.c)
 target_link_libraries(coracle PRIVATE Coracle::api Coracle::base Coracle::cli Coracle::csv Coracle::disk Coracle::join Coracle::net Coracle::offline PkgConfig::libsodium)
 coracle_compile(coracle)
-add_dependencies(coracle_api coracle_commit) # and with it the program, which links that room
+add_dependencies(coracle_api coracle_commit) # and with it the program, which links that module
 set_target_properties(coracle PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}) # BUILD/coracle
 coracle_manual(coracle ${PROJECT_BINARY_DIR}/man)

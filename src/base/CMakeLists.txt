@@ -1,5 +1,1 @@
-coracle_room(base
-  address.c
-  bytes.c
-  memory.c
-  ulid.c)
+coracle_module(base)

@@ -1,35 +1,3 @@
-coracle_room(cli
-  backup.c
-  client_command.c
-  cluster_view.c
-  credentials.c
-  demo/demo.c
-  demo/narrator.c
-  demo/process.c
-  demo/tour.c
-  doctor/addresses.c
-  doctor/certificate.c
-  doctor/disk.c
-  doctor/doctor.c
-  doctor/secret.c
-  doctor/service.c
-  http_client.c
-  http_url.c
-  import.c
-  import_batch.c
-  import_ids.c
-  import_questions.c
-  import_refused.c
-  import_source.c
-  lead.c
-  manual.c
-  membership.c
-  options.c
-  restore.c
-  status.c
-  survey.c
-  terminal.c
-  token.c
-  transport.c)
+coracle_module(cli)
 target_link_libraries(coracle_cli
   PUBLIC Coracle::base PRIVATE Coracle::csv Coracle::disk Coracle::http Coracle::json Coracle::tls PkgConfig::jansson)

@@ -1,10 +1,4 @@
-coracle_room(clients
-  accounts.c
-  calls.c
-  connections.c
-  forward.c
-  places.c
-  strangers.c)
+coracle_module(clients)
 target_link_libraries(coracle_clients
   PUBLIC Coracle::api Coracle::base Coracle::outbox
   PRIVATE Coracle::http Coracle::replica)

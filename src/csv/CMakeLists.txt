@@ -1,7 +1,2 @@
-coracle_room(csv
-  cells.c
-  columns.c
-  csv.c
-  encoding.c
-  questions.c)
+coracle_module(csv)
 target_link_libraries(coracle_csv PUBLIC Coracle::base Coracle::json)

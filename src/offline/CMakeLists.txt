@@ -1,7 +1,3 @@
-coracle_room(offline
-  inspect.c
-  recover.c
-  state.c
-  survey.c)
+coracle_module(offline)
 target_link_libraries(coracle_offline PUBLIC Coracle::base Coracle::disk Coracle::store Coracle::json
   PRIVATE PkgConfig::jansson PkgConfig::libsodium)

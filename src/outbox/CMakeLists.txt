@@ -1,2 +1,2 @@
-coracle_room(outbox outbox.c)
+coracle_module(outbox)
 target_link_libraries(coracle_outbox PUBLIC Coracle::base Coracle::raft)

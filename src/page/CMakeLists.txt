@@ -24,7 +24,7 @@ foreach(file IN LISTS files)
 endforeach()
 configure_file(embedded.c.in embedded.c @ONLY)
 
-coracle_room(page page.c ${CMAKE_CURRENT_BINARY_DIR}/embedded.c)
+coracle_module(page ${CMAKE_CURRENT_BINARY_DIR}/embedded.c)
 target_link_libraries(coracle_page PUBLIC Coracle::base)
 foreach(file symbol IN ZIP_LISTS files symbols)
   coracle_embed(coracle_page ${file} ${symbol})

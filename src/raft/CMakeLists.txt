@@ -1,39 +1,24 @@
-coracle_room(raft TARGET coracle_raft_room
-  configuration.c
-  election.c
-  entry.c
-  fresh.c
-  heartbeat.c
-  log.c
-  lost.c
-  membership.c
-  raft.c
-  read.c
-  replication.c
-  snapshot.c
-  stall.c
-  start.c
-  transfer.c)
-target_link_libraries(coracle_raft_room PRIVATE Coracle::base)
+coracle_module(raft TARGET coracle_raft_module)
+target_link_libraries(coracle_raft_module PRIVATE Coracle::base)
 
 # The same objects are what others embed: libcoracle_raft, which docs/library.md describes. Only what
-# coracle/raft.h declares can be seen from outside; what the room needs of base/ is inline.
-set_target_properties(coracle_raft_room PROPERTIES
+# coracle/raft.h declares can be seen from outside; what the module needs of base/ is inline.
+set_target_properties(coracle_raft_module PROPERTIES
   POSITION_INDEPENDENT_CODE ON
   C_VISIBILITY_PRESET hidden
   INTERPROCEDURAL_OPTIMIZATION OFF) # below they are linked by hand
-target_compile_options(coracle_raft_room PRIVATE -fno-lto)
+target_compile_options(coracle_raft_module PRIVATE -fno-lto)
 
 # A static library has no hidden symbols of its own accord: names such as raft_start would meet those of other
 # libraries. So its objects become one, in which they are local.
 add_custom_command(OUTPUT coracle_raft.o
-  COMMAND ${CMAKE_C_COMPILER} -r -nostdlib -o coracle_raft.o $<TARGET_OBJECTS:coracle_raft_room>
+  COMMAND ${CMAKE_C_COMPILER} -r -nostdlib -o coracle_raft.o $<TARGET_OBJECTS:coracle_raft_module>
   COMMAND ${CMAKE_OBJCOPY} --localize-hidden coracle_raft.o
-  DEPENDS coracle_raft_room
+  DEPENDS coracle_raft_module
   COMMENT "Linking the consensus core into one object"
   COMMAND_EXPAND_LISTS VERBATIM)
 add_library(coracle_raft_static STATIC ${CMAKE_CURRENT_BINARY_DIR}/coracle_raft.o)
-add_library(coracle_raft_shared SHARED $<TARGET_OBJECTS:coracle_raft_room>)
+add_library(coracle_raft_shared SHARED $<TARGET_OBJECTS:coracle_raft_module>)
 coracle_sanitize(coracle_raft_shared)
 coracle_harden(coracle_raft_shared)
 coracle_coverage(coracle_raft_shared)

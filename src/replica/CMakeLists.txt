@@ -1,9 +1,4 @@
-coracle_room(replica
-  evicted.c
-  expiry.c
-  reads.c
-  replica.c
-  snapshot.c)
+coracle_module(replica)
 target_link_libraries(coracle_replica
   PUBLIC Coracle::base Coracle::raft Coracle::store
   PRIVATE Coracle::disk)
