@@ -249,7 +249,7 @@ bench-lists: build | setup-all
 	python3 -B test/bench/lists.py $(CORACLE) $(ARGS)
 
 bench-page: everything $(NODE_MODULES)
-	test/clients/run.sh $(BUILD)/release page/first_view.js
+	test/clients/run.sh $(BUILD)/release console/first_view.js
 
 bench-restart: build | setup-all
 	python3 -B test/bench/restart.py $(CORACLE) $(ARGS)

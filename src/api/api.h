@@ -198,7 +198,7 @@ struct api_view {
 /* Bodies of these types are streamed, whatever their length: tell http_parser_new(). */
 #define API_STREAMED_TYPES API_STREAMED_TYPE ", " API_TABLE_TYPE
 
-enum { API_TABLE_BYTES_MAX = 16 * 1024 * 1024 }; /* the console knows it too: page/table_file.js */
+enum { API_TABLE_BYTES_MAX = 16 * 1024 * 1024 }; /* the console knows it too: table_file.js */
 
 /* An answer that is streamed pauses (API_WORKING) when so much of it waits to be sent. */
 enum { API_STREAM_BYTES = 64 * 1024 };

@@ -1,6 +1,6 @@
 /* Files that are part of the program, and the same on every node: the page that browsers show at /, its other
  * files below /page/, and /openapi.json. */
-#include "page/page.h"
+#include "console/console.h"
 
 #include <assert.h>
 #include <sodium.h>
@@ -81,7 +81,7 @@ static void append_policy(struct bytes *out, const struct api_view *view, struct
 }
 
 /* `headline` is the text that was written into the file. */
-static enum api_action answer_file(const struct exchange *x, const struct page_file *file,
+static enum api_action answer_file(const struct exchange *x, const struct console_file *file,
                                    struct slice headline) {
   const struct answer *a = &x->answer;
   struct bytes policy = {0}, etag = {0};
@@ -119,9 +119,9 @@ static enum api_action answer_file(const struct exchange *x, const struct page_f
  * without them. Whoever needs a token first is not told it. */
 enum api_action page_get(struct exchange *x) {
   static const char place[] = "</h1>";
-  struct page_file file;
+  struct console_file file;
   struct bytes headline = {0}, whole = {0};
-  const bool is_there = page_file(slice_of(PAGE_INDEX), &file);
+  const bool is_there = console_file(slice_of(CONSOLE_INDEX), &file);
   assert(is_there);
   const bool has_leader = x->view->leader != NULL && !x->answer.is_reserved;
   const char *name = has_leader ? x->view->leader->name : "";
@@ -148,8 +148,8 @@ enum api_action page_get(struct exchange *x) {
 }
 
 enum api_action page_file_get(struct exchange *x) {
-  struct page_file file;
-  if (page_file(x->id, &file)) return answer_file(x, &file, (struct slice){0});
+  struct console_file file;
+  if (console_file(x->id, &file)) return answer_file(x, &file, (struct slice){0});
   answer_problem(&x->answer, PROBLEM_NOT_FOUND, "The page has no file of that name.");
   return API_RESPONDED;
 }

@@ -17,7 +17,7 @@ import { fileURLToPath } from 'node:url';
 import { certify } from './lib/certificates.js';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { LIMIT_MS, open, press } from './page/browser.js';
+import { LIMIT_MS, open, press } from './console/browser.js';
 
 const AWAY_MS = 4000;
 const WAIT_MS = 30000; // for a proxy to start; a hang takes longer

@@ -9,7 +9,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { LIMIT_MS, open, press } from './page/browser.js';
+import { LIMIT_MS, open, press } from './console/browser.js';
 
 const example = (name) => new URL(`../../docs/examples/${name}`, import.meta.url);
 const HANGS_MS = 8000; // that both wait for a node

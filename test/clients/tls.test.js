@@ -18,7 +18,7 @@ import { promisify } from 'node:util';
 import { certify } from './lib/certificates.js';
 import { ask } from './lib/client.js';
 import { PYTHON, withCluster } from './lib/cluster.js';
-import { editor, LIMIT_MS, open, press, row, whole } from './page/browser.js';
+import { editor, LIMIT_MS, open, press, row, whole } from './console/browser.js';
 
 const ADDRESS = '192.0.2.2';
 const CORACLE = resolve(process.env.CORACLE_BIN);

@@ -43,7 +43,7 @@ def test_nothing_is_printed_of_half_a_table(tmp_path):
 
 def test_each_form_of_a_table_is_read():
     """Goal: tables of all forms that spreadsheets save give their documents, or a question with the option that answers
-    it. The console reads the same cases (test/clients/page_import.test.js), so both have the same rules."""
+    it. The console reads the same cases (test/clients/console_import.test.js), so both have the same rules."""
     cases = pathlib.Path(__file__).parent.parent / "tables" / "cases.json"
     for case in json.loads(cases.read_text(encoding="utf-8")):
         file = case["text"].encode() if "text" in case else case["bytes"].encode("latin-1")

@@ -97,7 +97,7 @@ coracle_unit(MODULE replica
   USES replica peers raft store base)
 coracle_unit(MODULE api
   SUPPORT api_client.c fake_replica.c transaction_case.c
-  USES api page
+  USES api console
   LIBRARIES PkgConfig::jansson)
 target_compile_definitions(unit_api PRIVATE OPENAPI_FILE="${PROJECT_SOURCE_DIR}/docs/openapi.json")
 coracle_unit(MODULE clients

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "api_client.h"
+#include "console/console.h"
 #include "coracle/version.h"
-#include "page/page.h"
 #include "unit.h"
 
 #define ACCEPT(types) "Accept: " types "\r\n"
@@ -94,8 +94,8 @@ static void its_files_have_types_and_sizes(void **state) {
   char path[64];
   client_open(&c, FOLLOWER, API_REDIRECT);
   for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
-    struct page_file file;
-    assert_true(page_file(slice_of(files[i].name), &file));
+    struct console_file file;
+    assert_true(console_file(slice_of(files[i].name), &file));
     snprintf(path, sizeof path, "/page/%s", files[i].name);
     ask(&c, "GET", path, NULL, NULL);
     assert_int_equal(c.status, 200);

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { editor, LIMIT_MS, open, press, row, shows, whole } from './page/browser.js';
+import { editor, LIMIT_MS, open, press, row, shows, whole } from './console/browser.js';
 
 const cluster = withCluster();
 const EVERY_MS = 200;

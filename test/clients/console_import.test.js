@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { JsonFile } from '../../src/page/json_file.js';
+import { JsonFile } from '../../src/console/json_file.js';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { LIMIT_MS, open, press, type } from './page/browser.js';
+import { LIMIT_MS, open, press, type } from './console/browser.js';
 
 const cluster = withCluster();
 const CASES = JSON.parse(readFileSync(new URL('../tables/cases.json', import.meta.url), 'utf8'));

@@ -6,8 +6,8 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { examine } from './page/axe.js';
-import { editor, LIMIT_MS, open, press, row, shows, type, whole } from './page/browser.js';
+import { examine } from './console/axe.js';
+import { editor, LIMIT_MS, open, press, row, shows, type, whole } from './console/browser.js';
 
 const cluster = withCluster();
 /** By name. */

@@ -1,7 +1,6 @@
-/* The table of the files that were in src/page/ when the program was built; made by CMake. Private to page/.
- */
-#ifndef CORACLE_PAGE_EMBEDDED_H
-#define CORACLE_PAGE_EMBEDDED_H
+/* The table of the console's files, which CMake generates. Private to console/. */
+#ifndef CORACLE_CONSOLE_EMBEDDED_H
+#define CORACLE_CONSOLE_EMBEDDED_H
 
 #include <stddef.h>
 

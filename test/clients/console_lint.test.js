@@ -17,6 +17,6 @@ function run(tool, ...options) {
   }
 }
 
-test('types', () => run('tsc', '--project', 'test/clients/page'));
+test('types', () => run('tsc', '--project', 'test/clients/console'));
 test('ESLint', () =>
-  run('eslint', '--config', 'test/clients/page/eslint.config.js', 'src/page', 'test/clients/page'));
+  run('eslint', '--config', 'test/clients/console/eslint.config.js', 'src/console', 'test/clients/console'));

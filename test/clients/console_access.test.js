@@ -5,8 +5,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { examine } from './page/axe.js';
-import { editor, LIMIT_MS, open, press, shows, type, whole } from './page/browser.js';
+import { examine } from './console/axe.js';
+import { editor, LIMIT_MS, open, press, shows, type, whole } from './console/browser.js';
 
 const cluster = withCluster();
 const PAGE_BYTES = 125000;

@@ -1,8 +1,8 @@
-#include "page/page.h"
+#include "console/console.h"
 
 #include <assert.h>
 
-#include "page/embedded.h"
+#include "console/embedded.h"
 
 /* Of the endings that CMakeLists.txt looks for. */
 static const char *type_of(const char *name) {
@@ -21,11 +21,11 @@ static const char *type_of(const char *name) {
   return types[i].type;
 }
 
-bool page_file(struct slice name, struct page_file *file) {
+bool console_file(struct slice name, struct console_file *file) {
   for (size_t i = 0; i < embedded_files_n; i++) {
     const struct embedded_file *e = &embedded_files[i];
     if (!slice_is(name, e->name)) continue;
-    *file = (struct page_file){{(const char *)e->at, *e->n}, type_of(e->name), e->hash};
+    *file = (struct console_file){{(const char *)e->at, *e->n}, type_of(e->name), e->hash};
     return true;
   }
   return false;

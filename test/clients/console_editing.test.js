@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { editor, LIMIT_MS, open, press, row, shows, type } from './page/browser.js';
+import { editor, LIMIT_MS, open, press, row, shows, type } from './console/browser.js';
 
 const cluster = withCluster();
 const ITEMS = '/v1/collections/items';

@@ -4,7 +4,7 @@ import http from 'node:http';
 import { test } from 'node:test';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { LIMIT_MS, editor, open, press, shows } from './page/browser.js';
+import { LIMIT_MS, editor, open, press, shows } from './console/browser.js';
 
 const cluster = withCluster(['--cors-origin', '*']); // the page also asks the other nodes, without the proxy
 const PATH = '/tools/db';

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { LIMIT_MS, open, press, row, shows, type } from './page/browser.js';
+import { LIMIT_MS, open, press, row, shows, type } from './console/browser.js';
 
 const cluster = withCluster();
 const NDJSON = { 'content-type': 'application/x-ndjson' };
