@@ -12,6 +12,7 @@
 #include "api/access.h"
 #include "base/address.h"
 #include "base/bytes.h"
+#include "base/cluster_id.h"
 #include "base/measures.h"
 #include "base/node.h"
 #include "http/request.h"
@@ -40,7 +41,7 @@ struct api_options {
   const char *host;                 /* the name by which clients reach the node, or NULL; outlives the api */
   bool loopback;                    /* the HTTP port is reached from this host only */
   bool has_tls;                     /* the HTTP port speaks TLS, too */
-  uint64_t level;                   /* of this node: base/level.h */
+  uint64_t level;                   /* of this node: base/protocol.h */
   const char *cors_origins; /* "http://a.example,https://b.example:8443" or "*"; NULL or "": none; copied */
 };
 
@@ -85,7 +86,7 @@ struct api_member {
   bool up;
   enum storage_condition storage;
   enum api_voter_state voter_state;
-  uint64_t level; /* the protocol version that this node speaks with it (base/level.h); 0: unknown */
+  uint64_t level; /* the protocol version that this node speaks with it (base/protocol.h); 0: unknown */
 };
 
 /* The beginning of that member's URL. */

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "base/level.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "csv/csv.h"
 #include "http/response.h"
 
@@ -42,7 +42,8 @@ bool import_table_admits(struct exchange *x) {
   }
   /* An older follower forwards a table like a document, over the connection that all its clients share. */
   const bool follower_is_old = x->call->is_shared && x->request->body.n > 0;
-  if (!follower_is_old && (leader == NULL || leader->level == 0 || leader->level >= LEVEL_SIXTH)) return true;
+  if (!follower_is_old && (leader == NULL || leader->level == 0 || leader->level >= PROTOCOL_CSV_IMPORT))
+    return true;
   answer_problem(
       &x->answer, PROBLEM_CLUSTER_TOO_OLD,
       "%s is of an older version, which takes no tables. Upgrade it, or use 'coracle import FILE'.",

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "api/internal.h"
-#include "base/level.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "http/response.h"
 
 /* Between two looks at what has become of a change. A new leader is noticed at once, by the first entry of
@@ -293,7 +293,7 @@ enum api_action replication_get(struct exchange *x) {
   answer_begin(a, 101, CACHE_NO_STORE);
   http_response_header(a->out, "Upgrade", slice_of(protocol));
   http_response_header(a->out, "Connection", slice_of("Upgrade"));
-  http_response_header_u64(a->out, LEVEL_HEADER, x->api->level);
+  http_response_header_u64(a->out, PROTOCOL_HEADER, x->api->level);
   http_response_end(a->out, NULL, (struct slice){0}, true, false);
   return API_UPGRADE;
 }

@@ -1,4 +1,4 @@
-/* Addresses of nodes, the host names that may stand in their place, and ids of clusters.
+/* Addresses of nodes, and the host names that may stand in their place.
  *
  * An address is an IP address and a port, for UDP and TCP alike. Its text form is 127.0.0.1:8000 or
  * [::1]:8000. */
@@ -88,24 +88,5 @@ const char *host_name_format(const struct host_names *, const struct address *, 
 /* Compares in the order that people expect: IP addresses as address_compare() has them, then names by their
  * texts, then ports. */
 int host_name_compare(const struct host_names *, const struct address *a, const struct address *b);
-
-/* ---- Ids of clusters ----
- *
- * An id is random bytes, drawn when the cluster is founded. As in a UUID of version 7 the first six make room
- * for the time then; the next four make room for the level of the founder. All zero: no cluster. */
-
-enum { CLUSTER_ID_BYTES = 16, CLUSTER_ID_TEXT_BYTES = 2 * CLUSTER_ID_BYTES + 1 };
-
-bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_BYTES]);
-/* Puts the time, in milliseconds since 1970, into a random id. */
-void cluster_id_stamp(uint8_t id[CLUSTER_ID_BYTES], uint64_t wall_ms);
-/* Returns that time; nonsense, far from today, for clusters that the first release founded. */
-uint64_t cluster_id_founded_ms(const uint8_t id[CLUSTER_ID_BYTES]);
-/* Puts the level (base/level.h) of the program that founds the cluster into a random id. */
-void cluster_id_sign(uint8_t id[CLUSTER_ID_BYTES], uint8_t level);
-/* Returns that level. 0: unknown, as for clusters founded before LEVEL_THIRD, or by 'coracle recover'. */
-uint64_t cluster_id_level(const uint8_t id[CLUSTER_ID_BYTES]);
-/* Writes the id in hexadecimal digits and returns `text`. */
-const char *cluster_id_text(const uint8_t id[CLUSTER_ID_BYTES], char text[CLUSTER_ID_TEXT_BYTES]);
 
 #endif

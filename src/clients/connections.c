@@ -6,8 +6,8 @@
  *
  * A deadline starts with the thing that it limits, and a trickle of bytes does not renew it. */
 #include "api/api.h"
-#include "base/level.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "clients/internal.h"
 
 #include <assert.h>
@@ -245,7 +245,7 @@ static void take_request(struct clients *c, struct client *client) {
     client->last_request = false;
     calls_release(c, client);
     client->upgraded = true;
-    client->stream->peer_level = level_of(http_request_header(request, HTTP_CORACLE_LEVEL));
+    client->stream->peer_level = protocol_parse(http_request_header(request, HTTP_CORACLE_LEVEL));
     client->stream->has_tokens = http_request_header(request, HTTP_CORACLE_HAS_TOKENS).at != NULL;
     client->stream->is_for_writes = slice_is(http_request_header(request, HTTP_UPGRADE), WRITES_PROTOCOL);
     unlink_if_linked(&client->put_off);

@@ -17,8 +17,8 @@
  * A request that finds no leader stays with its connection's parser, and nothing behind it is taken. So no
  * more of them wait than there are connections. They are given to api/ again whenever something about the
  * leader has changed, and at the end of their time, when they get the answer that says why. */
-#include "base/level.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "clients/internal.h"
 
 #include <assert.h>
@@ -112,7 +112,7 @@ bool forward_submit(struct clients *c, struct call *call, const struct http_requ
   const size_t before = out->n;
   api_forward_request(c->api, c->view, &call->api, request, out);
   const struct slice head = {(const char *)out->data + before, out->n - before - request->body.n};
-  if (f->stream->peer_level < LEVEL_SIXTH && !fits_older_leader(head)) {
+  if (f->stream->peer_level < PROTOCOL_LONG_FORWARDED_HEADS && !fits_older_leader(head)) {
     static const struct http_error error = {431, "headers_too_large",
                                             "The leader is of an older version, and takes no forwarded "
                                             "request with so many headers; leave some out."};

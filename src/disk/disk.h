@@ -28,6 +28,7 @@
 
 #include "base/address.h"
 #include "base/bytes.h"
+#include "base/cluster_id.h"
 #include "coracle/raft.h"
 #include "disk/files.h"
 

@@ -6,7 +6,7 @@
  *
  * When the leader's stream ends, followers try every millisecond for one heartbeat, because a dying process
  * may free its port a little after its connections. Later they try every heartbeat. */
-#include "base/level.h"
+#include "base/protocol.h"
 #include "join/internal.h"
 
 #include <assert.h>
@@ -22,7 +22,7 @@ void bind_found(struct join *j) {
   char cluster[CLUSTER_ID_TEXT_BYTES];
   for (size_t i = 0; i < CLUSTER_ID_BYTES; i++) j->cluster[i] = (uint8_t)random_next(&j->random);
   if (j->options.wall_ms != 0) cluster_id_stamp(j->cluster, j->options.wall_ms + (j->now_ms - j->started_ms));
-  cluster_id_sign(j->cluster, LEVEL);
+  cluster_id_sign(j->cluster, PROTOCOL_VERSION);
   size_begin(j);
 
   struct join_member self = {.memory_storage = j->options.memory_storage,

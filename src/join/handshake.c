@@ -4,7 +4,7 @@
  * The follower sends ACCEPT, the leader answers with its CREDENTIALS, the follower sends its own, and the
  * leader answers SAVED. Everything is sent again every heartbeat until it is answered, and may arrive twice.
  * The handshake runs again with every new leader, which learns the followers' tokens by it. */
-#include "base/level.h"
+#include "base/protocol.h"
 #include "join/internal.h"
 
 #include <inttypes.h>
@@ -78,8 +78,9 @@ static void correct_own_entry(struct join *j, const struct join_situation *s) {
   struct address leader;
   struct join_message message = {.type = JOIN_HOST, .host = j->host};
   if (self == NULL || join_member_decode(self, &info) != 0) return;
-  if (s->level < LEVEL_FIFTH) message.host.has_tls = false; /* an older leader would not read the message */
-  if (s->level >= LEVEL_SECOND && join_hears_leader(s) && j->now_ms >= j->host_next_ms &&
+  if (s->level < PROTOCOL_HTTPS)
+    message.host.has_tls = false; /* an older leader would not read the message */
+  if (s->level >= PROTOCOL_HOST_NAMES && join_hears_leader(s) && j->now_ms >= j->host_next_ms &&
       !join_host_equal(&info.host, &message.host)) {
     j->host_next_ms = j->now_ms + HOST_HEARTBEATS * (uint64_t)j->options.heartbeat_ms;
     if (join_find_address(j, s, s->raft.leader, &leader)) join_send(j, &leader, s->raft.leader, &message);

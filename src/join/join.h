@@ -20,6 +20,7 @@
 #define CORACLE_JOIN_JOIN_H
 
 #include "base/address.h"
+#include "base/cluster_id.h"
 #include "base/node.h"
 #include "coracle/raft.h"
 
@@ -38,14 +39,13 @@
  *   PROBED       card, u64 round, addresses  the answer; the envelope's cluster id tells whether it is fresh
  *   REMOVED      (empty)                     the receiver was a member, was removed, and has to stay out
  *   HOST         host                        how clients reach the sender's HTTP port; sent only to
- *                                            leaders of LEVEL_SECOND on (base/level.h)
+ *                                            leaders of PROTOCOL_HOST_NAMES on (base/protocol.h)
  *   LEADER       address                     the place to ask: for a fresh node that is not in the sender's
  *                                            --peers, or for a learner that waits for its founder (orphan.c)
  *
  *   card         u8 flags, string8 name, address of the HTTP port
- *   host         string8 host name, u16 port; an empty name and 0: none. From LEVEL_FIFTH on a u8 1 follows
- *                if clients reach the port by https
- *   addresses    u8 count, as many addresses, in ascending order
+ *   host         string8 host name, u16 port; an empty name and 0: none. From PROTOCOL_HTTPS on a u8 1
+ * follows if clients reach the port by https addresses    u8 count, as many addresses, in ascending order
  *
  * A string8 is a length of one byte and as many bytes; addresses are those of base/address.h. Probes carry
  * the whole list and no hash of it, so that each side can name an address that only one list has. */
@@ -104,7 +104,7 @@ MUST_CHECK int join_message_decode(uint8_t type, const void *body, size_t n, str
 /* The data is u8 version, u8 flags, string8 name, HTTP address, UDP address. Version 2 then has u8 size of
  * the cluster. Version 3 has host name, port, and u8 size of the cluster or 0. Version 4 is the same for a
  * member that clients reach by https, which a flag says. The first release reads version 1 only; version 4 is
- * read from LEVEL_FIFTH on. */
+ * read from PROTOCOL_HTTPS on. */
 struct join_member {
   bool memory_storage;
   bool waiting; /* the cluster has never had as many voters as it expects; set on all members or on none */
@@ -156,7 +156,7 @@ struct join_situation {
   struct coracle_raft_status raft;
   const struct coracle_raft_configuration *configuration; /* not owned */
   bool lacks_room; /* its disk or memory has no room for writes: others lead if they can */
-  uint64_t level;  /* the lowest of this node's and all those with an open stream (base/level.h); 0: not
+  uint64_t level;  /* the lowest of this node's and all those with an open stream (base/protocol.h); 0: not
                       looked up for this call */
 };
 
@@ -280,7 +280,7 @@ enum join_verdict { JOIN_DONE, JOIN_PENDING, JOIN_REFUSED_ORDER };
 
 /* The leader removes a member, or sets the size of the cluster. Call these again while they return PENDING;
  * DONE means committed. REFUSED_ORDER leaves a sentence in `why`. `may_set_size`: all other nodes can read
- * the size (base/level.h). */
+ * the size (base/protocol.h). */
 enum join_verdict join_remove(struct join *, const struct join_situation *, uint64_t id, bool may_set_size,
                               char *why, size_t why_bytes);
 enum join_verdict join_resize(struct join *, const struct join_situation *, uint32_t size);

@@ -3,7 +3,7 @@
  * A node whose credentials the leader has comes in as a learner; the core makes it a voter when it keeps up.
  * A dead member is removed if its memory storage went with it, or if a successor waits under its name or
  * address. Removal comes first, never a swap, because the majorities of a swap need not meet. */
-#include "base/level.h"
+#include "base/protocol.h"
 #include "join/internal.h"
 
 #include <inttypes.h>
@@ -328,9 +328,9 @@ static bool make_room(struct join *j, const struct join_situation *s, struct cor
 static void hear_host(const struct join_situation *s, const struct join_host *told, struct join_host *host) {
   const uint32_t members_n = s->configuration->members_n;
   const bool all_are_here = size_present(s) >= members_n;
-  if (told != NULL && all_are_here && s->level >= LEVEL_SECOND) *host = *told;
+  if (told != NULL && all_are_here && s->level >= PROTOCOL_HOST_NAMES) *host = *told;
   if (told != NULL && !told->has_tls) host->has_tls = false; /* every node can read that */
-  if (members_n == 1 || (s->level != 0 && s->level < LEVEL_FIFTH)) host->has_tls = false;
+  if (members_n == 1 || (s->level != 0 && s->level < PROTOCOL_HTTPS)) host->has_tls = false;
 }
 
 /* Brings a member's data up to date with what the member has said of itself. */
@@ -386,7 +386,7 @@ static bool update_members(const struct join *j, const struct join_situation *s,
     const struct coracle_raft_member former = next->members[i];
     const struct join_member *was = &before[i], *is = &now[i];
     const char *scheme = is->host.has_tls ? "https://" : was->host.has_tls ? "http://" : "";
-    const bool is_for_older = was->host.has_tls && s->level != 0 && s->level < LEVEL_FIFTH;
+    const bool is_for_older = was->host.has_tls && s->level != 0 && s->level < PROTOCOL_HTTPS;
     char http[ADDRESS_TEXT_MAX], udp[ADDRESS_TEXT_MAX];
     join_member_encode(is, &next->members[i]);
     if (former.data_bytes == next->members[i].data_bytes &&

@@ -1,7 +1,7 @@
 /* The program: finds the subcommand and runs it. */
 #include "base/bytes.h"
 #include "base/commit.h"
-#include "base/level.h"
+#include "base/protocol.h"
 #include "cli/cli.h"
 #include "cli/manual.h"
 #include "cli/options.h"
@@ -98,7 +98,7 @@ int main(int argc, char **argv) {
   if (is_manual) return 0;
   if (strcmp(name, "version") == 0)
     printf("coracle %s (%sprotocol %d)\n", CORACLE_VERSION,
-           CORACLE_COMMIT[0] != '\0' ? "commit " CORACLE_COMMIT ", " : "", LEVEL);
+           CORACLE_COMMIT[0] != '\0' ? "commit " CORACLE_COMMIT ", " : "", PROTOCOL_VERSION);
   else
     print_usage(stdout);
   return 0;

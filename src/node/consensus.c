@@ -1,8 +1,8 @@
 /* Drives replica/ and join/, and carries out their wishes: messages to send, streams to open, addresses to
  * bind. The two rooms do not know each other. This file tells each of them about the changes that the other
  * makes. */
-#include "base/level.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "node/internal.h"
 
 #include <assert.h>
@@ -77,7 +77,7 @@ static void log_own_copy(struct node *node) {
 static void log_followers_copy(struct node *node, const struct coracle_raft_message *message) {
   struct coracle_raft_status status;
   if (message->type != CORACLE_RAFT_APPEND_REPLY || message->append_reply.success) return;
-  if (peers_follower_level(node->peers, message->from) < LEVEL_THIRD) return;
+  if (peers_follower_level(node->peers, message->from) < PROTOCOL_OLD_COPY_CHECK) return;
   node_status(node, &status);
   for (size_t i = 0; i < status.peers_n && status.term == message->term; i++) {
     const struct coracle_raft_peer_status *peer = &status.peers[i];
@@ -307,7 +307,7 @@ static void tend_order(struct node *node, const struct join_situation *s) {
     order->state = ORDER_LOST;
     return;
   }
-  const char *older = peers_older_follower(node->peers, LEVEL_SECOND, &info);
+  const char *older = peers_older_follower(node->peers, PROTOCOL_CLUSTER_SIZE, &info);
   if (order->remove != 0 && voters_need(node_view(node), order->remove, order->why, sizeof order->why)) {
     verdict = JOIN_REFUSED_ORDER;
   } else if (order->remove != 0) {
@@ -335,7 +335,8 @@ static void name_older_members(struct node *node, const struct join_situation *s
   for (uint32_t i = 0; i < members->members_n; i++) {
     struct join_member info;
     const uint64_t id = members->members[i].id;
-    const uint64_t level = id != join_id(node->join) ? peers_follower_level(node->peers, id) : LEVEL;
+    const uint64_t level =
+        id != join_id(node->join) ? peers_follower_level(node->peers, id) : PROTOCOL_VERSION;
     if (level >= wanted) continue;
     const char *name = peers_member_name(node->peers, id, &info);
     if (n == 0)
@@ -364,9 +365,9 @@ void consensus_changed(struct node *node) {
    * contact. So an index or a lock can be had later, even if one of them is not. A cluster of one does not:
    * it may yet join another, but not once its log has a command. A cluster that an older version has founded
    * gets the count with its first lock, so people can go back to that version until then. */
-  name_older_members(node, &s, LEVEL_SECOND, node->older_members);
-  name_older_members(node, &s, LEVEL_FOURTH, node->tokens_too_old);
-  const bool may_begin_clock = cluster_id_level(join_cluster(node->join)) >= LEVEL_THIRD &&
+  name_older_members(node, &s, PROTOCOL_EXPIRY, node->older_members);
+  name_older_members(node, &s, PROTOCOL_TOKENS, node->tokens_too_old);
+  const bool may_begin_clock = cluster_id_protocol(join_cluster(node->join)) >= PROTOCOL_FOUNDER_IN_ID &&
                                s.raft.configuration_committed &&
                                coracle_raft_configuration_voters(s.configuration) > 1 &&
                                node->older_members[0] == '\0' && join_writes_stopped(node->join, &s) == NULL;
@@ -377,7 +378,7 @@ void consensus_changed(struct node *node) {
 /* Tells the core that the stream to or from a peer is open. A follower that understands the question is also
  * asked for the entries that it had acknowledged: its data directory may be an old copy. */
 static void tell_link_up(struct node *node, uint64_t peer) {
-  const bool is_asked = peers_follower_level(node->peers, peer) >= LEVEL_THIRD;
+  const bool is_asked = peers_follower_level(node->peers, peer) >= PROTOCOL_OLD_COPY_CHECK;
   struct coracle_raft_event up = {.type = is_asked ? CORACLE_RAFT_LINK_UP_CHECKED : CORACLE_RAFT_LINK_UP,
                                   .peer = peer};
   consensus_step(node, &up);

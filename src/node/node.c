@@ -1,6 +1,6 @@
 /* The calls of node.h: a node begins and ends, takes events, gives out effects, and ends its turns. */
-#include "base/level.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "node/internal.h"
 
 #include <assert.h>
@@ -23,7 +23,7 @@ struct node *node_new(const struct node_options *options, uint64_t now_ms) {
   node->options.name = node->name;
   node->options.settings.cors_origins = NULL; /* borrowed, like `restored` */
   node->options.restored = NULL;
-  if (node->options.level == 0) node->options.level = LEVEL;
+  if (node->options.level == 0) node->options.level = PROTOCOL_VERSION;
   node->started_ms = node->stepped_ms = now_ms;
   node->wall_ms = options->wall_ms;
   node->wake_ms = UINT64_MAX;

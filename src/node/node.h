@@ -13,6 +13,7 @@
 
 #include "api/api.h"
 #include "base/address.h"
+#include "base/cluster_id.h"
 #include "base/measures.h"
 #include "join/join.h"
 #include "outbox/effect.h"
@@ -81,7 +82,7 @@ struct node_options {
   size_t deletions_max;
   uint64_t resident_bytes;
   bool durable;   /* storage is PERSIST effects and PERSISTED events; false: it is memory */
-  uint64_t level; /* at which it speaks to other nodes (base/level.h); 0: the newest. For tests */
+  uint64_t level; /* at which it speaks to other nodes (base/protocol.h); 0: the newest. For tests */
   const struct measures *measures;      /* the shell's numbers and times, live; NULL: nothing */
   const struct node_restored *restored; /* durable: the state under options.id; NULL: the node is new */
 };

@@ -1,6 +1,6 @@
 /* The node as the HTTP endpoints see it: its place in the cluster, the other members, and why it takes no
  * writes, if it does not. Each reason is a sentence for clients, which also says what to do. */
-#include "base/level.h"
+#include "base/protocol.h"
 #include "node/internal.h"
 
 #include <inttypes.h>
@@ -171,7 +171,7 @@ static enum storage_condition shortage_of_memory(struct node *node,
 /* Fills in the part that only a leader knows: why some writes, or all, are refused. */
 static void fill_refusals(struct node *node, struct api_view *view, const struct join_situation *situation) {
   view->writes_stopped = join_writes_stopped(node->join, situation);
-  view->has_older_follower = peers_level(node->peers) < LEVEL_THIRD;
+  view->has_older_follower = peers_level(node->peers) < PROTOCOL_WRITE_STREAMS;
   view->writes_begin = join_begins(node->join, situation);
   /* A count of milliseconds in the log says that all members know what expires, and indexes. */
   if (node->older_members[0] != '\0' && store_clock_ms(replica_store(node->replica)) == 0)
@@ -259,7 +259,7 @@ const struct api_view *node_view(struct node *node) {
   if (view->leader != NULL && !view->leader->self) {
     const uint64_t level = peers_leader_level(node->peers, view->leader->id);
     view->leader_closed = peers_misses_leader(node->peers);
-    if (level > 0 && level < LEVEL_THIRD)
+    if (level > 0 && level < PROTOCOL_WRITE_STREAMS)
       view->leader_token = join_leader_token(node->join, view->leader->id);
     view->leader_takes = view->leader_token != NULL || clients_reach_leader(node->clients, view->leader->id);
   }

@@ -3,6 +3,7 @@
 #define CORACLE_OUTBOX_EFFECT_H
 
 #include "base/address.h"
+#include "base/cluster_id.h"
 #include "base/node.h"
 #include "coracle/raft.h"
 

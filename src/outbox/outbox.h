@@ -41,7 +41,7 @@ struct node_stream {
   uint64_t undrained_since_ms;
   uint64_t written_ms;  /* when output last left; 0: never */
   uint64_t deadline_ms; /* by when something must have come; UINT64_MAX: no hurry */
-  uint64_t peer_level;  /* of the node at the other end of a replication stream: base/level.h */
+  uint64_t peer_level;  /* of the node at the other end of a replication stream: base/protocol.h */
   bool is_for_writes;   /* a leader has opened it for the writes that its follower passes on */
   bool is_outdated;     /* it is for writes, and began with a secret that is being replaced */
   bool has_tokens;      /* a leader has opened it, and named TOKENS_HEADER */

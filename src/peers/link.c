@@ -12,8 +12,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/level.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "peers/internal.h"
 
 enum {
@@ -113,7 +113,7 @@ void peers_connected(struct peers *p, struct node_stream *stream) {
                address_format(&link->http, host),
                stream->is_for_writes ? WRITES_PROTOCOL : REPLICATION_PROTOCOL);
   for (size_t i = 0; i < sizeof link->token; i++) bytes_printf(&stream->out, "%02x", link->token[i]);
-  bytes_printf(&stream->out, "\r\n" LEVEL_HEADER ": %" PRIu64 "\r\n%s\r\n", p->level,
+  bytes_printf(&stream->out, "\r\n" PROTOCOL_HEADER ": %" PRIu64 "\r\n%s\r\n", p->level,
                replica_has_tokens(p->replica) ? TOKENS_HEADER ": yes\r\n" : "");
   link->state = LINK_UPGRADING;
   outbox_stream_touch(p->outbox, stream);
@@ -131,15 +131,15 @@ void peers_accept(struct peers *p, struct node_stream *stream) {
 
 /* Finds the level header in the head of an answer. */
 static uint64_t level_in(const char *head, const char *end) {
-  static const char name[] = LEVEL_HEADER ":";
+  static const char name[] = PROTOCOL_HEADER ":";
   for (const char *line = head; line != NULL && line < end; line = memchr(line, '\n', (size_t)(end - line))) {
     line += line > head; /* behind the end of the one before */
     if ((size_t)(end - line) < sizeof name - 1 || strncasecmp(line, name, sizeof name - 1) != 0) continue;
     const char *value = line + sizeof name - 1;
     value += strspn(value, " \t");
-    return level_of((struct slice){value, strcspn(value, " \t\r")});
+    return protocol_parse((struct slice){value, strcspn(value, " \t\r")});
   }
-  return LEVEL_FIRST;
+  return PROTOCOL_FIRST;
 }
 
 /* Sends this side's random number, which leaves as it is. */
@@ -459,7 +459,7 @@ static bool end_follower(struct peers *p, struct link *link, const char *why, st
       was_open && (link->said_farewell || p->outbox->now_ms - link->opened_ms >= p->heartbeat_ms);
   event->why = link->said_farewell ? "it was stopped" : why;
   event->is_silent = false;
-  event->is_expected = link->said_farewell || stream->peer_level < LEVEL_SECOND;
+  event->is_expected = link->said_farewell || stream->peer_level < PROTOCOL_FAREWELL;
   return was_open && peers_node_leads(p);
 }
 

@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#include "base/level.h"
+#include "base/protocol.h"
 #include "peers/internal.h"
 
 enum { FAULTS_LOG_MS = 10000 };
@@ -230,7 +230,7 @@ bool peers_tell_storage(struct peers *p, enum storage_condition condition) {
   struct link *leader = p->leader;
   struct bytes frame = {0};
   if (leader == NULL || leader->stream->closing) return false;
-  if (leader->stream->peer_level < LEVEL_SECOND) {
+  if (leader->stream->peer_level < PROTOCOL_MEMORY_REPORTS) {
     /* Older leaders know conditions of storage only. They take no writes when it is full. */
     if (condition == STORAGE_MEMORY_FULL) condition = STORAGE_FULL;
     if (condition == STORAGE_MEMORY_SHORT) condition = STORAGE_FINE;
@@ -246,7 +246,7 @@ bool peers_tell_storage(struct peers *p, enum storage_condition condition) {
 void peers_say_farewell(struct peers *p) {
   struct bytes frame = {0};
   if (p->leader == NULL || p->leader->stream->closing) return;
-  if (p->leader->stream->peer_level < LEVEL_SECOND) return;
+  if (p->leader->stream->peer_level < PROTOCOL_FAREWELL) return;
   frame_end(&frame, frame_begin(&frame, FRAME_FAREWELL));
   messages_send_frame(p, p->leader, &frame);
 }

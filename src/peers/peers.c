@@ -1,7 +1,7 @@
 /* The peers room as a whole: where this node stands, what its peers understand and report of themselves, when
  * a stream has fallen silent, and whether the leader's HTTP port can be reached. */
-#include "base/level.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "peers/internal.h"
 
 #include <stdlib.h>
@@ -213,7 +213,7 @@ static void log_stall(struct peers *p, const struct link *link) {
 
 bool peers_end_silent(struct peers *p, struct peers_event *event) {
   for (struct link *link = NULL; (link = link_next(&p->links, link)) != NULL;) {
-    if (link->state != LINK_OPEN || link->stream->closing || link->stream->peer_level < LEVEL_SECOND ||
+    if (link->state != LINK_OPEN || link->stream->closing || link->stream->peer_level < PROTOCOL_KEEPALIVE ||
         link->silent_ms < SILENCE_TIMEOUTS * (uint64_t)p->election_timeout_ms)
       continue;
     log_stall(p, link);
@@ -243,7 +243,7 @@ void peers_check_reach(struct peers *p) {
   const uint64_t now_ms = p->outbox->now_ms;
   struct join_member info;
   const bool follows =
-      leader != NULL && !leader->stream->closing && leader->stream->peer_level >= LEVEL_THIRD;
+      leader != NULL && !leader->stream->closing && leader->stream->peer_level >= PROTOCOL_REACH_REPORTS;
   const uint64_t serial = follows ? leader->stream->serial : 0;
   if (p->reach.leader_serial != serial) { /* another stream from a leader: begin anew */
     if (p->reach.stream != NULL) outbox_stream_close(p->outbox, p->reach.stream);
@@ -331,7 +331,7 @@ bool peers_misses_leader(const struct peers *p) {
 }
 
 bool peers_may_go(struct peers *p) {
-  if (p->leader == NULL || p->leader->stream->peer_level < LEVEL_THIRD) return p->leader != NULL;
+  if (p->leader == NULL || p->leader->stream->peer_level < PROTOCOL_REACH_REPORTS) return p->leader != NULL;
   if (!p->reach.asks) p->reach.next_ms = 0;
   p->reach.asks = true;
   return p->reach.may_fail;

@@ -45,7 +45,7 @@ void peers_set_core(struct peers *, struct replica *, bool is_member);
 void peers_situation(const struct peers *, struct join_situation *);
 /* This node belongs to a cluster and leads it. */
 bool peers_node_leads(const struct peers *);
-/* Returns the lowest level of this node and all those with an open stream (base/level.h); 0: this is a
+/* Returns the lowest level of this node and all those with an open stream (base/protocol.h); 0: this is a
  * follower without a stream. */
 uint64_t peers_level(const struct peers *);
 /* Returns the level of that leader if its stream is open, or was the last one; else 0. */

@@ -9,7 +9,7 @@
  * one for itself. The leader sees that by the first bytes, and opens the next. */
 #include <stdlib.h>
 
-#include "base/level.h"
+#include "base/protocol.h"
 #include "peers/internal.h"
 
 enum {
@@ -23,7 +23,7 @@ enum {
 static bool needs_one(const struct peers *p, const struct link *follower) {
   size_t n = 0, own_n = 0;
   if (follower->stream->kind != STREAM_FOLLOWER || follower->state != LINK_OPEN) return false;
-  if (follower->stream->closing || follower->stream->peer_level < LEVEL_THIRD) return false;
+  if (follower->stream->closing || follower->stream->peer_level < PROTOCOL_WRITE_STREAMS) return false;
   /* After a failure the next one is tried a moment later. */
   if (follower->writes_failed_ms != 0 && p->outbox->now_ms - follower->writes_failed_ms < CONNECT_AGAIN_MS)
     return false;

@@ -3,9 +3,9 @@
 #include "replica/internal.h"
 
 #include "base/bytes.h"
-#include "base/level.h"
 #include "base/memory.h"
 #include "base/node.h"
+#include "base/protocol.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -565,8 +565,8 @@ const struct coracle_raft_entry *replica_applied_entry(const struct replica *r, 
 uint64_t replica_level(const struct replica *r) {
   struct store_index index;
   const bool has_clock = store_clock_ms(r->store) != 0 || r->expiry.is_proposed;
-  if (r->has_tokens) return LEVEL_FOURTH;
-  return has_clock || store_index_at(r->store, 0, &index) ? LEVEL_SECOND : LEVEL_FIRST;
+  if (r->has_tokens) return PROTOCOL_TOKENS;
+  return has_clock || store_index_at(r->store, 0, &index) ? PROTOCOL_EXPIRY : PROTOCOL_FIRST;
 }
 
 bool replica_give_order(struct replica *r, struct replica_order *order) {

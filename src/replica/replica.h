@@ -144,7 +144,7 @@ uint64_t replica_expiry_wakeup_ms(const struct replica *);
 void replica_expire(struct replica *, uint64_t now_ms, bool takes_writes);
 /* The same for a leader whose disk is full: only tokens may use its reserve. */
 void replica_expire_tokens(struct replica *, uint64_t now_ms);
-/* The level (base/level.h) that a node needs to read the log and images of this one. */
+/* The level (base/protocol.h) that a node needs to read the log and images of this one. */
 uint64_t replica_level(const struct replica *);
 
 /* ---- Tokens ---- */

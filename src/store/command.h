@@ -22,21 +22,21 @@
  *           4      b = bytes of the operation
  *           b      a PUT or a DELETE as above
  *
- * The collection may be TOKENS_COLLECTION, from LEVEL_FOURTH on.
+ * The collection may be TOKENS_COLLECTION, from PROTOCOL_TOKENS on.
  *
  * To a whole collection (COMMAND_DROP):
  *
  *   0       1      enum command_type
  *   1       rest   the collection's name
  *
- * To the indexes on members (COMMAND_DECLARE_INDEX, COMMAND_REMOVE_INDEX), known from LEVEL_SECOND on:
+ * To the indexes on members (COMMAND_DECLARE_INDEX, COMMAND_REMOVE_INDEX), known from PROTOCOL_INDEXES on:
  *
  *   0       1      enum command_type
  *   1       1      n = length of the collection's name, 1 to 128
  *   2       n      collection
  *   2+n     rest   the member, 1 to MEMBER_BYTES_MAX bytes
  *
- * A document that expires, known from LEVEL_SECOND on, like the next one (COMMAND_LASTING):
+ * A document that expires, known from PROTOCOL_EXPIRY on, like the next one (COMMAND_LASTING):
  *
  *   0       1      enum command_type
  *   1       8      milliseconds that it lasts, at least 1; all bits set: as long as the one that it replaces

@@ -59,20 +59,22 @@ MUST_CHECK bool store_free_some(struct store *, size_t records);
 
 /* ---- Applying commands ---- */
 
+/* These numbers are part of the snapshot format and of the state hash: the store keeps each idempotency key
+ * with the outcome of its command. Never change or reuse a number. */
 enum store_outcome {
-  STORE_CREATED,
-  STORE_REPLACED,
-  STORE_DELETED,
-  STORE_EXISTS,              /* a create found the id taken */
-  STORE_NOT_FOUND,           /* a delete without a revision found nothing */
-  STORE_PRECONDITION_FAILED, /* the condition does not hold */
-  STORE_BASE_MOVED, /* the body of a PUT was computed from an older revision: compute it again. A transaction
-                       has this outcome if one of its operations has it; then nothing was changed */
-  STORE_DROPPED,    /* the collection has no documents any more */
-  STORE_DONE,       /* a transaction took effect; or a batch, of which single operations may have failed */
-  STORE_REFUSED,    /* operation `failed` of a transaction failed, so nothing was changed */
-  STORE_KEY_REUSED, /* another request had the same idempotency key */
-  STORE_FULL,       /* there are as many indexes as there may be */
+  STORE_CREATED = 0,
+  STORE_REPLACED = 1,
+  STORE_DELETED = 2,
+  STORE_EXISTS = 3,              /* a create found the id taken */
+  STORE_NOT_FOUND = 4,           /* a delete without a revision found nothing */
+  STORE_PRECONDITION_FAILED = 5, /* the condition does not hold */
+  STORE_BASE_MOVED =
+      6,             /* a PUT was computed from an outdated revision; nothing changed, so compute it again */
+  STORE_DROPPED = 7, /* the collection has no documents any more */
+  STORE_DONE = 8,    /* a transaction took effect; or a batch, in which single operations may have failed */
+  STORE_REFUSED = 9, /* operation `failed` of a transaction failed, so nothing was changed */
+  STORE_KEY_REUSED = 10, /* another request had the same idempotency key */
+  STORE_FULL = 11,       /* the limit on the number of indexes is reached */
 };
 
 /* The result of one operation of a transaction or batch. */

@@ -1,6 +1,6 @@
 /* Processes: their start and end, and their turns, which are as the shell in src/net/ makes them. */
-#include "base/level.h"
 #include "base/memory.h"
+#include "base/protocol.h"
 #include "world_core.h"
 
 #include <inttypes.h>
@@ -288,7 +288,7 @@ static void fill_options(struct world *w, int node, struct node_options *options
                                    .deletions_max = w->options.deletions_max,
                                    .resident_bytes = w->options.resident_bytes,
                                    .wall_ms = world_wall_ms(w),
-                                   .level = (w->options.older >> node & 1) != 0 ? LEVEL_SECOND : 0,
+                                   .level = (w->options.older >> node & 1) != 0 ? PROTOCOL_EXPIRY : 0,
                                    .durable = w->options.durable};
   options->settings = (struct node_settings){.election = world_election(),
                                              .expect = voters_expected(w),

@@ -1,7 +1,7 @@
 /* Goal: a table is imported like lines of JSON, but only after all of it was checked. A table with open
  * questions, one that is too large, and a dry run store nothing. */
 #include "api_lines.h"
-#include "base/level.h"
+#include "base/protocol.h"
 #include "unit.h"
 
 #define CSV "Content-Type: text/csv\r\n"
@@ -146,7 +146,7 @@ static void an_older_leader_gets_no_table(void **state) {
   (void)state;
   struct client c;
   client_open(&c, FOLLOWER, API_FORWARD_WRITES);
-  c.members[1].level = LEVEL_FIFTH;
+  c.members[1].level = PROTOCOL_CSV_IMPORT - 1;
   post(&c, "", "a\nx\n");
   assert_problem(&c, 409, "cluster_too_old");
   client_close(&c);

@@ -1,6 +1,7 @@
 /* Goal: addresses are read from exactly the texts that address.h names, print as they were written, and in
  * bytes have one spelling only: two that are the same place compare equal. */
 #include "base/address.h"
+#include "base/cluster_id.h"
 
 #include "golden.h"
 #include "unit.h"
@@ -360,13 +361,13 @@ static void one_bit_makes_an_id(void **state) {
  * it always was. */
 static void an_id_names_its_founder(void **state) {
   (void)state;
-  enum { WALL_MS = 1789000000123, LEVEL = 7 };
+  enum { WALL_MS = 1789000000123, PROTOCOL = 7 };
   uint8_t id[CLUSTER_ID_BYTES];
   memset(id, 0xab, sizeof id);
   cluster_id_stamp(id, WALL_MS);
-  assert_int_equal(cluster_id_level(id), 0);
-  cluster_id_sign(id, LEVEL);
-  assert_int_equal(cluster_id_level(id), LEVEL);
+  assert_int_equal(cluster_id_protocol(id), 0);
+  cluster_id_sign(id, PROTOCOL);
+  assert_int_equal(cluster_id_protocol(id), PROTOCOL);
   assert_int_equal(cluster_id_founded_ms(id), WALL_MS);
   for (int i = 10; i < CLUSTER_ID_BYTES; i++) assert_int_equal(id[i], 0xab); /* as random as they were */
 }

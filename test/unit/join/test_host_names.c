@@ -1,7 +1,7 @@
 /* Goal: nodes whose --peers are names find each other as those with addresses do, wherever the names lead and
  * whenever they are resolved; a name that leads nowhere, or to the wrong node, founds nothing and is named.
  * The names by which clients reach the members get into the log once everybody can read them there. */
-#include "base/level.h"
+#include "base/protocol.h"
 #include "join_scene.h"
 #include "unit.h"
 
@@ -145,7 +145,7 @@ static void a_follower_tells_its_name_until_it_is_in_the_log(void **state) {
   scene_follow(&s, 'b', 1);
   scene_run(&s, HEARTBEAT_MS);
   assert_null(memmem(s.script.data, s.script.n, "HOST", 4)); /* b may be of an older version */
-  s.situation.level = LEVEL_SECOND;
+  s.situation.level = PROTOCOL_HOST_NAMES;
   scene_mark(&s);
   scene_run(&s, HEARTBEAT_MS);
   assert_non_null(memmem(s.script.data, s.script.n, "HOST a.test:8001 to b", 21));
@@ -169,7 +169,7 @@ static void the_leader_notes_names_when_all_can_read_them(void **state) {
   scene_hear(&s, JOIN_HOST, (struct voice){.node = 'b', .cluster = '=', .host = "b.test"});
   scene_run(&s, 0);
   assert_int_equal(s.changed.members_n, 0); /* one of them may be of an older version */
-  s.situation.level = LEVEL_SECOND;
+  s.situation.level = PROTOCOL_HOST_NAMES;
   scene_link(&s, 'c', false);
   scene_run(&s, 0);
   assert_int_equal(s.changed.members_n, 0); /* ... or c, which is away */
@@ -203,10 +203,10 @@ static void a_follower_says_https_to_leaders_that_know_it(void **state) {
   struct scene s;
   open_with_tls(&s);
   scene_follow(&s, 'b', 1);
-  s.situation.level = LEVEL_FOURTH;
+  s.situation.level = PROTOCOL_HTTPS - 1;
   scene_run(&s, 20 * HEARTBEAT_MS);
   assert_null(memmem(s.script.data, s.script.n, "HOST", 4)); /* there is nothing else to say */
-  s.situation.level = LEVEL_FIFTH;
+  s.situation.level = PROTOCOL_HTTPS;
   scene_mark(&s);
   scene_run(&s, HEARTBEAT_MS);
   assert_non_null(memmem(s.script.data, s.script.n, "HOST https://:0 to b", 20));
@@ -221,12 +221,12 @@ static void the_log_says_https_while_all_can_read_it(void **state) {
   scene_lead(&s, 2);
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'b', .cluster = '='});
   scene_hear(&s, JOIN_HOST, (struct voice){.node = 'b', .cluster = '=', .host = "b.test", .has_tls = true});
-  s.situation.level = LEVEL_FOURTH;
+  s.situation.level = PROTOCOL_HTTPS - 1;
   scene_run(&s, 0);
   assert_string_equal(host_of(&s, 'b', &(struct join_member){0}), "b.test");
   assert_false(has_tls(&s, 'a') || has_tls(&s, 'b') || has_tls(&s, 'c'));
 
-  s.situation.level = LEVEL_FIFTH;
+  s.situation.level = PROTOCOL_HTTPS;
   scene_link(&s, 'c', false); /* of which version it comes back is not known */
   memset(&s.changed, 0, sizeof s.changed);
   scene_run(&s, 0);
@@ -242,7 +242,7 @@ static void the_log_says_https_while_all_can_read_it(void **state) {
   scene_run(&s, 0);
   assert_true(has_tls(&s, 'a') && has_tls(&s, 'b'));
   scene_link(&s, 'c', true); /* with the version of before */
-  s.situation.level = LEVEL_FOURTH;
+  s.situation.level = PROTOCOL_HTTPS - 1;
   scene_mark(&s);
   scene_run(&s, 0);
   assert_logged(&s, "a node of an older version knows no https, so clients reach a at http://127.0.0.1:8001; "
@@ -260,7 +260,7 @@ static void a_member_without_its_certificate_says_so(void **state) {
   scene_lead(&s, 2);
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'b', .cluster = '='});
   scene_hear(&s, JOIN_HOST, (struct voice){.node = 'b', .cluster = '=', .host = "", .has_tls = true});
-  s.situation.level = LEVEL_FIFTH;
+  s.situation.level = PROTOCOL_HTTPS;
   scene_run(&s, 0);
   assert_true(has_tls(&s, 'b'));
   s.configuration = s.changed;

@@ -3,7 +3,7 @@
  * While an older node is a member, the log gets nothing that this one cannot read. */
 #include "node_impostor.h"
 
-#include "base/level.h"
+#include "base/protocol.h"
 #include "node_look.h"
 
 #include <stdio.h>
@@ -114,13 +114,13 @@ static void the_log_waits_for_an_older_member(void **state) {
  * that could not read the founder's data then. */
 static void the_log_names_no_certificate_to_an_older_member(void **state) {
   (void)state;
-  for (uint64_t level = LEVEL_FOURTH; level <= LEVEL_FIFTH; level++) {
+  for (uint64_t level = PROTOCOL_HTTPS - 1; level <= PROTOCOL_HTTPS; level++) {
     char line[32];
     struct impostor b;
     struct join_situation situation;
     struct join_member founder;
     open_founder(&b, 2, 1);
-    snprintf(line, sizeof line, LEVEL_HEADER ": %d\r\n", (int)level);
+    snprintf(line, sizeof line, PROTOCOL_HEADER ": %d\r\n", (int)level);
     struct wire *wire = connect(&b, line);
     impostor_greet(&b, wire, false);
     impostor_answer_hello(&b, wire);
@@ -128,8 +128,8 @@ static void the_log_names_no_certificate_to_an_older_member(void **state) {
     node_situation(world_node(b.world, 0), &situation);
     assert_int_equal(coracle_raft_configuration_voters(situation.configuration), 2);
     assert_int_equal(join_member_decode(&situation.configuration->members[0], &founder), 0);
-    assert_int_equal(founder.host.has_tls, level == LEVEL_FIFTH);
-    assert_int_equal(world_has_logged(b.world, 0, "clients reach a at https://"), level == LEVEL_FIFTH);
+    assert_int_equal(founder.host.has_tls, level == PROTOCOL_HTTPS);
+    assert_int_equal(world_has_logged(b.world, 0, "clients reach a at https://"), level == PROTOCOL_HTTPS);
     world_free(b.world);
   }
 }

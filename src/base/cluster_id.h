@@ -1,0 +1,59 @@
+/* Cluster ids. A node draws 16 random bytes when it founds a cluster, and overwrites ten of them:
+ *
+ *   offset  bytes
+ *   0       6      the founding time in milliseconds since 1970, big-endian, as in a UUID of version 7
+ *   6       3      CLUSTER_ID_SIGNATURE, which says that the next byte is not random
+ *   9       1      the protocol version of the founding node
+ *
+ * An id of all zeros means "no cluster". */
+#ifndef CORACLE_BASE_CLUSTER_ID_H
+#define CORACLE_BASE_CLUSTER_ID_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { CLUSTER_ID_BYTES = 16, CLUSTER_ID_TEXT_BYTES = 2 * CLUSTER_ID_BYTES + 1 };
+enum { CLUSTER_ID_SIGNATURE_OFFSET = 6, CLUSTER_ID_PROTOCOL_OFFSET = 9 };
+#define CLUSTER_ID_SIGNATURE "\xc0\x7a\xc1" /* random bytes match it once in 16 million times */
+
+static inline bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_BYTES]) {
+  static const uint8_t none[CLUSTER_ID_BYTES];
+  return memcmp(id, none, sizeof none) == 0;
+}
+
+/* Writes the founding time into a random id. */
+static inline void cluster_id_stamp(uint8_t id[CLUSTER_ID_BYTES], uint64_t wall_ms) {
+  for (size_t i = CLUSTER_ID_SIGNATURE_OFFSET; i-- > 0; wall_ms >>= 8) id[i] = (uint8_t)wall_ms;
+}
+
+/* Returns the founding time. Ids from the first release are entirely random, so their time is meaningless. */
+static inline uint64_t cluster_id_founded_ms(const uint8_t id[CLUSTER_ID_BYTES]) {
+  uint64_t wall_ms = 0;
+  for (size_t i = 0; i < CLUSTER_ID_SIGNATURE_OFFSET; i++) wall_ms = wall_ms << 8 | id[i];
+  return wall_ms;
+}
+
+/* Writes the protocol version of the founding node into a random id. */
+static inline void cluster_id_sign(uint8_t id[CLUSTER_ID_BYTES], uint8_t protocol) {
+  memcpy(id + CLUSTER_ID_SIGNATURE_OFFSET, CLUSTER_ID_SIGNATURE, sizeof CLUSTER_ID_SIGNATURE - 1);
+  id[CLUSTER_ID_PROTOCOL_OFFSET] = protocol;
+}
+
+/* Returns the protocol version of the founding node. Returns 0 if the cluster was founded before
+ * PROTOCOL_FOUNDER_IN_ID, or by 'coracle recover'. */
+static inline uint64_t cluster_id_protocol(const uint8_t id[CLUSTER_ID_BYTES]) {
+  const uint8_t *signature = id + CLUSTER_ID_SIGNATURE_OFFSET;
+  const bool is_signed = memcmp(signature, CLUSTER_ID_SIGNATURE, sizeof CLUSTER_ID_SIGNATURE - 1) == 0;
+  return is_signed ? id[CLUSTER_ID_PROTOCOL_OFFSET] : 0;
+}
+
+/* Writes the id in hexadecimal digits and returns `text`. */
+static inline const char *cluster_id_text(const uint8_t id[CLUSTER_ID_BYTES],
+                                          char text[CLUSTER_ID_TEXT_BYTES]) {
+  for (size_t i = 0; i < CLUSTER_ID_BYTES; i++) snprintf(text + 2 * i, 3, "%02x", id[i]);
+  return text;
+}
+
+#endif

@@ -1,0 +1,56 @@
+/* Protocol versions, and the version that introduced each feature.
+ *
+ * A node's protocol version says which frames, commands and snapshot formats it can read. Each side of a
+ * replication stream announces its version in a header: the leader in its upgrade request, the follower in
+ * its 101 response. A node sends a newer frame only if the other side's version has it. So nodes can be
+ * upgraded and downgraded one at a time. */
+#ifndef CORACLE_BASE_PROTOCOL_H
+#define CORACLE_BASE_PROTOCOL_H
+
+#include "base/bytes.h"
+
+/* Versions 1, 6 and 9 were all released as Coracle 0.1.0. Version 10 is Coracle 0.2.0. */
+enum {
+  PROTOCOL_FIRST = 1, /* the first release, which announces no version */
+
+  PROTOCOL_KEEPALIVE = 6,      /* streams carry data every heartbeat, so silence means that a node is gone */
+  PROTOCOL_FAREWELL = 6,       /* a follower that shuts down tells its leader first */
+  PROTOCOL_MEMORY_REPORTS = 6, /* a follower reports low memory to its leader */
+  PROTOCOL_CLUSTER_SIZE = 6,   /* a configuration holds the wanted number of voters */
+  PROTOCOL_HOST_NAMES = 6,     /* a configuration holds the host names that clients connect to */
+  PROTOCOL_INDEXES = 6,        /* commands and snapshots declare indexes */
+  PROTOCOL_EXPIRY = 6,         /* commands and snapshots hold the cluster clock and documents that expire */
+
+  PROTOCOL_FOUNDER_IN_ID = 7,  /* a cluster id holds the protocol version of the founding node */
+  PROTOCOL_WRITE_STREAMS = 7,  /* a follower forwards writes over encrypted streams that the leader opens */
+  PROTOCOL_REACH_REPORTS = 7,  /* a follower reports whether it can reach the leader's HTTP port */
+  PROTOCOL_OLD_COPY_CHECK = 7, /* the leader reminds a follower of the entries that it has acknowledged */
+
+  PROTOCOL_TOKENS = 8, /* commands and snapshots hold access tokens */
+
+  PROTOCOL_HTTPS = 9, /* a configuration says which members serve HTTPS */
+
+  PROTOCOL_CSV_IMPORT = 10,           /* a node accepts an import in CSV */
+  PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader allows for the headers that forwarding adds to a request */
+
+  PROTOCOL_VERSION = 10, /* the version of this program */
+};
+
+/* The header in which a node announces its protocol version. */
+#define PROTOCOL_HEADER "Coracle-Level"
+/* A leader sends this header in its upgrade request if the cluster has tokens. The follower then reveals
+ * nothing about the cluster until it has received the tokens. */
+#define TOKENS_HEADER "Coracle-Has-Tokens"
+
+/* The values of the Upgrade header with which a leader opens a stream to a follower's HTTP port. */
+#define REPLICATION_PROTOCOL "coracle-replication/1"
+#define WRITES_PROTOCOL "coracle-writes/1" /* since PROTOCOL_WRITE_STREAMS */
+
+/* Parses the value of a PROTOCOL_HEADER. A missing (at == NULL) or invalid value means PROTOCOL_FIRST. */
+static inline uint64_t protocol_parse(struct slice header) {
+  uint64_t version;
+  const bool is_number = header.at != NULL && slice_to_u64(header, &version);
+  return is_number && version > PROTOCOL_FIRST ? version : PROTOCOL_FIRST;
+}
+
+#endif
