@@ -217,14 +217,14 @@ torture-processes: everything
 	CORACLE_CALLS=all $(CLUSTER_TEST) test/cluster/test_disk_calls.py
 
 torture-once: everything
-	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/test_once.py
+	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/test_exactly_once.py
 
 torture-locks: KILLS = 20
 torture-locks: everything
 	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_LOCK_CLIENTS=$(CLIENTS) $(CLUSTER_TEST) test/cluster/test_locks.py
 
 torture-power: everything
-	CORACLE_POWER_CUTS=$(CUTS) $(CLUSTER_TEST) test/cluster/test_power.py
+	CORACLE_POWER_CUTS=$(CUTS) $(CLUSTER_TEST) test/cluster/test_power_cuts.py
 
 torture-sim: everything
 	$(BUILD)/release/coracle-sim --minutes $(MINUTES) --jobs $(JOBS)
@@ -255,7 +255,7 @@ bench-restart: build | setup-all
 	python3 -B test/bench/restart.py $(CORACLE) $(ARGS)
 
 bench-absence: build | setup-all
-	PYTHONPATH=test/cluster /usr/bin/python3 -B test/bench/absence.py $(CORACLE) $(ARGS)
+	PYTHONPATH=test/harness /usr/bin/python3 -B test/bench/absence.py $(CORACLE) $(ARGS)
 
 bench-rolling: build | setup-all
 	python3 -B test/bench/rolling.py $(CORACLE) $(ARGS)

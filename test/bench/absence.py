@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """How soon a node serves again that was away, though nobody saw it go.
 
-    PYTHONPATH=test/cluster /usr/bin/python3 test/bench/absence.py BUILD/coracle [--silence 8] [--partition 110]
+    PYTHONPATH=test/harness /usr/bin/python3 test/bench/absence.py BUILD/coracle [--silence 8] [--partition 110]
 
 Three nodes on hosts of their own, in network namespaces, which takes root. Nothing is written. One host is cut off in
 both directions, so that its peers see no connection end, and then

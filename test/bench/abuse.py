@@ -32,7 +32,7 @@ from pathlib import Path
 
 from nodes import DEADLINE_S, Cluster, Failure, conclude, new_folder
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "cluster"))
+sys.path.insert(0, str(Path(__file__).parents[1] / "harness"))
 from certificates import Authority  # noqa: E402
 
 PAUSE_S = 0.005  # of a client, between two requests

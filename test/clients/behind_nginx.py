@@ -6,18 +6,14 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 import urllib.error
 import urllib.request
 from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
-
-from client import LOOPBACK, wait_until  # noqa: E402
-from conftest import Maker  # noqa: E402
-from node import die_with_parent, free_port  # noqa: E402
+from client import LOOPBACK, wait_until
+from cluster import Maker
+from node import die_with_parent, free_port
 
 # Not on every PATH.
 NGINX = shutil.which("nginx", path=os.environ.get("PATH", "") + ":/usr/sbin")

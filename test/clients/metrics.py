@@ -9,30 +9,25 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import threading
 import urllib.parse
 import urllib.request
 from pathlib import Path
 
+import mounts
 import pytest
+import strace
 import yaml
-
-HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "cluster"))
-
-import mounts  # noqa: E402
-import strace  # noqa: E402
-from certificates import Authority  # noqa: E402
-from client import LOOPBACK, wait_until  # noqa: E402
-from conftest import Maker  # noqa: E402
-from documents import Writer, put_until_accepted  # noqa: E402
-from monitoring import RULES, configuration, queries  # noqa: E402
-from node import die_with_parent, free_port  # noqa: E402
+from certificates import Authority
+from client import LOOPBACK, wait_until
+from cluster import Maker
+from documents import Writer, put_until_accepted
+from monitoring import RULES, configuration, queries
+from node import die_with_parent, free_port
 
 PROMTOOL, PROMETHEUS = shutil.which("promtool"), shutil.which("prometheus")
 assert PROMTOOL and PROMETHEUS, "there is no Prometheus here (Debian: prometheus)"
-SERIES = HERE / "alerts_test.yml"
+SERIES = Path(__file__).resolve().parent / "alerts_test.yml"
 FILLING = '{"text":"%s"}' % ("x" * 95000)
 
 

@@ -3,31 +3,22 @@
     export CORACLE_BIN=BUILD/coracle
     python3 -B -m pytest test/cluster                                   # all of them
     python3 -B -m pytest test/cluster/test_failover.py -k thousand -x   # one
-    CORACLE_RACES=100 python3 -B -m pytest test/cluster/test_races.py   # the long races
+    CORACLE_RACES=100 python3 -B -m pytest test/cluster/test_start_races.py   # the long races
 
 A failed test prints the log of each of its nodes. At the end of every test its nodes are sent SIGTERM and
 must exit with 0, so each test is a test for leaks as well when CORACLE_BIN was built with the asan preset.
 Nothing a test starts outlives it."""
 
-import itertools
 import os
-import shutil
 import signal
-import sys
-from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).parent))
-
-from cluster import Cluster  # noqa: E402
-from node import BINARY  # noqa: E402
+from cluster import STEADY, Maker
+from node import BINARY
 
 TEST_LIMIT_S = 300  # for one test; @pytest.mark.limit_s(N) sets another
-STEADY = ["--election-timeout-ms", "10000"]  # nobody is taken for dead because the machine is busy
 LOG_LINES_SHOWN = 200  # of each start of each node, the newest
 
-_clusters = []  # those alive now, for the report of a failure
 _measured = []  # lines for the end of the run
 _failed = pytest.StashKey()
 
@@ -45,9 +36,9 @@ def pytest_runtest_makereport(item, call):
     report = outcome.get_result()
     if report.failed:
         item.stash[_failed] = True
-        report.sections += [section for cluster in _clusters for section in log_sections(cluster)]
+        report.sections += [section for cluster in Maker.alive for section in log_sections(cluster)]
     if report.when == "teardown":
-        _clusters[:] = [cluster for cluster in _clusters if not cluster.closed]
+        Maker.alive[:] = [cluster for cluster in Maker.alive if not cluster.closed]
 
 
 def log_sections(cluster):
@@ -83,55 +74,6 @@ def limit(request):
     yield
     signal.alarm(0)
     signal.signal(signal.SIGALRM, previous)
-
-
-class Maker:
-    """Makes clusters, and ends them: first with SIGTERM, to see that they end well, then for certain."""
-
-    def __init__(self, folder):
-        self.folder = folder
-        self.numbers = itertools.count()
-        self.made = []
-
-    def __call__(self, size=3, options=()):
-        return self.adopt(Cluster(self.folder / f"cluster{next(self.numbers)}", size, options))
-
-    def adopt(self, cluster):
-        """Sees to the end of one that was made in another way."""
-        self.made.append(cluster)
-        _clusters.append(cluster)
-        return cluster
-
-    def end(self, cluster):
-        """Ends one before the test does, for tests that make many."""
-        self._end_well(cluster)
-        self._remove(cluster)
-        self.made.remove(cluster)
-        _clusters.remove(cluster)
-
-    def _end_well(self, cluster):
-        cluster.check_alive()
-        bad = cluster.shut_down() + cluster.complaints()
-        assert not bad, bad
-
-    def _remove(self, cluster):
-        """What is on the disk: tens of megabytes for each node."""
-        cluster.kill_all()
-        for node in cluster.nodes:
-            shutil.rmtree(node.data_dir, ignore_errors=True)
-
-    def close(self, gently=True):
-        """A test that failed is not closed gently: its nodes' data stays to be looked at."""
-        try:
-            if gently:
-                for cluster in self.made:
-                    self._end_well(cluster)
-                for cluster in self.made:
-                    self._remove(cluster)
-        finally:
-            for cluster in self.made:
-                cluster.kill_all()
-                cluster.closed = True
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ import re
 import pytest
 from api_rows import ROWS, Place
 from client import wait_until
-from conftest import Maker
+from cluster import Maker
 from documents import put_until_accepted, wait_same
 
 KINDS = ("redirect", "reject", "forward")

@@ -69,7 +69,7 @@ def preflight(page, method):
 @pytest.fixture(scope="module", params=["auto", "redirect", "reject", "forward"])
 def open_trio(request, tmp_path_factory):
     """Three nodes that let two pages in, as followers of each kind."""
-    from conftest import Maker
+    from cluster import Maker
 
     maker = Maker(tmp_path_factory.mktemp("browsers"))
     cluster = maker(3, ["--cors-origin", f"{APP},{OTHER}", "--follower-writes", request.param]).start()

@@ -1,7 +1,7 @@
 """Tokens keep what they promise, on one cluster: each route asks for its right, a token for some collections sees
 nothing of the others, and no node says anything to clients without a token once the cluster is closed.
 
-    python3 test_tokens.py --table    prints the routes, and what each right may do
+    PYTHONPATH=../harness python3 test_tokens.py --table    prints the routes, and what each right may do
     CORACLE_TOKENS=10000 CORACLE_STREAMS=10000 python3 -B -m pytest test_tokens.py"""
 
 import base64
@@ -20,7 +20,7 @@ from pathlib import Path
 import client
 import pytest
 from client import DEADLINE_S, Answer, wait_until
-from conftest import Maker
+from cluster import Maker
 
 TOKENS = int(os.environ.get("CORACLE_TOKENS", "50"))  # that are used at a follower as soon as they are made
 STREAMS = int(os.environ.get("CORACLE_STREAMS", "50"))  # open when their token is removed

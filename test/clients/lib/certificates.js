@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { PYTHON } from './cluster.js';
 
-const SCRIPT = fileURLToPath(new URL('../../cluster/certificates.py', import.meta.url));
+const SCRIPT = fileURLToPath(new URL('../../harness/certificates.py', import.meta.url));
 
 /** The options of nodes that have a certificate for these hosts. */
 export function certify(folder, ...hosts) {

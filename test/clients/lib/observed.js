@@ -1,5 +1,5 @@
 // Which statuses the suites have seen: with CORACLE_OBSERVED=FOLDER each process adds lines "METHOD TARGET
-// STATUS" to a file of its own there. test/cluster/client.py writes the same.
+// STATUS" to a file of its own there. test/harness/client.py writes the same.
 
 import { appendFileSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';

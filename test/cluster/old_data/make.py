@@ -16,7 +16,7 @@ and of three nodes with certificates, each in a folder of its name:
 
     closed     of e6aa1d38: all of the above, and requests without a token may do nothing
 
-A node of 69435ae that wrote snapshots under load left members_lost.tar.xz behind: see test_lost_members.py.
+A node of 69435ae that wrote snapshots under load left members_lost.tar.xz behind: see test_damaged_member_list.py.
 
 NAME.tar.xz is the directory; NAME.json has each document with its bytes and ETag, and each write with an idempotency
 key and how that version answers it when it is sent again."""
@@ -28,7 +28,7 @@ import tempfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
+sys.path.insert(0, str(HERE.parents[1] / "harness"))
 
 from certificates import Authority  # noqa: E402
 from client import JSON, LOOPBACK, Answer, document_path, wait_until  # noqa: E402

@@ -1,6 +1,6 @@
 """Three nodes with disks, killed again and again under write load: after every round all that was acknowledged
 is there, on every node, and nothing is there that nobody wrote. How they are killed is a table; test_torture.py
-and test_power.py run it."""
+and test_power_cuts.py run it."""
 
 import random
 import time

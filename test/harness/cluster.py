@@ -1,7 +1,9 @@
 """A Cluster is several nodes that share an election address of their own."""
 
+import itertools
 import os
 import re
+import shutil
 import subprocess
 import time
 from pathlib import Path
@@ -10,6 +12,7 @@ from client import DEADLINE_S, wait_until
 from node import Node, free_port
 from sealing import write_secret
 
+STEADY = ["--election-timeout-ms", "10000"]  # nobody is taken for dead because the machine is busy
 SANITIZER = re.compile(r"ERROR: (Address|Leak)Sanitizer|WARNING: ThreadSanitizer|runtime error:|Assertion .* failed")
 
 
@@ -154,3 +157,54 @@ class Cluster:
     def kill_all(self):
         for node in self.nodes:
             node.kill()
+
+
+class Maker:
+    """Makes clusters, and ends them: first with SIGTERM, to see that they end well, then for certain."""
+
+    alive = []  # the clusters of all makers, for the report of a failure
+
+    def __init__(self, folder):
+        self.folder = folder
+        self.numbers = itertools.count()
+        self.made = []
+
+    def __call__(self, size=3, options=()):
+        return self.adopt(Cluster(self.folder / f"cluster{next(self.numbers)}", size, options))
+
+    def adopt(self, cluster):
+        """Sees to the end of one that was made in another way."""
+        self.made.append(cluster)
+        Maker.alive.append(cluster)
+        return cluster
+
+    def end(self, cluster):
+        """Ends one before the test does, for tests that make many."""
+        self._end_well(cluster)
+        self._remove(cluster)
+        self.made.remove(cluster)
+        Maker.alive.remove(cluster)
+
+    def _end_well(self, cluster):
+        cluster.check_alive()
+        bad = cluster.shut_down() + cluster.complaints()
+        assert not bad, bad
+
+    def _remove(self, cluster):
+        """What is on the disk: tens of megabytes for each node."""
+        cluster.kill_all()
+        for node in cluster.nodes:
+            shutil.rmtree(node.data_dir, ignore_errors=True)
+
+    def close(self, gently=True):
+        """A test that failed is not closed gently: its nodes' data stays to be looked at."""
+        try:
+            if gently:
+                for cluster in self.made:
+                    self._end_well(cluster)
+                for cluster in self.made:
+                    self._remove(cluster)
+        finally:
+            for cluster in self.made:
+                cluster.kill_all()
+                cluster.closed = True

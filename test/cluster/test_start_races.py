@@ -1,7 +1,7 @@
 """Many starts at the same instant: the bind race always ends in one cluster of all three, also when its
 winner is killed in its first moments and comes back.
 
-By hand, the long runs: CORACLE_RACES=100 python3 -B -m pytest test/cluster/test_races.py
+By hand, the long runs: CORACLE_RACES=100 python3 -B -m pytest test/cluster/test_start_races.py
 CORACLE_SEED=N repeats the moments of a run that printed it, CORACLE_KILL_MS=200-350 aims at the founding."""
 
 import os
