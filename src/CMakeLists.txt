@@ -38,11 +38,13 @@ add_subdirectory(api)
 add_subdirectory(node)
 add_subdirectory(tls)
 add_subdirectory(net)
-add_subdirectory(cli)
 add_subdirectory(csv)
+add_subdirectory(cli)
+add_subdirectory(client)
+add_subdirectory(cmd)
 
-add_executable(coracle main/file_commands.c main/main.c main/serve.c)
-target_link_libraries(coracle PRIVATE Coracle::api Coracle::base Coracle::cli Coracle::csv Coracle::disk Coracle::join Coracle::net Coracle::offline PkgConfig::libsodium)
+add_executable(coracle cmd/main.c)
+target_link_libraries(coracle PRIVATE Coracle::cmd)
 coracle_compile(coracle)
 add_dependencies(coracle_api coracle_commit) # and with it the program, which links that module
 set_target_properties(coracle PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}) # BUILD/coracle

@@ -41,7 +41,7 @@ file(WRITE ${PROJECT_BINARY_DIR}/CTestCustom.cmake
 
 # These have the label "threads" too: `make test-all` runs them under ThreadSanitizer, for a minute. `make tsan` runs all
 # tests with processes.
-set(CORACLE_THREAD_TESTS test_net_disk_thread test_net_serve test_cli_http_client test_cli_process
+set(CORACLE_THREAD_TESTS test_net_disk_thread test_net_serve test_client_http_client test_cmd_process
   cluster_threads cluster_documents cluster_status cluster_backup)
 
 # coracle_test(NAME name LABEL label [LONG] COMMAND word...): a ctest entry. All tests are made with it, and so have one
@@ -109,4 +109,4 @@ add_subdirectory(bench)
 add_subdirectory(cluster)
 
 add_custom_target(thread_tests)
-add_dependencies(thread_tests coracle unit_net unit_net_disk_thread unit_cli)
+add_dependencies(thread_tests coracle unit_net unit_net_disk_thread unit_client unit_cmd)

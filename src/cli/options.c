@@ -45,6 +45,16 @@ void options_show(const char *given, struct bytes *out) {
   free(value);
 }
 
+char *options_default_path(const char *variable, const char *below_home, const char *file) {
+  const char *folder = getenv(variable), *home = getenv("HOME");
+  const bool is_given = folder != NULL && folder[0] == '/';
+  struct bytes path = {0};
+  if (!is_given && (home == NULL || home[0] != '/')) return NULL;
+  bytes_printf(&path, "%s%s/coracle%s", is_given ? folder : home, is_given ? "" : below_home, file);
+  bytes_append(&path, "", 1);
+  return (char *)path.data;
+}
+
 /* heartbeat-ms: CORACLE_HEARTBEAT_MS */
 static void environment_name(const struct option *option, char name[ENVIRONMENT_BYTES_MAX]) {
   char *end = stpcpy(name, "CORACLE_");

@@ -109,6 +109,10 @@ void options_read_choice(const struct option_command *, const char *name, int ar
  * commands' options that look like one of these. */
 void options_find_misspelled(const struct option_command *, const char *const *others, struct bytes *out);
 
+/* Returns $`variable`/coracle, or else $HOME`below_home`/coracle, followed by `file`. The caller frees it.
+ * Returns NULL if neither variable is set. */
+char *options_default_path(const char *variable, const char *below_home, const char *file);
+
 /* Shortens each token in the text to "cor_...". People put them in the wrong place, and errors end up in
  * logs. */
 void options_hide_tokens(char *text);

@@ -1,6 +1,6 @@
 /* The documents that a data directory holds, put together as a starting node does it, and the differences
  * between two states of them. */
-#include "offline/internal.h"
+#include "offline/offline.h"
 
 #include "store/image.h"
 #include "json/text.h"

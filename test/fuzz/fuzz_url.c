@@ -1,7 +1,7 @@
 /* URLs, and nodes as people name them: what is understood is written in a form that means the same. */
 #include "fuzz.h"
 
-#include "cli/http_url.h"
+#include "client/http_url.h"
 
 #include <string.h>
 

@@ -40,14 +40,16 @@ MAY_USE = {
     "net": {"node", "outbox", "disk", "tls", "base", RAFT_H},
     "offline": {"disk", "store", "json", "base", RAFT_H},
     "csv": {"json", "base"},
-    "cli": {"http", "disk", "csv", "json", "tls", "base"},
+    "cli": {"base"},
+    "client": {"cli", "http", "disk", "tls", "base"},
+    "cmd": {"client", "cli", "offline", "net", "api", "join", "store", "http", "disk", "csv", "json", "tls", "base", RAFT_H},
 }
 INTERNAL_HEADERS = {"internal.h", "core.h"}  # what the files of one room share, and no other room sees
 
 # Which rooms may include a library's header.
 LIBRARIES = {
     "uv.h": {"net"},
-    "jansson.h": {"cli", "offline"},
+    "jansson.h": {"client", "cmd"},
     "llhttp.h": {"http"},
     "ssl.h": {"tls"},
 }

@@ -81,13 +81,9 @@ coracle_unit(MODULE disk PROGRAM disk_files
   USES disk base
   WRAPPED pread pwrite posix_fallocate fdatasync fsync)
 coracle_unit(MODULE disk
-  SUPPORT log_case.c log_fixture.c segment_case.c ../offline/offline_scene.c
+  SUPPORT log_case.c log_fixture.c segment_case.c ../cmd/offline_scene.c
   USES disk store raft base
   LIBRARIES coracle_fake_files PkgConfig::libxxhash)
-coracle_unit(MODULE offline
-  SUPPORT offline_scene.c
-  USES offline disk store raft base
-  LIBRARIES coracle_fake_files PkgConfig::jansson)
 coracle_unit(MODULE http
   USES http base)
 coracle_unit(MODULE join
@@ -124,10 +120,16 @@ coracle_unit(MODULE net
 coracle_unit(MODULE csv
   USES csv base)
 coracle_unit(MODULE cli
+  USES cli base)
+coracle_unit(MODULE client
   SUPPORT ../tls/certificates.c
-  USES cli tls base
+  USES client tls base
   LIBRARIES PkgConfig::libcrypto)
-target_include_directories(unit_cli PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/tls) # certificates.h
+target_include_directories(unit_client PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/tls) # certificates.h
+coracle_unit(MODULE cmd
+  SUPPORT offline_scene.c
+  USES cmd disk store raft base
+  LIBRARIES coracle_fake_files PkgConfig::jansson)
 
 # The disk in memory, the model of the store, and the checker of what clients saw: test/sim/.
 coracle_unit(MODULE sim

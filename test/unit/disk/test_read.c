@@ -3,8 +3,8 @@
  * a directory of a node, with all that ends of processes leave in one. */
 #include "disk/internal.h"
 
+#include "cmd/offline_scene.h"
 #include "fake_snapshot.h"
-#include "offline/offline_scene.h"
 
 #include <errno.h>
 #include <setjmp.h>

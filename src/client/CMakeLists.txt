@@ -1,0 +1,3 @@
+coracle_module(client)
+target_link_libraries(coracle_client
+  PUBLIC Coracle::base Coracle::cli PRIVATE Coracle::disk Coracle::http Coracle::tls PkgConfig::jansson)

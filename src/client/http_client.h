@@ -1,0 +1,85 @@
+/* An HTTP client for the commands. It makes one request at a time, and keeps the connection open for the next
+ * one. The caller can watch other descriptors while it waits.
+ *
+ *     http_client_start(client, &call, &reply);
+ *     while (!http_client_turn(client, watched, watched_n, 100)) look_after(watched);
+ *     if (reply.status == 0) puts(reply.error);
+ *
+ * The client follows no redirects, since callers want to see a follower's 307, and uses no proxy. There is no
+ * reply when the request cannot be sent, the time is up, or the answer is not HTTP/1.1 or does not say where
+ * it ends. Bodies that are too large for memory go through a struct http_client_stream. Looking up a name
+ * blocks for as long as the system's resolver does, and that time does not count.
+ *
+ * To a https:// URL it speaks TLS, and the server has to prove that it is the host: client/transport.h. */
+#ifndef CORACLE_CLIENT_HTTP_CLIENT_H
+#define CORACLE_CLIENT_HTTP_CLIENT_H
+
+#include "client/http_url.h"
+
+#include <sys/types.h>
+
+enum {
+  HTTP_CLIENT_BODY_BYTES_MAX = 64 << 20, /* of a reply that is gathered */
+  HTTP_CLIENT_WATCHED_MAX = 16,          /* other descriptors to wake up for */
+  HTTP_CLIENT_TEXT_MAX = 1024,           /* bytes of a kept header field, with the NUL; longer ones are cut */
+  HTTP_CLIENT_ERROR_MAX = 800,           /* bytes, with the NUL */
+  HTTP_CLIENT_NONCE_MAX = 128,           /* likewise */
+};
+
+/* A stream makes the request's body while it is sent, or uses the reply's body while it comes. */
+struct http_client_stream {
+  void *context;      /* for the functions */
+  const char *accept; /* the type of answer that is asked for; NULL: any */
+  const char *type;   /* of the request's body, which is sent in chunks; NULL: there is none */
+  /* Goes to the beginning of the body, before each request. False: the body cannot be read again. */
+  bool (*rewind)(void *context);
+  /* Fills in up to n bytes, and returns their number; 0 at the end; -1: the body cannot be read. May wait. */
+  ssize_t (*read)(void *context, void *to, size_t n);
+  /* Takes the body of a reply of status 2xx, piece by piece. False: it cannot. NULL: the body is gathered,
+   * like the body of any other reply. */
+  bool (*write)(void *context, struct slice piece);
+};
+
+struct http_client_call {
+  const char *method;
+  const char *url;
+  const char *json;          /* the body, sent as application/json; NULL: none */
+  const char *authorization; /* the value of that header, without a line end; NULL: none */
+  long timeout_ms;           /* for the whole exchange; with a stream, for each step that moves it on */
+  const struct http_client_stream *stream; /* NULL: the bodies fit into memory */
+};
+
+/* All zero to begin with; http_client_reply_close() releases the body. */
+struct http_client_reply {
+  int status;                          /* 0: there was no answer, and `error` says why */
+  bool unresolved;                     /* there was none because the host's name has no address here */
+  bool says_remedy;                    /* there was none, and `error` says what to do */
+  char reason[64];                     /* "Created" */
+  char etag[HTTP_CLIENT_TEXT_MAX];     /* empty when the reply has no such field */
+  char location[HTTP_CLIENT_TEXT_MAX]; /* as sent: a path or a whole URL */
+  char nonce[HTTP_CLIENT_NONCE_MAX];   /* of a 401, for a proof (http/authorization.h); empty without */
+  uint64_t revision;                   /* Coracle-Revision; 0 without */
+  struct bytes body;                   /* owned */
+  char error[HTTP_CLIENT_ERROR_MAX];
+};
+
+struct http_client;
+
+/* `ca`: the file with the authorities for https:// URLs, in PEM; not copied; NULL: that of
+ * client/transport.h. Never returns NULL. */
+struct http_client *http_client_new(const char *ca);
+/* Gives up a request that is under way. NULL is fine. */
+void http_client_free(struct http_client *);
+
+/* Begins a request, giving up one that is under way. `call` and everything it points to must live until the
+ * reply is there. `reply` is emptied, and complete when http_client_turn() returns true. */
+void http_client_start(struct http_client *, const struct http_client_call *call,
+                       struct http_client_reply *reply);
+
+/* Continues the request. It waits for the connection or until one of the `watched` descriptors is readable,
+ * at most `wait_ms`. True when the reply is complete. */
+bool http_client_turn(struct http_client *, const int *watched, size_t watched_n, int wait_ms);
+
+void http_client_reply_close(struct http_client_reply *);
+
+#endif

@@ -1,0 +1,105 @@
+/* `coracle csv`: prints the rows of a CSV file as JSON documents. */
+#include "cmd/commands.h"
+#include "cmd/table_options.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { BLOCK_BYTES = 64 * 1024 };
+
+struct csv_values {
+  struct csv_options csv;
+  const char *file;
+};
+
+/* Prints why the file cannot be used, and returns the exit status. */
+static int refuse_csv(const char *file, const char *why) {
+  struct bytes name = {0};
+  options_show(strcmp(file, "-") == 0 ? "standard input" : file, &name);
+  fprintf(stderr, "coracle csv: %.*s: %s\n", (int)name.n, (const char *)name.data, why);
+  bytes_close(&name);
+  return 1;
+}
+
+/* False with errno. */
+static bool read_all(const char *path, struct bytes *out) {
+  FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rb");
+  size_t n;
+  if (file == NULL) return false;
+  while ((n = fread(bytes_reserve(out, BLOCK_BYTES), 1, BLOCK_BYTES, file)) > 0) out->n += n;
+  const int error = ferror(file) ? errno : 0;
+  if (file != stdin) fclose(file);
+  errno = error;
+  return error == 0;
+}
+
+int csv_command(int argc, char **argv) {
+  static const struct option table[] = {
+      {
+          .name = "id",
+          .kind = OPTION_TEXT,
+          .offset = offsetof(struct csv_values, csv.id),
+          .value = "COLUMN",
+          .initial_help = "the one named id; without one each document gets a new id",
+          .min = 1,
+          .max = 1024,
+          .help = "The column whose cells are the documents' ids, such as an article number. With it a "
+                  "second import finds the same documents.",
+      },
+      TABLE_OPTIONS(struct csv_values),
+  };
+  static const struct option_command command = {
+      .name = "csv",
+      .summary =
+          "Prints the rows of a table as JSON documents, a line each, fit for an import. The table is a CSV "
+          "file as spreadsheets and databases save it; with - it comes from standard input. Where it can be "
+          "read in two ways, nothing is printed, and a message says which option decides.",
+      .options = table,
+      .options_n = sizeof table / sizeof table[0],
+      .argument = "FILE",
+      .argument_offset = offsetof(struct csv_values, file),
+      .takes_dash = true,
+  };
+  struct csv_values values = {0};
+  struct bytes file = {0}, text = {0}, out = {0};
+  struct csv csv;
+  int status = options_read(&command, argc, argv, &values);
+  if (status != OPTIONS_GO_ON) return status;
+  if (strcmp(values.file, "-") == 0 && isatty(STDIN_FILENO))
+    return refuse_csv(values.file, "this is the terminal; name a file, or pipe one in");
+  if (!read_all(values.file, &file)) {
+    status = refuse_csv(values.file, strerror(errno));
+    bytes_close(&file);
+    return status;
+  }
+  const bool is_open = csv_read(&csv, slice_of_bytes(&file), &values.csv);
+  (is_open ? csv_describe : csv_explain)(&csv, &text);
+  bytes_append(&text, "", 1);
+  if (!is_open) {
+    status = refuse_csv(values.file, (const char *)text.data);
+    goto done;
+  }
+
+  bool is_written = true;
+  while (is_written && csv_next(&csv, &out, &(size_t){SIZE_MAX}) == CSV_DOCUMENT) {
+    if (out.n < BLOCK_BYTES) continue;
+    is_written = fwrite(out.data, out.n, 1, stdout) == 1;
+    out.n = 0;
+  }
+  if (is_written && out.n > 0) is_written = fwrite(out.data, out.n, 1, stdout) == 1;
+  if (fflush(stdout) == 0 && is_written) {
+    fprintf(stderr, "%s\n", (const char *)text.data);
+    status = 0;
+  } else {
+    perror("coracle csv: cannot write the documents");
+    status = 1;
+  }
+done:
+  csv_close(&csv);
+  bytes_close(&file);
+  bytes_close(&text);
+  bytes_close(&out);
+  return status;
+}

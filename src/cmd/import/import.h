@@ -1,0 +1,227 @@
+/* `coracle import` stores the documents of a file in a collection.
+ *
+ *     source.c     reads the documents of a CSV, JSON or NDJSON file
+ *     ids.c        finds or makes their ids
+ *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
+ *     refused.c    writes the documents that were not taken to a file
+ *     questions.c  shows the documents at a terminal, and asks what the file leaves open
+ *     import.c            the command
+ *
+ * The command checks each document itself, and sends only objects with an id. So a document whose answer was
+ * lost can be sent again: the id shows whether it is there. */
+#ifndef CORACLE_CMD_IMPORT_IMPORT_H
+#define CORACLE_CMD_IMPORT_IMPORT_H
+
+#include "base/ulid.h"
+#include "client/client.h"
+#include "csv/csv.h"
+#include "json/text.h"
+
+/* ---- The file: source.c ---- */
+
+enum import_form {
+  IMPORT_TABLE,  /* CSV */
+  IMPORT_VALUES, /* JSON: an array of documents, one document, or several that go over several lines */
+  IMPORT_LINES,  /* NDJSON */
+};
+
+/* How the file is read. */
+struct import_reading {
+  struct csv_options csv; /* its id is that of all files */
+  const char *documents;  /* JSON: the path of the field that has them; NULL: they are at the top */
+  struct queue answers;   /* of owned char *; texts of `csv` that the user has chosen */
+};
+
+struct import_source {
+  const char *name; /* "-": standard input */
+  int fd;
+  int error;    /* of the last read; 0: none */
+  bool is_file; /* it can be read again */
+  enum import_form form;
+  uint8_t seed[JSON_SEED_BYTES];
+
+  struct csv csv; /* TABLE */
+  bool has_mark;  /* a byte order mark */
+
+  struct bytes text;                    /* all of the file; of LINES what was read last; owned */
+  size_t at;                            /* of the next value or line */
+  size_t counted;                       /* VALUES: bytes whose line ends were counted */
+  uint64_t line;                        /* of the next line, or of the last value; from 1 on */
+  bool keeps_begin;                     /* LINES: the beginning of the file stays in `text` */
+  bool has_dropped;                     /* LINES: the beginning of the file is no longer in `text` */
+  bool has_ended;                       /* LINES: nothing follows `text` */
+  const struct import_reading *reading; /* not owned */
+  struct json_cursor elements;          /* VALUES: the rest of an array, or of an object of documents */
+  bool has_keys;                        /* VALUES: it is such an object */
+  struct bytes document, row;           /* the last one, if it is not so in the file, and its row; owned */
+};
+
+struct import_document {
+  uint64_t line;       /* of the file, from 1 on */
+  struct slice source; /* as in the file; the row of a table has a separator in front of each cell */
+  struct slice object; /* the same in JSON, checked; .n is 0: it is no object */
+};
+
+/* Opens the file, and reads a table or an array to its end: mistakes in it are found before anything is
+ * stored. False: `why` has the rest of a sentence about the file. To be closed either way. */
+bool import_open(struct import_source *, const char *name, const struct import_reading *, struct bytes *why);
+void import_close(struct import_source *);
+/* Finds the next document, which lives until the next call. If it is no object, `why` gets the reason. False:
+ * there is none, or the file could not be read: source->error. */
+bool import_next(struct import_source *, struct import_document *, struct bytes *why);
+/* Appends a line for each array or object within the value that could have the documents, with the option
+ * that names it. */
+void import_offer_documents(struct slice value, struct bytes *out);
+/* Goes to the first document. Standard input and pipes can only do that while source->keeps_begin is set. */
+void import_rewind(struct import_source *);
+
+/* ---- Ids: ids.c ---- */
+
+struct import_seen {
+  uint64_t hash, line; /* line is 0: the place is free */
+};
+
+struct import_ids {
+  struct bytes member; /* owned; its name in quotes */
+  bool makes_new;      /* for documents that have none */
+  struct ulids ulids;  /* each new id is the one before plus one, so a repeated import finds them */
+  char next[ULID_CHARACTERS + 1]; /* the id that is made next */
+  bool may_repeat;                /* several documents of the file may have the same id */
+
+  struct import_seen *seen; /* owned; the ids so far, by their hashes */
+  size_t seen_n, capacity;
+};
+
+/* `member` is NULL for "id", `first` is NULL for an id of now. */
+void import_ids_open(struct import_ids *, const char *member, const char *first);
+void import_ids_close(struct import_ids *);
+/* Appends the document to `text` with its id as the member "id", in one line, and the decoded id to `id`.
+ * False: it has no id, or that of an earlier document; `why` has the reason. */
+bool import_identify(struct import_ids *, const struct import_document *, struct bytes *id,
+                     struct bytes *text, struct bytes *why);
+/* Finds the member of that name, which is in quotes; `name` is as the object has it. */
+bool import_member(struct slice object, struct slice quoted, struct slice *name, struct slice *value);
+/* Tells whether all documents of the file have an id in that member, each its own. */
+bool import_is_key(struct import_source *, struct slice quoted);
+
+/* ---- Storing: batch.c ---- */
+
+enum import_existing { IMPORT_FAIL, IMPORT_REPLACE, IMPORT_MERGE };
+
+enum import_outcome {
+  IMPORT_WAITS, /* for an answer */
+  IMPORT_CREATED,
+  IMPORT_REPLACED,
+  IMPORT_UNCHANGED, /* the same document was there */
+  IMPORT_REFUSED,
+  IMPORT_OUTCOMES,
+};
+
+struct import_span {
+  size_t at, n; /* of batch->text */
+};
+
+struct import_item {
+  uint64_t line;                            /* of the file */
+  struct import_span source, id, text, why; /* as in the file; decoded; as it is sent; why it was refused */
+  enum import_outcome outcome;
+  bool is_unknown;    /* it has no id of its own */
+  bool is_answered;   /* the last request with it has told what became of it */
+  bool may_be_stored; /* an earlier request with it has not */
+  bool exists;        /* FAIL: a document with its id is there */
+  bool is_other;      /* REPLACE: likewise, and it was another one */
+};
+
+/* All zero: empty. */
+struct import_batch {
+  struct bytes text;         /* owned */
+  struct import_item *items; /* owned */
+  size_t n, capacity;
+};
+
+static inline struct slice import_slice(const struct import_batch *batch, struct import_span span) {
+  return (struct slice){(const char *)batch->text.data + span.at, span.n};
+}
+
+struct import_item *import_batch_add(struct import_batch *);
+void import_batch_close(struct import_batch *);
+
+/* The collection, and the way to it. The caller sets the first five. */
+struct import_target {
+  struct client *client; /* not owned */
+  const char *collection;
+  enum import_existing existing;
+  uint8_t seed[JSON_SEED_BYTES];
+  uint64_t total; /* documents of the file; 0: unknown */
+
+  uint64_t done; /* documents that have an outcome */
+  struct progress progress;
+  char cluster_id[40];
+  struct bytes nodes; /* owned; the addresses of all members, each with its NUL */
+  size_t asked;       /* of `nodes`: the address that was asked last */
+
+  /* The batch under way. */
+  struct import_batch *batch;    /* not owned */
+  size_t asked_first, asked_end; /* items that are looked up */
+  size_t *sent, sent_n;          /* owned; the item of each line of the body */
+  struct bytes body;             /* owned */
+  size_t body_at;                /* bytes of it that have left */
+  struct bytes line;             /* owned; the line of the answer that is coming */
+};
+
+/* Looks for the cluster and its leader. False: client->why has the reason. */
+bool import_find_cluster(struct import_target *);
+/* Stores the documents of the batch that wait. While no node answers, or there is no leader, it asks one
+ * after the other. False: some still wait, since no node has taken them, or the user has ended the import;
+ * client->why has the reason. */
+bool import_store(struct import_target *, struct import_batch *);
+void import_target_close(struct import_target *);
+
+/* From now on Ctrl+C ends the import behind the batch that is under way, and a second one at once. */
+void import_catch_signals(void);
+bool import_is_ended(void);
+/* Ends the process by the signal that has ended the import, if any, so that a shell's loop ends, too. */
+void import_end_by_signal(void);
+
+/* ---- Documents that were not taken: refused.c ---- */
+
+/* A new file beside the import's, with these documents. A table has the reasons in its first column, which is
+ * no part of the documents when it is imported (CSV_REFUSED). JSON has them in a second file. All zero: none
+ * yet. */
+struct import_refused {
+  struct import_file {
+    char *name; /* owned; NULL: there is no such file */
+    int fd;
+    struct bytes text; /* owned; not written yet */
+  } documents, reasons;
+  uint64_t n; /* documents */
+  int error;  /* why they cannot be written; 0: they can */
+};
+
+/* Appends the import's name without its ending, and without ".refused". */
+void import_stem(const char *name, struct bytes *out);
+/* Adds a document that was not taken. */
+void import_refuse(struct import_refused *, const struct import_source *, const char *collection,
+                   uint64_t line, struct slice document, struct slice why);
+/* Writes all. False: refused->error. */
+bool import_refused_finish(struct import_refused *);
+/* Removes the files unless it `keeps` them. */
+void import_refused_close(struct import_refused *, bool keeps);
+
+/* ---- At a terminal: questions.c ---- */
+
+/* Appends the text without characters that could move the cursor, cut to so many columns of a terminal.
+ * Returns how many it takes. */
+size_t import_show(struct slice text, size_t columns, struct bytes *out);
+
+/* Shows all questions about a table, and takes the answers. False: the user has given none. */
+bool import_ask_reading(const struct csv *, struct import_reading *);
+/* Asks for the member that has the ids. Returns its name, which is the caller's to free; NULL: new ids are to
+ * be made. *is_answered is false at the end of the input. */
+char *import_ask_id(struct import_source *, bool *is_answered);
+/* Shows the first documents as a table. */
+void import_preview(struct import_source *);
+/* Asks a question that yes is the answer to by default. */
+bool import_ask(const char *question);
+
+#endif

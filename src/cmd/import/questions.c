@@ -1,0 +1,297 @@
+#include "cmd/import/import.h"
+
+#include "base/memory.h"
+#include "base/utf8.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+#include <wchar.h>
+
+enum {
+  ROWS = 10,
+  COLUMNS_MAX = 40, /* of the preview */
+  CELL_COLUMNS_MAX = 40,
+  CELL_COLUMNS_MIN = 8, /* a cell is not made narrower */
+  TERMINAL_COLUMNS = 80,
+  ANSWER_COLUMNS = 22,
+};
+
+/* ---- Text of the file ---- */
+
+/* Returns the columns that the character takes; -1: it could change the text around it. */
+static int width_of(uint32_t character) {
+  if (character < ' ' || (character >= 0x7F && character < 0xA0)) return -1;
+  if ((character >= 0x2028 && character <= 0x202E) || (character >= 0x2066 && character <= 0x2069)) return -1;
+  const int width = wcwidth((wchar_t)character);
+  return width < 0 ? 1 : width; /* one that the system does not know */
+}
+
+size_t import_show(struct slice text, size_t columns, struct bytes *out) {
+  size_t used = 0, last = out->n, last_used = 0; /* where "…" can stand, if the text is cut */
+  while (text.n > 0) {
+    bool is_valid;
+    const size_t n = utf8_take(text.at, text.n, &is_valid);
+    uint32_t character = (uint8_t)text.at[0];
+    if (n > 1) character &= 0x7FU >> n;
+    for (size_t i = 1; i < n; i++) character = character << 6 | ((uint8_t)text.at[i] & 0x3F);
+    const int width = is_valid ? width_of(character) : -1;
+    const size_t taken = width < 0 ? 1 : (size_t)width;
+    if (used + taken > columns) {
+      out->n = last;
+      bytes_append_string(out, "…");
+      return last_used + 1;
+    }
+    if (width < 0)
+      bytes_append_string(out, is_valid ? " " : "?");
+    else
+      bytes_append(out, text.at, n);
+    used += taken;
+    if (used < columns) {
+      last = out->n;
+      last_used = used;
+    }
+    text = (struct slice){text.at + n, text.n - n};
+  }
+  return used;
+}
+
+/* ---- Answers ---- */
+
+/* Reads a line without its end. False: there is none. */
+static bool read_answer(const char *question, struct bytes *answer) {
+  char *line = NULL;
+  size_t capacity = 0;
+  fputs(question, stderr);
+  fflush(stderr);
+  const ssize_t n = getline(&line, &capacity, stdin);
+  answer->n = 0;
+  if (n > 0) bytes_append_slice(answer, json_trim((struct slice){line, (size_t)n}));
+  if (n <= 0) fputs("\n", stderr);
+  free(line);
+  return n > 0;
+}
+
+bool import_ask(const char *question) {
+  struct bytes answer = {0};
+  const bool is_answered = read_answer(question, &answer);
+  const bool is_yes = is_answered && (answer.n == 0 || (answer.data[0] | 0x20) == 'y');
+  bytes_close(&answer);
+  return is_yes;
+}
+
+/* ---- Readings of a table ---- */
+
+/* Sets the answer's option. False: the value is wrong. */
+static bool apply(struct import_reading *reading, const struct csv_answer *answer, struct slice value) {
+  const struct csv_options *options = &reading->csv;
+  const char *list = strcmp(answer->option, "text") == 0      ? options->text
+                     : strcmp(answer->option, "numbers") == 0 ? options->numbers
+                                                              : options->missing;
+  struct bytes text = {0}, allowed = {0};
+  if (answer->kind == CSV_ADDS && list != NULL) bytes_printf(&text, "%s,", list);
+  bytes_append_slice(&text, value);
+  bytes_append(&text, "", 1);
+  *(char **)queue_push(&reading->answers) = (char *)text.data;
+  const bool is_set = csv_set_option(&reading->csv, answer->option, (const char *)text.data, &allowed);
+  if (!is_set) fprintf(stderr, "It has to be %.*s.\n", (int)allowed.n, (const char *)allowed.data);
+  bytes_close(&allowed);
+  return is_set;
+}
+
+/* False: the user takes no answer. */
+static bool ask_question(const struct csv_question *question, struct import_reading *reading) {
+  struct bytes text = {0}, typed = {0};
+  uint64_t chosen = 0;
+  bytes_append_slice(&text, slice_of_bytes(&question->sentence));
+  for (size_t i = 0; i < question->answers_n; i++) {
+    const struct csv_answer *answer = &question->answers[i];
+    bytes_printf(&text, "\n%3zu  --%s=", i + 1, answer->option);
+    const size_t width =
+        strlen(answer->option) + import_show(slice_of_bytes(&answer->value), CELL_COLUMNS_MAX, &text);
+    bytes_printf(&text, "%*s", width < ANSWER_COLUMNS ? (int)(ANSWER_COLUMNS - width) : 2, "");
+    bytes_append_slice(&text, slice_of_bytes(&answer->effect));
+  }
+  bytes_append(&text, "\nWhich one, or none? ", sizeof "\nWhich one, or none? ");
+  bool is_answered = read_answer((const char *)text.data, &typed) &&
+                     slice_to_u64(slice_of_bytes(&typed), &chosen) && chosen > 0 &&
+                     chosen <= question->answers_n;
+  if (is_answered) {
+    const struct csv_answer *answer = &question->answers[chosen - 1];
+    if (answer->kind == CSV_ASKS) is_answered = read_answer("With which value? ", &typed) && typed.n > 0;
+    is_answered = is_answered &&
+                  apply(reading, answer, slice_of_bytes(answer->kind == CSV_ASKS ? &typed : &answer->value));
+  }
+  bytes_close(&text);
+  bytes_close(&typed);
+  return is_answered;
+}
+
+bool import_ask_reading(const struct csv *csv, struct import_reading *reading) {
+  bool is_answered = false;
+  for (size_t i = 0; i < csv->questions_n; i++)
+    if (csv->questions[i].answers_n == 0) return false; /* the file has to be corrected first */
+  for (size_t i = 0; i < csv->questions_n; i++) {
+    if (csv->questions_n > 1) fprintf(stderr, "Question %zu of %zu: ", i + 1, csv->questions_n);
+    is_answered = ask_question(&csv->questions[i], reading) || is_answered;
+  }
+  return is_answered;
+}
+
+/* ---- The ids ---- */
+
+/* Appends the names of the columns, or of the first document's members, in quotes and each with its NUL. */
+static void list_members(struct import_source *source, struct bytes *names) {
+  const struct csv_columns *columns = &source->csv.columns;
+  struct import_document document;
+  struct bytes why = {0};
+  for (size_t i = 0; i < columns->n; i++) {
+    if (columns->all[i].name.n == 0 || columns->all[i].is_left_out) continue;
+    bytes_append_slice(names, slice_of_bytes(&columns->all[i].member));
+    bytes_append(names, "", 1);
+  }
+  import_rewind(source);
+  if (source->form != IMPORT_TABLE && import_next(source, &document, &why) && document.object.n > 0) {
+    struct json_cursor cursor = json_open(document.object);
+    struct slice name, value;
+    while (json_next_member(&cursor, &name, &value)) {
+      bytes_append_slice(names, name);
+      bytes_append(names, "", 1);
+    }
+  }
+  import_rewind(source);
+  bytes_close(&why);
+}
+
+char *import_ask_id(struct import_source *source, bool *is_answered) {
+  struct bytes names = {0}, question = {0}, answer = {0}, name = {0};
+  char *chosen = NULL;
+  const char *proposal = NULL;
+  list_members(source, &names);
+  const char *const begin = (const char *)names.data, *const end = begin + names.n;
+  for (const char *at = begin; at < end && proposal == NULL; at += strlen(at) + 1)
+    if (import_is_key(source, slice_of(at))) proposal = at;
+
+  bytes_append_string(&question, source->form == IMPORT_TABLE ? "No column is called \"id\"."
+                                                              : "The documents have no \"id\".");
+  bytes_append_string(&question, " With ids a second import finds the same documents.\n"
+                                 "Which one has the ids? Type its name, or - for new ids [");
+  if (proposal != NULL) json_decode(slice_of(proposal), &name);
+  import_show(proposal != NULL ? slice_of_bytes(&name) : slice_of("-"), SIZE_MAX, &question);
+  bytes_append(&question, "]: ", 4);
+  while ((*is_answered = read_answer((const char *)question.data, &answer))) {
+    if (answer.n == 0 && proposal != NULL) chosen = memory_strndup((const char *)name.data, name.n);
+    if (chosen != NULL || answer.n == 0 || slice_is(slice_of_bytes(&answer), "-")) break;
+    for (const char *at = begin; at < end && chosen == NULL; at += strlen(at) + 1) {
+      name.n = 0;
+      json_decode(slice_of(at), &name);
+      if (slice_equal_caseless(slice_of_bytes(&name), slice_of_bytes(&answer)))
+        chosen = memory_strndup((const char *)name.data, name.n);
+    }
+    if (chosen != NULL) break;
+    fputs("There is none of this name.\n", stderr);
+    name.n = 0;
+    if (proposal != NULL) json_decode(slice_of(proposal), &name);
+  }
+  bytes_close(&names);
+  bytes_close(&question);
+  bytes_close(&answer);
+  bytes_close(&name);
+  return chosen;
+}
+
+/* ---- The preview ---- */
+
+/* The cells of a column; the first one is its name. */
+struct preview_column {
+  struct bytes name;            /* owned; in quotes */
+  struct bytes cells[ROWS + 1]; /* owned */
+  size_t width;
+};
+
+/* Appends a value as a cell shows it. */
+static void append_cell(struct slice value, struct bytes *out) {
+  struct bytes text = {0};
+  if (json_type(value) == JSON_STRING)
+    json_decode(value, &text);
+  else
+    bytes_append_slice(&text, value);
+  import_show(slice_of_bytes(&text), CELL_COLUMNS_MAX, out);
+  bytes_close(&text);
+}
+
+/* Makes columns narrower, the widest first, and leaves out the last ones that do not fit all the same.
+ * Returns the number of those that are shown. */
+static size_t fit(struct preview_column *columns, size_t n, size_t terminal) {
+  for (;;) {
+    size_t widest = 0, all = 0;
+    for (size_t i = 0; i < n; i++) {
+      all += columns[i].width + 2;
+      if (columns[i].width > columns[widest].width) widest = i;
+    }
+    if (all <= terminal || n <= 1) return n;
+    if (columns[widest].width > CELL_COLUMNS_MIN)
+      columns[widest].width--;
+    else
+      n--;
+  }
+}
+
+void import_preview(struct import_source *source) {
+  struct preview_column columns[COLUMNS_MAX] = {0};
+  struct import_document document;
+  struct bytes why = {0}, out = {0};
+  struct winsize size = {0};
+  size_t columns_n = 0, rows = 0, left_out = 0;
+  import_rewind(source);
+  while (rows < ROWS && import_next(source, &document, &why)) {
+    struct slice name, value;
+    if (document.object.n == 0) continue;
+    rows++;
+    struct json_cursor cursor = json_open(document.object);
+    while (json_next_member(&cursor, &name, &value)) {
+      size_t i = 0;
+      while (i < columns_n && !slice_equal(slice_of_bytes(&columns[i].name), name)) i++;
+      if (i == COLUMNS_MAX) {
+        left_out = 1;
+        continue;
+      }
+      if (i == columns_n) {
+        columns_n++;
+        bytes_append_slice(&columns[i].name, name);
+        append_cell(name, &columns[i].cells[0]);
+      }
+      append_cell(value, &columns[i].cells[rows]);
+    }
+  }
+  import_rewind(source);
+
+  for (size_t i = 0; i < columns_n; i++) {
+    for (size_t row = 0; row <= rows; row++) {
+      const size_t width = import_show(slice_of_bytes(&columns[i].cells[row]), CELL_COLUMNS_MAX, &out);
+      if (width > columns[i].width) columns[i].width = width;
+    }
+  }
+  if (ioctl(STDERR_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) size.ws_col = TERMINAL_COLUMNS;
+  const size_t shown_n = fit(columns, columns_n, size.ws_col);
+  out.n = 0;
+  for (size_t row = 0; row <= rows && shown_n > 0; row++) {
+    for (size_t i = 0; i < shown_n; i++) {
+      bytes_append_string(&out, "  ");
+      const size_t width = import_show(slice_of_bytes(&columns[i].cells[row]), columns[i].width, &out);
+      if (i + 1 < shown_n) bytes_printf(&out, "%*s", (int)(columns[i].width - width), "");
+    }
+    while (out.n > 0 && out.data[out.n - 1] == ' ') out.n--;
+    bytes_append_string(&out, "\n");
+  }
+  if (shown_n < columns_n || left_out > 0)
+    bytes_append_string(&out, "  There is more in them than fits here.\n");
+  fwrite(out.data, 1, out.n, stderr);
+  for (size_t i = 0; i < columns_n; i++) {
+    bytes_close(&columns[i].name);
+    for (size_t row = 0; row <= rows; row++) bytes_close(&columns[i].cells[row]);
+  }
+  bytes_close(&why);
+  bytes_close(&out);
+}

@@ -1,0 +1,423 @@
+#include "cmd/import/import.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+  READ_BYTES = 256 * 1024,
+  OFFERS_MAX = 12, /* of paths that could have the documents */
+  OFFER_DEPTH_MAX = 3,
+  JSON_BYTES_MAX = INT32_MAX, /* that json_check() takes */
+};
+
+/* ---- Reading ---- */
+
+/* Appends the next bytes of the file to `text`. False: there are none, or source->error is set. */
+static bool read_more(struct import_source *source, struct bytes *text) {
+  ssize_t n;
+  do n = read(source->fd, bytes_reserve(text, READ_BYTES), READ_BYTES);
+  while (n < 0 && errno == EINTR);
+  source->error = n < 0 ? errno : 0;
+  source->has_ended = n <= 0;
+  if (n > 0) text->n += (size_t)n;
+  return n > 0;
+}
+
+static bool refuse(struct bytes *why, const char *reason) {
+  bytes_append_string(why, reason);
+  return false;
+}
+
+static bool begins(const struct bytes *text, const char *with, size_t n) {
+  return text->n >= n && memcmp(text->data, with, n) == 0;
+}
+
+/* Recognises what people take for a table or for JSON, by its first bytes. NULL: it is none of these. */
+static const char *find_stranger(const struct bytes *text) {
+  static const struct {
+    const char *bytes;
+    size_t n;
+    const char *reason;
+  } strangers[] = {
+      {"PK\x03\x04", 4, "this is a spreadsheet's own file. Open it there, and save it as CSV"},
+      {"\xD0\xCF\x11\xE0", 4, "this is a spreadsheet's own file. Open it there, and save it as CSV"},
+      {"\x1F\x8B", 2, "this is compressed: gunzip -c FILE | coracle import - --collection NAME"},
+      {"\x28\xB5\x2F\xFD", 4, "this is compressed: unzstd -c FILE | coracle import - --collection NAME"},
+      {"\xFD"
+       "7zXZ",
+       5, "this is compressed: unxz -c FILE | coracle import - --collection NAME"},
+      {"SQLite format 3", 15,
+       "this is a database: sqlite3 -json FILE 'SELECT * FROM TABLE' | coracle import - --collection NAME"},
+  };
+  for (size_t i = 0; i < sizeof strangers / sizeof *strangers; i++)
+    if (begins(text, strangers[i].bytes, strangers[i].n)) return strangers[i].reason;
+  return NULL;
+}
+
+/* ---- The form ---- */
+
+static bool has_ending(const char *name, const char *const *endings) {
+  const char *dot = strrchr(name, '.');
+  for (; dot != NULL && *endings != NULL; endings++)
+    if (slice_is_caseless(slice_of(dot), *endings)) return true;
+  return false;
+}
+
+/* Returns the text behind lines that begin with "//": in these the console says why it refused a document. */
+static struct slice pass_notes(struct slice text) {
+  text = json_trim(text);
+  while (text.n > 1 && memcmp(text.at, "//", 2) == 0) {
+    const char *end = memchr(text.at, '\n', text.n);
+    text = end == NULL ? (struct slice){0} : json_trim((struct slice){end, text.n - (size_t)(end - text.at)});
+  }
+  return text;
+}
+
+/* Tells a table from JSON by the file's name, or by its first character. */
+static bool is_table(const struct import_source *source) {
+  static const char *const tables[] = {".csv", ".tsv", ".tab", NULL}, *const json[] = {".json", ".ndjson",
+                                                                                       ".jsonl", NULL};
+  struct bytes head = {0}; /* without the mark and the zeros of UTF-16 */
+  for (size_t i = 0; i < source->text.n; i++)
+    if (source->text.data[i] > 0 && source->text.data[i] < 0xFE)
+      bytes_append(&head, &source->text.data[i], 1);
+  const struct slice text = pass_notes(slice_of_bytes(&head));
+  const bool is_json = has_ending(source->name, json) || (text.n > 0 && (*text.at == '{' || *text.at == '['));
+  bytes_close(&head);
+  return has_ending(source->name, tables) || !is_json;
+}
+
+/* JSON is in lines if the file's name says so, or if the first line is a document. An array of documents
+ * never is. */
+static bool is_in_lines(struct import_source *source) {
+  static const char *const lines[] = {".ndjson", ".jsonl", NULL};
+  struct json_error error;
+  const struct slice text = pass_notes(slice_of_bytes(&source->text));
+  const struct slice within =
+      text.n > 0 && *text.at == '[' ? json_trim((struct slice){text.at + 1, text.n - 1}) : (struct slice){0};
+  if (within.n > 0 && *within.at == '{') return false;
+  if (has_ending(source->name, lines)) return true;
+  if (text.n == 0 || *text.at != '{') return false;
+  const size_t begin = (size_t)(text.at - (const char *)source->text.data);
+  size_t end = begin;
+  do
+    while (end < source->text.n && source->text.data[end] != '\n') end++;
+  while (end == source->text.n && read_more(source, &source->text));
+  const struct slice line = {(const char *)source->text.data + begin, end - begin};
+  return json_check(line, source->seed, &error);
+}
+
+/* Makes spaces of the lines that pass_notes() passes. No line within a document begins like them. */
+static void blank_notes(struct bytes *text) {
+  for (uint8_t *at = text->data, *const end = at + text->n; at < end; at++) {
+    uint8_t *next = memchr(at, '\n', (size_t)(end - at));
+    if (next == NULL) next = end;
+    const struct slice line = {(const char *)at, (size_t)(next - at)};
+    if (pass_notes(line).n == 0) memset(at, ' ', line.n);
+    at = next;
+  }
+}
+
+/* Checks that all of the text is JSON: one value, or several. */
+static bool check_values(struct import_source *source, struct bytes *why) {
+  const struct slice text = slice_of_bytes(&source->text);
+  struct slice rest = text;
+  struct json_error error;
+  if (text.n > JSON_BYTES_MAX)
+    return refuse(
+        why, "this has more than 2 GB, which only NDJSON may have. jq -c '.[]' FILE makes it of an array");
+  while (!json_check(rest, source->seed, &error)) {
+    if (error.fault != JSON_SEVERAL) {
+      const char *const at = rest.at + error.offset;
+      const char *begin = text.at; /* of the line */
+      uint64_t line = 1;
+      for (const char *end; (end = memchr(begin, '\n', (size_t)(at - begin))) != NULL; line++)
+        begin = end + 1;
+      bytes_printf(why, "line %" PRIu64 ", character %zu: %s. Nothing was stored", line,
+                   (size_t)(at - begin) + 1, error.detail);
+      return false;
+    }
+    rest = (struct slice){rest.at + error.offset, rest.n - error.offset};
+  }
+  return true;
+}
+
+/* ---- Documents within an object, as in GeoJSON or an export of Firebase ---- */
+
+/* Goes to the field of that path, such as hits/hits; "." is the value itself. False: there is none. */
+static bool find_path(struct slice *value, const char *path, struct bytes *decoded) {
+  struct slice name, inner;
+  if (strcmp(path, ".") == 0) return true;
+  if (json_type(*value) != JSON_OBJECT) return false;
+  for (struct json_cursor cursor = json_open(*value); json_next_member(&cursor, &name, &inner);) {
+    decoded->n = 0;
+    json_decode(name, decoded);
+    const size_t n = decoded->n;
+    if (n > strlen(path) || !slice_equal(slice_of_bytes(decoded), (struct slice){path, n})) continue;
+    if (path[n] != '\0' && (path[n] != '/' || !find_path(&inner, path + n + 1, decoded))) continue;
+    *value = inner;
+    return true;
+  }
+  return false;
+}
+
+/* Returns the number of objects in an array or object that has nothing else but null; else 0. */
+static uint64_t count_objects(struct slice value) {
+  struct slice name, inner;
+  uint64_t n = 0;
+  if (json_type(value) < JSON_ARRAY) return 0;
+  struct json_cursor cursor = json_open(value);
+  while (json_type(value) == JSON_ARRAY ? json_next_element(&cursor, &inner)
+                                        : json_next_member(&cursor, &name, &inner)) {
+    if (json_type(inner) != JSON_OBJECT && json_type(inner) != JSON_NULL) return 0;
+    n += json_type(inner) == JSON_OBJECT;
+  }
+  return n;
+}
+
+static void offer_path(struct slice value, struct bytes *path, unsigned depth, unsigned *offers,
+                       struct bytes *out) {
+  const uint64_t n = count_objects(value);
+  const size_t path_n = path->n;
+  struct slice name, inner;
+  if (n > 0 && (*offers)++ < OFFERS_MAX) {
+    struct bytes word = {0};
+    csv_shell_word(depth == 0 ? slice_of(".") : slice_of_bytes(path), &word);
+    bytes_append_string(out, "\n  --documents=");
+    import_show(slice_of_bytes(&word), SIZE_MAX, out);
+    bytes_printf(out, "  %" PRIu64 " document%s%s", n, n == 1 ? "" : "s",
+                 json_type(value) == JSON_OBJECT ? ", with the keys as ids" : "");
+    bytes_close(&word);
+  }
+  /* Below the top, what could be documents is not searched for further ones. */
+  if (json_type(value) != JSON_OBJECT || depth == OFFER_DEPTH_MAX || (n > 1 && depth > 0)) return;
+  for (struct json_cursor cursor = json_open(value); json_next_member(&cursor, &name, &inner);
+       path->n = path_n) {
+    if (depth > 0) bytes_append_string(path, "/");
+    json_decode(name, path);
+    offer_path(inner, path, depth + 1, offers, out);
+  }
+}
+
+void import_offer_documents(struct slice value, struct bytes *out) {
+  struct bytes path = {0};
+  unsigned offers = 0;
+  offer_path(value, &path, 0, &offers, out);
+  if (offers > OFFERS_MAX) bytes_append_string(out, "\n  …");
+  bytes_close(&path);
+}
+
+/* Takes the next value at the top of the text, which was checked. False: there is none. */
+static bool take_value(struct import_source *source, struct slice *value) {
+  const char *const text = (const char *)source->text.data;
+  const struct slice rest = json_trim((struct slice){text + source->at, source->text.n - source->at});
+  struct json_skip skip = {0};
+  const char *at = rest.at;
+  if (rest.n == 0) return false;
+  json_skip(&skip, &at, text + source->text.n);
+  source->at = (size_t)(at - text);
+  *value = (struct slice){rest.at, (size_t)(at - rest.at)};
+  return true;
+}
+
+static bool check_path(struct import_source *source, struct bytes *why) {
+  for (struct slice top; take_value(source, &top);) {
+    struct slice value = top;
+    if (find_path(&value, source->reading->documents, &source->document) && json_type(value) >= JSON_ARRAY)
+      continue;
+    bytes_append_string(why, "--documents names no array or object in it");
+    import_offer_documents(top, why);
+    return false;
+  }
+  source->at = 0;
+  return true;
+}
+
+/* ---- Opening ---- */
+
+static bool open_table(struct import_source *source, const struct csv_options *options, struct bytes *why) {
+  static const char *const with_tabs[] = {".tsv", ".tab", NULL};
+  struct csv_options chosen = *options;
+  if (chosen.separator == CSV_SEPARATOR_AUTO && has_ending(source->name, with_tabs))
+    chosen.separator = CSV_TAB;
+  if (csv_read(&source->csv, slice_of_bytes(&source->text), &chosen)) return true;
+  csv_explain(&source->csv, why);
+  return false;
+}
+
+/* Makes UTF-8 of JSON that is UTF-16. */
+static bool decode(struct import_source *source, struct bytes *why) {
+  struct csv csv;
+  const bool is_decoded = csv_decode(&csv, slice_of_bytes(&source->text));
+  if (!is_decoded) {
+    bytes_append_slice(why, slice_of_bytes(&csv.questions[0].sentence));
+  } else if (csv.decoded.n > 0) {
+    source->text.n = 0;
+    bytes_append_slice(&source->text, csv.text);
+  }
+  csv_close(&csv);
+  return is_decoded;
+}
+
+bool import_open(struct import_source *source, const char *name, const struct import_reading *reading,
+                 struct bytes *why) {
+  static const char mark[] = "\xEF\xBB\xBF";
+  struct stat status;
+  *source = (struct import_source){.name = name, .reading = reading, .fd = STDIN_FILENO, .line = 1};
+  if (strcmp(name, "-") == 0 && isatty(STDIN_FILENO))
+    return refuse(why, "this is the terminal; name a file, or pipe one in");
+  if (strcmp(name, "-") != 0) source->fd = open(name, O_RDONLY | O_CLOEXEC);
+  if (source->fd < 0 || fstat(source->fd, &status) != 0) {
+    bytes_printf(why, "cannot be read: %s", strerror(errno));
+    return false;
+  }
+  if (S_ISDIR(status.st_mode)) return refuse(why, "this is a folder; name a file in it");
+  source->is_file = S_ISREG(status.st_mode) && source->fd != STDIN_FILENO;
+  source->keeps_begin = !source->is_file;
+  if (getrandom(source->seed, sizeof source->seed, 0) != sizeof source->seed)
+    return refuse(why, "cannot be read: the system gives no random bytes");
+
+  while (source->text.n < READ_BYTES && read_more(source, &source->text)) continue;
+  const char *stranger = find_stranger(&source->text);
+  if (stranger != NULL) return refuse(why, stranger);
+  source->has_mark = begins(&source->text, mark, sizeof mark - 1);
+  if (source->has_mark) bytes_consume(&source->text, sizeof mark - 1);
+  const bool is_utf_16 = begins(&source->text, "\xFF\xFE", 2) ||
+                         memchr(source->text.data, '\0', smaller_of(source->text.n, 4)) != NULL;
+  source->form = is_table(source) ? IMPORT_TABLE : IMPORT_VALUES;
+  const bool may_be_lines = source->form == IMPORT_VALUES && reading->documents == NULL;
+  if (may_be_lines && !is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
+  while (source->form != IMPORT_LINES && read_more(source, &source->text)) continue;
+  if (source->error != 0) {
+    bytes_printf(why, "cannot be read: %s", strerror(source->error));
+    return false;
+  }
+  if (json_trim(slice_of_bytes(&source->text)).n == 0 && source->has_ended)
+    return refuse(why, "there is nothing in it");
+  if (source->form == IMPORT_TABLE) return open_table(source, &reading->csv, why);
+  if (is_utf_16 && !decode(source, why)) return false;
+  if (may_be_lines && is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
+  if (source->form == IMPORT_LINES) return true;
+  blank_notes(&source->text);
+  return check_values(source, why) && (reading->documents == NULL || check_path(source, why));
+}
+
+void import_close(struct import_source *source) {
+  if (source->fd > STDIN_FILENO) close(source->fd);
+  csv_close(&source->csv);
+  bytes_close(&source->text);
+  bytes_close(&source->document);
+  bytes_close(&source->row);
+  *source = (struct import_source){.fd = -1};
+}
+
+void import_rewind(struct import_source *source) {
+  csv_rewind(&source->csv);
+  source->elements = (struct json_cursor){0};
+  source->has_keys = false;
+  if (source->has_dropped && source->is_file && lseek(source->fd, 0, SEEK_SET) == 0) {
+    source->text.n = 0;
+    source->has_dropped = source->has_ended = false;
+  }
+  if (source->has_dropped) return;
+  source->at = source->counted = 0;
+  source->line = 1;
+}
+
+/* ---- Documents ---- */
+
+static bool next_row(struct import_source *source, struct import_document *document) {
+  struct csv *csv = &source->csv;
+  source->document.n = source->row.n = 0;
+  if (csv_next(csv, &source->document, &(size_t){SIZE_MAX}) != CSV_DOCUMENT) return false;
+  csv_append_row(csv, &source->row);
+  document->line = csv->row.line;
+  document->source = slice_of_bytes(&source->row);
+  document->object = (struct slice){(const char *)source->document.data, source->document.n - 1};
+  return true;
+}
+
+/* Returns the object with its key as its id, unless it has one, or the user has named another field. */
+static struct slice with_key(struct import_source *source, struct slice key, struct slice object) {
+  struct slice id;
+  if (json_type(object) != JSON_OBJECT || source->reading->csv.id != NULL || json_member(object, "id", &id))
+    return object;
+  const struct slice rest = json_trim((struct slice){object.at + 1, object.n - 1});
+  source->document.n = 0;
+  bytes_printf(&source->document, "{\"id\":%.*s%s", (int)key.n, key.at, rest.n > 1 ? "," : "");
+  bytes_append_slice(&source->document, rest);
+  return slice_of_bytes(&source->document);
+}
+
+static bool next_value(struct import_source *source, struct import_document *document) {
+  const char *const text = (const char *)source->text.data, *const path = source->reading->documents;
+  struct slice key = {0}, value;
+  while (!(source->has_keys ? json_next_member(&source->elements, &key, &value)
+                            : json_next_element(&source->elements, &value))) {
+    if (!take_value(source, &value)) return false;
+    if (path != NULL) find_path(&value, path, &source->document);
+    if (path == NULL && json_type(value) != JSON_ARRAY) break;
+    source->has_keys = json_type(value) == JSON_OBJECT;
+    source->elements = json_open(value);
+  }
+  for (; source->counted < (size_t)(value.at - text); source->counted++)
+    source->line += text[source->counted] == '\n';
+  if (source->has_keys) value = with_key(source, key, value);
+  *document = (struct import_document){source->line, value, value};
+  return true;
+}
+
+/* Finds the next line that is neither blank nor a note. */
+static bool next_line(struct import_source *source, struct import_document *document) {
+  size_t seen = source->at;
+  for (;;) {
+    struct bytes *text = &source->text;
+    const uint8_t *end = text->n > seen ? memchr(text->data + seen, '\n', text->n - seen) : NULL;
+    if (end == NULL && !source->has_ended) {
+      if (!source->keeps_begin && source->at > 0) {
+        bytes_consume(text, source->at);
+        source->at = 0;
+        source->has_dropped = true;
+      }
+      seen = text->n;
+      read_more(source, text);
+      continue;
+    }
+    const size_t next = end != NULL ? (size_t)(end - text->data) + 1 : text->n;
+    const struct slice line = {(const char *)text->data + source->at, next - source->at};
+    const struct slice json = pass_notes(line);
+    if (line.n == 0 || source->error != 0) return false;
+    *document = (struct import_document){source->line, json, json};
+    source->line += end != NULL;
+    source->at = seen = next;
+    if (json.n > 0) return true;
+  }
+}
+
+bool import_next(struct import_source *source, struct import_document *document, struct bytes *why) {
+  struct json_error error;
+  switch (source->form) {
+  case IMPORT_TABLE:
+    return next_row(source, document);
+  case IMPORT_VALUES:
+    if (!next_value(source, document)) return false;
+    break;
+  case IMPORT_LINES:
+    if (!next_line(source, document)) return false;
+    if (!json_check(document->object, source->seed, &error)) {
+      document->object.n = 0;
+      bytes_printf(why, "character %zu: %s", error.offset + 1, error.detail);
+      return true;
+    }
+    break;
+  }
+  if (json_type(document->object) == JSON_OBJECT) return true;
+  document->object.n = 0;
+  bytes_append_string(why, "it is no object, such as {\"name\": \"oar\"}");
+  return true;
+}

@@ -1,0 +1,278 @@
+/* `coracle restore` puts all documents of a backup into a cluster. */
+#include "cli/clock.h"
+#include "client/client.h"
+#include "cmd/backup.h"
+#include "cmd/commands.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+  ATTEMPTS_MAX = 10,     /* if the leader is lost in the middle */
+  NEXT_LEADER_MS = 1000, /* before the next attempt */
+};
+
+enum existing { EXISTING_FAIL, EXISTING_REPLACE };
+
+struct restore_options {
+  struct client_options client;
+  enum client_output output;
+  enum existing existing;
+  bool without_tokens;
+  bool yes;
+  const char *file;
+};
+
+static const struct option OPTIONS[] = {
+    CLIENT_OPTIONS(struct restore_options),
+    CLIENT_OPTION_OUTPUT(struct restore_options),
+    {
+        .name = "existing",
+        .kind = OPTION_CHOICE,
+        .offset = offsetof(struct restore_options, existing),
+        .choices = "fail|replace",
+        .initial = "fail",
+        .help = "Whether a cluster that has documents is left as it is, or gets those of the backup in the "
+                "place of its own with the same ids. It keeps all others.",
+    },
+    {
+        .name = "without-tokens",
+        .kind = OPTION_FLAG,
+        .offset = offsetof(struct restore_options, without_tokens),
+        .help = "Leave the cluster's tokens as they are, even if the backup has tokens.",
+    },
+    {
+        .name = "yes",
+        .kind = OPTION_FLAG,
+        .offset = offsetof(struct restore_options, yes),
+        .help = "Replace documents without asking. Only at a terminal is there a question.",
+    },
+};
+
+static const struct option_command COMMAND = {
+    .name = "restore",
+    .summary = "Puts all documents of a backup into a cluster that has none, from FILE, or with - from "
+               "standard input. A file that was cut off is refused before anything is stored.",
+    .options = OPTIONS,
+    .options_n = sizeof OPTIONS / sizeof *OPTIONS,
+    .argument = "FILE",
+    .argument_offset = offsetof(struct restore_options, file),
+    .takes_dash = true,
+};
+
+/* ---- The backup ---- */
+
+/* The backup on its way to the cluster. */
+struct source {
+  int fd;
+  int error; /* why it could not be read; 0: it could */
+  bool is_file;
+  struct backup_text text;
+  struct progress progress;
+};
+
+static bool rewind_source(void *context) {
+  struct source *source = context;
+  const bool is_at_begin =
+      source->text.bytes == 0 || (source->is_file && lseek(source->fd, 0, SEEK_SET) == 0);
+  source->text = (struct backup_text){0};
+  return is_at_begin;
+}
+
+static ssize_t read_source(void *context, void *to, size_t n) {
+  struct source *source = context;
+  ssize_t got;
+  do got = read(source->fd, to, n);
+  while (got < 0 && errno == EINTR);
+  if (got < 0) source->error = errno;
+  if (got > 0) backup_text_pass(&source->text, (struct slice){to, (size_t)got});
+  progress_show(&source->progress, backup_text_documents(&source->text), source->text.documents);
+  return got;
+}
+
+static int refuse_file(const char *file, const char *what, const char *more) {
+  struct bytes name = {0};
+  options_show(file, &name);
+  fprintf(stderr, "coracle restore: %.*s %s%s\n", (int)name.n, (const char *)name.data, what, more);
+  bytes_close(&name);
+  return 1;
+}
+
+/* Opens the backup, and refuses a file that is no whole one before anything is sent. Returns the exit status,
+ * or 0. */
+static int open_source(const char *file, struct source *source) {
+  struct stat status;
+  bool is_cut;
+  *source = (struct source){.fd = STDIN_FILENO};
+  if (strcmp(file, "-") == 0) {
+    if (!isatty(STDIN_FILENO)) return 0;
+    fputs("coracle restore: standard input is the terminal; name a file, or pipe a backup in\n", stderr);
+    return 1;
+  }
+  source->fd = open(file, O_RDONLY | O_CLOEXEC);
+  if (source->fd < 0 || fstat(source->fd, &status) != 0)
+    return refuse_file(file, "cannot be read: ", strerror(errno));
+  if (S_ISDIR(status.st_mode)) return refuse_file(file, "is a folder, and no backup", "");
+  if (!S_ISREG(status.st_mode)) return 0; /* a pipe */
+  source->is_file = true;
+  const char *fault = backup_text_fault(source->fd, (uint64_t)status.st_size, &is_cut);
+  if (fault == NULL) return 0;
+  return refuse_file(file, fault,
+                     is_cut ? ". Restore another backup; if there is none, 'coracle restore - <FILE' stores "
+                              "what this one has, and says how much that is"
+                            : "");
+}
+
+/* ---- The cluster ---- */
+
+/* Asks the user before documents are overwritten. */
+static bool is_wanted(const struct restore_options *options, const struct client *client) {
+  struct bytes text = {0};
+  if (options->existing != EXISTING_REPLACE || options->yes || strcmp(options->file, "-") == 0) return true;
+  bytes_printf(&text, "Documents of the cluster at %s are overwritten where the backup has the same ids.\n",
+               client->at);
+  if (!options->without_tokens && backup_file_has_tokens(options->file))
+    bytes_append_string(&text, "So are tokens and their rights, unless you give --without-tokens.\n");
+  const bool is_wanted = client_may_go_on(client, &text);
+  bytes_close(&text);
+  return is_wanted;
+}
+
+static bool send_backup(struct client *client, struct source *source, const struct restore_options *options) {
+  const bool replaces = options->existing == EXISTING_REPLACE;
+  char path[64];
+  snprintf(path, sizeof path, "/v1/collections%s%s%s", replaces ? "?existing=replace" : "",
+           !options->without_tokens ? ""
+           : replaces               ? "&"
+                                    : "?",
+           options->without_tokens ? "tokens=false" : "");
+  const struct http_client_stream stream = {
+      .context = source, .type = "application/x-ndjson", .rewind = rewind_source, .read = read_source};
+  client->stream = &stream;
+  const bool is_stored = client_ask(client, "POST", path, NULL);
+  client->stream = NULL;
+  progress_end(&source->progress);
+  return is_stored;
+}
+
+static bool look(struct client *client) {
+  struct cluster_view view;
+  const bool is_seen = client_look(client, &view);
+  cluster_view_close(&view);
+  return is_seen;
+}
+
+/* Sends the backup, and again while the leader is lost in the middle. False: the reason was printed. */
+static bool restore_all(struct client *client, struct source *source, const struct restore_options *options) {
+  /* An earlier attempt may have stored documents. They may be overwritten only if the user has allowed that.
+   */
+  const bool may_repeat = source->is_file && options->existing == EXISTING_REPLACE;
+  bool is_stored = send_backup(client, source, options);
+  for (int i = 1; !is_stored && may_repeat && source->error == 0 && i < ATTEMPTS_MAX; i++) {
+    const int status = client->reply.status;
+    const bool is_interrupted = status == 0 || status == 503 || status == 504;
+    if (!is_interrupted) break;
+    fprintf(stderr, "coracle restore: %.*s\nIt is sent again.\n", (int)client->why.n,
+            (const char *)client->why.data);
+    clock_pause_ms(NEXT_LEADER_MS);
+    if (look(client)) is_stored = send_backup(client, source, options);
+  }
+  if (is_stored) return true;
+  if (source->error != 0) {
+    fprintf(stderr, "coracle restore: cannot read the backup: %s; what came before may be stored\n",
+            strerror(source->error));
+  } else if (client->reply.status == 405) {
+    fprintf(stderr, "coracle restore: the node at %s is too old for this command\n", client->at);
+  } else if (options->without_tokens && client_has_code(&client->reply, "invalid_parameter")) {
+    fprintf(stderr, "coracle restore: the leader is too old for --without-tokens; this does the same: grep "
+                    "-v '^{\"token\"' FILE | coracle restore -\n");
+  } else {
+    client_refused(client);
+    if (client->reply.status == 0 && source->text.bytes > 0)
+      fputs("Some documents may be stored. Restore the backup again with --existing replace.\n", stderr);
+  }
+  return false;
+}
+
+/* Appends a line for each outcome that some token had, with their names. Unchanged tokens are not named. */
+static void append_tokens(json_t *outcomes, struct bytes *out) {
+  static const struct {
+    const char *outcome, *heading;
+  } kinds[] = {
+      {"added", "Tokens added"},
+      {"replaced", "Tokens replaced by those of the backup"},
+      {"renewed", "Tokens left as they are, since they are newer than the backup"},
+      {"expired", "Tokens left out, since they have expired"},
+  };
+  for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+    const size_t begin = out->n;
+    const char *name;
+    json_t *value;
+    json_object_foreach(outcomes, name, value) {
+      if (!json_is_string(value) || strcmp(json_string_value(value), kinds[i].outcome) != 0) continue;
+      if (out->n == begin)
+        bytes_printf(out, "%s: ", kinds[i].heading);
+      else
+        bytes_append_string(out, ", ");
+      printable_append(out, name);
+    }
+    if (out->n > begin) bytes_append_string(out, "\n");
+  }
+}
+
+static void print_summary(const struct client *client, enum client_output output) {
+  const struct slice body = slice_of_bytes(&client->reply.body);
+  if (output == CLIENT_JSON) {
+    client_print_json(body);
+    return;
+  }
+  struct bytes line = {0};
+  json_t *answer = json_loadb(body.at, body.n, 0, NULL);
+  const json_int_t replaced = json_integer_value(json_object_get(answer, "replaced"));
+  progress_number(&line, (uint64_t)json_integer_value(json_object_get(answer, "documents")));
+  bytes_append_string(&line, " documents are restored");
+  if (replaced > 0) {
+    bytes_append_string(&line, "; ");
+    progress_number(&line, (uint64_t)replaced);
+    bytes_append_string(&line, " of them took the place of others");
+  }
+  bytes_append_string(&line, ".");
+  json_t *outcomes = json_object_get(answer, "token_outcomes");
+  if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* an older leader names none */
+    bytes_append_string(&line, " So are tokens and rights: 'coracle token list' shows them.");
+  bytes_append_string(&line, "\n");
+  append_tokens(outcomes, &line);
+  client_print(&line);
+  bytes_close(&line);
+  json_decref(answer);
+}
+
+int restore_command(int argc, char **argv) {
+  struct restore_options options = {0};
+  struct client client;
+  struct source source;
+  int status = options_read(&COMMAND, argc, argv, &options);
+  if (status != OPTIONS_GO_ON) return status;
+  status = open_source(options.file, &source);
+  if (status != 0) return status;
+  client_open(&client, COMMAND.name, &options.client);
+  if (!look(&client)) {
+    status = client_refused(&client);
+  } else if (!is_wanted(&options, &client) || !restore_all(&client, &source, &options)) {
+    status = 1;
+  } else {
+    if (source.text.is_partial)
+      fputs(
+          "coracle restore: this backup is partial: it has only the collections that its token could read\n",
+          stderr);
+    print_summary(&client, options.output);
+    status = client_finish(&client);
+  }
+  client_close(&client);
+  return status;
+}

@@ -1,0 +1,54 @@
+/* `coracle secret generate`: creates a random cluster secret. */
+#include "disk/secret.h"
+
+#include "cli/manual.h"
+#include "cmd/commands.h"
+
+#include <sodium.h>
+#include <stdio.h>
+#include <string.h>
+
+int secret_command(int argc, char **argv) {
+  static const char usage[] = "usage: coracle secret generate [PATH]\n";
+  static const struct option_command command = {
+      .name = "secret",
+      .summary = "Makes a new cluster secret: in a file, with mode 0600, that must not exist yet; without "
+                 "PATH on standard output. Give each node of a cluster the same one with --secret-file.",
+      .argument = "generate [PATH]",
+  };
+  uint8_t secret[SECRET_FILE_BYTES];
+  char text[SECRET_TEXT_BYTES], why[8 * 1024];
+  int error = 0;
+  if (argc == 2 && manual_is_asked(argv[1])) {
+    manual_print_options(argv[1], &command);
+    return 0;
+  }
+  if (argc >= 2 && (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)) {
+    printf("%s\n%s\n", usage, command.summary);
+    return 0;
+  }
+  const bool is_path = argc == 3 && argv[2][0] != '-' && argv[2][0] != '\0';
+  if (argc < 2 || strcmp(argv[1], "generate") != 0 || (argc != 2 && !is_path)) {
+    fputs(usage, stderr);
+    return 2;
+  }
+
+  if (sodium_init() < 0) {
+    fprintf(stderr, "coracle secret: cannot start libsodium\n");
+    return 1;
+  }
+  randombytes_buf(secret, sizeof secret);
+  if (is_path) {
+    error = secret_make(argv[2], secret, why, sizeof why);
+    if (error != 0) fprintf(stderr, "coracle secret: %s\n", why);
+  } else { /* the secret is shown only to a user who asked for it on standard output */
+    secret_format(secret, text);
+    if (fwrite(text, sizeof text, 1, stdout) != 1 || fflush(stdout) != 0) {
+      perror("coracle secret: cannot write the secret");
+      error = CORACLE_EIO;
+    }
+  }
+  sodium_memzero(secret, sizeof secret);
+  sodium_memzero(text, sizeof text);
+  return error == 0 ? 0 : 1;
+}

@@ -1,0 +1,562 @@
+/* `coracle token` shows and changes who may do what in a cluster. The node makes the tokens, and keeps no
+ * more than their hashes: this command is the only place where one is seen. */
+#include "client/client.h"
+#include "cmd/commands.h"
+#include "http/response.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+  S_PER_HOUR = 3600,
+  S_PER_DAY = 24 * S_PER_HOUR,
+  COLLECTIONS_MAX = 64, /* of one token */
+  COLLECTIONS_SHOWN_BYTES = 200,
+  TOKEN_BYTES = 40, /* of one that a node has made */
+};
+
+static const char TOKENS_PATH[] = "/v1/tokens", ANYONE[] = "anyone";
+/* A node without a leader says why before this command gives up. */
+static const char LIST_PATH[] = "/v1/tokens?wait_ms=3000";
+
+/* ---- Options ---- */
+
+enum action { LIST, ADD, SET, RENEW, REMOVE };
+
+/* As the option counts them. */
+enum right { NOTHING, WATCH, READ, WRITE, MANAGE, NOT_GIVEN };
+static const char *const rights[] = {
+    [NOTHING] = "nothing", [WATCH] = "watch", [READ] = "read", [WRITE] = "write", [MANAGE] = "manage"};
+
+struct token_options {
+  struct client_options client;
+  enum client_output output;
+  size_t action; /* enum action */
+  const char *name;
+  enum right may;
+  const char *collections;
+  const char *expires_in;
+  const char *from;
+  bool done, undo;
+  bool yes;
+};
+
+/* Of names of tokens and of collections. */
+static const char NAME_CHARACTERS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.";
+
+/* The value of --collections names some collections, and not all. */
+static bool is_limited(const char *collections) {
+  return collections != NULL && strcmp(collections, "*") != 0;
+}
+
+static const char *refuse_collections(const void *field) {
+  size_t collections_n = 0;
+  if (!is_limited(*(const char *const *)field)) return NULL;
+  for (const char *at = *(const char *const *)field;; at++) {
+    if (++collections_n > COLLECTIONS_MAX)
+      return "has more than 64 names; take beginnings of names, such as 'carts-*'";
+    const size_t n = strspn(at, NAME_CHARACTERS);
+    at += n + (n > 0 && at[n] == '*');
+    if (n == 0 || (*at != ',' && *at != '\0')) return "is no list of collections, such as 'items,carts-*'";
+    if (*at == '\0') return NULL;
+  }
+}
+
+/* Reads "90d", "12h", "3600" or "never", which is 0. */
+static bool read_span(const char *text, uint64_t *seconds) {
+  const size_t n = strspn(text, "0123456789");
+  const uint64_t unit = strcmp(text + n, "d") == 0 ? S_PER_DAY : strcmp(text + n, "h") == 0 ? S_PER_HOUR : 1;
+  *seconds = 0;
+  if (strcmp(text, "never") == 0) return true;
+  if ((unit == 1 && text[n] != '\0') || !slice_to_u64((struct slice){text, n}, seconds)) return false;
+  if (*seconds == 0 || *seconds > UINT32_MAX) return false;
+  *seconds *= unit;
+  return true;
+}
+
+static const char *refuse_span(const void *field) {
+  uint64_t seconds;
+  return read_span(*(const char *const *)field, &seconds)
+             ? NULL
+             : "is neither never nor a time, such as 90d, 12h or 3600 (seconds)";
+}
+
+static bool check(const void *values, struct bytes *why) {
+  const struct token_options *options = values;
+  const enum action action = (enum action)options->action;
+  const bool sets_rights = action == ADD || action == SET, makes_token = action == ADD || action == RENEW;
+  const char *fault = NULL;
+  if (action == LIST && options->name != NULL)
+    fault = "the list has all names; leave the name out";
+  else if (action != LIST && options->name == NULL)
+    fault = "the name is missing; 'coracle token --help' has examples";
+  else if (options->name != NULL && options->name[strspn(options->name, NAME_CHARACTERS)] != '\0')
+    fault = "a name has letters, digits, '-', '_' and '.' only";
+  else if (action == ADD && strlen(options->name) == TOKEN_BYTES && strncmp(options->name, "cor_", 4) == 0)
+    fault = "that is a token, and its name would be shown in lists and logs; choose a name, and give the "
+            "token with --from FILE";
+  else if (action == ADD && options->may == NOT_GIVEN)
+    fault = "say what it may do: --may read, or watch, write, manage, nothing";
+  else if (action == SET && options->may == NOT_GIVEN && options->collections == NULL &&
+           options->expires_in == NULL)
+    fault = "say what to change: --may, --collections or --expires-in";
+  else if (!sets_rights && (options->may != NOT_GIVEN || options->collections != NULL))
+    fault = "--may and --collections are for add and set";
+  else if (is_limited(options->collections) && options->may != READ && options->may != WRITE &&
+           options->may != NOT_GIVEN)
+    fault = "--collections goes with --may read and --may write";
+  else if (!sets_rights && !makes_token && options->expires_in != NULL)
+    fault = "--expires-in is for add, set and renew";
+  else if (!makes_token && options->from != NULL)
+    fault = "--from is for add and renew";
+  else if (options->done && options->undo)
+    fault = "--done ends the former token, and --undo the new one; take one of them";
+  else if ((options->done || options->undo) &&
+           (action != RENEW || options->from != NULL || options->expires_in != NULL))
+    fault = "--done and --undo end a renewal: coracle token renew NAME --done";
+  if (fault != NULL) bytes_append_string(why, fault);
+  return fault == NULL;
+}
+
+#define FIELD(name) offsetof(struct token_options, name)
+
+static const struct option OPTIONS[] = {
+    {
+        .name = "may",
+        .kind = OPTION_CHOICE,
+        .offset = FIELD(may),
+        .choices = "nothing|watch|read|write|manage",
+        .help = "What is allowed with the token; each includes those before it. To watch is to see metrics "
+                "and how the cluster does. To manage is to change its members and its tokens.",
+    },
+    {
+        .name = "collections",
+        .kind = OPTION_TEXT,
+        .offset = FIELD(collections),
+        .value = "NAME,...",
+        .initial_help = "all for a new token, else as before",
+        .min = 1,
+        .max = 16 * 1024,
+        .allowed = "names, or beginnings of names with a * behind them: 'items,carts-*'; or '*' for all",
+        .refuse = refuse_collections,
+        .help = "The only collections that can be read or written with the token, and seen.",
+    },
+    {
+        .name = "expires-in",
+        .kind = OPTION_TEXT,
+        .offset = FIELD(expires_in),
+        .value = "TIME",
+        .initial_help = "never for a new token, else as before",
+        .min = 1,
+        .max = 20,
+        .allowed = "days, hours or seconds, such as 90d, 12h or 3600; or never",
+        .refuse = refuse_span,
+        .help = "When the token ends by itself. Of two tokens of a name both do.",
+    },
+    {
+        .name = "from",
+        .kind = OPTION_TEXT,
+        .offset = FIELD(from),
+        .value = "FILE",
+        .initial_help = "the node makes one",
+        .min = 1,
+        .max = 4000,
+        .help = "Takes a token that was made elsewhere, from the first line of the file; with - from "
+                "standard input. It has at least 32 letters, digits and -._~+/=.",
+    },
+    {
+        .name = "done",
+        .kind = OPTION_FLAG,
+        .offset = FIELD(done),
+        .help = "Ends the former token of a name that was renewed.",
+    },
+    {
+        .name = "undo",
+        .kind = OPTION_FLAG,
+        .offset = FIELD(undo),
+        .help = "Ends the new token of a name that was renewed, and leaves the former one.",
+    },
+    CLIENT_OPTIONS(struct token_options),
+    CLIENT_OPTION_OUTPUT(struct token_options),
+    {
+        .name = "yes",
+        .kind = OPTION_FLAG,
+        .offset = FIELD(yes),
+        .help = "Do not ask.",
+    },
+};
+
+static const struct option_action ACTIONS[] = {
+    [LIST] = {"list", "", "Shows all names, and what they may do. No token is shown."},
+    [ADD] = {"add", "NAME --may RIGHT",
+             "Makes a token, and prints it, this once: 'coracle token add shop --may read >shop.token'."},
+    [SET] = {"set", "NAME",
+             "Changes what --may, --collections and --expires-in name; all else stays, the token too. "
+             "'coracle token set anyone --may nothing' "
+             "closes the cluster to all requests without a token."},
+    [RENEW] = {"renew", "NAME",
+               "Makes a second token for the name. Both are good until 'coracle token renew NAME --done' "
+               "ends the former one."},
+    [REMOVE] = {"remove", "NAME", "Ends the name and its tokens, and what clients are doing with them."},
+};
+
+static const struct option_command COMMAND = {
+    .name = "token",
+    .summary = "Says who may do what in a cluster. Whoever comes without a token is 'anyone', and may do "
+               "everything until that is changed. Clients send a token as 'Authorization: Bearer TOKEN'; "
+               "commands take it from CORACLE_TOKEN or CORACLE_TOKEN_FILE.",
+    .options = OPTIONS,
+    .options_n = sizeof OPTIONS / sizeof *OPTIONS,
+    .actions = ACTIONS,
+    .actions_n = sizeof ACTIONS / sizeof *ACTIONS,
+    .action_offset = FIELD(action),
+    .argument = "[NAME]",
+    .argument_offset = FIELD(name),
+    .check = check,
+};
+
+/* ---- Texts ---- */
+
+/* "items,carts-*", or as much of it as fits; nothing for all collections. */
+static void append_collections(const json_t *entry, size_t bytes_max, struct bytes *out) {
+  const json_t *collection;
+  const size_t begin = out->n;
+  size_t i;
+  json_array_foreach(json_object_get(entry, "collections"), i, collection) {
+    if (i > 0) bytes_append_string(out, ",");
+    if (out->n - begin > bytes_max) {
+      bytes_append_string(out, "...");
+      break;
+    }
+    printable_append(out, json_string_value(collection));
+  }
+}
+
+static void append_span(const json_t *entry, const char *never, struct bytes *out) {
+  const json_int_t seconds = json_integer_value(json_object_get(entry, "expires_in"));
+  char span[CLUSTER_TEXT_SPAN_MAX];
+  cluster_text_span((uint64_t)seconds * 1000, span);
+  bytes_append_string(out, seconds > 0 ? span : never);
+}
+
+static void append_list(const json_t *tokens, struct bytes *out) {
+  static const char *const head[] = {"NAME", "MAY", "TOKENS", "MADE", "EXPIRES IN", "COLLECTIONS"};
+  struct table table = {.columns = sizeof head / sizeof *head, .right = "001000"};
+  const json_t *entry;
+  size_t i;
+  for (i = 0; i < table.columns; i++) table_cell(&table, "%s", head[i]);
+  json_array_foreach(tokens, i, entry) {
+    const json_int_t tokens_n = json_integer_value(json_object_get(entry, "tokens"));
+    const char *made = json_string_value(json_object_get(entry, "made"));
+    struct bytes span = {0}, collections = {0};
+    char *name = printable_copy(json_string_value(json_object_get(entry, "name")));
+    char *may = printable_copy(json_string_value(json_object_get(entry, "may")));
+    append_span(entry, tokens_n > 0 ? "never" : "", &span);
+    append_collections(entry, COLLECTIONS_SHOWN_BYTES, &collections);
+    table_cell(&table, "%s", name);
+    table_cell(&table, "%s", may);
+    table_cell(&table, "%d", (int)tokens_n);
+    table_cell(&table, "%.10s", made != NULL ? made : ""); /* the day */
+    table_cell(&table, "%.*s", (int)span.n, (const char *)span.data);
+    table_cell(&table, "%.*s", (int)collections.n, (const char *)collections.data);
+    bytes_close(&span);
+    bytes_close(&collections);
+    free(name);
+    free(may);
+  }
+  table_end(&table, out);
+}
+
+/* ---- Questions ---- */
+
+static const char *text_of(const json_t *entry, const char *member) {
+  const char *text = json_string_value(json_object_get(entry, member));
+  return text != NULL ? text : "";
+}
+
+/* Returns the list's entry of that name, or NULL. */
+static json_t *find_entry(const json_t *tokens, const char *name) {
+  json_t *entry;
+  size_t i;
+  json_array_foreach(tokens, i, entry) {
+    if (strcmp(text_of(entry, "name"), name) == 0) return entry;
+  }
+  return NULL;
+}
+
+/* Whether there is another name that may read or write. */
+static bool has_reader(const json_t *tokens) {
+  const json_t *entry;
+  size_t i;
+  json_array_foreach(tokens, i, entry) {
+    const char *may = text_of(entry, "may");
+    const bool reads =
+        strcmp(may, rights[READ]) == 0 || strcmp(may, rights[WRITE]) == 0 || strcmp(may, rights[MANAGE]) == 0;
+    if (reads && strcmp(text_of(entry, "name"), ANYONE) != 0) return true;
+  }
+  return false;
+}
+
+/* The node has founded a cluster of itself, which can still join another one: nothing was written to it. */
+static bool can_join_others(const struct cluster_view *view, const json_t *tokens) {
+  const json_t *anyone = json_array_get(tokens, 0);
+  return view->members_n == 1 && view->writes != CLUSTER_WRITES_REFUSED && view->data_bytes.n == 0 &&
+         json_array_size(tokens) == 1 && strcmp(text_of(anyone, "may"), rights[MANAGE]) == 0;
+}
+
+/* The rights to watch and to manage are for all collections, so a limited token gets them only with
+ * --collections '*'. False: client->why says so. */
+static bool keeps_limits(struct client *client, const struct token_options *options, const json_t *entry) {
+  const char *may = options->may != NOT_GIVEN ? rights[options->may] : text_of(entry, "may");
+  const bool will_be_limited = options->collections != NULL ? is_limited(options->collections)
+                                                            : json_object_get(entry, "collections") != NULL;
+  if (options->action != SET || !will_be_limited ||
+      (strcmp(may, rights[WATCH]) != 0 && strcmp(may, rights[MANAGE]) != 0))
+    return true;
+  return client_refuse(client,
+                       "the right to %s cannot be limited to some collections: give %s --collections '*' "
+                       "with it, or --may read or --may write",
+                       may, options->name);
+}
+
+/* Tells what the change has in store, and asks. False: client->why says why it is not made, or the user was
+ * told. */
+static bool is_wanted(struct client *client, const struct token_options *options,
+                      const struct cluster_view *view, const json_t *tokens) {
+  static const char alone[] = "This node is alone in its cluster. With its first token it stays a cluster of "
+                              "its own, which cannot join that of other hosts afterwards.\n",
+                    closes[] = "No token may read or write yet, so all clients will be refused.\n";
+  const bool has_terminal = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+  struct bytes text = {0};
+  if (options->yes) return true;
+  const bool is_first = (options->action == ADD || options->action == SET) && can_join_others(view, tokens);
+  if (is_first && !has_terminal)
+    return client_refuse(client, "%.*s If that is right, pass --yes", (int)sizeof alone - 2, alone);
+  if (is_first) bytes_append_string(&text, alone);
+  if (options->action == SET && strcmp(options->name, ANYONE) == 0 && options->may < READ &&
+      !has_reader(tokens))
+    bytes_append_string(&text, closes);
+  if (!has_terminal && text.n > 0) fwrite(text.data, 1, text.n, stderr);
+  const bool is_wanted = text.n == 0 || client_may_go_on(client, &text);
+  bytes_close(&text);
+  return is_wanted;
+}
+
+/* ---- Changes ---- */
+
+/* Returns the JSON for the request; the caller's to free. `token`: made elsewhere, or empty. `kept`: the
+ * entry that supplies the rights which no option names, or NULL. */
+static char *make_body(const struct token_options *options, const char *token, const json_t *kept) {
+  json_t *object = json_object();
+  uint64_t seconds;
+  if (kept != NULL) json_object_set(object, "may", json_object_get(kept, "may"));
+  if (kept != NULL && options->may != NOTHING) /* PUT takes no collections with that right */
+    json_object_set(object, "collections", json_object_get(kept, "collections"));
+  if (options->action == ADD) json_object_set_new(object, "name", json_string(options->name));
+  if (options->may != NOT_GIVEN) json_object_set_new(object, "may", json_string(rights[options->may]));
+  if (options->collections != NULL) json_object_set_new(object, "collections", json_null());
+  if (is_limited(options->collections)) {
+    json_t *collections = json_array();
+    for (const char *at = options->collections; *at != '\0'; at += *at == ',') {
+      const size_t n = strcspn(at, ",");
+      json_array_append_new(collections, json_stringn(at, n));
+      at += n;
+    }
+    json_object_set_new(object, "collections", collections);
+  }
+  if (options->expires_in != NULL && read_span(options->expires_in, &seconds))
+    json_object_set_new(object, "expires_in", seconds > 0 ? json_integer((json_int_t)seconds) : json_null());
+  if (token[0] != '\0') json_object_set_new(object, "token", json_string(token));
+  char *text = json_dumps(object, JSON_COMPACT);
+  json_decref(object);
+  return text;
+}
+
+/* `entry`: of the name before the change, or NULL. */
+static bool send_change(struct client *client, const struct token_options *options, const char *token,
+                        const json_t *entry) {
+  static const char *const methods[] = {
+      [ADD] = "POST", [SET] = "PATCH", [RENEW] = "POST", [REMOVE] = "DELETE"};
+  const char *method = options->done || options->undo ? "DELETE" : methods[options->action];
+  char *json = strcmp(method, "DELETE") != 0 ? make_body(options, token, NULL) : NULL;
+  struct bytes path = {0};
+  bytes_append_string(&path, TOKENS_PATH);
+  if (options->action != ADD) bytes_append_string(&path, "/");
+  if (options->action != ADD) percent_encode(&path, slice_of(options->name));
+  if (options->done) bytes_append_string(&path, "/former");
+  if (options->undo) bytes_append_string(&path, "/latter");
+  bytes_append(&path, "", 1);
+  bool is_done = client_ask(client, method, (const char *)path.data, json);
+  if (options->action == SET && client->reply.status == 405) { /* an older node has only PUT */
+    free(json);
+    json = make_body(options, token, entry);
+    is_done = client_ask(client, "PUT", (const char *)path.data, json);
+    if (is_done && options->may == NOTHING && json_object_get(entry, "collections") != NULL)
+      fprintf(stderr,
+              "The node is of an older version, and forgets its collections: name them when you give %s a "
+              "right again.\n",
+              options->name);
+  }
+  bytes_close(&path);
+  free(json);
+  return is_done;
+}
+
+/* Says what has changed, on standard error: standard output is for the token. `anyone`: the right of requests
+ * without a token before the change. */
+static void explain(const struct token_options *options, const json_t *entry, const char *anyone) {
+  const char *name = options->name, *may = text_of(entry, "may");
+  struct bytes text = {0};
+  if (options->action == REMOVE) {
+    bytes_printf(&text, "%s and its tokens have ended.\n", name);
+  } else if (options->done) {
+    bytes_printf(&text, "The former token of %s has ended.\n", name);
+  } else if (options->undo) {
+    bytes_printf(&text, "The new token of %s has ended; the former one is good.\n", name);
+  } else if (options->action == SET && strcmp(name, ANYONE) == 0 && options->may == NOTHING) {
+    bytes_append_string(&text,
+                        "Requests without a token are refused from now on. Commands on the hosts of the "
+                        "cluster go on to work, since they can read its secret.\n");
+  } else {
+    bytes_printf(&text, "%s may ", name);
+    printable_append(&text, strcmp(may, rights[NOTHING]) == 0 ? "do nothing" : may);
+    if (json_object_get(entry, "collections") != NULL)
+      bytes_append_string(&text, " in ");
+    else if (strcmp(may, rights[READ]) == 0 || strcmp(may, rights[WRITE]) == 0)
+      bytes_append_string(&text, " in all collections");
+    append_collections(entry, SIZE_MAX, &text);
+    if (json_object_get(entry, "expires_in") != NULL) bytes_append_string(&text, ", and expires in ");
+    append_span(entry, strcmp(name, ANYONE) != 0 ? ", and does not expire" : "", &text);
+    bytes_append_string(&text, ".\n");
+  }
+  if (json_object_get(entry, "token") != NULL) bytes_append_string(&text, "The token is shown this once.\n");
+  if (options->action == RENEW && !options->done && !options->undo)
+    bytes_printf(&text, "The former token is good until 'coracle token renew %s --done'.\n", name);
+  if (options->action == ADD && strcmp(anyone, rights[NOTHING]) != 0) {
+    bytes_append_string(&text, "Requests without a token may still ");
+    printable_append(&text, anyone);
+    bytes_append_string(&text, ": 'coracle token set anyone --may nothing' ends that.\n");
+  }
+  fwrite(text.data, 1, text.n, stderr);
+  bytes_close(&text);
+}
+
+/* Says what to do about a token that may have been made, and was not shown. */
+static void tell_unseen(const struct token_options *options) {
+  if (options->action == ADD && options->from == NULL)
+    fprintf(stderr,
+            "Nobody has seen the token if it was made: if 'coracle token list' has %s, remove it, and add it "
+            "again.\n",
+            options->name);
+  if (options->action == RENEW && !options->done && !options->undo && options->from == NULL)
+    fprintf(stderr,
+            "Nobody has seen the new token if it was made: 'coracle token renew %s --undo' ends it, and then "
+            "renew again.\n",
+            options->name);
+}
+
+/* Reads the token of --from, if that is given. False: client->why says why not. */
+static bool read_from(struct client *client, const char *from, char token[HTTP_TOKEN_BYTES_MAX + 1]) {
+  struct bytes why = {0};
+  if (from == NULL) return true;
+  if (credentials_read_token(from, token, &why) && strlen(token) < HTTP_TOKEN_BYTES_MIN)
+    bytes_printf(&why, "%s has a token of less than %d characters, which can be guessed", from,
+                 HTTP_TOKEN_BYTES_MIN);
+  if (why.n > 0) client_refuse(client, "--from %.*s", (int)why.n, (const char *)why.data);
+  const bool is_read = why.n == 0;
+  bytes_close(&why);
+  return is_read;
+}
+
+/* The shell makes the file of ">shop.token" readable for all users, and CORACLE_TOKEN_FILE refuses such a
+ * file. One that has other contents, such as a log, is left as it is. */
+static void protect_output(void) {
+  struct stat about;
+  if (fstat(STDOUT_FILENO, &about) != 0 || !S_ISREG(about.st_mode) || about.st_size > 0 ||
+      (about.st_mode & S_IRWXO) == 0)
+    return;
+  if (fchmod(STDOUT_FILENO, about.st_mode & (S_IRWXU | S_IRWXG)) != 0)
+    fputs("All users of this host can read the file with the token: 'chmod 600' it.\n", stderr);
+}
+
+/* Returns the exit status. */
+static int change(struct client *client, const struct token_options *options) {
+  char token[HTTP_TOKEN_BYTES_MAX + 1] = "";
+  struct cluster_view view = {0};
+  struct bytes line = {0};
+  json_t *before = NULL, *after = NULL;
+  int status = 1;
+  if (!read_from(client, options->from, token) || !client_look(client, &view) ||
+      !client_ask(client, "GET", LIST_PATH, NULL)) {
+    client_refused(client);
+    goto done;
+  }
+  before = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
+  const json_t *tokens = json_object_get(before, "tokens");
+  const json_t *entry = find_entry(tokens, options->name);
+  client->why.n = 0;
+  if (!keeps_limits(client, options, entry) || !is_wanted(client, options, &view, tokens)) {
+    if (client->why.n > 0) client_refused(client);
+    goto done;
+  }
+  if (!send_change(client, options, token, entry)) {
+    client_refused(client);
+    if (client->reply.status == 0 || client->reply.status == 504) tell_unseen(options);
+    goto done;
+  }
+
+  const struct slice body = slice_of_bytes(&client->reply.body); /* of a removal there is none */
+  after = json_loadb(body.n > 0 ? body.at : "{}", body.n > 0 ? body.n : 2, 0, NULL);
+  printable_append(&line, text_of(after, "token"));
+  if (line.n > 0) {
+    bytes_append_string(&line, "\n");
+    protect_output();
+  }
+  if (options->output == CLIENT_TEXT)
+    client_print(&line);
+  else if (body.n > 0)
+    client_print_json(body);
+  status = client_finish(client);
+  if (status != 0)
+    tell_unseen(options);
+  else if (options->output == CLIENT_TEXT)
+    explain(options, after, text_of(json_array_get(tokens, 0), "may"));
+done:
+  explicit_bzero(token, sizeof token);
+  cluster_view_close(&view);
+  bytes_close(&line);
+  json_decref(before);
+  json_decref(after);
+  return status;
+}
+
+static int list(struct client *client, enum client_output output) {
+  if (!client_ask(client, "GET", LIST_PATH, NULL)) return client_refused(client);
+  const struct slice body = slice_of_bytes(&client->reply.body);
+  if (output == CLIENT_JSON) {
+    client_print_json(body);
+  } else {
+    json_t *answer = json_loadb(body.at, body.n, 0, NULL);
+    struct bytes text = {0};
+    append_list(json_object_get(answer, "tokens"), &text);
+    client_print(&text);
+    bytes_close(&text);
+    json_decref(answer);
+  }
+  return client_finish(client);
+}
+
+int token_command(int argc, char **argv) {
+  struct token_options options = {.action = LIST, .may = NOT_GIVEN};
+  struct client client;
+  int status = options_read(&COMMAND, argc, argv, &options);
+  if (status != OPTIONS_GO_ON) return status;
+  client_open(&client, COMMAND.name, &options.client);
+  status = options.action == LIST ? list(&client, options.output) : change(&client, &options);
+  client_close(&client);
+  return status;
+}

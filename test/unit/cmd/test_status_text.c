@@ -1,0 +1,314 @@
+/* What `coracle status` says of a cluster: the nodes' answers go in as text, and the whole page is compared.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/status.h"
+#include "unit.h"
+
+#define MEMBER(id, name, more)                                                                               \
+  "{\"id\":\"" id "\",\"name\":\"" name "\",\"http\":\"http://h" id ":8001\",\"role\":\"voter\"," more "}"
+#define UP(id, name) MEMBER(id, name, "\"match\":9,\"up\":true,\"storage\":\"ok\"")
+#define UNKNOWN(id, name) MEMBER(id, name, "\"match\":null,\"up\":null,\"storage\":null")
+#define VIEW(self, leader, more, members)                                                                    \
+  "{\"cluster_id\":\"f\",\"term\":2,\"size\":3,\"commit\":9,\"applied\":9,\"uptime_ms\":60000,\"self\":"     \
+  "\"" self "\",\"leader\":" leader more ",\"members\":[" members "]}"
+#define LEADER "{\"id\":\"1\",\"http\":\"http://h1:8001\"}"
+
+static char *copy(const char *text) {
+  return text != NULL ? strdup(text) : NULL;
+}
+
+/* Without a view there was no answer, because of `fault`. */
+static void add(struct survey *survey, const char *address, const char *view, const char *fault,
+                const char *unready) {
+  struct survey_node *node = &survey->nodes[survey->n++];
+  snprintf(node->address.text, sizeof node->address.text, "%s", address);
+  node->fault = copy(fault);
+  node->unready = copy(unready);
+  node->version = copy(view != NULL ? "1.2" : "");
+  node->documents = (struct cluster_number){view != NULL, view != NULL ? 4 : 0};
+  if (view != NULL) assert_int_equal(cluster_view_parse(&node->view, slice_of(view)), 0);
+}
+
+static void assert_page(struct survey *survey, enum health_verdict verdict, const char *expected) {
+  struct health health;
+  struct bytes text = {0};
+  snprintf(survey->cluster_id, sizeof survey->cluster_id, "f");
+  health_judge(survey, &health);
+  status_text(survey, &health, &text);
+  bytes_append(&text, "", 1);
+  assert_string_equal((const char *)text.data, expected);
+  assert_int_equal(health.verdict, verdict);
+  bytes_close(&text);
+  health_close(&health);
+  survey_close(survey);
+}
+
+static void all_is_well(void **state) {
+  (void)state;
+  struct survey survey = {0};
+  add(&survey, "h2:8001", VIEW("2", LEADER, "", UNKNOWN("1", "a") "," UP("2", "b")), NULL, NULL);
+  add(&survey, "h1:8001",
+      VIEW("1", LEADER, ",\"writes_taken\":true", UP("1", "a") "," UP("2", "b") "," UP("3", "c")), NULL,
+      NULL);
+  add(&survey, "h3:8001", VIEW("3", LEADER, "", UP("3", "c")), NULL, NULL);
+  assert_page(&survey, HEALTH_WELL,
+              "healthy: writes are taken, a leads; size 3, 3 voters; 1 may fail\n"
+              "NAME  ROLE    HERE  CONTACT  LOG  BEHIND  DISK  DOCUMENTS  UPTIME  VERSION\n"
+              "a     leader  yes   up         9       0  ok            4     60s  1.2\n"
+              "b     voter   yes   up         9       0  ok            4     60s  1.2\n"
+              "c     voter   yes   up         9       0  ok            4     60s  1.2\n");
+}
+
+/* One is dead, and one is heard by the leader alone. */
+static void two_that_do_not_answer(void **state) {
+  (void)state;
+  struct survey survey = {0};
+  add(&survey, "h1:8001",
+      VIEW("1", LEADER, ",\"writes_taken\":true",
+           UP("1", "a") "," UP("2", "b") "," MEMBER(
+               "3", "c", "\"match\":5,\"up\":false,\"last_contact_ms\":7200000,\"storage\":null")),
+      NULL, NULL);
+  add(&survey, "h2:8001", NULL, "timed out", NULL);
+  add(&survey, "h3:8001", NULL, "refused", NULL);
+  assert_page(
+      &survey, HEALTH_ATTENTION,
+      "attention: writes are taken, a leads; size 3, 3 voters, 1 of them silent; none of the others may "
+      "fail\n"
+      "NAME  ROLE    HERE  CONTACT    LOG  BEHIND  DISK  DOCUMENTS  UPTIME  VERSION\n"
+      "a     leader  yes   up           9       0  ok            4     60s  1.2\n"
+      "b     voter   no    up           9       0  ok            ?       ?  ?\n"
+      "c     voter   no    silent 2h    5       4  ?             ?       ?  ?\n"
+      "b: the leader hears it, and this host does not: timed out. Look for a firewall, or an --advertise "
+      "address that only the nodes can reach.\n"
+      "c: no answer: refused. Start it, or look at its log; if it is gone for good: coracle remove c\n");
+}
+
+/* Its node answers, and the leader hears it: that alone says nothing of its room. */
+static void one_without_memory(void **state) {
+  (void)state;
+  struct survey survey = {0};
+  add(&survey, "h1:8001",
+      VIEW("1", LEADER, ",\"writes_taken\":true,\"may_fail\":0",
+           UP("1", "a") "," UP("2", "b") "," MEMBER("3", "c",
+                                                    "\"match\":5,\"up\":true,\"storage\":\"ok\","
+                                                    "\"counts\":false,\"why_not\":\"memory_short\"")),
+      NULL, NULL);
+  add(&survey, "h2:8001", VIEW("2", LEADER, "", UP("2", "b")), NULL, NULL);
+  add(&survey, "h3:8001", VIEW("3", LEADER, "", UP("3", "c")), NULL, NULL);
+  assert_page(
+      &survey, HEALTH_ATTENTION,
+      "attention: writes are taken, a leads; size 3, 3 voters, 1 of them short of memory; none of the "
+      "others may fail\n"
+      "NAME  ROLE    HERE  CONTACT  LOG  BEHIND  DISK  DOCUMENTS  UPTIME  VERSION\n"
+      "a     leader  yes   up         9       0  ok            4     60s  1.2\n"
+      "b     voter   yes   up         9       0  ok            4     60s  1.2\n"
+      "c     voter   yes   up         5       4  ok            4     60s  1.2\n"
+      "c: short of memory: takes no more entries. Delete documents, or give its process more\n");
+}
+
+/* Writes go through a leader that only the nodes can reach. */
+static void a_follower_vouches_for_the_leader(void **state) {
+  (void)state;
+  struct survey survey = {0};
+  add(&survey, "h2:8001", VIEW("2", LEADER, "", UNKNOWN("1", "a") "," UP("2", "b") "," UNKNOWN("3", "c")),
+      NULL, NULL);
+  add(&survey, "h1:8001", NULL, "timed out", NULL);
+  struct health health;
+  snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
+  health_judge(&survey, &health);
+  assert_int_equal(health.verdict, HEALTH_ATTENTION);
+  assert_non_null(memmem(health.summary.data, health.summary.n, "a leads and does not answer here", 32));
+  health_close(&health);
+  survey_close(&survey);
+}
+
+/* A majority is there: there will be a leader in a moment, or a reason why not. */
+static void an_election(void **state) {
+  (void)state;
+  struct survey survey = {0};
+  struct health health;
+#define MEMBERS UNKNOWN("1", "a") "," UNKNOWN("2", "b") "," UNKNOWN("3", "c")
+  add(&survey, "h2:8001", VIEW("2", "null", "", MEMBERS), NULL, "There is no leader.");
+  add(&survey, "h3:8001", VIEW("3", "null", "", MEMBERS), NULL, "There is no leader.");
+  snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
+  health_judge(&survey, &health);
+  assert_int_equal(health.verdict, HEALTH_NO_WRITES);
+  assert_true(health.may_pass);
+  assert_memory_equal(health.summary.data, "There is no leader.", health.summary.n);
+  health_close(&health);
+  survey_close(&survey);
+}
+
+/* Behind a tunnel 127.0.0.1 is another host: what is there says nothing of this cluster. */
+static void another_cluster_at_a_members_address(void **state) {
+  (void)state;
+  struct survey survey = {0};
+  add(&survey, "h1:8001", VIEW("1", LEADER, ",\"writes_taken\":true", UP("1", "a") "," UP("2", "b")), NULL,
+      NULL);
+  add(&survey, "h2:8001", "{\"cluster_id\":\"e\",\"self\":\"2\",\"members\":[],\"leader\":null}", NULL, NULL);
+  struct health health;
+  snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
+  assert_null(survey_find(&survey, "2"));
+  health_judge(&survey, &health);
+  assert_non_null(memmem(health.notes.data, health.notes.n, "another node answers at h2:8001", 31));
+  health_close(&health);
+  survey_close(&survey);
+}
+
+#define OPTIONS(heartbeat, origins)                                                                          \
+  ",\"options\":{\"heartbeat_ms\":" heartbeat ",\"cors_origin\":[" origins "]}"
+
+/* Each option and value is named with its nodes. Lists have any order, and an older node tells nothing. */
+static void options_that_differ(void **state) {
+  (void)state;
+  struct survey survey = {0};
+  struct health health;
+#define MEMBERS_4 UP("1", "a") "," UP("2", "b") "," UP("3", "c") "," UP("4", "d")
+  add(&survey, "h1:8001",
+      VIEW("1", LEADER, ",\"size\":4,\"writes_taken\":true" OPTIONS("50", "\"http://x\",\"http://y\""),
+           MEMBERS_4),
+      NULL, NULL);
+  add(&survey, "h2:8001", VIEW("2", LEADER, OPTIONS("2000", "\"http://y\",\"http://x\""), MEMBERS_4), NULL,
+      NULL);
+  add(&survey, "h3:8001", VIEW("3", LEADER, OPTIONS("50", ""), MEMBERS_4), NULL, NULL);
+  add(&survey, "h4:8001", VIEW("4", LEADER, "", MEMBERS_4), NULL, NULL);
+  snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
+  health_judge(&survey, &health);
+  bytes_append(&health.notes, "", 1);
+  assert_int_equal(health.verdict, HEALTH_ATTENTION);
+  assert_string_equal(
+      (const char *)health.notes.data,
+      "--heartbeat-ms differs: 50 on a, c; 2000 on b. Give all nodes the same, and restart those that had "
+      "another.\n"
+      "--cors-origin differs: http://x,http://y on a, b; none on c. Give all nodes the same, and restart "
+      "those "
+      "that had another.\n");
+  health_close(&health);
+  survey_close(&survey);
+}
+
+/* Both are followers, and neither is known to run: the resolver is to blame, or the node's secret. */
+static void nodes_that_nobody_stopped(void **state) {
+  (void)state;
+  struct survey survey = {0};
+  struct health health;
+  add(&survey, "h1:8001",
+      VIEW("1", LEADER, ",\"writes_taken\":true,\"data_bytes\":900",
+           UP("1", "a") "," MEMBER("2", "b", "\"match\":null,\"up\":null") "," MEMBER(
+               "3", "c", "\"match\":1,\"up\":false")),
+      NULL, NULL);
+  add(&survey, "h2:8001", NULL, "it takes too long to look up its name", NULL);
+  survey.nodes[1].is_unresolved = true;
+  add(&survey, "h3:8001", VIEW("3", "null", ",\"datagrams_unopened\":7,\"data_bytes_max\":800", UP("3", "c")),
+      NULL, NULL);
+  snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
+  health_judge(&survey, &health);
+  bytes_append(&health.notes, "", 1);
+  assert_string_equal(
+      (const char *)health.notes.data,
+      "b: this host does not find it: it takes too long to look up its name. Look at DNS here, and at "
+      "/etc/hosts.\n"
+      "c: it answers here, and the leader does not hear it. Since its start it has dropped 7 datagrams that "
+      "another secret had sealed: give it the secret file of the others, and restart it.\n"
+      "c: if it led, no document could grow: all have 900 bytes, and its --max-data-bytes is 800\n");
+  health_close(&health);
+  survey_close(&survey);
+}
+
+static void nobody_answers(void **state) {
+  (void)state;
+  struct survey survey = {0};
+  add(&survey, "h1:8001", NULL, "cannot connect to h1:8001: Connection refused", NULL);
+  assert_page(&survey, HEALTH_NO_WRITES,
+              "no writes: no node answers here\ncannot connect to h1:8001: Connection refused\n");
+}
+
+/* A cluster that is open to other hosts, and a token that expires soon, are told. Neither is a fault. */
+static void who_may_do_what(void **state) {
+  (void)state;
+  static const struct {
+    const char *told, *notes;
+  } cases[] = {
+      {"\"anyone\":\"manage\",\"reachable\":false,\"tokens_expire_in\":null", ""},
+      {"\"anyone\":\"nothing\",\"reachable\":true,\"tokens_expire_in\":1209601", ""},
+      {"\"anyone\":\"manage\",\"reachable\":true", "anybody who reaches port 8001 may read and write "
+                                                   "everything: 'coracle token set anyone --may nothing' "
+                                                   "ends that\n"},
+      {"\"anyone\":\"read\",\"reachable\":true,\"tokens_expire_in\":1209600",
+       "anybody who reaches port 8001 may read: 'coracle token set anyone --may nothing' ends that\n"
+       "a token expires within 14 days: 'coracle token list' shows which\n"},
+      {"\"anyone\":\"nothing\",\"reachable\":true,\"tokens_expire_in\":5",
+       "a token expires within 1 day: 'coracle token list' shows which\n"},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct survey survey = {0};
+    struct health health;
+    char view[1024];
+    snprintf(view, sizeof view,
+             "{\"cluster_id\":\"f\",\"size\":1,\"self\":\"1\",\"leader\":" LEADER
+             ",\"writes_taken\":true,%s,\"members\":[" UP("1", "a") "]}",
+             cases[i].told);
+    add(&survey, "h1:8001", view, NULL, NULL);
+    snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
+    health_judge(&survey, &health);
+    bytes_append(&health.notes, "", 1);
+    assert_string_equal((const char *)health.notes.data, cases[i].notes);
+    assert_int_equal(health.verdict, HEALTH_WELL);
+    health_close(&health);
+    survey_close(&survey);
+  }
+}
+
+/* The releases before 0.2.0 have one number, and tell no protocol version; a newer leader knows theirs. */
+static void versions_that_differ(void **state) {
+  (void)state;
+#define SPEAKS(id, name, protocol) MEMBER(id, name, "\"up\":true,\"protocol_version\":" protocol)
+  static const struct {
+    const char *leaders_view, *commits[3], *notes;
+  } cases[] = {
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "6") "," SPEAKS("3", "c", "10")),
+       {"aaaa", NULL, "aaaa"},
+       "versions differ: a has 1.2 (commit aaaa, protocol 10), b has 1.2 (protocol 6), "
+       "c has 1.2 (commit aaaa, protocol 10); upgrade the older ones\n"},
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "10") "," SPEAKS("3", "c", "10")),
+       {NULL, "bbbb", "cccc"},
+       "versions differ: a has 1.2 (protocol 10), b has 1.2 (commit bbbb, protocol 10), "
+       "c has 1.2 (commit cccc, protocol 10); upgrade the older ones\n"},
+      {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "10") "," UP("3", "c")),
+       {"aaaa", NULL, "aaaa"},
+       ""},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    struct survey survey = {.cluster_id = "f"};
+    struct health health;
+    add(&survey, "h1:8001", cases[i].leaders_view, NULL, NULL);
+    add(&survey, "h2:8001", VIEW("2", LEADER, "", UP("2", "b")), NULL, NULL);
+    add(&survey, "h3:8001", VIEW("3", LEADER, "", UP("3", "c")), NULL, NULL);
+    for (size_t node = 0; node < 3; node++) survey.nodes[node].commit = copy(cases[i].commits[node]);
+    health_judge(&survey, &health);
+    bytes_append(&health.notes, "", 1);
+    assert_string_equal((const char *)health.notes.data, cases[i].notes);
+    health_close(&health);
+    survey_close(&survey);
+  }
+}
+
+UNIT(status_text) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(all_is_well),          cmocka_unit_test(two_that_do_not_answer),
+      cmocka_unit_test(one_without_memory),   cmocka_unit_test(a_follower_vouches_for_the_leader),
+      cmocka_unit_test(an_election),          cmocka_unit_test(another_cluster_at_a_members_address),
+      cmocka_unit_test(nobody_answers),       cmocka_unit_test(options_that_differ),
+      cmocka_unit_test(versions_that_differ), cmocka_unit_test(nodes_that_nobody_stopped),
+      cmocka_unit_test(who_may_do_what),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
