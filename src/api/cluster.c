@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "api/health.h"
 #include "api/internal.h"
 #include "base/commit.h"
 #include "coracle/version.h"
@@ -73,10 +74,6 @@ static void member_storage(struct bytes *out, enum storage_condition storage) {
 /* ---- GET /v1/cluster ---- */
 
 static void append_member(struct bytes *out, const struct api_member *member, const char *voteless) {
-  static const char *const reasons[] = {
-      [API_VOTER_OUT_OF_CONTACT] = "out_of_contact", [API_VOTER_DISK_FULL] = "disk_full",
-      [API_VOTER_DISK_HANGS] = "disk_hangs",         [API_VOTER_MEMORY_SHORT] = "memory_short",
-      [API_VOTER_STANDS_STILL] = "stands_still",     [API_VOTER_CATCHING_UP] = "catching_up"};
   const enum api_voter_state state = member->voter_state;
   bytes_append_string(out, "{");
   member_node_id(out, "id", member->id);
@@ -97,27 +94,16 @@ static void append_member(struct bytes *out, const struct api_member *member, co
   else
     member_bool(out, "counts", state == API_VOTER_COUNTS);
   if (state != API_VOTER_UNKNOWN && state != API_VOTER_COUNTS)
-    member_string(out, "why_not", slice_of(reasons[state]));
+    member_string(out, "why_not", slice_of(health_problem_code(state)));
   bytes_append_string(out, "}");
 }
 
-/* Says whether a new document would be taken, by the rules that it would meet, and stored by a majority. Only
- * the leader knows. */
-static void member_writes(struct bytes *out, const struct exchange *x) {
-  struct fault fault;
-  const char *refused = x->view->writes_in_vain;
-  if (x->view->role != CORACLE_RAFT_LEADER) {
-    member_null(out, "writes_taken");
-    return;
-  }
-  if (!access_leads(x->view, &fault)) {
-    refused = fault.detail;
-  } else if (!writes_fit(x, 1)) {
-    writes_explain_room(x, 1, &fault);
-    refused = fault.detail;
-  }
-  member_bool(out, "writes_taken", refused == NULL);
-  if (refused != NULL) member_string(out, "writes_refused", slice_of(refused));
+/* Returns why this leader would reject a new document, or could not store it on a majority; else NULL. */
+static const char *why_writes_fail(const struct exchange *x, struct fault *fault) {
+  if (!access_leads(x->view, fault)) return fault->detail;
+  if (writes_fit(x, 1)) return x->view->writes_in_vain;
+  writes_explain_room(x, 1, fault);
+  return fault->detail;
 }
 
 /* The options that have to be the same on all nodes, so that a client can compare them. --peers is not among
@@ -139,9 +125,8 @@ static void member_options(struct bytes *out, const struct exchange *x) {
   bytes_append_string(out, "]}");
 }
 
-/* Says what requests without a token may do, whether other hosts reach this node, and when the next token
- * expires. */
-static void member_access(struct bytes *out, const struct exchange *x) {
+/* Returns the seconds until the next token expires, or 0 if no token does. */
+static uint64_t next_token_expiry_s(const struct exchange *x) {
   const struct store *store = replica_store(x->replica);
   const struct grants *grants = &x->api->grants;
   uint64_t next_s = 0;
@@ -151,15 +136,21 @@ static void member_access(struct bytes *out, const struct exchange *x) {
     const uint64_t left_s = record != NULL ? expiry_left_s(record, x->answer.clock_ms) : 0;
     if (left_s > 0 && (next_s == 0 || left_s < next_s)) next_s = left_s;
   }
-  member_string(out, "anyone", slice_of(right_name(grants->anyone->may)));
-  member_bool(out, "reachable", !x->api->loopback);
-  member_u64_if(out, "tokens_expire_in", next_s > 0, next_s);
+  return next_s;
 }
 
 enum api_action cluster_get(struct exchange *x) {
   const struct api_view *view = x->view;
   struct bytes body = {0};
   char cluster[CLUSTER_ID_TEXT_BYTES];
+  struct fault fault;
+  const bool leads = view->role == CORACLE_RAFT_LEADER, sees_all = x->call->grant->collections.n == 0;
+  const struct health_facts facts = {.writes_refused = leads ? why_writes_fail(x, &fault) : NULL,
+                                     .data_bytes = sees_all ? store_bytes(replica_store(x->replica)) : 0,
+                                     .data_bytes_max = x->api->data_bytes_max,
+                                     .token_expiry_s = next_token_expiry_s(x),
+                                     .anyone = x->api->grants.anyone->may,
+                                     .is_reachable = !x->api->loopback};
   bytes_append_string(&body, "{");
   if (view->has_cluster)
     member_string(&body, "cluster_id", slice_of(cluster_id_text(view->cluster, cluster)));
@@ -179,8 +170,7 @@ enum api_action cluster_get(struct exchange *x) {
   }
   bytes_append_string(&body, "]");
   member_u64_if(&body, "may_fail", view->may_fail_known, view->may_fail);
-  member_u64_if(&body, "data_bytes", x->call->grant->collections.n == 0,
-                store_bytes(replica_store(x->replica)));
+  member_u64_if(&body, "data_bytes", sees_all, facts.data_bytes);
   member_u64_if(&body, "data_bytes_max", x->api->data_bytes_max > 0, x->api->data_bytes_max);
   member_u64(&body, "uptime_ms", view->uptime_ms);
   if (view->founded_wall_ms != 0)
@@ -189,8 +179,15 @@ enum api_action cluster_get(struct exchange *x) {
     member_null(&body, "founded");
   member_options(&body, x);
   member_u64(&body, "datagrams_unopened", view->unopened);
-  member_access(&body, x);
-  member_writes(&body, x);
+  member_string(&body, "anyone", slice_of(right_name(facts.anyone)));
+  member_bool(&body, "reachable", facts.is_reachable);
+  member_u64_if(&body, "tokens_expire_in", facts.token_expiry_s > 0, facts.token_expiry_s);
+  health_append(&body, view, &facts);
+  if (leads)
+    member_bool(&body, "writes_taken", facts.writes_refused == NULL);
+  else
+    member_null(&body, "writes_taken");
+  if (facts.writes_refused != NULL) member_string(&body, "writes_refused", slice_of(facts.writes_refused));
   if (view->stays != NULL) member_string(&body, "stays", slice_of(view->stays));
   bytes_append_string(&body, "}");
   return answer_object(x, &body);

@@ -49,6 +49,16 @@ static void root_without_a_leader(void **state) {
   client_close(&c);
 }
 
+/* test_health.c checks the field `health`. */
+static void assert_body_without_health(struct client *c, const char *expected) {
+  json_t *cluster = body_json(c);
+  assert_int_equal(json_object_del(cluster, "health"), 0);
+  char *text = json_dumps(cluster, JSON_COMPACT);
+  assert_string_equal(text, expected);
+  free(text);
+  json_decref(cluster);
+}
+
 static void cluster_shows_the_members(void **state) {
   (void)state;
   struct client c;
@@ -68,8 +78,8 @@ static void cluster_shows_the_members(void **state) {
   ask(&c, "GET", "/v1/cluster", NULL, NULL);
   assert_int_equal(c.status, 200);
   assert_header(&c, "Cache-Control", "no-store");
-  assert_string_equal(
-      c.body,
+  assert_body_without_health(
+      &c,
       "{\"cluster_id\":\"ab000000000000000000000000000001\",\"term\":7,"
       "\"leader\":{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\"},"
       "\"commit\":17,\"applied\":16,\"self\":\"000000000000000a\",\"size\":3,\"members\":["
@@ -97,13 +107,13 @@ static void cluster_of_a_fresh_node(void **state) {
   c.view.members_n = 0;
   c.view.term = 0;
   ask(&c, "GET", "/v1/cluster", NULL, NULL);
-  assert_string_equal(
-      c.body, "{\"cluster_id\":null,\"term\":0,\"leader\":null,\"commit\":17,\"applied\":16,"
-              "\"self\":\"000000000000000a\",\"size\":null,\"members\":[],\"may_fail\":null,"
-              "\"data_bytes\":0,\"data_bytes_max\":null,\"uptime_ms\":42,\"founded\":null,"
-              "\"options\":{\"heartbeat_ms\":0,\"election_timeout_ms\":0,\"max_document_bytes\":65536,"
-              "\"cors_origin\":[]},\"datagrams_unopened\":0,\"anyone\":\"manage\",\"reachable\":true,"
-              "\"tokens_expire_in\":null,\"writes_taken\":null}");
+  assert_body_without_health(
+      &c, "{\"cluster_id\":null,\"term\":0,\"leader\":null,\"commit\":17,\"applied\":16,"
+          "\"self\":\"000000000000000a\",\"size\":null,\"members\":[],\"may_fail\":null,"
+          "\"data_bytes\":0,\"data_bytes_max\":null,\"uptime_ms\":42,\"founded\":null,"
+          "\"options\":{\"heartbeat_ms\":0,\"election_timeout_ms\":0,\"max_document_bytes\":65536,"
+          "\"cors_origin\":[]},\"datagrams_unopened\":0,\"anyone\":\"manage\",\"reachable\":true,"
+          "\"tokens_expire_in\":null,\"writes_taken\":null}");
   client_close(&c);
 }
 

@@ -1,0 +1,101 @@
+/* Goal: GET /v1/cluster reports each problem with its code, severity and node, and hides from a limited token
+ * what it may not see. Method: a node whose view the test changes. */
+#include "api_client.h"
+#include "unit.h"
+
+/* `expected` is the summary, followed by " | SEVERITY CODE NODE" for each finding. */
+static void assert_health(struct client *c, const char *expected) {
+  struct bytes text = {0};
+  const json_t *finding;
+  size_t i;
+  ask(c, "GET", "/v1/cluster", NULL, NULL);
+  json_t *cluster = body_json(c), *health = json_object_get(cluster, "health");
+  bytes_append_string(&text, json_string_value(json_object_get(health, "summary")));
+  json_array_foreach(json_object_get(health, "findings"), i, finding) {
+    const char *node = json_string_value(json_object_get(finding, "node"));
+    bytes_printf(&text, " | %s %s %s", json_string_value(json_object_get(finding, "severity")),
+                 json_string_value(json_object_get(finding, "code")), node != NULL ? node : "-");
+  }
+  bytes_append(&text, "", 1);
+  assert_string_equal((const char *)text.data, expected);
+  bytes_close(&text);
+  json_decref(cluster);
+}
+
+#define OPEN " | info open_access a"
+
+static void the_leader_reports_on_all_members(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  c.view.size = 3, c.view.may_fail_known = true, c.view.voteless = "one more node is needed";
+  assert_health(&c, "size 3, 2 voters; none may fail | info no_vote c | warning too_few_voters -" OPEN);
+  c.members[2].voter = true, c.view.may_fail = 1;
+  assert_health(&c, "size 3, 3 voters; 1 may fail" OPEN);
+  c.members[2].voter_state = API_VOTER_OUT_OF_CONTACT, c.view.may_fail = 0;
+  assert_health(&c, "size 3, 3 voters, 1 of them silent; none of the others may fail"
+                    " | warning out_of_contact c" OPEN);
+  assert_non_null(strstr(c.body, "'coracle remove c'"));
+  c.members[1].voter_state = API_VOTER_STANDS_STILL, c.view.writes_in_vain = "No majority.";
+  assert_health(&c, "size 3, 3 voters, 1 of them silent, 1 stalled; none of the others may fail"
+                    " | critical writes_refused - | warning stands_still b | warning out_of_contact c" OPEN);
+  assert_null(strstr(c.body, "coracle remove"));
+  client_close(&c);
+}
+
+static void other_nodes_report_on_themselves(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADERLESS, API_REDIRECT);
+  c.view.size = 2, c.view.unopened = 7, c.members[0].storage = STORAGE_FULL;
+  assert_health(&c, "size 2, 2 voters; no leader, so no writes"
+                    " | critical no_leader a | warning disk_full a | warning secret_differs a" OPEN);
+  c.view.leader = &c.members[1], c.view.size = 1, c.members[0].storage = STORAGE_FINE;
+  assert_health(&c,
+                "size 1, 2 voters; only the leader knows how many may fail | info too_many_voters -" OPEN);
+  client_close(&c);
+}
+
+#define FOLLOWS "size 2, 2 voters; only the leader knows how many may fail"
+
+static void a_token_that_expires_soon(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  c.view.size = 2;
+  ask(&c, "POST", "/v1/tokens", JSON, "{\"name\":\"late\",\"may\":\"read\",\"expires_in\":1209601}");
+  assert_health(&c, FOLLOWS OPEN);
+  ask(&c, "POST", "/v1/tokens", JSON, "{\"name\":\"soon\",\"may\":\"read\",\"expires_in\":1209600}");
+  assert_health(&c, FOLLOWS OPEN " | info token_expires -");
+  assert_non_null(strstr(c.body, "within 14 days"));
+  client_close(&c);
+}
+
+/* The finding has the size of all documents, and even its presence says something about that size. */
+static void a_limited_client_does_not_learn_the_size(void **state) {
+  (void)state;
+  struct client c;
+  client_open_limited(&c, 10);
+  c.view.size = 2;
+  fake_replica_write(c.replica, &(struct command){.type = COMMAND_PUT,
+                                                  .collection = slice_of("orders"),
+                                                  .id = slice_of("o"),
+                                                  .body = slice_of("{\"id\":\"o\"}")});
+  c.view.role = CORACLE_RAFT_FOLLOWER;
+  assert_health(&c, FOLLOWS " | warning data_limit_too_low a" OPEN);
+  c.view.role = CORACLE_RAFT_LEADER;
+  ask(&c, "PUT", "/v1/tokens/anyone", JSON, "{\"may\":\"read\",\"collections\":[\"news\"]}");
+  c.view.role = CORACLE_RAFT_FOLLOWER;
+  assert_health(&c, FOLLOWS OPEN);
+  client_close(&c);
+}
+
+UNIT(health) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(the_leader_reports_on_all_members),
+      cmocka_unit_test(other_nodes_report_on_themselves),
+      cmocka_unit_test(a_token_that_expires_soon),
+      cmocka_unit_test(a_limited_client_does_not_learn_the_size),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
