@@ -1,6 +1,6 @@
 // What the cluster is like now. Every member is asked for itself, and the leader for all.
 
-import { judge } from './health.js';
+import { mergeHealth } from './health.js';
 import { here, isReached, know, leave, note, places } from './nodes.js';
 import { keepUpWithHttps } from './policy.js';
 import { rest } from './request.js';
@@ -120,7 +120,7 @@ function summary(answers) {
     leader: members.find((/** @type {Member} */ { id }) => id === body.leader?.id),
     term: body.term,
     commit: body.commit,
-    health: judge(body, answers),
+    health: mergeHealth(body, answers),
     anyone: body.anyone,
     refusal: undefined,
     answers: true,
@@ -153,7 +153,7 @@ async function survey(place) {
   else if (strangers.get(place.url) !== 0) strangers.set(place.url, Date.now());
   if (!answer || !isNode) return undefined;
   const ready = await askNode(place.url, '/readyz');
-  if (ready?.body?.status !== 'ok') answer.unready = ready?.body?.detail ?? 'it does not say whether it is ready';
+  if (ready?.body?.status !== 'ok') answer.unready = ready?.body?.detail ?? 'its readiness check (/readyz) did not answer';
   return answer;
 }
 
@@ -200,12 +200,12 @@ async function look() {
     wasWell = isWell;
     latest = now;
   } else if (refusal) {
-    const [wanted, notes] = token() ? ['another', [refusal.detail]] : ['a', []];
-    const health = { verdict: 'closed', summary: `this needs ${wanted} token`, notes };
+    const [advice, notes] = token() ? ['this token may not see the cluster', [refusal.detail]] : ['sign in with a token', []];
+    const health = { verdict: 'closed', summary: advice, notes };
     wasWell = false;
     latest = { ...latest, leader: undefined, answers: true, health, refusal, members: [], at: Date.now() };
   } else {
-    const health = judge(undefined, answers);
+    const health = mergeHealth(undefined, answers);
     latest = { ...latest, leader: undefined, answers: false, health, members: latest.members.map(silent) };
   }
 }

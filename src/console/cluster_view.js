@@ -8,19 +8,19 @@ import { timeOf, written } from './written.js';
 
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;
-const ROLES = { leader: 'leads', follower: 'follows', candidate: 'asks for votes' };
+const ROLES = { leader: 'leader', follower: 'follower', candidate: 'candidate' };
 const LACKS = {
-  disk_full : 'has no room on its disk',
-  disk_hangs : 'has a disk that hangs',
-  memory_short : 'is short of memory',
-  stands_still : 'lacks entries, and gets none',
-  catching_up : 'is catching up',
+  disk_full : 'disk full',
+  disk_hangs : 'disk not responding',
+  memory_short : 'short of memory',
+  stands_still : 'replication stalled',
+  catching_up : 'catching up',
 };
-const DISKS = { ok: 'disk ok', full: 'disk full', hangs: 'its disk does not answer', memory: 'in memory only' };
+const DISKS = { ok: 'disk ok', full: 'disk full', hangs: 'disk not responding', memory: 'in memory only' };
 
 /** @param {number} since by this machine's clock */
 function silence(since) {
-  if (!since) return 'out of reach of this page';
+  if (!since) return 'not reachable from this browser';
   const ms = Date.now() - since;
   const time = timeOf(new Date(since));
   const span = ms < MINUTE ? `${Math.round(ms / SECOND)} s` : `${written(Math.round(ms / MINUTE))} min`;
@@ -67,7 +67,7 @@ export class ClusterView {
       /** @type {Record<string, string>} */ (ROLES)[member === leader ? 'leader' : member.role] ?? '';
     const vote = member.votes ? '' : ', without a vote';
     const lack = lackOf(member) && `, ${lackOf(member)}`;
-    const state = member.up ? (role || 'is there') + vote + lack : silence(member.silent_since);
+    const state = member.up ? (role || 'running') + vote + lack : silence(member.silent_since);
     const behind =
       member.log === null
         ? ''

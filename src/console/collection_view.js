@@ -127,9 +127,9 @@ export class CollectionView {
 
   /** @param {Pairs} query */
   emptiness(query) {
-    if (valueOf(query, 'offset')) return 'There is nothing on this page any more.';
+    if (valueOf(query, 'offset')) return 'This page of the list has no documents any more.';
     if (conditionsOf(query).length > 0) return 'No document meets the conditions.';
-    return 'There is nothing here yet. The first document makes the collection.';
+    return 'This collection has no documents. Add one with New or Import.';
   }
 
   showTotal() {
@@ -178,7 +178,7 @@ export class CollectionView {
     if (conditionsOf(this.route.query).length > 0) this.recount();
     if (this.table.take(change) || !this.couldShow(change.id ?? '')) return true;
     this.unseen++;
-    say(this.news, `${this.unseen === 1 ? 'One more change' : `${written(this.unseen)} more changes`}: show`);
+    say(this.news, `Show ${written(this.unseen)} more ${this.unseen === 1 ? 'change' : 'changes'}`);
     this.news.hidden = false;
     return true;
   }

@@ -84,7 +84,6 @@ export async function load() {
     fill(list, ...found.map(({ name }) => lines.get(name)?.line), next !== '' && more, all);
     say(none, NONE);
     none.hidden = found.length > 0;
-    set(byId('new-collection').children[0], { placeholder: found.length > 0 ? 'another one' : 'its name' });
     markCollection();
   }
   news.dispatchEvent(new Event('counts'));

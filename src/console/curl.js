@@ -35,5 +35,5 @@ export async function copy(text) {
   const done = document.execCommand('copy');
   field.remove();
   focused?.focus();
-  if (!done) throw new Error('The browser does not let the page copy');
+  if (!done) throw new Error('The browser denied access to the clipboard');
 }

@@ -7,7 +7,7 @@ const COPIED_MS = 1500;
 
 export class CurlLine {
   constructor() {
-    this.code = make('code', { tabindex: 0, 'aria-label': 'The same with curl' });
+    this.code = make('code', { tabindex: 0, 'aria-label': 'The same request with curl' });
     this.button = button('Copy', () => this.copy());
     this.element = make('div', { class: 'curl' }, this.code, this.button);
   }

@@ -71,7 +71,7 @@ export class Editor {
   async act(work) {
     if (this.isBusy) return;
     this.isBusy = true;
-    const waiting = setTimeout(() => this.say('No answer yet; still waiting.'), WAITING_MS);
+    const waiting = setTimeout(() => this.say('Still waiting for the cluster to respond.'), WAITING_MS);
     try {
       await work();
     } catch (error) {
@@ -96,7 +96,9 @@ export class Editor {
       this.field.value = NEW;
       this.field.text.setSelectionRange(4, 4);
       this.say(
-        this.id === undefined ? 'Without an "id" it gets one.' : 'There is no such document. Save makes it.',
+        this.id === undefined
+          ? 'If you leave out "id", an id is generated.'
+          : 'This document does not exist. Save creates it.',
       );
     }
     this.field.text.focus();
@@ -174,10 +176,10 @@ export class Editor {
     this.theirs.hidden = theirs === undefined;
     this.save.textContent = 'Save mine';
     this.look();
-    if (!theirs) return this.say('Somebody has deleted this document meanwhile. "Save mine" makes it again.');
+    if (!theirs) return this.say('Somebody has deleted this document. "Save mine" creates it again.');
     const take = button('take theirs', () => this.show(theirs), { class: 'link' });
     const text =
-      'Somebody else has changed this document meanwhile. Put into yours what is to stay of both, and save it; or ';
+      'Somebody else has changed this document. Merge their changes into your version and save it, or ';
     return this.say(text, take, '.');
   }
 
@@ -222,10 +224,10 @@ export class Editor {
     this.window.close();
     const back = () =>
       restore(collection, id, base).then(
-        () => tell(`${id} is back.`),
+        () => tell(`Restored ${id}.`),
         (error) => tell(error.message),
       );
-    return tell(`Deleted ${id}.`, 'Put it back', back);
+    return tell(`Deleted ${id}.`, 'Undo', back);
   }
 
   mayLeave() {

@@ -8,13 +8,13 @@ import { timeOf } from './written.js';
 
 const STEPS = [
   'Every node tries to bind the same UDP port, the election address.',
-  'One succeeds. It founds a cluster and leads it; or, if there was one before, it asks the others for their votes.',
-  'For the others the port is taken: they follow.',
-  'A follower sends ACCEPT to the port, until somebody answers.',
+  'One node gets the port. It starts a new cluster as leader or, in an existing cluster, asks for votes.',
+  'The other nodes find the port in use, and become followers.',
+  'Each follower sends an ACCEPT message to the port until the leader answers.',
   'The leader answers with its credentials.',
-  'The follower sends its own.',
-  'The leader keeps them, and from now on sends the follower its log.',
-  'HTTP opens. The leader takes writes; followers answer reads, and pass writes on to it.',
+  'The follower sends its own credentials.',
+  'The leader stores the follower\'s credentials, and starts to replicate its log to the follower.',
+  'The nodes serve HTTP. The leader accepts writes; followers answer reads and forward writes to the leader.',
 ];
 const LABEL_MAX = 4; // letters over a lane; longer names stand upright
 const SECOND = 1000;

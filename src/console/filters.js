@@ -16,8 +16,8 @@ const OPERATORS = {
   startsWith: 'starts with',
   endsWith: 'ends with',
   in: 'is one of',
-  'exists=true': 'is there',
-  'exists=false': 'is not there',
+  'exists=true': 'exists',
+  'exists=false': 'does not exist',
 };
 
 /** A condition as a sentence. @param {[string, string]} pair */
@@ -39,8 +39,8 @@ export class Filters {
     this.columns = [];
     this.search = make('input', {
       type: 'search',
-      'aria-label': 'Search in all texts',
-      placeholder: 'Search in all texts',
+      'aria-label': 'Search all text fields',
+      placeholder: 'Search all text fields',
     });
     this.search.addEventListener('input', () => {
       clearTimeout(this.typing);
@@ -51,7 +51,7 @@ export class Filters {
     });
     this.member = make('input', {
       list: 'members',
-      'aria-label': 'Member',
+      'aria-label': 'Field',
       placeholder: 'member',
       required: true,
       autocomplete: 'off',

@@ -17,10 +17,10 @@ function show({ health, answers, at }) {
   if (list.textContent !== notes.join('')) fill(list, ...notes.map((note) => make('li', {}, note)));
   list.hidden = byId('remedy').hidden = notes.length === 0;
   const isChoice = places().filter(({ url }) => isReached(url)).length > 1;
-  say(byId('through'), isChoice ? `through ${here().name}` : '');
+  say(byId('through'), isChoice ? `connected to ${here().name}` : '');
   say(
     byId('since'),
-    answers ? '' : `No node answers. What you see is from ${timeOf(new Date(at))}; the page goes on by itself.`,
+    answers ? '' : `No node answers. This data is from ${timeOf(new Date(at))}. The console keeps trying to reconnect.`,
   );
 }
 

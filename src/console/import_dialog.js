@@ -35,10 +35,10 @@ export class ImportDialog {
     this.replaces = make('input', { type: 'checkbox' });
     this.state = make('p', { class: 'about', role: 'status' });
     this.bar = make('progress', { 'aria-label': 'Progress', max: 1, hidden: true });
-    this.faults = make('ul', { class: 'faults', tabindex: 0, 'aria-label': 'Not taken', hidden: true });
+    this.faults = make('ul', { class: 'faults', tabindex: 0, 'aria-label': 'Rejected documents', hidden: true });
     this.start = button('Import', () => this.run(), { class: 'main', disabled: true });
     this.cancel = button('Cancel', () => this.running?.abort(), { hidden: true });
-    this.download = button('Save what was not taken', () => this.saveRefused(), { hidden: true });
+    this.download = button('Download rejected documents', () => this.saveRefused(), { hidden: true });
     this.line = new CurlLine();
     this.name = ''; // of the file
     this.reading = new Reading(collection, (isReady) => {
@@ -66,9 +66,9 @@ export class ImportDialog {
     });
     this.showLine();
     this.window.open(
-      make('p', {}, 'A table saved as CSV, or documents as JSON. Choose a file, or drop it here.'),
+      make('p', {}, 'Choose a CSV or JSON file, or drop it here.'),
       this.file,
-      make('label', {}, 'or paste them here', this.text),
+      make('label', {}, 'Or paste CSV or JSON here', this.text),
       this.reading.element,
       make('label', { class: 'check' }, this.replaces, 'Replace documents that exist already'),
       this.bar,
@@ -128,7 +128,7 @@ export class ImportDialog {
     );
     const { created, replaced, failed } = importer.progress;
     const wasStopped = running.signal.aborted;
-    if (closing.aborted) tell(`The import was stopped: ${documents(created + replaced)} had come in.`);
+    if (closing.aborted) tell(`The import was stopped after storing ${documents(created + replaced)}.`);
     else this.report(importer.progress, `${wasStopped ? 'Stopped.' : why || 'Done.'} `);
     this.start.disabled = !wasStopped && !why && failed === 0; // twice would be one time too many
     this.running = undefined;
@@ -150,7 +150,7 @@ export class ImportDialog {
     const parts = [
       `${written(created)} new`,
       replaced > 0 && `${written(replaced)} replaced`,
-      failed > 0 && `${written(failed)} not taken`,
+      failed > 0 && `${written(failed)} rejected`,
     ];
     this.bar.value = share;
     fill(this.state, `${before}${documents(count)} read: ${parts.filter(Boolean).join(', ')}.`);

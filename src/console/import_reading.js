@@ -118,7 +118,7 @@ export class Reading {
         this.options.id = isThere ? id : proposeId(this.names, rows);
         if (this.options.id !== (this.names.includes('id') ? 'id' : '')) questions = await open();
       }
-      if (questions.length === 0 && source.items.length === 0) throw new Error('There are no documents in it.');
+      if (questions.length === 0 && source.items.length === 0) throw new Error('The input contains no documents.');
     } catch (error) {
       questions = [{ detail: error instanceof Error ? error.message : String(error), choices: [] }];
     }
@@ -176,17 +176,17 @@ export class Reading {
     const more = hasRest && make('th', { scope: 'col' }, 'more');
     const head = make('thead', {}, make('tr', {}, ...heads, more));
     const table = make('table', {}, head, make('tbody', {}, ...lines));
-    const ids = [['', 'make new ones'], ...(this.names ?? []).map((name) => [name])];
+    const ids = [['', 'generate ids'], ...(this.names ?? []).map((name) => [name])];
     const report = this.source instanceof TableFile ? this.source.report : {};
     const signed = report.columns?.filter((column) => column.has_signs) ?? [];
     const before = this.options.numbers ? `${this.options.numbers},` : '';
     this.renew(
-      choose('The id of each document', ids, this.options.id, (id = '') => this.look({ id })),
+      choose('Field to use as id', ids, this.options.id, (id = '') => this.look({ id })),
       make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The first documents' }, table),
       report.looks_exported &&
-        this.offer({ label: 'Read it as an export of Coracle', parameter: 'exported', value: 'true' }),
+        this.offer({ label: 'Read the file as a Coracle export', parameter: 'exported', value: 'true' }),
       ...signed.map(({ name }) =>
-        this.offer({ label: `Take only the numbers of ${name}`, parameter: 'numbers', value: before + name }),
+        this.offer({ label: `Store ${name} as numbers, without units or symbols`, parameter: 'numbers', value: before + name }),
       ),
       this.ways(),
     );
@@ -202,7 +202,7 @@ export class Reading {
       input.addEventListener('change', () => this.look({ [name]: input.value || undefined }));
       return make('label', {}, label, input);
     };
-    const found = (/** @type {string | undefined} */ what) => ['', what ? `found: ${what}` : 'to be found'];
+    const found = (/** @type {string | undefined} */ what) => ['', what ? `detected: ${what}` : 'detect'];
     const { report } = source;
     const encodings = [found(report.encoding), ...ENCODINGS.map((name) => [name])];
     const separators = [found(report.separator), ...SEPARATORS.map((name) => [name])];
@@ -210,17 +210,17 @@ export class Reading {
     return make(
       'details',
       { open: this.isOpen, ontoggle: (/** @type {any} */ { target }) => (this.isOpen = target.open) },
-      make('summary', {}, 'Read it in another way'),
+      make('summary', {}, 'CSV options'),
       make(
         'div',
         { class: 'ways' },
         choose('Encoding', encodings, encoding, (value) => this.look({ encoding: value })),
         choose('Separator', separators, separator, (value) => this.look({ separator: value })),
-        choose('Decimal sign', decimals, decimal, (value) => this.look({ decimal: value })),
+        choose('Decimal separator', decimals, decimal, (value) => this.look({ decimal: value })),
         choose('Quotes', [found(''), ['double'], ['none']], quotes, (value) => this.look({ quotes: value })),
         choose('Exported by Coracle', NO_OR_YES, exported, (value) => this.look({ exported: value })),
-        line('Line with the names', 'header', header ?? report.header?.toString()),
-        line('Last line', 'last', last),
+        line('Header line', 'header', header ?? report.header?.toString()),
+        line('Last line to import', 'last', last),
       ),
     );
   }

@@ -124,7 +124,7 @@ export class Importer {
       .trim()
       .split('\n')
       .map((line) => JSON.parse(line));
-    if (!answers.at(-1)?.summary) throw new Error('The answer ended early');
+    if (!answers.at(-1)?.summary) throw new Error('The node\'s response to the import was cut off');
     return answers;
   }
 

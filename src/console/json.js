@@ -46,7 +46,7 @@ class Reader {
   value(level) {
     const first = this.next();
     const start = this.at;
-    if (level > this.levels) this.fail(`This is more than ${this.levels} levels deep`);
+    if (level > this.levels) this.fail(`The JSON is nested more than ${this.levels} levels deep`);
     /** @type {Partial<Value> & Pick<Value, 'kind'>} */
     let value;
     if (first === '{') value = { kind: 'object', members: this.members(level) };
@@ -65,8 +65,8 @@ class Reader {
     if (word) this.fail(`Put quotes around ${word}: "${word}"`, start);
     const found = this.text.charAt(start);
     if (found === '') this.fail('The text ends here, and a value is missing');
-    if (found === "'") this.fail('Strings have double quotes: "…"');
-    return this.fail(`A value should stand here, not ${found}`);
+    if (found === "'") this.fail('Strings need double quotes: "…"');
+    return this.fail(`Expected a value, but found ${found}`);
   }
 
   string() {
@@ -75,10 +75,10 @@ class Reader {
       this.take(PLAIN);
       const end = this.text.charAt(this.at);
       if (end === '"') break;
-      if (end === '') this.fail('This string has no end: a " is missing', start);
-      if (end !== '\\') this.fail('A line break or tab in a string is written \\n or \\t');
+      if (end === '') this.fail('This string has no closing quote', start);
+      if (end !== '\\') this.fail('Write a line break or tab in a string as \\n or \\t');
       if (!/^\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/.test(this.text.slice(this.at, this.at + 6)))
-        this.fail('This is no escape: a backslash itself is written \\\\');
+        this.fail('Invalid escape sequence. Write a backslash as \\\\');
       this.at += 2;
     }
     this.at++;
@@ -95,7 +95,7 @@ class Reader {
       const place = this.at++;
       if (found === end) return undefined;
       if (found !== ',') this.fail(`A comma or ${end} is missing here`, place);
-      if (this.next() === end) this.fail('No comma after the last one', place);
+      if (this.next() === end) this.fail('Remove the trailing comma', place);
     }
   }
 
@@ -113,12 +113,12 @@ class Reader {
     const members = new Map();
     this.list('}', () => {
       const first = this.next();
-      if (first === ',') this.fail('This comma is one too many');
-      if (first !== '"') this.fail('A name in double quotes should stand here');
+      if (first === ',') this.fail('Remove this extra comma');
+      if (first !== '"') this.fail('Expected a field name in double quotes');
       const start = this.at;
       const name = this.string();
-      if (members.has(name)) this.fail(`${JSON.stringify(name)} is there twice`, start);
-      if (this.next() !== ':') this.fail('A colon is missing behind the name');
+      if (members.has(name)) this.fail(`Duplicate field ${JSON.stringify(name)}`, start);
+      if (this.next() !== ':') this.fail('A colon is missing after the field name');
       this.at++;
       members.set(name, this.value(level + 1));
     });
@@ -131,14 +131,14 @@ class Reader {
 export function read(text, around = 0) {
   const reader = new Reader(text, LEVELS_MAX + around);
   const value = reader.value(1);
-  if (reader.next() !== '') reader.fail('The document ends before this');
+  if (reader.next() !== '') reader.fail('Unexpected text after the end of the document');
   return value;
 }
 
 /** A document, which is an object. @param {string} text @throws {Mistake} */
 export function readDocument(text) {
   const value = read(text);
-  if (!value.members) throw new Mistake('A document is an object: { … }', text.search(/\S/));
+  if (!value.members) throw new Mistake('A document must be a JSON object: { … }', text.search(/\S/));
   return { ...value, members: value.members };
 }
 

@@ -156,10 +156,11 @@ export class JsonFile {
     if (part) this.part = part;
     if (part || arrays.length === 0 || options.member !== undefined) return undefined;
     const choices = [
-      ...arrays.map(({ name, documents }) => ({ label: `The ${documents} in “${name}”`, value: name })),
-      { label: 'The whole file is one', value: '' },
+      ...arrays.map(({ name, documents }) => ({ label: `Import the ${documents} in “${name}”`, value: name })),
+      { label: 'Import the whole file as one document', value: '' },
     ];
-    return { detail: 'Which are the documents?', choices: choices.map((one) => ({ ...one, parameter: 'member' })) };
+    const detail = 'Which part of the file contains the documents?';
+    return { detail, choices: choices.map((one) => ({ ...one, parameter: 'member' })) };
   }
 
   /** The documents, in batches, each on one line. @param {AbortSignal} signal

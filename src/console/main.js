@@ -49,7 +49,7 @@ async function documentsFor(view) {
     }
     const open = () => location.assign(`${here().url}/${location.hash}`);
     if (turn === 1)
-      tell('The node that served this page has the rest of it, and does not answer.', 'Open it at another node', open);
+      tell('Cannot load this view: the node that served the console does not answer.', 'Use another node', open);
     await pause(AGAIN_MS);
   }
   return undefined;
@@ -122,7 +122,7 @@ byId('skip').addEventListener('click', (event) => {
 showHealth();
 showAccount();
 onMove((lost) => {
-  tell(`${lost} does not answer any more. The page goes on with ${here().name}.`);
+  tell(`Node ${lost} does not answer any more. The console now uses node ${here().name}.`);
   showCurl();
 });
 addEventListener('hashchange', show);

@@ -35,7 +35,7 @@ async function problemOf(response) {
     const body = JSON.parse(text);
     return new Problem(response.status, body.detail || body.title || text, body, response.headers);
   } catch {
-    return new Problem(response.status, text || `Status ${response.status}`, {}, response.headers);
+    return new Problem(response.status, text || `The request failed with HTTP status ${response.status}.`, {}, response.headers);
   }
 }
 
@@ -76,7 +76,7 @@ export async function ask(path, request = {}) {
       const response = await fetch(node.url + path, { cache: 'no-store', ...request, headers, signal });
       if (response.ok) return response;
       problem = await problemOf(response);
-      if (!problem.code && GATEWAY.includes(problem.status)) throw new Error('This was not the node');
+      if (!problem.code && GATEWAY.includes(problem.status)) throw new Error('A proxy could not reach the node');
       if (problem.code === 'token_needed') {
         problem.message = reason(problem.message);
         if (request.isQuiet || (token() === used && !(await signIn(problem.message)))) throw problem;
@@ -86,7 +86,7 @@ export async function ask(path, request = {}) {
       if (!AGAIN.includes(problem.code)) throw problem;
     } catch (error) {
       if (error instanceof Problem || request.signal?.aborted) throw error;
-      problem = new Problem(0, 'No node of the cluster answers. The page goes on by itself when one does.');
+      problem = new Problem(0, 'No node of the cluster answers. The console keeps trying to reconnect.');
       leave(node);
     }
     if (performance.now() > until) throw problem;

@@ -6,7 +6,7 @@ import { here } from './nodes.js';
 import { keepToken, token } from './token.js';
 
 const PATIENCE_MS = 5000;
-const NEEDED = "This needs a token. On a host of the cluster, 'coracle token add' makes one.";
+const NEEDED = "You need an access token. To create one, run 'coracle token add' on a host of the cluster.";
 
 /** Why a node refuses. Without a token its words are for programs, and others help here.
  * @param {string} detail its words */
@@ -23,7 +23,7 @@ async function refusal(text) {
     const response = await fetch(`${here().url}/v1/cluster`, { headers, signal, cache: 'no-store' });
     return response.status === 401 ? (await response.json()).detail : '';
   } catch {
-    return 'No answer. Try again in a moment.';
+    return 'The node did not answer. Try again in a moment.';
   }
 }
 
@@ -33,14 +33,14 @@ function open(why) {
   const about = make('p', { id: 'why-token', role: 'status' }, why);
   const field = make('input', {
     ...{ type: 'password', autocomplete: 'off', required: true, autofocus: true, 'aria-describedby': 'why-token' },
-    ...{ pattern: '\\s*[\\w.~+\\/=\\-]+\\s*', title: 'Letters, digits and - . _ ~ + / =' },
+    ...{ pattern: '\\s*[\\w.~+\\/=\\-]+\\s*', title: 'A token has only letters, digits and - . _ ~ + / =' },
   });
   const form = make(
     'form',
     {},
     about,
     make('label', {}, 'Token', field),
-    make('p', { class: 'about' }, 'This window keeps it until you sign out or close it.'),
+    make('p', { class: 'about' }, 'The token is kept until you sign out or close this tab.'),
     make('footer', { class: 'actions' }, make('button', { class: 'main' }, 'Sign in')),
   );
   return new Promise((resolve) => {

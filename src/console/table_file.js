@@ -54,7 +54,7 @@ export class TableFile {
   /** @param {ReadingOptions} options @param {number} count @param {AbortSignal} signal */
   async open(options, count, signal) {
     if (this.file.size > BYTES_MAX)
-      throw new Error(`A table can have ${BYTES_MAX >> 20} MiB here. Use “coracle import” for this one.`);
+      throw new Error(`The console imports CSV files up to ${BYTES_MAX >> 20} MiB. Use “coracle import” instead.`);
     // A browser reports a file that has changed like a lost node, unless the file is read here first.
     this.file = new Blob([await this.file.arrayBuffer()]);
     this.options = options;
@@ -79,7 +79,7 @@ export class TableFile {
       .map((text, i) => ({ text: text.slice(0, 50), value: String(i + 1) }))
       .filter(({ text }, i) => i >= header && /[\p{L}\d]/u.test(text))
       .slice(0, LINES_OFFERED)
-      .map(({ text, value }) => ({ label: `Names in line ${value}: ${text}`, parameter: 'header', value }));
+      .map(({ text, value }) => ({ label: `Use line ${value} as header: ${text}`, parameter: 'header', value }));
   }
 
   /** @param {AbortSignal} signal @param {(share: number) => void} onProgress

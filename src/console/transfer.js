@@ -27,7 +27,7 @@ prepare();
 export async function openImport(collection) {
   const parts = await importing().catch(() => undefined);
   if (parts) new parts.ImportDialog(collection).open();
-  else tell(`The node that served this page has gone too early. Open ${here().url}/ instead.`);
+  else tell(`Cannot load the import dialog: the node that served the console is down. Open ${here().url}/ instead.`);
 }
 
 /** @param {string} collection @param {Pairs} query */
@@ -43,7 +43,7 @@ export function openExport(collection, query) {
     try {
       save(await fetched(path, type, window.closing.signal, (text) => fill(state, text)), name);
       window.close();
-      tell(`${name} is on its way to your downloads.`);
+      tell(`Downloading ${name}.`);
     } catch (error) {
       fill(state, sentence(error));
       for (const start of starts) start.disabled = false;
@@ -51,11 +51,11 @@ export function openExport(collection, query) {
   };
   const starts = [
     button('Download', () => download(NDJSON, `${collection}.ndjson`), { class: 'main' }),
-    button('As CSV', () => download('text/csv', `${collection}.csv`)),
+    button('Download as CSV', () => download('text/csv', `${collection}.csv`)),
   ];
   const what = conditions.length > 0 ? 'All documents that meet the conditions' : 'All documents';
   window.open(
-    make('p', {}, `${what}, one on each line (NDJSON), as of one moment. For a spreadsheet, take them as CSV.`),
+    make('p', {}, `${what} are exported as a snapshot, one per line (NDJSON). Use CSV for a spreadsheet.`),
     state,
     make('footer', { class: 'actions' }, ...starts),
     line.element,
@@ -102,13 +102,13 @@ export function openDrop(collection, count) {
   const form = make(
     'form',
     {},
-    make('label', {}, 'Type its name to confirm', name),
+    make('label', {}, 'Type the collection name to confirm', name),
     state,
     make('footer', { class: 'actions' }, drop),
   );
   form.addEventListener('submit', async (event) => {
     event.preventDefault();
-    if (name.value !== collection) return fill(state, `That is not its name: ${collection}`);
+    if (name.value !== collection) return fill(state, `The name does not match. Type ${collection} to confirm.`);
     try {
       await write('DELETE', pathOf(collection));
       window.close();
@@ -122,7 +122,7 @@ export function openDrop(collection, count) {
     make(
       'p',
       {},
-      `${count === undefined ? 'All documents' : documents(count)} will be gone, for everybody and for good.`,
+      `${count === undefined ? 'All documents' : documents(count)} will be deleted permanently.`,
     ),
     form,
     line.element,

@@ -32,6 +32,15 @@ interface Answer {
   body: any;
 }
 
+/** A problem that a node or the console has found. */
+interface Finding {
+  /** info, warning or critical */
+  severity: string;
+  /** The name of the node that it is about. */
+  node?: string;
+  text: string;
+}
+
 /** As `coracle status` tells it. */
 interface Health {
   /** healthy, attention or no writes; '' before the first answer */

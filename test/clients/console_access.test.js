@@ -27,7 +27,7 @@ for (const colorScheme of ['light', 'dark']) {
     await page.getByRole('link', { name: 'items 1' }).click();
     await shows(page, ['oar']);
     await page.getByText('Add a condition').click();
-    await type(page, 'Member', 'price');
+    await type(page, 'Field', 'price');
     await type(page, 'Value', '12.5');
     await press(page, 'Add');
     await press(page, 'Remove: price is 12.5');
@@ -41,7 +41,7 @@ for (const colorScheme of ['light', 'dark']) {
     await page.getByRole('link', { name: 'oar' }).click();
     await page.getByText(/As of revision/).waitFor();
     await editor(page).fill('{"id": "oar", "mine": 1,}');
-    await page.getByText('No comma after the last one').waitFor();
+    await page.getByText('Remove the trailing comma').waitFor();
     await examine(page, 'mistake');
     await editor(page).fill('{"id": "oar", "mine": 1}');
     await put({ price: 13 });
@@ -137,7 +137,7 @@ test('by the keyboard alone', { timeout: LIMIT_MS }, async (t) => {
   await shows(page, ['oar']);
   await reach('New');
   await keys.press('Enter');
-  await page.getByText('Without an "id" it gets one.').waitFor();
+  await page.getByText('If you leave out "id", an id is generated.').waitFor();
   await keys.type('"id": "key"');
   await keys.press('Control+Enter');
   await shows(page, ['oar', 'key']);

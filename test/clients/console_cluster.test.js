@@ -2,38 +2,14 @@
 // gone, stands still, or is behind a proxy that does not reach it.
 
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import http from 'node:http';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
 import { editor, LIMIT_MS, open, press, row, shows, whole } from './console/browser.js';
 
 const cluster = withCluster();
-const EVERY_MS = 200;
-const WAIT_MS = 30000; // a hang takes longer
-
-/** The first line of `coracle status`, and what is to be done. A browser does not know why a node gives no answer. */
-async function status() {
-  const at = cluster.nodes[0].url.replace('http://', '');
-  const run = promisify(execFile)(process.env.CORACLE_BIN, ['status', '--node', at, '--output', 'json']);
-  const { stdout } = await run.catch((error) => error); // it fails when nothing can be written
-  const { verdict, summary, notes } = JSON.parse(stdout);
-  return [`${verdict}: ${summary}`, ...notes.map((note) => note.replace(/no answer: .*?\. Start/, 'no answer. Start'))];
-}
-
-/** Waits until the page says the same; what both say. */
-async function agrees(page, verdict) {
-  for (const end = Date.now() + WAIT_MS; ;) {
-    const told = await status();
-    const shown = await page.locator('#headline, #notes li').allTextContents();
-    if (told[0].startsWith(verdict) && JSON.stringify(told) === JSON.stringify(shown)) return told;
-    if (Date.now() > end) assert.deepEqual(shown, told, verdict);
-    await sleep(EVERY_MS);
-  }
-}
 
 test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) => {
   const old = cluster.leader;
@@ -49,7 +25,7 @@ test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) 
   await whole(page);
   await cluster.tell('kill', old.name);
   const next = cluster.leader;
-  await page.getByText(`${old.name} does not answer any more. The page goes on with`).waitFor();
+  await page.getByText(`${old.name} does not answer any more. The console now uses`).waitFor();
   await page.getByRole('heading', { name: `attention: writes are taken, ${next.name} leads` }).waitFor();
   await node(old.name)
     .getByText(/silent for \d+ s, since/)
@@ -76,12 +52,12 @@ test('a leader dies that had served the page', { timeout: LIMIT_MS }, async (t) 
 
   await cluster.tell('start', old.name);
   await page.getByRole('link', { name: 'Coracle', exact: true }).click();
-  await node(old.name).getByText('follows').waitFor();
+  await node(old.name).getByText('follower').waitFor();
   await node(old.name).getByText('up to date').waitFor();
 });
 
-test('a voter that is there and lacks memory does not count', { timeout: LIMIT_MS }, async (t) => {
-  const lacking = cluster.nodes.find(({ name }) => name !== cluster.leader.name);
+test('an older leader, which reports no health', { timeout: LIMIT_MS }, async (t) => {
+  const [lacking] = cluster.followers;
   const page = await open(t, cluster.leader.url);
   await page.getByText('3 voters; 1 may fail').waitFor();
   await page.route('**/v1/cluster', async (route) => {
@@ -89,34 +65,36 @@ test('a voter that is there and lacks memory does not count', { timeout: LIMIT_M
     const body = await response.json();
     const member = body.members.find(({ name }) => name === lacking.name);
     if (member?.counts) Object.assign(member, { counts: false, why_not: 'memory_short' });
-    if (body.may_fail) body.may_fail = 0;
-    await route.fulfill({ response, json: body });
+    await route.fulfill({ response, json: { ...body, may_fail: 0, health: undefined } });
   });
-  await page.getByText('3 voters, 1 of them short of memory; none of the others may fail').waitFor();
-  await page.getByText(`${lacking.name}: short of memory: takes no more entries. Delete documents`).waitFor();
-  await page.getByText('follows, is short of memory').waitFor();
+  await page.getByRole('heading', { name: /^attention: .*; 0 may fail$/ }).waitFor();
+  await page.getByText(`Node ${lacking.name} has a problem (memory_short).`).waitFor();
+  await page.getByText('follower, short of memory').waitFor();
 });
 
-test('the first line, and what is to be done, are those of coracle status', { timeout: LIMIT_MS }, async (t) => {
+test('the findings of the nodes, and those that only a client can make', { timeout: LIMIT_MS }, async (t) => {
   const [last, ...others] = cluster.nodes;
   const page = await open(t, last.url);
-  assert.equal((await agrees(page, 'healthy')).length, 1);
+  const says = (text) => page.locator('#headline, #notes li').filter({ hasText: text }).waitFor();
   await ask(last, 'POST', '/v1/tokens', { body: { name: 'soon', may: 'watch', expires_in: 90000 } });
-  assert.match((await agrees(page, 'healthy'))[1], /^a token expires within 2 days/);
+  await says('A token expires within 2 days');
+  await says(/^healthy/);
   await ask(last, 'DELETE', '/v1/tokens/soon');
   await cluster.tell('kill', others[0].name);
-  assert.match((await agrees(page, 'attention'))[1], /^. ?: no answer\. Start it/);
+  await says(`Node ${others[0].name} is out of contact with the leader.`);
   await cluster.tell('kill', others[1].name);
-  await agrees(page, 'no writes: 1 of 3 voters answers here, and 2 are needed');
+  await says('no writes: only 1 of 3 voters can be reached from here, and writes need 2');
+  await says('coracle recover');
   await cluster.tell('start', others[1].name);
   await cluster.tell('start', `${others[0].name} --max-document-bytes=2000000`);
-  assert.match((await agrees(page, 'attention'))[1], /^--max-document-bytes differs: .*2000000 on /);
+  await says(/^--max-document-bytes differs: .*2000000 on /);
+  await says(/^attention/);
   await cluster.tell('kill', others[0].name);
   await cluster.tell('start', others[0].name);
-  await agrees(page, 'healthy');
+  await says(/^healthy/);
 });
 
-const STANDS = /^No node answers\. What you see is from \d\d:\d\d:\d\d; the page goes on by itself\.$/;
+const STANDS = /^No node answers\. This data is from \d\d:\d\d:\d\d\. The console keeps trying to reconnect\.$/;
 const prices = '/v1/collections/prices/oar';
 const put = (price) => ask(cluster.leader, 'PUT', prices, { body: { price } });
 
@@ -130,10 +108,10 @@ test('nodes that stand still', { timeout: LIMIT_MS }, async (t) => {
   await page.getByText('3 voters; 1 may fail').waitFor();
 
   signal([home], 'SIGSTOP');
-  await page.getByText(`${home.name} does not answer any more. The page goes on with`).waitFor();
+  await page.getByText(`${home.name} does not answer any more. The console now uses`).waitFor();
   await put(2);
   await row(page, 'oar').getByText('2', { exact: true }).waitFor();
-  await page.getByRole('link', { name: 'What is to be done' }).waitFor();
+  await page.getByRole('link', { name: 'Show problems' }).waitFor();
 
   signal(cluster.nodes, 'SIGSTOP');
   await page.getByText(STANDS).waitFor();
@@ -206,7 +184,7 @@ test('a proxy that does not reach its node for a while', { timeout: LIMIT_MS }, 
   proxy.isCut = true;
   await press(page, 'Save');
   await page.getByText(STANDS).waitFor();
-  await page.getByText('No answer yet; still waiting.').waitFor();
+  await page.getByText('Still waiting for the cluster to respond.').waitFor();
   proxy.isCut = false;
   await page.getByText('Saved oar.').waitFor();
   await row(page, 'oar').getByText('5', { exact: true }).waitFor();

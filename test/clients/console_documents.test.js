@@ -22,7 +22,7 @@ const ids = (from, to) =>
 
 /** What a shell makes of the line at the foot of the page, or of a window over it. */
 async function run(page) {
-  const line = await page.getByLabel('The same with curl').last().textContent();
+  const line = await page.getByLabel('The same request with curl').last().textContent();
   return execFileSync('sh', ['-c', `${line} --silent --show-error`], { encoding: 'utf8', timeout: LIMIT_MS });
 }
 
@@ -49,12 +49,12 @@ test('conditions, a search, an order and pages', { timeout: LIMIT_MS }, async (t
   }
   await shows(page, ids(119, 70));
   await page.getByText('Add a condition').click();
-  await type(page, 'Member', 'a.b');
+  await type(page, 'Field', 'a.b');
   await page.getByLabel('Operator').selectOption('is less than');
   await type(page, 'Value', '5');
   await press(page, 'Add');
   await shows(page, ids(4, 0));
-  await type(page, 'Search in all texts', 'OAR');
+  await type(page, 'Search all text fields', 'OAR');
   await shows(page, [id(3), id(1)]);
   await page.getByText('2 of 120 documents').waitFor();
   assert.deepEqual(

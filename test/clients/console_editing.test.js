@@ -21,7 +21,7 @@ test('a document is made, changed, deleted and put back', { timeout: LIMIT_MS },
   await press(page, 'Open');
   await press(page, 'New');
   await editor(page).fill('{\n  "id": "oar",\n  "price": 12.50,\n}');
-  await page.getByText('No comma after the last one').waitFor();
+  await page.getByText('Remove the trailing comma').waitFor();
   await press(page, 'Create');
   await press(page, 'Line 3, character 17');
   await editor(page).press('Delete');
@@ -40,8 +40,8 @@ test('a document is made, changed, deleted and put back', { timeout: LIMIT_MS },
   await press(page, 'Delete');
   await page.locator('tr.gone').waitFor();
   assert.equal((await ask(cluster.leader, 'GET', `${ITEMS}/oar`)).status, 404);
-  await press(page, 'Put it back');
-  await page.getByText('oar is back.').waitFor();
+  await press(page, 'Undo');
+  await page.getByText('Restored oar.').waitFor();
   assert.equal(await stored(`${ITEMS}/oar`), '{"id":"oar","price":12345678901234567890.10}');
 });
 
@@ -107,7 +107,7 @@ test('the line for curl saves the same', { timeout: LIMIT_MS }, async (t) => {
   const page = await open(t, `${cluster.leader.url}/#/c/items/${encodeURIComponent(id)}`);
   await page.getByText(/As of revision/).waitFor();
   await editor(page).fill(JSON.stringify({ id, n: 2, text: '\'\n" $HOME !!' }));
-  const line = page.getByLabel('The same with curl').last();
+  const line = page.getByLabel('The same request with curl').last();
   await line.getByText('-X PUT').waitFor();
   const answer = execFileSync('sh', ['-c', `${await line.textContent()} --silent`], {
     encoding: 'utf8',
@@ -128,8 +128,8 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   await press(page, 'Import');
   await choose('fleet.ndjson', lines.join('\n'));
   await press(page.getByRole('dialog'), 'Import');
-  await page.getByText('5,000 documents read: 4,998 new, 2 not taken.').waitFor();
-  await page.getByText(/^Document 3: A value should stand here/).waitFor();
+  await page.getByText('5,000 documents read: 4,998 new, 2 rejected.').waitFor();
+  await page.getByText(/^Document 3: Expected a value/).waitFor();
   await page.getByText('Document 4: b0 exists already').waitFor();
   await choose('fleet.json', '[{"n": 1},\n {"id": "b0", "n": 7}]');
   await page.getByLabel('Replace documents that exist already').check();
@@ -145,10 +145,10 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   assert.match(exported, /^\{"id":"[0-9A-Z]{26}","n": 1\}\n\{"id":"b1","n":1\.0\}\n$/);
 
   await press(page, 'Drop');
-  await type(page, 'Type its name to confirm', 'fleets');
+  await type(page, 'Type the collection name to confirm', 'fleets');
   await press(page, 'Drop it');
-  await page.getByText('That is not its name').waitFor();
-  await type(page, 'Type its name to confirm', 'fleet');
+  await page.getByText('The name does not match').waitFor();
+  await type(page, 'Type the collection name to confirm', 'fleet');
   await press(page, 'Drop it');
   await page.getByText('Dropped fleet.').waitFor();
   assert.equal(await stored('/v1/collections/fleet'), '[]');

@@ -82,7 +82,7 @@ test('a table, its questions, and what was refused', { timeout: LIMIT_MS }, asyn
   await choose(page, 'goods.csv', 'SKU;Name;Kg;Price\r\nA1;S\xe4ge;1.234;9,50 \x80\r\nA2;"Mod\xe8le";9.500;7 \x80\r\n');
   await press(dialog, '“Modèle” (windows-1252)');
   await press(dialog, '“1.234” is 1234');
-  await press(dialog, 'Take only the numbers of Price');
+  await press(dialog, 'Store Price as numbers, without units or symbols');
   await dialog.getByRole('cell', { name: '9.50', exact: true }).waitFor();
   assert.deepEqual(await rows(), ['A1\tSäge\t1234\t9.50', 'A2\tModèle\t9500\t7']);
   assert.deepEqual(await get('goods'), []); // nothing is stored before the button is pressed
@@ -95,7 +95,7 @@ test('a table, its questions, and what was refused', { timeout: LIMIT_MS }, asyn
   await dialog.getByRole('cell', { name: 'Rope' }).waitFor();
   await press(dialog, 'Import');
   await page.getByText('Line 3: A1 exists already').waitFor();
-  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Save what was not taken')]);
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download rejected documents')]);
   assert.equal(download.suggestedFilename(), 'goods.refused.csv');
   const refused = readFileSync(await download.path(), 'utf8');
   const lines = ['\ufeff"refused because";"SKU";"Name";"Left"', '"A1 exists already";A1;"Saw; long";2', ''];
@@ -113,10 +113,10 @@ test('what is pasted or dropped, and new ids', { timeout: LIMIT_MS }, async (t) 
   const dialog = page.getByRole('dialog');
   await press(page, 'Import');
   await type(page, 'Documents', 'id\tname');
-  await dialog.getByText('There are no documents in it.').waitFor();
+  await dialog.getByText('The input contains no documents.').waitFor();
   await type(page, 'Documents', 'id\tname\n7\tOar\n');
   await dialog.getByRole('cell', { name: 'Oar' }).waitFor();
-  await dialog.getByLabel('The id of each document').selectOption('make new ones');
+  await dialog.getByLabel('Field to use as id').selectOption('generate ids');
   await dialog.getByRole('cell', { name: 'new' }).waitFor();
   await press(dialog, 'Import');
   await page.getByText('Done. 1 document read: 1 new.').waitFor();
@@ -127,9 +127,9 @@ test('what is pasted or dropped, and new ids', { timeout: LIMIT_MS }, async (t) 
   await drop(dialog, 'dropped', '[{\n "id": "y",\r\n "n": "\\"}"}, {"id": "y",\n "n": 2}]');
   await dialog.getByRole('cell', { name: '"}' }).waitFor();
   await press(dialog, 'Import');
-  await page.getByText('Done. 2 documents read: 1 new, 1 not taken.').waitFor();
+  await page.getByText('Done. 2 documents read: 1 new, 1 rejected.').waitFor();
   assert.deepEqual(await get('pasted/y'), { id: 'y', n: '"}' });
-  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Save what was not taken')]);
+  const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download rejected documents')]);
   assert.equal(readFileSync(await download.path(), 'utf8'), '// y exists already\n{"id": "y",  "n": 2}\n');
 
   await drop(dialog, 'dropped.json', '{"data": [\n {\n  "_id": "x",\n  "n": 1.0}]}');
@@ -183,9 +183,9 @@ test('a table over the limit, one with a title, and one with markup', { timeout:
   const dialog = page.getByRole('dialog');
   await press(page, 'Import');
   await drop(dialog, 'large.csv', `id;text\nA#;${'x'.repeat(1000)}`, 17000);
-  await dialog.getByText('A table can have 16 MiB here. Use “coracle import” for this one.').waitFor();
+  await dialog.getByText('The console imports CSV files up to 16 MiB.').waitFor();
   await choose(page, 'title.csv', 'Report,2024\nSKU,Name,Price\nA1,Saw,3\n');
-  await press(dialog, 'Names in line 2: SKU,Name,Price');
+  await press(dialog, 'Use line 2 as header: SKU,Name,Price');
   await dialog.getByRole('cell', { name: 'Saw' }).waitFor();
   await choose(page, 'tags.csv', '<i>n</i>,m\n1,<b>x</b>\n2,y\n3,y\n<img src=x>,y\n');
   await dialog.getByRole('alert').filter({ hasText: '<img src=x>' }).waitFor();

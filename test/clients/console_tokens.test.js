@@ -60,7 +60,7 @@ for (const [colorScheme, width] of Object.entries({ light: 1024, dark: 360 })) {
     const page = await open(t, cluster.followers[0].url, { colorScheme, viewport: { width, height: 640 } });
     const keepsSecret = watch(page);
     const keys = page.keyboard;
-    await page.getByText('This needs a token. On a host of the cluster').first().waitFor();
+    await page.getByText('You need an access token.').first().waitFor();
     await examine(page, 'signing in');
     await keys.type(tokens.shop.slice(0, 30)); // the field has the focus
     await keys.press('Enter');
@@ -69,7 +69,7 @@ for (const [colorScheme, width] of Object.entries({ light: 1024, dark: 360 })) {
     await keys.press('Enter');
     await page.getByText('The token is not known here: it was removed, has expired').waitFor();
     await keys.press('Escape');
-    await page.getByRole('heading', { name: 'closed: this needs a token' }).waitFor();
+    await page.getByRole('heading', { name: 'closed: sign in with a token' }).waitFor();
     await examine(page, 'closed');
 
     await page.getByRole('button', { name: 'Sign in' }).focus();
@@ -109,7 +109,7 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
   const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download')]);
   assert.match(readFileSync(await download.path(), 'utf8'), /"oar".*\n.*"sail".*\n.*"tar".*\n/);
   await press(page, 'Export');
-  const [table] = await Promise.all([page.waitForEvent('download'), press(page, 'As CSV')]);
+  const [table] = await Promise.all([page.waitForEvent('download'), press(page, 'Download as CSV')]);
   assert.equal(table.suggestedFilename(), 'items.csv');
   assert.match(readFileSync(await table.path(), 'utf8'), /^\uFEFF"id",.*\r\n"oar",.*\r\n"sail",.*80.*\r\n"tar",/);
 
@@ -118,7 +118,7 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
   await press(page, 'New');
   await press(page, 'Create');
   await page.getByRole('dialog').getByText('this needs to write here.').waitFor();
-  const line = page.getByRole('dialog').getByLabel('The same with curl');
+  const line = page.getByRole('dialog').getByLabel('The same request with curl');
   assert.match(await line.textContent(), /^curl -H "Authorization: Bearer \$CORACLE_TOKEN" http/);
   await page.keyboard.press('Escape');
   await page.goto(`${cluster.leader.url}/#/`);
@@ -130,7 +130,7 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
   const refusal = { status: 403, json: { code: 'not_allowed', detail: 'Not from here.' } };
   await page.route('**/v1/cluster', (route) => route.fulfill(refusal));
   await page.reload();
-  await page.getByRole('heading', { name: 'closed: this needs another token' }).waitFor();
+  await page.getByRole('heading', { name: 'closed: this token may not see the cluster' }).waitFor();
   await page.getByText('Not from here.').waitFor();
   await page.getByRole('link', { name: /^items/ }).click();
   await shows(page, ['oar', 'sail', 'tar']);
@@ -145,7 +145,7 @@ test('the node that served the page stands still, and the token is removed', { t
   await whole(page);
   process.kill(home.pid, 'SIGSTOP');
   t.after(() => process.kill(home.pid, 'SIGCONT'));
-  await page.getByText(`${home.name} does not answer any more. The page goes on with`).waitFor();
+  await page.getByText(`${home.name} does not answer any more. The console now uses`).waitFor();
   await manage('PUT', '/v1/collections/items/oar', { price: 13 }, other);
   await row(page, 'oar').getByText('13', { exact: true }).waitFor();
 

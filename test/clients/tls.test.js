@@ -168,7 +168,7 @@ test('the console of a follower', { timeout: LIMIT_MS }, async (t) => {
   await showsPrice(page, '3');
   await cluster.tell('start', leader.name);
   await cluster.tell('kill', home.name);
-  await page.getByText(`${home.name} does not answer any more. The page goes on with`).waitFor();
+  await page.getByText(`${home.name} does not answer any more. The console now uses`).waitFor();
   await setPrice(4);
   await showsPrice(page, '4');
   await cluster.tell('start', home.name);

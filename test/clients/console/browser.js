@@ -1,4 +1,4 @@
-// The page of a node in Chromium, for the suites page_*.test.js, and what went wrong in it.
+// The page of a node in Chromium, for the suites console_*.test.js, and what went wrong in it.
 
 import assert from 'node:assert/strict';
 import { after, before } from 'node:test';
