@@ -26,7 +26,7 @@ if(PROJECT_IS_TOP_LEVEL)
   if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
     set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Release, RelWithDebInfo or Debug" FORCE)
   endif()
-  set(CMAKE_EXPORT_COMPILE_COMMANDS ON) # the test of the house reads them
+  set(CMAKE_EXPORT_COMPILE_COMMANDS ON) # test/structure reads them
 endif()
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)

@@ -1,6 +1,6 @@
 # coracle_harden(TARGET): what Debian hardens its programs with. A smashed stack ends the process, calls of the C library
 # that would write past a buffer too, the program lies at a random address, and nothing can be written where the addresses
-# of functions are. test/house/program.py holds the built program against it.
+# of functions are. test/structure/program.py holds the built program against it.
 
 if(CORACLE_HARDENING)
   include(CheckCCompilerFlag)

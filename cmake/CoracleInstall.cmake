@@ -1,5 +1,5 @@
 # What `cmake --install` puts where: the program, the consensus core as a library with its header, and what to read.
-# No room of the house but that one, and of it nothing but what coracle/raft.h declares.
+# The library exports only what coracle/raft.h declares.
 #
 # The component `program` is what a service needs, and what the Debian package has (CoraclePackage.cmake); `library`
 # is the rest. Without a word both are installed.

@@ -1,5 +1,5 @@
-# Each module is a folder and a static library, which links exactly the modules whose headers it may include.
-# test/house/ checks the #include lines against the same rules.
+# Each module is a folder and a static library. It may include and call only the modules that its own CMakeLists.txt
+# links; test/structure/structure.py checks that.
 
 # coracle_module(MODULE [TARGET NAME] [GENERATED_SOURCE...]) builds all C files in and below the current folder as the
 # library coracle_MODULE, or NAME. Other targets link it as Coracle::MODULE.

@@ -1,6 +1,6 @@
-# ctest labels: unit (pure rooms, cmocka), scenario (conversations with the consensus core), fuzz (random input to
+# ctest labels: unit (pure modules, cmocka), scenario (conversations with the consensus core), fuzz (random input to
 # what reads the disk), sim (whole nodes in a simulated world), library (the consensus core as others embed it),
-# house (the shape of the tree), model (models of the joining, with Spin), cluster (real processes, pytest).
+# structure (the shape of the tree), model (models of the joining, with Spin), cluster (real processes, pytest).
 
 # The first Python that can import pytest, PyNaCl, cryptography and PyYAML: the system's, which the set-up installs them
 # for, before any other.
@@ -102,7 +102,7 @@ add_subdirectory(unit)
 add_subdirectory(scenario)
 add_subdirectory(fuzz)
 add_subdirectory(library)
-add_subdirectory(house)
+add_subdirectory(structure)
 add_subdirectory(packaging)
 add_subdirectory(model)
 add_subdirectory(bench)

@@ -2,7 +2,7 @@
 
     draw.py            (or: make pictures)
 
-The output depends on nothing but this file and that table. test/house/test_pictures.py fails when a committed picture
+The output depends on nothing but this file and that table. test/structure/test_pictures.py fails when a committed picture
 differs from it. The colours are the console's, light or dark as the reader's browser prefers.
 """
 

@@ -1,5 +1,5 @@
 coracle_module(api)
 target_link_libraries(coracle_api
   PUBLIC Coracle::base Coracle::http Coracle::replica
-  PRIVATE Coracle::csv Coracle::json Coracle::console PkgConfig::libsodium)
+  PRIVATE Coracle::console Coracle::csv Coracle::json Coracle::raft Coracle::store PkgConfig::libsodium)
 coracle_embed(coracle_api ${PROJECT_SOURCE_DIR}/docs/openapi.json openapi_json)

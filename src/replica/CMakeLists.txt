@@ -1,4 +1,2 @@
 coracle_module(replica)
-target_link_libraries(coracle_replica
-  PUBLIC Coracle::base Coracle::raft Coracle::store
-  PRIVATE Coracle::disk)
+target_link_libraries(coracle_replica PUBLIC Coracle::base Coracle::raft Coracle::store)

@@ -1,6 +1,6 @@
-"""The test of the house's own test: it must fail on planted violations and pass a tree that has none.
+"""Tests structure.py: it must report planted violations, and pass a tree that has none.
 
-Each case writes a small tree, compiles it, and looks at what house.py says of it.
+Each case writes a small tree, compiles it, and compares the reported violations.
 """
 
 import graphlib
@@ -10,14 +10,13 @@ import pathlib
 import subprocess
 import tempfile
 import unittest
-import unittest.mock
 
-import house
+import structure
 
 CC = os.environ.get("CC", "cc")
 
 
-class House(unittest.TestCase):
+class Structure(unittest.TestCase):
     def setUp(self):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
@@ -25,13 +24,12 @@ class House(unittest.TestCase):
         self.build = self.source / "build"
         for name in ("include/coracle", "src", "test/unit", "cmake", "build/include/coracle", "system"):
             (self.source / name).mkdir(parents=True)
-        for library in house.LIBRARIES:
+        for library in structure.LIBRARIES:
             self.write(f"system/{library}", "")
         self.write("include/coracle/raft.h", "#include <stdint.h>\n")
         self.write("build/include/coracle/version.h", "")
         self.write("src/base/list.h", "#include <stddef.h>\n")
-        self.write("src/main.c", '#include "net/serve.h"\n#include "cli/demo.h"\n#include "coracle/version.h"\n')
-        self.write("src/cli/demo.h", "")
+        self.write("src/cmd/main.c", '#include "net/serve.h"\n#include "coracle/version.h"\n')
         self.write("src/net/serve.h", '#include "node/node.h"\n')
         self.write("src/net/serve.c", '#include "net/serve.h"\n#include <uv.h>\n')
         self.write("src/node/node.h", '#include "api/api.h"\n#include "coracle/raft.h"\n')
@@ -39,6 +37,13 @@ class House(unittest.TestCase):
         self.write("src/http/request.h", '#include "base/list.h"\n')
         self.write("src/replica/replica.h", '#include "store/store.h"\n#include "coracle/raft.h"\n')
         self.write("src/store/store.h", '#include "base/list.h"\n')
+        self.link(base="", raft="", http="base", store="base", replica="store raft", api="replica http")
+        self.link(node="api raft", net="node", cmd="net")
+
+    def link(self, **uses):
+        for module, used in uses.items():
+            names = "".join(f"\n  Coracle::{name}" for name in used.split())
+            self.write(f"src/{module}/CMakeLists.txt", f"target_link_libraries(x PUBLIC{names}) # not Coracle::raft\n")
 
     def write(self, name, text):
         path = self.source / name
@@ -46,7 +51,7 @@ class House(unittest.TestCase):
         path.write_text(text)
 
     def violations(self, flags="-DNDEBUG -UNDEBUG", left_out=()):
-        """What house.py says of the tree, every .c file but those left out being compiled."""
+        """Compiles every .c file except those left out, and returns the violations in the tree."""
         includes = f"-I{self.source}/src -I{self.source}/include -I{self.build}/include -isystem {self.source}/system"
         sources = [str(p) for p in self.source.rglob("*.c") if p.name not in left_out]
         commands = []
@@ -55,7 +60,7 @@ class House(unittest.TestCase):
             subprocess.run(command.split(), cwd=self.build, check=True)
             commands.append({"directory": str(self.build), "file": file, "command": command})
         (self.build / "compile_commands.json").write_text(json.dumps(commands))
-        return list(house.check(self.source, self.build))
+        return list(structure.check(self.source, self.build))
 
     def expect(self, *expected, **how):
         self.assertEqual(sorted(self.violations(**how)), sorted(expected))
@@ -63,21 +68,21 @@ class House(unittest.TestCase):
     def test_a_good_tree_passes(self):
         self.expect()
 
-    def test_a_room_beyond_the_table(self):
-        self.write("src/store/store.c", '#include "store/store.h"\n#include "raft/log.h"\n')
+    def test_raft_has_only_its_public_header(self):
+        self.write("src/replica/replica.c", '#include "store/store.h"\n#include "raft/log.h"\n')
         self.write("src/raft/log.h", "")
-        self.expect('src/store/store.c:2: store/ must not include "raft/log.h"')
+        self.expect('src/replica/replica.c:2: replica/ must not include "raft/log.h", which is private')
 
-    def test_the_public_types_of_raft_are_not_for_all(self):
+    def test_a_module_that_is_not_linked(self):
         self.write("src/store/store.c", '#include "coracle/raft.h"\n')
-        self.write("src/join/join.c", '#include "coracle/raft.h"\n')
-        self.expect('src/store/store.c:1: store/ must not include "coracle/raft.h"')
+        self.write("src/node/node.c", '#include "coracle/raft.h"\n')
+        self.expect('src/store/store.c:1: store/ includes "coracle/raft.h", but does not link Coracle::raft')
 
-    def test_what_the_files_of_a_room_share_is_not_for_others(self):
+    def test_a_private_header(self):
         self.write("src/node/internal.h", "")
         self.write("src/node/node.c", '#include "node/internal.h"\n')
         self.write("src/net/loop.c", '#include "node/internal.h"\n')
-        self.expect('src/net/loop.c:1: net/ must not include "node/internal.h"')
+        self.expect('src/net/loop.c:1: net/ must not include "node/internal.h", which is private')
 
     def test_a_call_through_a_header_that_a_neighbour_brings_along(self):
         self.write("src/http/request.h", "int request(void);\n")
@@ -85,23 +90,24 @@ class House(unittest.TestCase):
         self.write("src/api/api.c", '#include "api/api.h"\nint api(void); int api(void) { return request(); }\n')
         self.expect()
         self.write("src/net/loop.c", '#include "node/node.h"\nint loop(void); int loop(void) { return request(); }\n')
-        self.expect("src/net/: must not call request() of http/")
+        self.expect("src/net/: calls request(), but does not link Coracle::http")
 
-    def test_rooms_that_use_each_other_in_a_circle(self):
-        with unittest.mock.patch.dict(house.MAY_USE, base={"store"}), self.assertRaises(graphlib.CycleError):
+    def test_modules_that_use_each_other_in_a_circle(self):
+        self.link(base="store")
+        with self.assertRaises(graphlib.CycleError):
             self.violations()
 
-    def test_a_header_named_without_its_room(self):
+    def test_a_header_named_without_its_module(self):
         self.write("src/store/store.c", '#include "store.h"\n')
-        self.expect('src/store/store.c:1: "store.h" is neither ROOM/FILE.h nor a public header')
+        self.expect('src/store/store.c:1: "store.h" is neither MODULE/FILE.h nor a public header')
 
-    def test_a_public_header_depends_on_no_room(self):
+    def test_a_public_header_depends_on_no_module(self):
         self.write("include/coracle/raft.h", '#include "base/list.h"\n')
-        self.expect('include/coracle/raft.h:1: public/ must not include "base/list.h"')
+        self.expect('include/coracle/raft.h:1: public/ includes "base/list.h", but does not link Coracle::base')
 
-    def test_a_library_outside_its_room(self):
+    def test_a_library_outside_its_module(self):
         self.write("src/store/store.c", "#include <uv.h>\n")
-        self.write("src/cli/options.c", "#include <jansson.h>\n")
+        self.write("src/cmd/status.c", "#include <jansson.h>\n")
         self.expect("src/store/store.c:1: store/ must not include <uv.h>: only net may")
 
     def test_a_source_that_nobody_builds(self):
@@ -109,14 +115,12 @@ class House(unittest.TestCase):
         self.expect("src/store/left_over.c:1: no target compiles this file", left_out=["left_over.c"])
 
     def test_a_build_without_asserts(self):
-        self.expect(
-            "src/main.c:1: compiled without asserts", "src/net/serve.c:1: compiled without asserts", flags="-DNDEBUG"
-        )
+        self.expect(*(f"src/{c}:1: compiled without asserts" for c in ("cmd/main.c", "net/serve.c")), flags="-DNDEBUG")
 
     def test_a_long_file(self):
-        self.write("src/store/store.c", "\n" * house.FILE_LINES_MAX)
+        self.write("src/store/store.c", "\n" * structure.FILE_LINES_MAX)
         self.expect()
-        self.write("src/store/store.c", "\n" * (house.FILE_LINES_MAX + 1))
+        self.write("src/store/store.c", "\n" * (structure.FILE_LINES_MAX + 1))
         self.expect("src/store/store.c:1001: 1001 lines, at most 1000")
 
     def test_a_path_of_one_machine(self):

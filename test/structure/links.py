@@ -14,7 +14,7 @@ import sys
 from collections.abc import Iterator
 from urllib.parse import unquote
 
-from house import files_of
+from structure import files_of
 
 FENCED = re.compile(r"^ *(`{3,}|~{3,}).*?^ *\1", re.M | re.S)
 COMMENT = re.compile(r"<!--.*?-->", re.S)

@@ -5,8 +5,6 @@ import runpy
 import unittest
 from xml.etree import ElementTree
 
-import house
-
 FOLDER = pathlib.Path(__file__).resolve().parents[2] / "docs/pictures"
 DRAW = runpy.run_path(str(FOLDER / "draw.py"))
 TABLE = """| room | what it is for | what it may use |
@@ -26,10 +24,6 @@ class Pictures(unittest.TestCase):
             with self.subTest(name):
                 ElementTree.fromstring(svg)
                 self.assertTrue((FOLDER / name).read_text() == svg, f"{name} is out of date: run `make pictures`")
-
-    def test_the_table_has_the_rules_of_the_house(self):
-        rules = {room: used - {"base", house.RAFT_H} for room, used in house.MAY_USE.items() if room != "base"}
-        self.assertEqual(DRAW["read_rooms"](DRAW["ARCHITECTURE"].read_text()), rules)
 
     def test_implied_arrows_are_left_out(self):
         uses = DRAW["without_shortcuts"](DRAW["read_rooms"](TABLE))

@@ -1,0 +1,214 @@
+"""Checks the structure of the source tree, and prints each violation as FILE:LINE: what is wrong.
+
+    structure.py SOURCE BUILD
+
+SOURCE is the project's folder, BUILD a folder in which everything is built. The rules:
+
+- A module includes and calls only the modules that target_link_libraries() names in its CMakeLists.txt.
+- Modules do not use each other in a circle, and do not include each other's private headers.
+- A third-party library is used only by the modules that LIBRARIES names for it.
+- Every source file is built, with asserts. No file is too long, and none names a path on one person's machine.
+
+Exit status: 0 if all rules hold, 1 if there are violations.
+"""
+
+import graphlib
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+Uses = dict[str, set[str]]  # for each module, the other modules that it may use
+Violations = Iterator[str]
+
+RAFT_H = "coracle/raft.h"  # the only header of raft/ that other modules may include
+VERSION_H = "coracle/version.h"  # holds only a number, so every module may include it
+PRIVATE_HEADERS = {"internal.h", "core.h"}  # shared by the files of one module, and hidden from other modules
+
+# The modules that may include a library's header.
+LIBRARIES = {
+    "uv.h": {"net"},
+    "jansson.h": {"client", "cmd"},
+    "llhttp.h": {"http"},
+    "ssl.h": {"tls"},
+}
+
+FILE_LINES_MAX = 1000  # a file that is longer has two subjects
+SKIPPED_FOLDERS = {"build", "__pycache__", "node_modules", "CMakeFiles"}  # and hidden folders, except SHOWN_FOLDERS
+SKIPPED_FILES = {".git", "CMakeCache.txt"}  # .git is a file in a work tree; a refused `cmake .` leaves its cache
+SHOWN_FOLDERS = {".ci"}
+SOURCE_SUFFIXES = {".c", ".h", ".in", ".py", ".sh", ".cmake"}
+INCLUDE = re.compile(r'\s*#\s*include\s*(?:"([^"]+)"|<([^>]+)>)')
+LINK = re.compile(r"^target_link_libraries\(([^)]*)\)", re.MULTILINE)
+HOME = re.compile(r"(?<![\w.~-])/home/\w")
+
+
+def declared_uses(source: Path) -> Uses:
+    """Reads the names Coracle::MODULE that each module links. A module that only a neighbour links does not count."""
+    uses = {}
+    for path in source.glob("src/*/CMakeLists.txt"):
+        linked = " ".join(LINK.findall(re.sub(r"#.*", "", path.read_text())))
+        uses[path.parent.name] = set(re.findall(r"Coracle::(\w+)", linked)) - {path.parent.name}
+    return uses
+
+
+def module_of(path: Path) -> str:
+    """The module of a path that is relative to the source folder; "public" for include/."""
+    if path.parts[0] == "include":
+        return "public"
+    return path.parts[1] if len(path.parts) > 2 else path.stem
+
+
+def library_violation(module: str, header: str) -> str | None:
+    library = Path(header).name
+    if module in LIBRARIES.get(library, {module}):
+        return None
+    return f"{module}/ must not include <{library}>: only {', '.join(sorted(LIBRARIES[library]))} may"
+
+
+def include_violation(uses: Uses, module: str, header: str) -> str | None:
+    """Says what is wrong with the line #include "header" in a source of the module."""
+    target, _, file = ("raft", "", header) if header == RAFT_H else header.partition("/")
+    if header == VERSION_H or (target == module and file):
+        return None
+    if target not in uses or not file:
+        return f'"{header}" is neither MODULE/FILE.h nor a public header'
+    if file in PRIVATE_HEADERS or header.startswith("raft/"):
+        return f'{module}/ must not include "{header}", which is private'
+    if target not in uses.get(module, ()):
+        return f'{module}/ includes "{header}", but does not link Coracle::{target}'
+    return None
+
+
+def left_by_tools(folder: Path) -> bool:
+    hidden = folder.name.startswith(".") and folder.name not in SHOWN_FOLDERS
+    return hidden or folder.name in SKIPPED_FOLDERS or (folder / "CMakeCache.txt").exists()
+
+
+def files_of(source: Path) -> Iterator[Path]:
+    """Every file of the project, without what tools and builds leave in the tree, and without symbolic links."""
+    for path in sorted(source.iterdir()):
+        if path.is_symlink():
+            continue
+        if path.is_dir() and not left_by_tools(path):
+            yield from files_of(path)
+        elif path.is_file() and path.name not in SKIPPED_FILES:
+            yield path
+
+
+def check_include_lines(source: Path, uses: Uses) -> Violations:
+    for folder in ("src", "include"):
+        for path in files_of(source / folder):
+            if not path.name.endswith((".c", ".h", ".h.in")):
+                continue
+            name = path.relative_to(source)
+            module = module_of(name)
+            for number, line in enumerate(path.read_text().splitlines(), 1):
+                match = INCLUDE.match(line)
+                if not match:
+                    continue
+                quoted, system = match.groups()
+                wrong = include_violation(uses, module, quoted) if quoted else library_violation(module, system)
+                if wrong:
+                    yield f"{name}:{number}: {wrong}"
+
+
+def compile_commands(source: Path, build: Path) -> Iterator[tuple[Path, list[str], Path]]:
+    """(path relative to source, arguments, folder) of every source of the project that is compiled."""
+    for entry in json.loads((build / "compile_commands.json").read_text()):
+        folder = Path(entry["directory"])
+        path = (folder / entry["file"]).resolve()
+        if path.is_relative_to(source) and not path.is_relative_to(build):
+            yield path.relative_to(source), shlex.split(entry["command"]), folder
+
+
+def object_of(arguments: list[str], folder: Path) -> Path:
+    return (folder / arguments[arguments.index("-o") + 1]).resolve()
+
+
+def check_calls(source: Path, build: Path, uses: Uses) -> Violations:
+    """A header may bring another module's functions along, so calls are read from the objects."""
+    modules = {
+        object_of(arguments, folder): module_of(name)
+        for name, arguments, folder in compile_commands(source, build)
+        if name.parts[0] == "src"
+    }
+    names = {str(path): path for path in modules}
+    nm = [os.environ.get("NM", "nm"), "--extern-only", "--format=posix", "--print-file-name", *names]
+    owners, calls = {}, set()
+    for line in subprocess.run(nm, check=True, capture_output=True, text=True).stdout.splitlines():
+        path, _, symbol = line.partition(": ")
+        name, kind, *_ = symbol.split()
+        module = modules[names[path]]
+        if kind == "U":
+            calls.add((module, name))
+        else:
+            owners[name] = module
+    for module, name in sorted(calls):
+        owner = owners.get(name, module)
+        if owner != module and owner not in uses[module]:
+            yield f"src/{module}/: calls {name}(), but does not link Coracle::{owner}"
+        elif owner == "raft" != module and not name.startswith("coracle_raft_"):
+            yield f"src/{module}/: must not call {name}(), which is private to raft/"
+
+
+def check_all_is_built(source: Path, build: Path) -> Violations:
+    """A source file that no target compiles is neither checked nor tested, and asserts must be compiled in."""
+    built = {}
+    for name, arguments, _ in compile_commands(source, build):
+        built[name] = arguments
+    for folder in ("src", "test/unit"):
+        for path in files_of(source / folder):
+            name = path.relative_to(source)
+            if path.suffix == ".c" and name not in built:
+                yield f"{name}:1: no target compiles this file"
+    for name, arguments in built.items():
+        last = [a for a in arguments if a in ("-DNDEBUG", "-UNDEBUG")][-1:]
+        if last == ["-DNDEBUG"]:
+            yield f"{name}:1: compiled without asserts"
+
+
+def check_lengths(source: Path) -> Violations:
+    for folder in ("src", "include", "test", "cmake"):
+        for path in files_of(source / folder):
+            lines = path.read_bytes().count(b"\n") if path.suffix in SOURCE_SUFFIXES else 0
+            if lines > FILE_LINES_MAX:
+                yield f"{path.relative_to(source)}:{FILE_LINES_MAX + 1}: {lines} lines, at most {FILE_LINES_MAX}"
+
+
+def check_no_personal_paths(source: Path) -> Violations:
+    for path in files_of(source):
+        for number, line in enumerate(path.read_text(errors="replace").splitlines(), 1):
+            if HOME.search(line) or str(source) in line:
+                yield f"{path.relative_to(source)}:{number}: a path of one machine"
+
+
+def check(source: Path, build: Path) -> Violations:
+    uses = declared_uses(source)
+    graphlib.TopologicalSorter(uses).prepare()  # raises an error if the modules use each other in a circle
+    yield from check_include_lines(source, uses)
+    yield from check_calls(source, build, uses)
+    yield from check_all_is_built(source, build)
+    yield from check_lengths(source)
+    yield from check_no_personal_paths(source)
+
+
+def main(arguments: list[str]) -> None:
+    if len(arguments) != 2:
+        sys.exit("usage: structure.py SOURCE BUILD")
+    source, build = (Path(a).resolve() for a in arguments)
+    violations = list(check(source, build))
+    for violation in violations:
+        print(violation)
+    if violations:
+        sys.exit(f"{len(violations)} violations")
+    built = sum(1 for _ in compile_commands(source, build))
+    print(f"{built} compiled sources follow the rules")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])
