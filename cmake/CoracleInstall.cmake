@@ -18,13 +18,17 @@ if(PROJECT_IS_TOP_LEVEL)
     file(REMOVE \"${PROJECT_BINARY_DIR}/install_manifest.txt\" \${manifests})" ALL_COMPONENTS)
 endif()
 
-# Only listed files are installed: the manual's steps leave secrets beside them, such as docs/containers/.env.
+# Only listed files are installed: the manual's steps leave secrets beside them, such as packaging/containers/.env.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS packaging/docs.txt)
 file(STRINGS packaging/docs.txt docs)
+# The installed manual has all its files below docs/, wherever the source tree keeps them. Its links are changed to match.
 foreach(file README.md CHANGELOG.md LICENSE ${docs})
-  get_filename_component(folder ${CMAKE_INSTALL_DOCDIR}/${file} DIRECTORY)
+  string(REGEX REPLACE "^(packaging|src/endpoints)/" "docs/" installed ${file})
+  get_filename_component(folder ${CMAKE_INSTALL_DOCDIR}/${installed} DIRECTORY)
   install(FILES ${file} DESTINATION ${folder} COMPONENT program)
 endforeach()
+install(CODE "set(DOCDIR \"${CMAKE_INSTALL_DOCDIR}\")" COMPONENT program)
+install(SCRIPT cmake/InstallLinks.cmake COMPONENT program)
 
 if(CORACLE_PROGRAM)
   install(TARGETS coracle RUNTIME COMPONENT program)

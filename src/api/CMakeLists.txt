@@ -2,4 +2,4 @@ coracle_module(api)
 target_link_libraries(coracle_api
   PUBLIC Coracle::base Coracle::http Coracle::replica
   PRIVATE Coracle::console Coracle::csv Coracle::json Coracle::raft Coracle::store PkgConfig::libsodium)
-coracle_embed(coracle_api ${PROJECT_SOURCE_DIR}/docs/openapi.json openapi_json)
+coracle_embed(coracle_api ${PROJECT_SOURCE_DIR}/src/endpoints/openapi.json openapi_json)

@@ -4,7 +4,7 @@
  * answered at once. A write waits until its log entry is applied; api_complete() then writes the answer. Long
  * requests, such as exports, are worked at in slices with api_work().
  *
- * docs/openapi.json describes every endpoint, and who answers it. api/internal.h is for the files of this
+ * openapi.json describes every endpoint, and who answers it. api/internal.h is for the files of this
  * room. */
 #ifndef CORACLE_API_API_H
 #define CORACLE_API_API_H
@@ -113,7 +113,7 @@ struct api_event {
    * grow over restarts too, and a client can continue from the last one that it has. */
   uint64_t number;
   uint64_t wall_ms;
-  const char *name; /* static; docs/openapi.json lists them */
+  const char *name; /* static; openapi.json lists them */
   uint64_t term;    /* 0: the text names none */
   char *peer;       /* the name of the other node that it is about, or NULL; owned */
   char *text;       /* one sentence; owned */

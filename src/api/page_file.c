@@ -8,7 +8,7 @@
 #include "api/internal.h"
 #include "http/response.h"
 
-/* docs/openapi.json, byte for byte, as it was at the build, which makes these two (cmake/CoracleEmbed.cmake).
+/* openapi.json, byte for byte, as it was at the build, which makes these two (cmake/CoracleEmbed.cmake).
  * It is written by hand; test/house/docs.py compares it with the code, and test/clients with the answers of
  * nodes. */
 extern const unsigned char openapi_json[];

@@ -10,7 +10,7 @@ enum { BACKUP_TEXT_LINE_MAX = 256 }; /* bytes of its first line and of its last 
 enum { BACKUP_TEXT_VERSION_LIMITED = 3, BACKUP_TEXT_VERSION_TOKENS = 4 };
 
 /* Counts the documents of a backup while it passes through a command, and checks that its last line has come.
- * The lines are described in docs/openapi.json. All zero to begin with. */
+ * The lines are described in openapi.json. All zero to begin with. */
 struct backup_text {
   uint64_t bytes;
   uint64_t lines;     /* that have ended */

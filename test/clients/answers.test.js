@@ -1,4 +1,4 @@
-// What docs/openapi.json says of answers is so: each answer here has a status, a problem's code, a media type, a body and
+// What openapi.json says of answers is so: each answer here has a status, a problem's code, a media type, a body and
 // headers that the file has for its operation, and its examples are answered with what it says.
 
 import assert from 'node:assert/strict';

@@ -1,4 +1,4 @@
-// The recipes of docs/proxies/ as people copy them: nginx, Caddy and Vite before three nodes. Behind each, pages
+// The recipes of packaging/proxies/ as people copy them: nginx, Caddy and Vite before three nodes. Behind each, pages
 // in Chromium are opened on the same computer, from another one, and over HTTPS. They read, write and follow while
 // a node is dead, and by themselves again after all were away for four seconds. The nodes have certificates. A proxy on
 // their own host does not notice that; one on another host reaches them by HTTPS, as the recipes say.
@@ -81,7 +81,7 @@ const FOR_OTHER_HOSTS = {
 function recipe(name, host, changes = {}) {
   const ofNodes = cluster.nodes.map(({ url }, i) => [`127.0.0.1:800${i + 1}`, `${host}:${new URL(url).port}`]);
   const ofHost = host === OTHER_HOST ? FOR_OTHER_HOSTS[name] : {};
-  return replaced(docs(`proxies/${name}`), { ...Object.fromEntries(ofNodes), ...ofHost, ...changes });
+  return replaced(docs(`../packaging/proxies/${name}`), { ...Object.fromEntries(ofNodes), ...ofHost, ...changes });
 }
 
 const running = [];

@@ -82,7 +82,7 @@ for release in ${RELEASES:-bookworm trixie}; do
     exit 1
   fi
   if [ "$release" != bookworm ]; then # its docker-compose is of version 1, which has no secrets from variables
-    cp "$source/docs/containers/compose.yaml" "$here/compose.sh" "$root/packages/"
+    cp "$source/packaging/containers/compose.yaml" "$here/compose.sh" "$root/packages/"
     run_in "$root" sh /packages/compose.sh /packages/compose.yaml
   fi
   rm -rf "$root"

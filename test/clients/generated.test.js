@@ -1,4 +1,4 @@
-// Two generators make clients from docs/openapi.json. A program for each (generated/) must compile against its
+// Two generators make clients from openapi.json. A program for each (generated/) must compile against its
 // client, and then work with a token at a follower of a closed cluster.
 
 import assert from 'node:assert/strict';
@@ -13,7 +13,7 @@ import { withCluster } from './lib/cluster.js';
 
 const cluster = withCluster();
 const path = (name) => fileURLToPath(new URL(name, import.meta.url));
-const FILE = path('../../docs/openapi.json');
+const FILE = path('../../src/endpoints/openapi.json');
 const TOOLS = path('generated/node_modules');
 const STRICT = '--noEmit --strict --skipLibCheck --target es2022 --module esnext --moduleResolution bundler';
 const LIMIT_MS = 300000;

@@ -1,4 +1,4 @@
-// docs/openapi.json: a public linter finds nothing (Redocly's, its recommended rules), every node serves it
+// openapi.json: a public linter finds nothing (Redocly's, its recommended rules), every node serves it
 // byte for byte, and its paths, its methods and which of them need a token are those of the server.
 
 import assert from 'node:assert/strict';
@@ -11,7 +11,7 @@ import { withCluster } from './lib/cluster.js';
 import { described } from './lib/described.js';
 
 const cluster = withCluster();
-const FILE = fileURLToPath(new URL('../../docs/openapi.json', import.meta.url));
+const FILE = fileURLToPath(new URL('../../src/endpoints/openapi.json', import.meta.url));
 
 test('the linter finds nothing', async () => {
   const config = await createConfig({ extends: ['recommended'] });

@@ -4,7 +4,7 @@
 #     run.sh BUILD [SUITE.test.js...]
 #
 # BUILD is a folder that CMake has built in, and `npm ci` was run here (make test-clients sees to both). With no suite
-# named, all are run, and then it is checked that every status in docs/openapi.json was seen in some test: those of
+# named, all are run, and then it is checked that every status in openapi.json was seen in some test: those of
 # test/cluster which provoke those that need a follower, dead nodes or full disks, are run for that too. Before that, nodes
 # of an older version, which is built from the repository's history, are run together with today's, the Debian package is
 # installed on minimal systems, and a cluster is used through nginx and by a page in Chromium.

@@ -1,4 +1,4 @@
-// Every status that docs/openapi.json documents for an operation was seen in some test of this run
+// Every status that openapi.json documents for an operation was seen in some test of this run
 // (lib/observed.js), but for those below; and every status that was seen is documented. run.sh runs it last.
 
 import assert from 'node:assert/strict';

@@ -1,6 +1,6 @@
 """Statuses that take more to see than a request (test_api_matrix.py has those): a limit that is met, a
 leader without its followers, bodies and headers that are refused by every path. With the suites of
-test/clients it sees to it that each status of docs/openapi.json is seen (test/clients/statuses.js)."""
+test/clients it sees to it that each status of openapi.json is seen (test/clients/statuses.js)."""
 
 import contextlib
 import itertools

@@ -1,4 +1,4 @@
-"""The examples in docs/containers/: the nodes of compose.yaml and kubernetes.yaml, started as those tools start them.
+"""The nodes of compose.yaml and kubernetes.yaml in packaging/containers/, started as those tools start them.
 
 There is no container engine here. Instead each node has a network namespace with the address of its container, and a
 mount namespace with the files that its container has: the volume, the secret, and names for the others. It gets the
@@ -19,7 +19,7 @@ from client import DEADLINE_S, wait_until
 from cluster import Cluster
 from node import BINARY, Node
 
-CONTAINERS = Path(__file__).resolve().parents[2] / "docs/containers"
+CONTAINERS = Path(__file__).resolve().parents[2] / "packaging/containers"
 USER = 800  # and the group, of the image
 
 pytestmark = pytest.mark.skipif(hosts.why_not() is not None, reason=str(hosts.why_not()))

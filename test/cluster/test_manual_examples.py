@@ -90,7 +90,7 @@ def test_readme_docker():
     def commands(name):
         return [sorted(line.split()) for line in re.findall(r"^#? +(docker .*)", (ROOT / name).read_text(), re.M)]
 
-    assert commands("README.md") == commands("docs/containers/Containerfile") != []
+    assert commands("README.md") == commands("packaging/containers/Containerfile") != []
 
 
 def test_the_background_between_two_commands(tmp_path):

@@ -1,13 +1,13 @@
-"""What docs/metrics.md and docs/monitoring/ say about metrics, for the tests that hold them against real nodes."""
+"""Reads the metrics of docs/metrics.md and packaging/monitoring/, so that tests can compare them with real nodes."""
 
 import json
 import re
 from pathlib import Path
 
-DOCS = Path(__file__).resolve().parent.parent.parent / "docs"
-PAGE = DOCS / "metrics.md"
-RULES = DOCS / "monitoring" / "alerts.yml"
-DASHBOARD = DOCS / "monitoring" / "dashboard.json"
+ROOT = Path(__file__).resolve().parents[2]
+PAGE = ROOT / "docs/metrics.md"
+RULES = ROOT / "packaging/monitoring/alerts.yml"
+DASHBOARD = ROOT / "packaging/monitoring/dashboard.json"
 
 NAME = re.compile(r"\b(?:coracle|process)_[a-z_]+")
 LINE = re.compile(r'^([a-z_]+)(?:\{(.*)\})? (\S+)$')

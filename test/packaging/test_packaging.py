@@ -12,7 +12,7 @@ import pytest
 
 SOURCE = Path(__file__).resolve().parents[2]
 PROGRAM = os.environ["CORACLE_BIN"]
-CONTAINERS = SOURCE / "docs/containers"
+CONTAINERS = SOURCE / "packaging/containers"
 
 
 def run(*words, status=0, **environment):

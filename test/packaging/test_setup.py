@@ -2,6 +2,7 @@
 the source, or with libraries hidden from pkg-config."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -103,16 +104,18 @@ def test_the_commit_is_known(source, tmp_path):
 
 def test_secrets_stay_in_the_source(source, tmp_path):
     """Goal: the secrets that the manual's steps make are neither committed nor installed, and all pages are."""
-    for name in ("docs/containers/.env", "docs/shop.token", "docs/proxies/db1.key"):
+    for name in ("packaging/containers/.env", "docs/shop.token", "packaging/proxies/db1.key"):
         (source / name).write_text("secret")
     commit_all(source)
-    pages = run("git", "-C", source, "ls-files", "docs").split()
+    folders = ("docs", "packaging/containers", "packaging/monitoring", "packaging/proxies", "src/endpoints/*.json")
+    pages = re.sub("packaging|src/endpoints", "docs", run("git", "-C", source, "ls-files", *folders)).split()
     (source / "docs/backup.ndjson").write_text("private")
     run(CMAKE, "-S", source, "-B", tmp_path / "build", "-DCORACLE_PROGRAM=OFF")
     run(CMAKE, "--install", tmp_path / "build", "--component", "program", "--prefix", tmp_path / "prefix", DESTDIR="")
     installed = contents(tmp_path / "prefix/share/doc/coracle")
     assert b"secret" not in installed.values()
     assert set(installed) == {"README.md", "CHANGELOG.md", "LICENSE", *pages}, "packaging/docs.txt lists the pages"
+    assert not [name for name, text in installed.items() if re.search(rb"\]\([./]*(packaging|src)/", text)]
 
 
 @pytest.mark.parametrize("is_edited", [False, True])

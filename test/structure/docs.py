@@ -2,9 +2,9 @@
 
     docs.py SOURCE
 
-SOURCE is the project's folder. docs/openapi.json has every route of src/api/routes.c, with its methods and query
+SOURCE is the project's folder. openapi.json has every route of src/api/routes.c, with its methods and query
 parameters, and no other. It says of each that needs a right that the answer can be 401. Every code of a problem, with its
-status, is in docs/openapi.json and in the table of docs/api.md, and no other. What "coracle serve --help" prints is in
+status, is in openapi.json and in the table of docs/api.md, and no other. What "coracle serve --help" prints is in
 docs/options.md; that is looked at when the binary is named as a second argument.
 Exit status: 0 all is well, 1 something is missing.
 """
@@ -90,16 +90,16 @@ def check_routes(source, document):
         if methods and "options" in operations:  # every route takes it
             methods = methods | {"options": set()}
         for method in sorted(methods.keys() - operations.keys()):
-            yield f"docs/openapi.json: lacks {method.upper()} {path}"
+            yield f"openapi.json: lacks {method.upper()} {path}"
         for method in sorted(operations.keys() - methods.keys()):
-            yield f"docs/openapi.json: has {method.upper()} {path}, which is no route"
+            yield f"openapi.json: has {method.upper()} {path}, which is no route"
         for method in sorted(operations.keys() & methods.keys()):
             named = parameters_of(document, described[path], operations[method])
             for name in sorted(named ^ methods[method]):
                 what = "has a parameter too much" if name in named else "lacks the parameter"
-                yield f"docs/openapi.json: {method.upper()} {path} {what}: {name}"
+                yield f"openapi.json: {method.upper()} {path} {what}: {name}"
             if (path, method) in guarded and "401" not in operations[method]["responses"]:
-                yield f"docs/openapi.json: {method.upper()} {path} needs a right, and is never 401"
+                yield f"openapi.json: {method.upper()} {path} needs a right, and is never 401"
 
 
 def check_problems(source, document):
@@ -107,7 +107,7 @@ def check_problems(source, document):
     codes = {code for _, code in problems}
     listed = set(document["components"]["schemas"]["ProblemCode"]["enum"])
     for code in sorted(codes ^ listed):
-        yield f"docs/openapi.json: ProblemCode {'has' if code in listed else 'lacks'} {code}"
+        yield f"openapi.json: ProblemCode {'has' if code in listed else 'lacks'} {code}"
     page = (source / "docs/api.md").read_text()
     told = set()
     for statuses, names in ROW.findall(page):
@@ -117,7 +117,7 @@ def check_problems(source, document):
     text = json.dumps(document)
     for code in sorted(codes):
         if f"`{code}`" not in text and f'"code": "{code}"' not in text:
-            yield f"docs/openapi.json: no response says when it is {code}"
+            yield f"openapi.json: no response says when it is {code}"
 
 
 def check_options(source, binary):
@@ -127,7 +127,7 @@ def check_options(source, binary):
 
 
 def check(source, binary=None):
-    document = json.loads((source / "docs/openapi.json").read_text())
+    document = json.loads((source / "src/endpoints/openapi.json").read_text())
     yield from check_routes(source, document)
     yield from check_problems(source, document)
     if binary is not None:

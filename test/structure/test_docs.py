@@ -60,7 +60,7 @@ class Docs(unittest.TestCase):
 
     def expect(self, *expected):
         self.write("docs/api.md", self.page)
-        self.write("docs/openapi.json", json.dumps(self.document))
+        self.write("src/endpoints/openapi.json", json.dumps(self.document))
         self.assertEqual(sorted(docs.check(self.source)), sorted(expected))
 
     def test_what_is_documented_passes(self):
@@ -70,32 +70,32 @@ class Docs(unittest.TestCase):
         del self.document["paths"]["/items/{id}"]["put"]
         del self.document["paths"]["/items"]
         self.expect(
-            "docs/openapi.json: lacks GET /items",
-            "docs/openapi.json: lacks PUT /items/{id}",
+            "openapi.json: lacks GET /items",
+            "openapi.json: lacks PUT /items/{id}",
         )
 
     def test_a_route_too_much(self):
         self.document["paths"]["/items/{id}"]["patch"] = operation()
         self.document["paths"]["/metrics"] = {"get": operation()}
         self.expect(
-            "docs/openapi.json: has GET /metrics, which is no route",
-            "docs/openapi.json: has PATCH /items/{id}, which is no route",
+            "openapi.json: has GET /metrics, which is no route",
+            "openapi.json: has PATCH /items/{id}, which is no route",
         )
 
     def test_a_right_that_is_not_told(self):
         for path, method in (("/items", "get"), ("/items/{id}", "put")):
             del self.document["paths"][path][method]["responses"]["401"]
         self.expect(
-            "docs/openapi.json: GET /items needs a right, and is never 401",
-            "docs/openapi.json: PUT /items/{id} needs a right, and is never 401",
+            "openapi.json: GET /items needs a right, and is never 401",
+            "openapi.json: PUT /items/{id} needs a right, and is never 401",
         )
 
     def test_parameters(self):
         self.document["paths"]["/items"]["get"] = operation()
         self.document["paths"]["/items/{id}"]["put"] = operation("limit")
         self.expect(
-            "docs/openapi.json: GET /items lacks the parameter: limit",
-            "docs/openapi.json: PUT /items/{id} has a parameter too much: limit",
+            "openapi.json: GET /items lacks the parameter: limit",
+            "openapi.json: PUT /items/{id} has a parameter too much: limit",
         )
 
     def test_parameters_of_the_path_and_by_reference(self):
@@ -112,8 +112,8 @@ class Docs(unittest.TestCase):
         self.write("src/api/problem.h", PROBLEMS + '  X(BUSY, 503, "busy", "Too much")\n')
         self.expect(
             "docs/api.md: the table of problems lacks 503 busy",
-            "docs/openapi.json: ProblemCode lacks busy",
-            "docs/openapi.json: no response says when it is busy",
+            "openapi.json: ProblemCode lacks busy",
+            "openapi.json: no response says when it is busy",
         )
 
     def test_a_status_that_is_another_one(self):

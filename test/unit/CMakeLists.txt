@@ -95,7 +95,7 @@ coracle_unit(MODULE api
   SUPPORT api_client.c fake_replica.c transaction_case.c
   USES api console
   LIBRARIES PkgConfig::jansson)
-target_compile_definitions(unit_api PRIVATE OPENAPI_FILE="${PROJECT_SOURCE_DIR}/docs/openapi.json")
+target_compile_definitions(unit_api PRIVATE OPENAPI_FILE="${PROJECT_SOURCE_DIR}/src/endpoints/openapi.json")
 coracle_unit(MODULE clients
   USES node clients base)
 

@@ -1,10 +1,10 @@
-// docs/openapi.json, with the operations that it states as a rule and does not list: HEAD wherever there is GET, and
+// openapi.json, with the operations that it states as a rule and does not list: HEAD wherever there is GET, and
 // OPTIONS on every path as on /. So the suites hold these against the server like all others.
 
 import { readFileSync } from 'node:fs';
 
 export function described() {
-  const file = JSON.parse(readFileSync(new URL('../../../docs/openapi.json', import.meta.url)));
+  const file = JSON.parse(readFileSync(new URL('../../../src/endpoints/openapi.json', import.meta.url)));
   for (const operations of Object.values(file.paths)) {
     operations.options = file.paths['/'].options;
     if (!operations.get) continue;

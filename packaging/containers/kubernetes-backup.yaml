@@ -3,7 +3,7 @@
 #
 #     kubectl exec coracle-0 -- coracle token add backup --may read > token
 #     kubectl create secret generic coracle-backup --from-file=token && rm token
-#     kubectl apply -f docs/containers/kubernetes-backup.yaml
+#     kubectl apply -f packaging/containers/kubernetes-backup.yaml
 
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -1,8 +1,8 @@
 # Three nodes on one host, each with a volume of its own, as ports 8001, 8002 and 8003 of that host:
 #
-#     docker build -t coracle -f docs/containers/Containerfile .
-#     (umask 077; echo "CORACLE_SECRET=$(docker run --rm coracle coracle secret generate)" > docs/containers/.env)
-#     docker compose -f docs/containers/compose.yaml up --detach
+#     docker build -t coracle -f packaging/containers/Containerfile .
+#     (umask 077; echo "CORACLE_SECRET=$(docker run --rm coracle coracle secret generate)" > packaging/containers/.env)
+#     docker compose -f packaging/containers/compose.yaml up --detach
 #     curl http://127.0.0.1:8001/v1/cluster
 #
 # Redirects to the leader name addresses that only the containers know, so followers send writes on by themselves.
@@ -10,8 +10,8 @@
 # All users of the host, and all containers on this network, may read and change everything, until requests need a token.
 # These commands read the secret in the container:
 #
-#     docker compose -f docs/containers/compose.yaml exec a coracle token add shop --may write
-#     docker compose -f docs/containers/compose.yaml exec a coracle token set anyone --may nothing
+#     docker compose -f packaging/containers/compose.yaml exec a coracle token add shop --may write
+#     docker compose -f packaging/containers/compose.yaml exec a coracle token set anyone --may nothing
 #
 # In a container of its own, coracle takes its token from the file that CORACLE_TOKEN_FILE names, such as a secret of Compose.
 

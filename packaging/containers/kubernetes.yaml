@@ -2,7 +2,7 @@
 # once; the image is that of the Containerfile, from a registry of yours:
 #
 #     kubectl create secret generic coracle --from-literal=secret="$(docker run --rm coracle coracle secret generate)"
-#     kubectl apply -f docs/containers/kubernetes.yaml
+#     kubectl apply -f packaging/containers/kubernetes.yaml
 #
 # Clients use http://coracle-client:8001, or a certain node: http://coracle-0.coracle:8001. All pods may read and change
 # everything, until requests need a token. Probes need none. These commands read the secret in the pod:
