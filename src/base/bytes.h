@@ -50,6 +50,12 @@ static inline void bytes_append_slice(struct bytes *b, struct slice s) {
   bytes_append(b, s.at, s.n);
 }
 
+/* Returns the content as a C string, valid until the buffer changes. The NUL is not counted in bytes.n. */
+static inline char *bytes_text(struct bytes *b) {
+  *bytes_reserve(b, 1) = '\0';
+  return (char *)b->data;
+}
+
 __attribute__((format(printf, 2, 3))) void bytes_printf(struct bytes *, const char *format, ...);
 /* Appends `n` in decimal, as bytes_printf("%" PRIu64) does, without parsing a format. */
 void bytes_append_u64(struct bytes *, uint64_t n);
