@@ -1,8 +1,17 @@
-# Short names for what one does here most; CMake does the work. `make help` lists them.
+# Short names for the most common tasks; CMake does the work. `make help` lists them.
 
 BUILD ?= build
 JOBS ?= 2
 ARGS ?=
+# NAME is read from the command line only, since some systems have an environment variable of that name.
+NAME =
+# ROOM is the former name of MODULE.
+MODULE = $(ROOM)
+
+TORTURES = processes once locks power sim
+PYTHON_BENCHES = absence abuse backup drop export failover lists restart rolling streams tls tokens
+C_BENCHES = snapshot turns units
+BENCHES = $(sort compare page $(PYTHON_BENCHES) $(C_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -15,55 +24,39 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program demo build install uninstall package everything check test test-all test-release \
-  test-asan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture torture-processes \
-  torture-locks torture-once torture-power torture-sim bench bench-absence bench-abuse bench-backup bench-failover bench-export bench-lists bench-page bench-restart bench-rolling bench-snapshot bench-streams bench-tls bench-tokens bench-turns bench-units pictures format clean
+  test-asan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
+  $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
-	@echo 'make demo            a cluster of three on this machine, shown around; ARGS=--once ends after the tour'
-	@echo 'make build           the program alone, $(CORACLE), and what cmake --install takes'
-	@echo 'make install         installs it: PREFIX=/usr/local, and DESTDIR for those who build packages'
-	@echo 'make uninstall       removes that again, with the same PREFIX; data and the secret stay'
-	@echo 'make package         a Debian package, $(BUILD)/package/coracle_*.deb'
-	@echo "make check           the unit tests of one room of src/, in seconds: ROOM=raft"
-	@echo 'make test            every kind of test once, in a few minutes'
-	@echo 'make test-all        these and the long tests, the models, and a part under sanitizers'
-	@echo "make test-clients    other people's clients, test suites and oracles; nginx and Chromium"
-	@echo 'make lint            clang-tidy, shellcheck and flake8 over the files that are newer than they are here'
-	@echo 'make asan            all tests with the address and undefined-behaviour sanitizers'
-	@echo 'make tsan            the tests with processes and threads under ThreadSanitizer'
-	@echo 'make jitter          the tests with processes, while nodes and tests pause at random; ARGS go to ctest'
-	@echo 'make coverage        which lines of the consensus core and the joining the tests run'
-	@echo 'make mutants         puts known bugs back in and shows that the tests find them'
-	@echo 'make model           the models of founding, joining and membership, searched to the end with Spin'
-	@echo 'make fuzz            the fuzz targets, MINUTES=10 each; needs clang'
-	@echo 'make torture         the five that follow, one after the other'
-	@echo 'make torture-processes  nodes killed under load in ROUNDS=300 rounds, and at each call to the disk'
-	@echo 'make torture-once    leaders killed in mid-request KILLS=200 times, under writes with idempotency keys'
-	@echo 'make torture-locks   a lock that CLIENTS=50 take in turn while KILLS=20 leaders are lost'
-	@echo 'make torture-power   CUTS=50 power cuts on a mounted ext4; as root'
-	@echo 'make torture-sim     new seeds of the simulator for MINUTES=40'
-	@echo 'make bench           Coracle beside the ceilings, Redis and etcd, in 12 minutes; ARGS=--help lists the options'
-	@echo 'make bench-absence   how soon a node serves again that was cut off, or vanished; as root'
-	@echo 'make bench-abuse     what clients notice while somebody floods a node, or asks it very slowly'
-	@echo 'make bench-backup    how long a million documents take to back up and restore, beside a writer'
-	@echo 'make bench-failover  how long writes fail when the leader is killed'
-	@echo 'make bench-export    how fast a million documents go in and come out as NDJSON, and what notices it'
-	@echo 'make bench-lists     how long conditions, an order and a search take, beside SQLite'
-	@echo 'make bench-page      how soon a browser shows the page'
-	@echo 'make bench-restart   how long a node with a million documents takes to start, and its disk use'
-	@echo 'make bench-rolling   what clients notice while three nodes are restarted in turn, and much is written'
-	@echo 'make bench-snapshot  what a snapshot of a million documents costs the loop'
-	@echo 'make bench-streams   how soon a write reaches 10,000 event streams, and what they cost'
-	@echo 'make bench-tls       what TLS costs: requests, new connections, memory'
-	@echo 'make bench-tokens    what a token costs each request'
-	@echo 'make bench-turns     what exports, imports, patches and drops cost the loop, with a million documents'
-	@echo 'make bench-units     what a unit of work is worth in nanoseconds, whatever is checked or patched'
-	@echo "make pictures        draws the manual's pictures again, in docs/pictures/"
-	@echo 'make format          clang-format on our C'
-	@echo 'make clean           removes what was built'
+	@echo 'make demo          runs three nodes on this machine and shows them at work; ARGS=--once exits after the tour'
+	@echo 'make build         builds the program, $(CORACLE), with its library and man pages'
+	@echo 'make install       installs them below PREFIX=/usr/local; packagers can set DESTDIR'
+	@echo 'make uninstall     removes them from the same PREFIX; the data and the secret stay'
+	@echo 'make package       builds a Debian package, $(BUILD)/package/coracle_*.deb'
+	@echo 'make check         runs the unit tests of one module of src/, in seconds: MODULE=raft'
+	@echo 'make test          runs every kind of test once, in a few minutes'
+	@echo 'make test-all      also runs the long tests and the models, and some tests under sanitizers'
+	@echo 'make test-clients  tests with third-party clients, test suites, proxies and Chromium'
+	@echo 'make lint          runs clang-tidy, shellcheck and flake8, except on the files in test/lint/older_files.txt'
+	@echo 'make asan          runs all tests with the address and undefined-behaviour sanitizers'
+	@echo 'make tsan          runs the tests with processes and threads under ThreadSanitizer'
+	@echo 'make jitter        runs the tests with processes, with random pauses; ARGS go to ctest'
+	@echo 'make coverage      measures the line coverage of src/raft/ and src/join/'
+	@echo 'make mutants       puts known bugs back in, and checks that the tests find them'
+	@echo 'make model         checks every state of the Spin models of founding, joining and membership'
+	@echo 'make fuzz          runs each fuzz target for MINUTES=10; needs clang'
+	@echo 'make torture       runs the long fault tests, or one of them, such as NAME=sim'
+	@echo 'make bench         compares Coracle with Redis and etcd, or runs another benchmark, such as NAME=lists'
+	@echo "make pictures      redraws the manual's pictures in docs/pictures/"
+	@echo 'make format        formats the C sources with clang-format'
+	@echo 'make clean         removes what was built'
 	@echo
-	@echo 'Whatever builds installs missing Debian packages first: it asks on a terminal (not with YES=1);'
-	@echo 'SETUP=no leaves that out. BUILD=FOLDER builds elsewhere than in build/.'
+	@echo 'test/README.md describes each NAME.'
+	@echo '  torture: $(TORTURES)'
+	@echo '  bench:   $(BENCHES)'
+	@echo
+	@echo 'Targets that build first install missing Debian packages. They ask on a terminal, unless YES=1 is set.'
+	@echo 'SETUP=no installs nothing. BUILD=FOLDER builds in another folder than build/.'
 
 # The packages: for `make test`, for the other tests and the benchmarks, and for the program alone.
 setup:
@@ -117,10 +110,10 @@ everything: $(BUILD)/release/CTestTestfile.cmake
 	cmake --build $(BUILD)/release
 
 check: $(BUILD)/release/CTestTestfile.cmake
-	@test -d 'test/unit/$(ROOM)' -a -n '$(ROOM)' || \
-	  { echo "make check ROOM=NAME, with one of these: $$(cd test/unit && echo */ | tr -d /)"; exit 2; }
-	cmake --build $(BUILD)/release --target unit_$(ROOM)
-	$(BUILD)/release/test/unit/unit_$(ROOM)
+	@test -d 'test/unit/$(MODULE)' -a -n '$(MODULE)' || \
+	  { echo "make check MODULE=NAME, with one of these: $$(cd test/unit && echo */ | tr -d /)"; exit 2; }
+	cmake --build $(BUILD)/release --target unit_$(MODULE)
+	$(BUILD)/release/test/unit/unit_$(MODULE)
 
 test: everything
 	$(CTEST_QUICK) --test-dir $(BUILD)/release
@@ -169,7 +162,7 @@ jitter: $(BUILD)/jitter/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/jitter --target coracle coracle-linearize
 	PYTHONPATH=$(abspath test/jitter) PYTEST_PLUGINS=pauses $(CTEST) --test-dir $(BUILD)/jitter -L cluster $(ARGS)
 
-# What the tests without processes leave untried of the rooms that decide what is lost.
+# Line coverage, by the tests without processes, of the modules in which a bug could lose data.
 COVERED = --filter src/raft/ --filter src/join/
 coverage: $(BUILD)/coverage/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/coverage --target unit_tests coracle-scenario coracle-sim
@@ -181,11 +174,11 @@ coverage: $(BUILD)/coverage/CTestTestfile.cmake | setup-all
 mutants: setup
 	python3 -B test/mutants/run.py $(BUILD)/mutants $(ARGS)
 
-# What is ours and not Raft's, as models: every state of them.
+# Checks every state of the models of the rules that Coracle adds to Raft.
 model: setup-all
 	@sh test/model/run.sh
 
-# What is found stays in $(BUILD)/fuzz/found; the corpus, in $(BUILD)/fuzz/corpus, is gone on with the next time.
+# Findings stay in $(BUILD)/fuzz/found. The next run continues with the corpus in $(BUILD)/fuzz/corpus.
 fuzz: MINUTES := 10
 fuzz: $(BUILD)/fuzz/CTestTestfile.cmake
 	cmake --build $(BUILD)/fuzz --target fuzz_targets
@@ -196,7 +189,7 @@ fuzz: $(BUILD)/fuzz/CTestTestfile.cmake
 	    -artifact_prefix=$(BUILD)/fuzz/found/$$name- $(BUILD)/fuzz/corpus/$$name || exit 1; \
 	done
 
-# The long ones, with what nobody has tried yet. SEED is told when something is wrong.
+# The long fault tests. Each run has a new SEED, which a failure prints.
 MINUTES ?= 40
 ROUNDS ?= 300
 KILLS ?= 200
@@ -205,12 +198,11 @@ CUTS ?= 50
 SEED ?= $(shell date +%s)
 CLUSTER_TEST = CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_TORTURE_SEED=$(SEED) \
   $$(sed -n 's/^CORACLE_PYTHON:.*=//p' $(BUILD)/release/CMakeCache.txt) -B -m pytest -x -q -rs -p no:cacheprovider
+# $(call chosen,NAMES,DEFAULT) is NAME, or DEFAULT without one. A name that is not among NAMES is an error.
+chosen = $(if $(filter-out $1,$(NAME)),$(error Unknown NAME=$(NAME). Choose one of: $1),$(or $(NAME),$2))
+
 torture:
-	$(MAKE) torture-processes
-	$(MAKE) torture-once
-	$(MAKE) torture-locks
-	$(MAKE) torture-power
-	$(MAKE) torture-sim
+	@$(MAKE) --no-print-directory -j1 $(addprefix torture-,$(call chosen,$(TORTURES),$(TORTURES)))
 
 torture-processes: everything
 	CORACLE_TORTURE_ROUNDS=$(ROUNDS) $(CLUSTER_TEST) test/cluster/test_torture.py
@@ -229,57 +221,24 @@ torture-power: everything
 torture-sim: everything
 	$(BUILD)/release/coracle-sim --minutes $(MINUTES) --jobs $(JOBS)
 
-bench: $(BUILD)/release/CTestTestfile.cmake | setup-all
+# Debian's Python comes first, since the set-up installs the modules for it.
+BENCH_PYTHON = PYTHONPATH=test/harness $(or $(wildcard /usr/bin/python3),python3) -B
+bench:
+	@$(MAKE) --no-print-directory -j1 $(addprefix bench-,$(call chosen,$(BENCHES),compare))
+
+bench-compare: $(BUILD)/release/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/release --target coracle coracle-ceiling
-	python3 -B test/bench/compare.py $(CORACLE) $(BUILD)/release/coracle-ceiling $(ARGS)
+	$(BENCH_PYTHON) test/bench/compare.py $(CORACLE) $(BUILD)/release/coracle-ceiling $(ARGS)
 
-bench-abuse: build | setup-all
-	python3 -B test/bench/abuse.py $(CORACLE) $(ARGS)
+$(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
+	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
 
-bench-backup: build | setup-all
-	python3 -B test/bench/backup.py $(CORACLE) $(ARGS)
-
-bench-failover: build | setup-all
-	python3 test/bench/failover.py $(CORACLE) $(ARGS)
-
-bench-export: build | setup-all
-	python3 -B test/bench/export.py $(CORACLE) $(ARGS)
-
-bench-lists: build | setup-all
-	python3 -B test/bench/lists.py $(CORACLE) $(ARGS)
+$(C_BENCHES:%=bench-%): bench-%: $(BUILD)/release/CTestTestfile.cmake
+	cmake --build $(BUILD)/release --target coracle-bench-$*
+	$(BUILD)/release/coracle-bench-$* $(ARGS)
 
 bench-page: everything $(NODE_MODULES)
 	test/clients/run.sh $(BUILD)/release console/first_view.js
-
-bench-restart: build | setup-all
-	python3 -B test/bench/restart.py $(CORACLE) $(ARGS)
-
-bench-absence: build | setup-all
-	PYTHONPATH=test/harness /usr/bin/python3 -B test/bench/absence.py $(CORACLE) $(ARGS)
-
-bench-rolling: build | setup-all
-	python3 -B test/bench/rolling.py $(CORACLE) $(ARGS)
-
-bench-streams: build | setup-all
-	python3 -B test/bench/streams.py $(CORACLE) $(ARGS)
-
-bench-snapshot: $(BUILD)/release/CTestTestfile.cmake
-	cmake --build $(BUILD)/release --target coracle-bench-snapshot
-	$(BUILD)/release/coracle-bench-snapshot $(ARGS)
-
-bench-tls: build | setup-all
-	/usr/bin/python3 -B test/bench/tls.py $(CORACLE) $(ARGS)
-
-bench-tokens: build | setup-all
-	python3 -B test/bench/tokens.py $(CORACLE) $(ARGS)
-
-bench-turns: $(BUILD)/release/CTestTestfile.cmake
-	cmake --build $(BUILD)/release --target coracle-bench-turns
-	$(BUILD)/release/coracle-bench-turns $(ARGS)
-
-bench-units: $(BUILD)/release/CTestTestfile.cmake
-	cmake --build $(BUILD)/release --target coracle-bench-units
-	$(BUILD)/release/coracle-bench-units
 
 pictures:
 	python3 -B docs/pictures/draw.py
