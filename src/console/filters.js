@@ -52,7 +52,7 @@ export class Filters {
     this.member = make('input', {
       list: 'members',
       'aria-label': 'Field',
-      placeholder: 'member',
+      placeholder: 'field',
       required: true,
       autocomplete: 'off',
       spellcheck: 'false',
