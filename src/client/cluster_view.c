@@ -98,6 +98,33 @@ static int by_name(const void *a, const void *b) {
   return names != 0 ? names : strcmp(one->id, other->id);
 }
 
+static void read_health(const json_t *health, struct cluster_view *view) {
+  const json_t *findings = json_object_get(health, "findings"), *finding;
+  size_t i;
+  view->summary = text_of(health, "summary");
+  view->findings = memory_zalloc((json_array_size(findings) + view->members_n + 1) * sizeof *view->findings);
+  json_array_foreach(findings, i, finding) {
+    const char *severity = json_string_value(json_object_get(finding, "severity"));
+    if (severity == NULL || strcmp(severity, "critical") == 0) continue;
+    view->findings[view->findings_n++] =
+        (struct cluster_finding){text_of(finding, "code"), text_of(finding, "node"), text_of(finding, "text"),
+                                 strcmp(severity, "info") != 0};
+  }
+  /* A node before 0.2.0 reports no health, but does say why a voter does not count. */
+  for (i = 0; health == NULL && i < view->members_n; i++) {
+    const struct cluster_member *member = &view->members[i];
+    const char *code = strcmp(member->storage, "full") == 0        ? "disk_full"
+                       : member->contact == CLUSTER_CONTACT_SILENT ? OUT_OF_CONTACT
+                                                                   : member->why_not;
+    char text[256];
+    if (code[0] == '\0') continue;
+    snprintf(text, sizeof text, "Node %s has a problem (%s). Check the node and its log.", member->name,
+             code);
+    view->findings[view->findings_n++] = (struct cluster_finding){
+        printable_copy(code), printable_copy(member->name), printable_copy(text), true};
+  }
+}
+
 int cluster_view_parse(struct cluster_view *view, struct slice body) {
   size_t i;
   const json_t *member;
@@ -121,20 +148,16 @@ int cluster_view_parse(struct cluster_view *view, struct slice body) {
   view->term = number_of(root, "term");
   view->uptime_ms = number_of(root, "uptime_ms");
   view->data_bytes = number_of(root, "data_bytes");
-  view->data_bytes_max = number_of(root, "data_bytes_max");
   view->unopened = number_of(root, "datagrams_unopened");
-  view->anyone = text_of(root, "anyone");
-  view->is_reachable = json_is_true(json_object_get(root, "reachable"));
-  view->tokens_expire_in = number_of(root, "tokens_expire_in");
   view->options = memory_zalloc((json_object_size(options) + 1) * sizeof *view->options);
   json_object_foreach(options, name, value) read_option(name, value, &view->options[view->options_n++]);
   if (json_is_boolean(writes_taken))
     view->writes = json_is_true(writes_taken) ? CLUSTER_WRITES_TAKEN : CLUSTER_WRITES_REFUSED;
   view->writes_refused = text_of(root, "writes_refused");
-  view->stays = text_of(root, "stays");
   view->members = memory_zalloc((json_array_size(members) + 1) * sizeof *view->members);
   json_array_foreach(members, i, member) read_member(member, view);
   qsort(view->members, view->members_n, sizeof *view->members, by_name);
+  read_health(json_object_get(root, "health"), view);
 
   const struct cluster_number may_fail = number_of(root, "may_fail");
   view->may_fail = may_fail.known ? may_fail.n : cluster_view_may_fail(view, NULL);
@@ -154,6 +177,12 @@ void cluster_view_close(struct cluster_view *view) {
     free(view->options[i].name);
     free(view->options[i].value);
   }
+  for (size_t i = 0; i < view->findings_n; i++) {
+    free(view->findings[i].code);
+    free(view->findings[i].node);
+    free(view->findings[i].text);
+  }
+  free(view->findings);
   free(view->options);
   free(view->members);
   free(view->cluster_id);
@@ -161,8 +190,7 @@ void cluster_view_close(struct cluster_view *view) {
   free(view->leader);
   free(view->leader_url);
   free(view->writes_refused);
-  free(view->stays);
-  free(view->anyone);
+  free(view->summary);
   bytes_close(&view->body);
   *view = (struct cluster_view){0};
 }
@@ -234,56 +262,28 @@ void cluster_text_number(struct cluster_number number, struct table *table) {
 /* ---- The members ---- */
 
 void cluster_text_summary(const struct cluster_view *view, struct bytes *out) {
-  static const struct {
-    const char *why_not, *text;
-  } reasons[] = {{OUT_OF_CONTACT, "silent"},
-                 {"disk_full", "with a full disk"},
-                 {"disk_hangs", "with a disk that hangs"},
-                 {"memory_short", "short of memory"},
-                 {"stands_still", "standing still"},
-                 {"catching_up", "catching up"}};
-  size_t uncounted = 0, told = 0, silent = 0;
-  if (view->size.known) bytes_printf(out, "size %" PRIu64 ", ", view->size.n);
-  bytes_printf(out, "%zu voter%s", view->voters_n, view->voters_n == 1 ? "" : "s");
-
-  /* ", 2 of them silent, 1 short of memory": the voters that do not count */
+  if (view->summary[0] != '\0') {
+    bytes_printf(out, "%s\n", view->summary);
+    return;
+  }
+  /* A node before 0.2.0 sends no summary, and scripts that upgrade such nodes wait for "1 may fail". */
+  size_t unavailable = 0, silent = 0;
   for (size_t i = 0; i < view->members_n; i++) {
     const struct cluster_member *member = &view->members[i];
-    uncounted += member->votes && !member->counts;
+    unavailable += member->votes && !member->counts;
     silent += member->votes && member->contact == CLUSTER_CONTACT_SILENT;
   }
-  for (size_t r = 0; r < sizeof reasons / sizeof *reasons; r++) {
-    size_t n = 0;
-    for (size_t i = 0; i < view->members_n; i++)
-      n += view->members[i].votes && strcmp(view->members[i].why_not, reasons[r].why_not) == 0;
-    if (n > 0) bytes_printf(out, ", %zu%s %s", n, told == 0 ? " of them" : "", reasons[r].text);
-    told += n;
-  }
-  if (told < uncounted) /* for a reason that newer nodes know */
-    bytes_printf(out, ", %zu%s not to be counted on", uncounted - told, told == 0 ? " of them" : "");
-
-  const char *others = uncounted > 0 ? " of the others" : "";
+  const char *others = unavailable > 0 ? " of the others" : "";
+  if (view->size.known) bytes_printf(out, "size %" PRIu64 ", ", view->size.n);
+  bytes_printf(out, "%zu voter%s", view->voters_n, view->voters_n == 1 ? "" : "s");
+  if (unavailable > 0)
+    bytes_printf(out, ", %zu of them %s", unavailable, silent == unavailable ? "silent" : "unavailable");
   if (view->leader[0] == '\0')
     bytes_append_string(out, "; no leader, so no writes\n");
-  else if (view->voters_n - silent < view->voters_n / 2 + 1)
-    bytes_append_string(out, "; that is no majority\n");
   else if (view->may_fail == 0)
     bytes_printf(out, "; none%s may fail\n", others);
   else
     bytes_printf(out, "; %" PRIu64 "%s may fail\n", view->may_fail, others);
-}
-
-const char *cluster_text_lack(const struct cluster_member *member) {
-  if (strcmp(member->storage, "full") == 0) return "its disk is full: make room there";
-  if (strcmp(member->storage, "hangs") == 0) return "its disk hangs: nothing was written for seconds";
-  if (strcmp(member->why_not, "memory_short") == 0)
-    return member->leads
-               ? "short of memory: delete documents, or give its process more"
-               : "short of memory: takes no more entries. Delete documents, or give its process more";
-  if (strcmp(member->why_not, "stands_still") == 0)
-    return "behind and standing still: takes no more entries. What it logs may say why";
-  if (strcmp(member->why_not, "catching_up") == 0) return "catching up: wait before you stop another node";
-  return NULL;
 }
 
 void cluster_text_members(const struct cluster_view *view, struct bytes *out) {
@@ -317,8 +317,12 @@ void cluster_text_members(const struct cluster_view *view, struct bytes *out) {
   for (size_t i = 0; i < view->members_n; i++) {
     const struct cluster_member *member = &view->members[i];
     if (member->waits_for[0] != '\0') bytes_printf(out, "%s: %s\n", member->name, member->waits_for);
-    const char *lack = cluster_text_lack(member);
-    if (lack != NULL) bytes_printf(out, "%s: %s\n", member->name, lack);
+  }
+  for (size_t i = 0; i < view->findings_n; i++) {
+    const struct cluster_finding *finding = &view->findings[i];
+    /* The table and the summary already show silent members and missing voters. */
+    if (finding->is_warning && finding->node[0] != '\0' && strcmp(finding->code, OUT_OF_CONTACT) != 0)
+      bytes_printf(out, "%s\n", finding->text);
   }
 }
 

@@ -49,6 +49,14 @@ struct cluster_option {
   char *value; /* "none" for an empty list */
 };
 
+/* A problem that the node reports. For a node before 0.2.0 it is derived from the other fields. */
+struct cluster_finding {
+  char *code;      /* "disk_full" */
+  char *node;      /* the name of the node that it is about; empty for the whole cluster */
+  char *text;      /* what is wrong, and what to do */
+  bool is_warning; /* the cluster needs attention */
+};
+
 struct cluster_view {
   char *cluster_id; /* empty: the node is in no cluster yet */
   char *self;       /* id of the node that answered */
@@ -59,16 +67,15 @@ struct cluster_view {
   struct cluster_number applied; /* the last log entry that is in its documents */
   struct cluster_number term;
   struct cluster_number uptime_ms; /* of the node's process */
-  struct cluster_number data_bytes, data_bytes_max;
+  struct cluster_number data_bytes;
   struct cluster_number unopened; /* datagrams that another secret has sealed, since the node's start */
-  char *anyone;                   /* what requests without a token may do: "manage", "nothing" */
-  bool is_reachable;              /* other hosts reach the node's HTTP port */
-  struct cluster_number tokens_expire_in; /* seconds, for the next one */
   struct cluster_option *options;         /* owned; of the node that answered */
   size_t options_n;
   enum cluster_writes writes;     /* only the leader knows */
   char *writes_refused;           /* why it takes none, a sentence */
-  char *stays;                    /* why the leader leads on, though others should, a sentence */
+  char *summary;                  /* of the voters; empty from a node before 0.2.0 */
+  struct cluster_finding *findings; /* owned; without the critical ones, which say why writes fail */
+  size_t findings_n;
   struct cluster_member *members; /* owned; by their names */
   size_t members_n, voters_n;
   uint64_t may_fail; /* so many of the voters that count can fail, and the others still are a majority */
@@ -110,9 +117,6 @@ void cluster_text_awaited(const struct cluster_view *, struct bytes *out);
 
 /* Whether the cluster can reach its size with the nodes that are there. */
 bool cluster_text_is_under_way(const struct cluster_view *);
-
-/* A sentence on the member's trouble, with the remedy; NULL: there is none. Contact is told elsewhere. */
-const char *cluster_text_lack(const struct cluster_member *);
 
 /* ---- Cells of tables ---- */
 

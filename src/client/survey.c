@@ -15,11 +15,10 @@
 #include <unistd.h>
 
 enum {
-  CONNECT_MS = 1500,  /* for the first answer; then the host is taken for dead */
-  NODE_MS = 3000,     /* for the others of one node: /readyz alone may wait 800 ms for the leader */
-  EXPIRING_DAYS = 14, /* a token that expires sooner is told */
-  S_PER_DAY = 24 * 3600,
+  CONNECT_MS = 1500,      /* for the first answer; then the host is taken for dead */
+  NODE_MS = 3000,         /* for the others of one node: /readyz alone may wait 800 ms for the leader */
   ROUND_MS = 7000,        /* for all: resolvers wait 5 s for a name server before they try the next */
+  NOTE_BYTES_MAX = 2048,  /* a longer note is truncated */
   COLLECTIONS_MAX = 1000, /* counted; it is the largest page */
 };
 
@@ -104,7 +103,7 @@ static void *ask_node(void *argument) {
   else if (reply->status != 200)
     node->fault = client_problem(node->address.text, reply, &inquiry.credentials);
   else if (cluster_view_parse(&node->view, slice_of_bytes(&reply->body)) != 0)
-    node->fault = printable_copy("it does not answer as a Coracle node does");
+    node->fault = printable_copy("the response is not from a Coracle node");
   node->is_unresolved = reply->unresolved;
   node->says_remedy = reply->says_remedy || client_has_code(reply, "https_required");
   node->is_refused = reply->nonce[0] != '\0' || inquiry.credentials.fault[0] != '\0';
@@ -181,10 +180,10 @@ static bool ask_all(struct survey *survey, const struct survey_address *addresse
     if (error == 0) {
       pthread_detach(thread);
     } else {
-      task->node.fault =
-          printable_copy(task->node.says_remedy
-                             ? "it has no TLS, so it was not asked: give it a certificate, as the others have"
-                             : strerror(error));
+      task->node.fault = printable_copy(
+          task->node.says_remedy
+              ? "the node has no TLS, unlike the others, so it was not contacted. Give it a certificate."
+              : strerror(error));
       task->node.version = printable_copy("");
       finish(task);
     }
@@ -207,7 +206,7 @@ static bool ask_all(struct survey *survey, const struct survey_address *addresse
       task->node = (struct survey_node){0};
     } else {
       *node = (struct survey_node){.address = task->node.address,
-                                   .fault = printable_copy("it takes too long to look up its name"),
+                                   .fault = printable_copy("the DNS lookup of the host name timed out"),
                                    .is_unresolved = true,
                                    .version = printable_copy("")};
     }
@@ -324,11 +323,11 @@ static size_t count_reached(const struct survey *survey, const struct cluster_vi
   return n;
 }
 
-/* False: the summary says why not. */
+/* Returns whether writes succeed. If they do not, the summary gets the reason. */
 static bool takes_writes(const struct survey *survey, struct health *health) {
   const struct survey_node *leader = survey_find(survey, health->view->leader);
   if (leader == NULL || !cluster_view_is_leaders(&leader->view)) {
-    /* A node is ready when it can ask the leader. So the leader answers other nodes, if not this host. */
+    /* A ready follower proves that the leader works, even if this host cannot reach the leader. */
     for (size_t i = 0; i < survey->n; i++)
       if (has_member(survey, &survey->nodes[i]) && survey->nodes[i].unready == NULL) return true;
   } else if (leader->view.writes == CLUSTER_WRITES_REFUSED) {
@@ -344,8 +343,8 @@ static bool takes_writes(const struct survey *survey, struct health *health) {
   const size_t reached = count_reached(survey, view), majority = view->voters_n / 2 + 1;
   health->may_pass = view->members_n > 0 && reached >= majority;
   if (view->members_n > 0 && !health->may_pass)
-    bytes_printf(&health->summary, "%zu of %zu voters answer%s here, and %zu are needed", reached,
-                 view->voters_n, reached == 1 ? "s" : "", majority);
+    bytes_printf(&health->summary, "only %zu of %zu voters can be reached from here, and writes need %zu",
+                 reached, view->voters_n, majority);
   else if (node != NULL && node->unready != NULL)
     bytes_append_string(&health->summary, node->unready);
   else
@@ -353,83 +352,58 @@ static bool takes_writes(const struct survey *survey, struct health *health) {
   return false;
 }
 
-/* ---- Health: what is to be done ---- */
+/* ---- Health: the notes ---- */
 
-__attribute__((format(printf, 3, 4))) static void note(struct health *health, const char *name,
+/* Adds a line to the notes, unless they have that line already. */
+__attribute__((format(printf, 3, 4))) static void note(struct health *health, bool is_warning,
                                                        const char *format, ...) {
-  char text[1024];
+  char text[NOTE_BYTES_MAX];
   va_list arguments;
   va_start(arguments, format);
   vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
-  bytes_printf(&health->notes, "%s: %s\n", name, text);
-  if (health->verdict == HEALTH_WELL) health->verdict = HEALTH_ATTENTION;
+  if (health->notes.n == 0 || memmem(health->notes.data, health->notes.n, text, strlen(text)) == NULL)
+    bytes_printf(&health->notes, "%s\n", text);
+  if (is_warning && health->verdict == HEALTH_WELL) health->verdict = HEALTH_ATTENTION;
 }
 
-/* Notes that the member does not answer here, and why. */
+/* Notes the findings of `view`: those about the node `name`, or all if `name` is NULL. */
+static void note_findings(struct health *health, const struct cluster_view *view, const char *name) {
+  for (size_t i = 0; i < view->findings_n; i++)
+    if (name == NULL || strcmp(view->findings[i].node, name) == 0)
+      note(health, view->findings[i].is_warning, "%s", view->findings[i].text);
+}
+
+/* Notes that this host cannot reach the member, with the reason and advice. */
 static void note_unreached(const struct survey *survey, struct health *health,
                            const struct cluster_member *member) {
   const struct survey_node *there = survey_at(survey, member->http);
-  struct bytes fault = {0};
-  if (there == NULL)
-    bytes_append_string(&fault, "it was not asked");
-  else if (there->fault != NULL)
-    bytes_append_string(&fault, there->fault);
-  else
-    bytes_printf(&fault, "another node answers at %s", member->http);
-  bytes_append(&fault, "", 1);
-  const char *why = (const char *)fault.data;
-  if (there != NULL && there->says_remedy)
-    note(health, member->name, "%s", why);
-  else if (there != NULL && there->is_unresolved && member->contact != CLUSTER_CONTACT_SILENT)
-    note(health, member->name, "this host does not find it%s: %s. Look at DNS here, and at /etc/hosts.",
-         member->contact == CLUSTER_CONTACT_UP ? ", and the leader hears it" : "", why);
+  const char *reason = there == NULL          ? "its address was not tried"
+                       : there->fault != NULL ? there->fault
+                                              : "another node answers at its address";
+  const char *advice = ". Start the node, or check its log.";
+  if (member->contact == CLUSTER_CONTACT_SILENT || (there != NULL && there->says_remedy))
+    advice = ""; /* the leader's finding, or the reason, has the advice */
+  else if (there != NULL && there->is_unresolved)
+    advice = ". Check DNS and /etc/hosts on this host.";
   else if (member->contact == CLUSTER_CONTACT_UP)
-    note(health, member->name,
-         "the leader hears it, and this host does not: %s. Look for a firewall, or an --advertise address "
-         "that only the nodes can reach.",
-         why);
-  else if (health->verdict == HEALTH_NO_WRITES || member->contact == CLUSTER_CONTACT_UNKNOWN)
-    note(health, member->name, "no answer: %s. Start it, or look at its log.", why);
-  else
-    note(health, member->name,
-         "no answer: %s. Start it, or look at its log; if it is gone for good: coracle remove %s", why,
-         member->name);
-  bytes_close(&fault);
+    advice = ". The leader does reach it, so check for a firewall, or for an --advertise address that only "
+             "the nodes can reach.";
+  note(health, true, "Node %s cannot be reached from here: %s%s", member->name, reason, advice);
 }
 
 static void note_member(const struct survey *survey, struct health *health,
                         const struct cluster_member *member) {
-  static const char refused[] = "the leader refuses this node";
   const struct survey_node *node = survey_find(survey, member->id);
-  const char *unready = node != NULL ? node->unready : NULL, *lack = cluster_text_lack(member);
-  const bool is_refused = unready != NULL && strncmp(unready, refused, sizeof refused - 1) == 0;
-  if (node == NULL)
+  if (node == NULL) {
     note_unreached(survey, health, member);
-  else if (is_refused) /* so the two hear each other */
-    note(health, member->name, "%s", unready);
-  else if (member->contact == CLUSTER_CONTACT_SILENT && node->view.unopened.n > 0)
-    note(health, member->name,
-         "it answers here, and the leader does not hear it. Since its start it has dropped %" PRIu64
-         " datagrams that another secret had sealed: give it the secret file of the others, and restart it.",
-         node->view.unopened.n);
-  else if (member->contact == CLUSTER_CONTACT_SILENT)
-    note(health, member->name,
-         "it answers here, and the leader does not hear it. Look at its log, at the secret files of both, "
-         "and whether UDP gets from one to the other.%s%s",
-         unready != NULL ? " It says: " : "", unready != NULL ? unready : "");
-  else if (unready != NULL && health->verdict != HEALTH_NO_WRITES)
-    note(health, member->name, "not ready: %s", unready);
-  /* A learner that waits is no reason to worry while there are enough voters. */
-  if (member->waits_for[0] != '\0' && !is_refused && health->view->voters_n >= health->view->size.n)
-    bytes_printf(&health->notes, "%s: %s\n", member->name, member->waits_for);
-  if (lack != NULL) note(health, member->name, "%s", lack);
-  if (node != NULL && !member->leads && node->view.data_bytes_max.known &&
-      health->view->data_bytes.n > node->view.data_bytes_max.n)
-    note(health, member->name,
-         "if it led, no document could grow: all have %" PRIu64
-         " bytes, and its --max-data-bytes is %" PRIu64,
-         health->view->data_bytes.n, node->view.data_bytes_max.n);
+    return;
+  }
+  note_findings(health, &node->view, member->name);
+  /* Without writes most nodes are not ready, for the reason that the summary gives. */
+  if (node->unready != NULL &&
+      (health->verdict != HEALTH_NO_WRITES || member->contact == CLUSTER_CONTACT_SILENT))
+    note(health, true, "Node %s is running, but is not ready: %s", member->name, node->unready);
 }
 
 /* The value that the member's node has told, or NULL. */
@@ -459,12 +433,10 @@ static void note_option(const struct survey *survey, struct health *health, cons
       if (other != NULL && strcmp(other, value) == 0) bytes_printf(&text, ", %s", members[next].name);
     }
   }
-  if (values > 1) {
-    char title[80];
-    snprintf(title, sizeof title, "--%s differs", name);
-    note(health, title, "%.*s. Give all nodes the same, and restart those that had another.", (int)text.n,
-         (const char *)text.data);
-  }
+  if (values > 1)
+    note(health, true,
+         "--%s differs: %.*s. Set the same value on all nodes, and restart the nodes that you changed.", name,
+         (int)text.n, (const char *)text.data);
   bytes_close(&text);
 }
 
@@ -508,67 +480,38 @@ static void note_versions(const struct survey *survey, struct health *health) {
   bytes_close(&text);
 }
 
-/* Notes who may do what, as far as an operator should know. */
-static void note_access(const struct survey *survey, struct health *health) {
-  static const struct {
-    const char *right, *text;
-  } open[] = {{"manage", "read and write everything"},
-              {"write", "read and write"},
-              {"read", "read"},
-              {"watch", "see how the cluster does"}};
-  const struct cluster_view *view = health->view;
-  const char *may = NULL, *port = NULL;
-  for (size_t i = 0; i < sizeof open / sizeof *open; i++)
-    if (strcmp(view->anyone, open[i].right) == 0) may = open[i].text;
-  for (size_t i = 0; i < view->members_n && port == NULL; i++) {
-    const struct survey_node *node = survey_find(survey, view->members[i].id);
-    if (node != NULL && node->view.is_reachable) port = strrchr(view->members[i].http, ':');
-  }
-  if (may != NULL && port != NULL)
-    bytes_printf(&health->notes,
-                 "anybody who reaches port %s may %s: 'coracle token set anyone --may nothing' ends that\n",
-                 port + 1, may);
-
-  const uint64_t days = (view->tokens_expire_in.n + S_PER_DAY - 1) / S_PER_DAY;
-  if (view->tokens_expire_in.known && days <= EXPIRING_DAYS)
-    bytes_printf(&health->notes,
-                 "a token expires within %" PRIu64 " day%s: 'coracle token list' shows which\n", days,
-                 days == 1 ? "" : "s");
-}
-
 void health_judge(const struct survey *survey, struct health *health) {
   *health = (struct health){.view = choose_view(survey)};
   const struct cluster_view *view = health->view;
   if (view == NULL) {
     health->verdict = HEALTH_NO_WRITES;
-    bytes_append_string(&health->summary, "no node answers here");
+    bytes_append_string(&health->summary, "no node can be reached from here");
     for (size_t i = 0; i < survey->n; i++)
       if (survey->nodes[i].fault != NULL) bytes_printf(&health->notes, "%s\n", survey->nodes[i].fault);
     return;
   }
   if (!takes_writes(survey, health)) health->verdict = HEALTH_NO_WRITES;
+  note_findings(health, view, NULL);
   for (size_t i = 0; i < view->members_n; i++) note_member(survey, health, &view->members[i]);
-  if (view->size.known && view->voters_n < view->size.n && health->verdict == HEALTH_WELL)
-    health->verdict = HEALTH_ATTENTION;
   if (health->verdict != HEALTH_NO_WRITES) {
     const struct cluster_member *leader = cluster_view_member(view, view->leader);
     bytes_append_string(&health->summary, "writes are taken");
     if (leader != NULL) bytes_printf(&health->summary, ", %s leads", leader->name);
     if (leader != NULL && survey_find(survey, leader->id) == NULL)
-      bytes_append_string(&health->summary, " and does not answer here");
+      bytes_append_string(&health->summary, " but cannot be reached from here");
     bytes_append_string(&health->summary, "; ");
     cluster_text_summary(view, &health->summary);
-    health->summary.n--; /* its line end */
-    cluster_text_awaited(view, &health->notes);
+    health->summary.n--; /* removes the newline */
+    if (view->summary[0] == '\0' &&
+        view->voters_n < view->size.n) /* a node before 0.2.0 has no such finding */
+      note(health, true, "The cluster has too few voters. Run 'coracle members' for details.");
+  } else if (view->members_n > 0 && count_reached(survey, view) <= view->voters_n / 2) {
+    note(health, false,
+         "Writes resume by themselves when a majority of the voters is running. If that majority is "
+         "permanently lost, see 'coracle recover --help'.");
   }
-  if (view->stays[0] != '\0') bytes_printf(&health->notes, "%s\n", view->stays);
-  if (health->verdict == HEALTH_NO_WRITES && view->members_n > 0 &&
-      count_reached(survey, view) <= view->voters_n / 2)
-    bytes_append_string(&health->notes, "Writes go on by themselves as soon as enough voters are there. Only "
-                                        "if they are gone for good: coracle recover --help\n");
   note_options(survey, health);
   note_versions(survey, health);
-  note_access(survey, health);
 }
 
 void health_close(struct health *health) {

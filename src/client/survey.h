@@ -1,5 +1,5 @@
-/* A survey asks all nodes of a cluster at once for their views, and judges the cluster's health by the
- * answers.
+/* A survey asks all nodes of a cluster at once for their views, and merges the health that they
+ * report.
  *
  *     struct survey survey = {.credentials = &credentials, .ca = options.ca};
  *     survey_take(&survey, addresses, addresses_n, -1);
@@ -82,8 +82,8 @@ struct health {
   const struct cluster_view *view;
 };
 
-/* Judges whether writes are taken, finds what is wrong, and names the remedies. The survey must outlive the
- * result, which is to be closed. */
+/* Merges the findings of the nodes, and adds what only a client knows: which nodes it cannot reach, and how
+ * the nodes differ. The survey must outlive the result, which is to be closed. */
 void health_judge(const struct survey *, struct health *);
 void health_close(struct health *);
 

@@ -90,7 +90,7 @@ def test_a_follower_without_memory_does_not_count(make_cluster, host, tmp_path):
     told = wait_until("it does not", lambda: "short of memory;" in (text := status()) and text)
     verdict = f"attention: writes are taken, {leader.name} leads; size 3, 3 voters"
     assert told.startswith(f"{verdict}, 1 of them short of memory; none of the others may fail\n")
-    assert f"\n{follower.name}: short of memory: takes no more entries." in told
+    assert f"\nNode {follower.name} is short of memory." in told
     metrics = leader.get("/metrics").body.decode()
     assert "\ncoracle_voters_may_fail 0\n" in metrics
     assert f'\ncoracle_peer_counts{{peer="{follower.name}",' in metrics

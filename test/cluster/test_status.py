@@ -23,8 +23,8 @@ def status(folder, node, *options):
     assert done.stderr == ""
     verdict, head, *rest = done.stdout.splitlines()
     columns = head.split()
-    rows = [dict(zip(columns, line.split())) for line in rest if ": " not in line]
-    notes = [line for line in rest if ": " in line]
+    notes = [line for line in rest if line[0].isupper()]
+    rows = [dict(zip(columns, line.split())) for line in rest if line not in notes]
     return done.returncode, verdict, {row["NAME"]: row for row in rows}, notes
 
 
@@ -51,16 +51,17 @@ def test_three_nodes_then_two_then_one(make_cluster, patience, tmp_path):
     left = cluster.wait_leader(followers)
     # A new leader hears the other one a moment later.
     wait_until("it hears the other", lambda: sum(member["up"] for member in left.view()["members"]) == 2)
-    code, verdict, rows, (note,) = status(tmp_path, left)
+    code, verdict, rows, (finding, note) = status(tmp_path, left)
     assert (code, rows[leader.name]["HERE"]) == (0, "no")
     assert verdict.startswith(f"attention: writes are taken, {left.name} leads; size 3, 3 voters, 1 of them silent")
-    assert note.startswith(f"{leader.name}: no answer: ") and note.endswith(f"coracle remove {leader.name}")
+    assert finding.endswith(f"'coracle remove {leader.name}'.")
+    assert note.startswith(f"Node {leader.name} cannot be reached from here: ")
 
     left.kill()
     (last,) = cluster.running
     wait_until("it has noticed", lambda: last.about()["leader"] is None)
     code, verdict, rows, notes = status(tmp_path, last)
-    assert (code, verdict) == (1, "no writes: 1 of 3 voters answers here, and 2 are needed")
+    assert (code, verdict) == (1, "no writes: only 1 of 3 voters can be reached from here, and writes need 2")
     assert len(notes) == 3 and "coracle recover" in notes[-1]
 
 
@@ -149,7 +150,7 @@ def test_the_leader_sees_it_and_this_host_does_not(a, tmp_path):
     assert [(row["HERE"], row["CONTACT"]) for row in rows.values()] == [("yes", "up"), ("no", "up"), ("no", "up")]
     assert len(notes) == 2
     for note, name in zip(notes, "bc"):
-        assert note.startswith(f"{name}: the leader hears it, and this host does not: ")
+        assert note.startswith(f"Node {name} cannot be reached from here: ") and "The leader does reach it" in note
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="being the name server takes root")

@@ -72,7 +72,7 @@ def test_what_is_sent_by_tls_stays_there(a, authority, tmp_path):
     a.replies["GET", VIEW] = ok(a.view([a.member(), member("b")], size=2, writes_taken=True))
     a.replies["GET", "/readyz"] = ok({"status": "ok"})
     done = run(tmp_path, "status", *way)
-    assert "\nb: it has no TLS, so it was not asked: give it a certificate, as the others have\n" in done.stdout
+    assert "\nNode b cannot be reached from here: the node has no TLS, unlike the others, so" in done.stdout
 
 
 def test_a_token_is_not_shown_for_nothing(tmp_path):

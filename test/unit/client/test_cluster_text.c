@@ -83,8 +83,8 @@ static void a_usual_table(void **state) {
       "boats3-8001  0123456789abcdef  voter    192.168.1.13:8001  silent 59m  1234500\n"
       "boats4-8001  7777777777777777  learner  192.168.1.14:8001  up               80\n"
       "size 3, 3 voters, 1 of them silent; none of the others may fail\n"
-      "boats2-8001: its disk is full: make room there\n"
-      "boats4-8001: 3 of 3 members vote; 'coracle remove boats3-8001' gives it a vote.\n");
+      "boats4-8001: 3 of 3 members vote; 'coracle remove boats3-8001' gives it a vote.\n"
+      "Node boats2-8001 has a problem (disk_full). Check the node and its log.\n");
 }
 
 /* Nodes of other versions say less. */
@@ -151,6 +151,7 @@ static void silence_in_units_for_people(void **state) {
   }
 }
 
+/* Nodes before 0.2.0 send no summary. */
 static void how_many_may_fail(void **state) {
   (void)state;
   assert_summary(CLUSTER("1", A), "size 1, 1 voter; none may fail\n");
@@ -160,20 +161,8 @@ static void how_many_may_fail(void **state) {
                  "size 3, 3 voters, 1 of them silent; none of the others may fail\n");
   assert_summary(CLUSTER("5", A "," B "," C_SILENT "," D_VOTES "," MEMBER("5", "e", "voter", "")),
                  "size 5, 5 voters, 1 of them silent; 1 of the others may fail\n");
-  assert_summary(CLUSTER("2", A "," C_SILENT), "size 2, 2 voters, 1 of them silent; that is no majority\n");
-}
-
-/* Nodes of older versions do not tell who counts: see above. */
-static void who_does_not_count_is_told_with_its_reason(void **state) {
-  (void)state;
-  assert_summary(CLUSTER("3", A "," B_NOT("memory_short") "," C),
-                 "size 3, 3 voters, 1 of them short of memory; none of the others may fail\n");
-  assert_summary(CLUSTER("3", A "," B_NOT("stands_still") "," C_SILENT),
-                 "size 3, 3 voters, 1 of them silent, 1 standing still; none of the others may fail\n");
-  assert_summary(CLUSTER("5", A "," B_NOT("disk_full") "," C "," D_VOTES "," MEMBER("5", "e", "voter", "")),
-                 "size 5, 5 voters, 1 of them with a full disk; 1 of the others may fail\n");
-  assert_summary(CLUSTER("3", A "," B_NOT("of_tomorrow") "," C),
-                 "size 3, 3 voters, 1 of them not to be counted on; none of the others may fail\n");
+  assert_summary(CLUSTER("3", A "," B_NOT("stands_still") "," C),
+                 "size 3, 3 voters, 1 of them unavailable; none of the others may fail\n");
 }
 
 /* ---- Changes ---- */
@@ -246,7 +235,6 @@ UNIT(cluster_text) {
       cmocka_unit_test(names_cannot_harm_a_terminal),
       cmocka_unit_test(silence_in_units_for_people),
       cmocka_unit_test(how_many_may_fail),
-      cmocka_unit_test(who_does_not_count_is_told_with_its_reason),
       cmocka_unit_test(changes_are_told),
       cmocka_unit_test(a_name_may_stay_when_a_member_goes),
       cmocka_unit_test(what_is_awaited_is_told),

@@ -51,6 +51,17 @@ static void assert_page(struct survey *survey, enum health_verdict verdict, cons
   survey_close(survey);
 }
 
+static void assert_notes(struct survey *survey, enum health_verdict verdict, const char *expected) {
+  struct health health;
+  snprintf(survey->cluster_id, sizeof survey->cluster_id, "f");
+  health_judge(survey, &health);
+  bytes_append(&health.notes, "", 1);
+  assert_string_equal((const char *)health.notes.data, expected);
+  assert_int_equal(health.verdict, verdict);
+  health_close(&health);
+  survey_close(survey);
+}
+
 static void all_is_well(void **state) {
   (void)state;
   struct survey survey = {0};
@@ -67,7 +78,7 @@ static void all_is_well(void **state) {
               "c     voter   yes   up         9       0  ok            4     60s  1.2\n");
 }
 
-/* One is dead, and one is heard by the leader alone. */
+/* One is dead, and one is heard by the leader alone. That leader is too old to report health. */
 static void two_that_do_not_answer(void **state) {
   (void)state;
   struct survey survey = {0};
@@ -86,32 +97,34 @@ static void two_that_do_not_answer(void **state) {
       "a     leader  yes   up           9       0  ok            4     60s  1.2\n"
       "b     voter   no    up           9       0  ok            ?       ?  ?\n"
       "c     voter   no    silent 2h    5       4  ?             ?       ?  ?\n"
-      "b: the leader hears it, and this host does not: timed out. Look for a firewall, or an --advertise "
-      "address that only the nodes can reach.\n"
-      "c: no answer: refused. Start it, or look at its log; if it is gone for good: coracle remove c\n");
+      "Node c has a problem (out_of_contact). Check the node and its log.\n"
+      "Node b cannot be reached from here: timed out. The leader does reach it, so check for a firewall, or "
+      "for an --advertise address that only the nodes can reach.\n"
+      "Node c cannot be reached from here: refused\n");
 }
 
-/* Its node answers, and the leader hears it: that alone says nothing of its room. */
-static void one_without_memory(void **state) {
+#define FINDING(severity, node, text)                                                                        \
+  "{\"code\":\"x\",\"severity\":\"" severity "\",\"node\":\"" node "\",\"text\":\"" text "\"}"
+#define HEALTH(findings) ",\"health\":{\"summary\":\"s\",\"findings\":[" findings "]}"
+
+/* The leader speaks for the cluster, and a follower only for itself. Only warnings change the verdict. */
+static void findings_are_merged(void **state) {
   (void)state;
   struct survey survey = {0};
-  add(&survey, "h1:8001",
-      VIEW("1", LEADER, ",\"writes_taken\":true,\"may_fail\":0",
-           UP("1", "a") "," UP("2", "b") "," MEMBER("3", "c",
-                                                    "\"match\":5,\"up\":true,\"storage\":\"ok\","
-                                                    "\"counts\":false,\"why_not\":\"memory_short\"")),
-      NULL, NULL);
-  add(&survey, "h2:8001", VIEW("2", LEADER, "", UP("2", "b")), NULL, NULL);
-  add(&survey, "h3:8001", VIEW("3", LEADER, "", UP("3", "c")), NULL, NULL);
-  assert_page(
-      &survey, HEALTH_ATTENTION,
-      "attention: writes are taken, a leads; size 3, 3 voters, 1 of them short of memory; none of the "
-      "others may fail\n"
-      "NAME  ROLE    HERE  CONTACT  LOG  BEHIND  DISK  DOCUMENTS  UPTIME  VERSION\n"
-      "a     leader  yes   up         9       0  ok            4     60s  1.2\n"
-      "b     voter   yes   up         9       0  ok            4     60s  1.2\n"
-      "c     voter   yes   up         5       4  ok            4     60s  1.2\n"
-      "c: short of memory: takes no more entries. Delete documents, or give its process more\n");
+  const char *leader =
+      VIEW("1", LEADER, HEALTH(FINDING("info", "a", "Open.") "," FINDING("info", "", "A\\n.")),
+           UP("1", "a") "," UP("2", "b"));
+  add(&survey, "h1:8001", leader, NULL, NULL);
+  add(&survey, "h2:8001",
+      VIEW("2", LEADER, HEALTH(FINDING("info", "b", "Open.") "," FINDING("warning", "", "Stale.")), ""), NULL,
+      NULL);
+  assert_notes(&survey, HEALTH_WELL, "Open.\nA?.\n");
+  add(&survey, "h1:8001", leader, NULL, NULL);
+  add(&survey, "h2:8001",
+      VIEW("2", "null", HEALTH(FINDING("critical", "b", "No leader.") "," FINDING("warning", "b", "B.")), ""),
+      NULL, "No leader.");
+  assert_notes(&survey, HEALTH_ATTENTION,
+               "Open.\nA?.\nB.\nNode b is running, but is not ready: No leader.\n");
 }
 
 /* Writes go through a leader that only the nodes can reach. */
@@ -125,7 +138,7 @@ static void a_follower_vouches_for_the_leader(void **state) {
   snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
   health_judge(&survey, &health);
   assert_int_equal(health.verdict, HEALTH_ATTENTION);
-  assert_non_null(memmem(health.summary.data, health.summary.n, "a leads and does not answer here", 32));
+  assert_non_null(memmem(health.summary.data, health.summary.n, "a leads but cannot be reached", 29));
   health_close(&health);
   survey_close(&survey);
 }
@@ -158,7 +171,7 @@ static void another_cluster_at_a_members_address(void **state) {
   snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
   assert_null(survey_find(&survey, "2"));
   health_judge(&survey, &health);
-  assert_non_null(memmem(health.notes.data, health.notes.n, "another node answers at h2:8001", 31));
+  assert_non_null(memmem(health.notes.data, health.notes.n, "another node answers at its address", 35));
   health_close(&health);
   survey_close(&survey);
 }
@@ -170,7 +183,6 @@ static void another_cluster_at_a_members_address(void **state) {
 static void options_that_differ(void **state) {
   (void)state;
   struct survey survey = {0};
-  struct health health;
 #define MEMBERS_4 UP("1", "a") "," UP("2", "b") "," UP("3", "c") "," UP("4", "d")
   add(&survey, "h1:8001",
       VIEW("1", LEADER, ",\"size\":4,\"writes_taken\":true" OPTIONS("50", "\"http://x\",\"http://y\""),
@@ -180,47 +192,23 @@ static void options_that_differ(void **state) {
       NULL);
   add(&survey, "h3:8001", VIEW("3", LEADER, OPTIONS("50", ""), MEMBERS_4), NULL, NULL);
   add(&survey, "h4:8001", VIEW("4", LEADER, "", MEMBERS_4), NULL, NULL);
-  snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
-  health_judge(&survey, &health);
-  bytes_append(&health.notes, "", 1);
-  assert_int_equal(health.verdict, HEALTH_ATTENTION);
-  assert_string_equal(
-      (const char *)health.notes.data,
-      "--heartbeat-ms differs: 50 on a, c; 2000 on b. Give all nodes the same, and restart those that had "
-      "another.\n"
-      "--cors-origin differs: http://x,http://y on a, b; none on c. Give all nodes the same, and restart "
-      "those "
-      "that had another.\n");
-  health_close(&health);
-  survey_close(&survey);
+  assert_notes(
+      &survey, HEALTH_ATTENTION,
+      "--heartbeat-ms differs: 50 on a, c; 2000 on b. Set the same value on all nodes, and restart "
+      "the nodes that you changed.\n"
+      "--cors-origin differs: http://x,http://y on a, b; none on c. Set the same value on all nodes, "
+      "and restart the nodes that you changed.\n");
 }
 
-/* Both are followers, and neither is known to run: the resolver is to blame, or the node's secret. */
-static void nodes_that_nobody_stopped(void **state) {
+static void a_name_that_is_not_found(void **state) {
   (void)state;
   struct survey survey = {0};
-  struct health health;
-  add(&survey, "h1:8001",
-      VIEW("1", LEADER, ",\"writes_taken\":true,\"data_bytes\":900",
-           UP("1", "a") "," MEMBER("2", "b", "\"match\":null,\"up\":null") "," MEMBER(
-               "3", "c", "\"match\":1,\"up\":false")),
-      NULL, NULL);
-  add(&survey, "h2:8001", NULL, "it takes too long to look up its name", NULL);
+  add(&survey, "h1:8001", VIEW("1", LEADER, "", UP("1", "a") "," UP("2", "b")), NULL, NULL);
+  add(&survey, "h2:8001", NULL, "no such host", NULL);
   survey.nodes[1].is_unresolved = true;
-  add(&survey, "h3:8001", VIEW("3", "null", ",\"datagrams_unopened\":7,\"data_bytes_max\":800", UP("3", "c")),
-      NULL, NULL);
-  snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
-  health_judge(&survey, &health);
-  bytes_append(&health.notes, "", 1);
-  assert_string_equal(
-      (const char *)health.notes.data,
-      "b: this host does not find it: it takes too long to look up its name. Look at DNS here, and at "
-      "/etc/hosts.\n"
-      "c: it answers here, and the leader does not hear it. Since its start it has dropped 7 datagrams that "
-      "another secret had sealed: give it the secret file of the others, and restart it.\n"
-      "c: if it led, no document could grow: all have 900 bytes, and its --max-data-bytes is 800\n");
-  health_close(&health);
-  survey_close(&survey);
+  assert_notes(&survey, HEALTH_ATTENTION,
+               "Node b cannot be reached from here: no such host. Check DNS and /etc/hosts on this host.\n"
+               "The cluster has too few voters. Run 'coracle members' for details.\n");
 }
 
 static void nobody_answers(void **state) {
@@ -228,43 +216,7 @@ static void nobody_answers(void **state) {
   struct survey survey = {0};
   add(&survey, "h1:8001", NULL, "cannot connect to h1:8001: Connection refused", NULL);
   assert_page(&survey, HEALTH_NO_WRITES,
-              "no writes: no node answers here\ncannot connect to h1:8001: Connection refused\n");
-}
-
-/* A cluster that is open to other hosts, and a token that expires soon, are told. Neither is a fault. */
-static void who_may_do_what(void **state) {
-  (void)state;
-  static const struct {
-    const char *told, *notes;
-  } cases[] = {
-      {"\"anyone\":\"manage\",\"reachable\":false,\"tokens_expire_in\":null", ""},
-      {"\"anyone\":\"nothing\",\"reachable\":true,\"tokens_expire_in\":1209601", ""},
-      {"\"anyone\":\"manage\",\"reachable\":true", "anybody who reaches port 8001 may read and write "
-                                                   "everything: 'coracle token set anyone --may nothing' "
-                                                   "ends that\n"},
-      {"\"anyone\":\"read\",\"reachable\":true,\"tokens_expire_in\":1209600",
-       "anybody who reaches port 8001 may read: 'coracle token set anyone --may nothing' ends that\n"
-       "a token expires within 14 days: 'coracle token list' shows which\n"},
-      {"\"anyone\":\"nothing\",\"reachable\":true,\"tokens_expire_in\":5",
-       "a token expires within 1 day: 'coracle token list' shows which\n"},
-  };
-  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-    struct survey survey = {0};
-    struct health health;
-    char view[1024];
-    snprintf(view, sizeof view,
-             "{\"cluster_id\":\"f\",\"size\":1,\"self\":\"1\",\"leader\":" LEADER
-             ",\"writes_taken\":true,%s,\"members\":[" UP("1", "a") "]}",
-             cases[i].told);
-    add(&survey, "h1:8001", view, NULL, NULL);
-    snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
-    health_judge(&survey, &health);
-    bytes_append(&health.notes, "", 1);
-    assert_string_equal((const char *)health.notes.data, cases[i].notes);
-    assert_int_equal(health.verdict, HEALTH_WELL);
-    health_close(&health);
-    survey_close(&survey);
-  }
+              "no writes: no node can be reached from here\ncannot connect to h1:8001: Connection refused\n");
 }
 
 /* The releases before 0.2.0 have one number, and tell no protocol version; a newer leader knows theirs. */
@@ -287,28 +239,22 @@ static void versions_that_differ(void **state) {
        ""},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-    struct survey survey = {.cluster_id = "f"};
-    struct health health;
+    struct survey survey = {0};
     add(&survey, "h1:8001", cases[i].leaders_view, NULL, NULL);
     add(&survey, "h2:8001", VIEW("2", LEADER, "", UP("2", "b")), NULL, NULL);
     add(&survey, "h3:8001", VIEW("3", LEADER, "", UP("3", "c")), NULL, NULL);
     for (size_t node = 0; node < 3; node++) survey.nodes[node].commit = copy(cases[i].commits[node]);
-    health_judge(&survey, &health);
-    bytes_append(&health.notes, "", 1);
-    assert_string_equal((const char *)health.notes.data, cases[i].notes);
-    health_close(&health);
-    survey_close(&survey);
+    assert_notes(&survey, HEALTH_WELL, cases[i].notes);
   }
 }
 
 UNIT(status_text) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(all_is_well),          cmocka_unit_test(two_that_do_not_answer),
-      cmocka_unit_test(one_without_memory),   cmocka_unit_test(a_follower_vouches_for_the_leader),
+      cmocka_unit_test(findings_are_merged),  cmocka_unit_test(a_follower_vouches_for_the_leader),
       cmocka_unit_test(an_election),          cmocka_unit_test(another_cluster_at_a_members_address),
       cmocka_unit_test(nobody_answers),       cmocka_unit_test(options_that_differ),
-      cmocka_unit_test(versions_that_differ), cmocka_unit_test(nodes_that_nobody_stopped),
-      cmocka_unit_test(who_may_do_what),
+      cmocka_unit_test(versions_that_differ), cmocka_unit_test(a_name_that_is_not_found),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
