@@ -32,8 +32,8 @@ void bind_found(struct join *j) {
   if (j->has_names) self.host = j->host; /* nodes that have this list can read names ... */
   self.host.has_tls = false;             /* ... and may be too old to read this */
   snprintf(self.name, sizeof self.name, "%s", j->name);
-  join_log(j, NODE_LOG_INFO, "step 2: founded cluster %s in term 1; leading",
-           cluster_id_text(j->cluster, cluster));
+  join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: founded cluster %s in term 1; leading",
+             cluster_id_text(j->cluster, cluster));
   struct join_action *action = join_act(j, JOIN_DO_FOUND);
   memcpy(action->cluster, j->cluster, CLUSTER_ID_BYTES);
   action->configuration.members_n = 1;
@@ -92,8 +92,8 @@ void bind_tick(struct join *j, const struct join_situation *s) {
   }
   if (!wants_address(j, s) || j->bind_pending || j->now_ms < j->bind_next_ms) return;
   if (!j->bind_announced && !join_leads(s))
-    join_log(j, NODE_LOG_INFO, "step 1: trying to bind the election address %s",
-             address_format(&j->options.election, address));
+    join_event(j, EVENT_STEP_1, NODE_LOG_INFO, NULL, "step 1: trying to bind the election address %s",
+               address_format(&j->options.election, address));
   j->bind_announced = true;
   j->bind_pending = true;
   j->bind_next_ms =
@@ -114,12 +114,15 @@ void join_bound(struct join *j, const struct join_situation *s, uint64_t now_ms)
   if (!wants_address(j, s)) {
     bind_release(j);
   } else if (join_is_fresh(j)) {
-    join_log(j, NODE_LOG_INFO, "step 2: won the election address %s; listening for a cluster for %u ms",
-             address, (unsigned)(LISTEN_HEARTBEATS * j->options.heartbeat_ms));
+    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
+               "step 2: won the election address %s; listening for a cluster for %u ms", address,
+               (unsigned)(LISTEN_HEARTBEATS * j->options.heartbeat_ms));
   } else if (join_leads(s)) {
-    join_log(j, NODE_LOG_INFO, "step 2: holding the election address %s as the leader", address);
+    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: holding the election address %s as the leader",
+               address);
   } else if (!is_asking_for_votes(s)) {
-    join_log(j, NODE_LOG_INFO, "step 2: won the election address %s; asking for votes", address);
+    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: won the election address %s; asking for votes",
+               address);
     join_act(j, JOIN_DO_CAMPAIGN);
     j->campaign_pending = true;
   }
@@ -134,8 +137,8 @@ void join_taken(struct join *j, const struct join_situation *s, uint64_t now_ms)
   if (j->taken_since_ms == 0) j->taken_since_ms = now_ms;
   if (!j->taken_announced && !join_leads(s) && !join_hears_leader(s)) {
     j->taken_announced = true;
-    join_log(j, NODE_LOG_INFO, "step 3: %s is taken; following",
-             address_format(&j->options.election, address));
+    join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL, "step 3: %s is taken; following",
+               address_format(&j->options.election, address));
     j->accept_next_ms = now_ms;
   }
   handshake_tick(j, s);
@@ -150,8 +153,9 @@ bool bind_hears_foreign_cluster(const struct join *j) {
 
 void bind_yield(struct join *j, const char *why) {
   char cluster[CLUSTER_ID_TEXT_BYTES];
-  join_log(j, NODE_LOG_WARN, "leaving unestablished cluster %s: %s; starting afresh",
-           cluster_id_text(j->cluster, cluster), why);
+  join_event(j, EVENT_LEFT_CLUSTER, NODE_LOG_WARN, NULL,
+             "leaving unestablished cluster %s: %s; starting afresh", cluster_id_text(j->cluster, cluster),
+             why);
   bind_release(j);
   memset(j->cluster, 0, sizeof j->cluster);
   do j->options.id = random_next(&j->random);

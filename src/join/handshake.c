@@ -34,8 +34,8 @@ static void send_accept(struct join *j, const struct join_situation *s, const st
   struct join_message accept = {.type = JOIN_ACCEPT, .card = join_card(j, s)};
   join_send(j, to, id, &accept);
   if (!j->accept_announced)
-    join_log(j, level_of_step(j, s->raft.leader, s->raft.term), "step 4: sent ACCEPT to %s",
-             address_format(to, address));
+    join_event(j, EVENT_STEP_4, level_of_step(j, s->raft.leader, s->raft.term), NULL,
+               "step 4: sent ACCEPT to %s", address_format(to, address));
   j->accept_announced = true;
 }
 
@@ -55,7 +55,8 @@ static void send_accept_around(struct join *j, const struct join_situation *s) {
   struct address address;
   if (j->across_hosts) {
     if (!j->accept_announced && peers->n > 1)
-      join_log(j, level_of_step(j, s->raft.leader, s->raft.term), "step 4: sent ACCEPT to every other peer");
+      join_event(j, EVENT_STEP_4, level_of_step(j, s->raft.leader, s->raft.term), NULL,
+                 "step 4: sent ACCEPT to every other peer");
     j->accept_announced = true;
     for (size_t i = 0; i < peers->n; i++)
       if (probes_address(j, i) != NULL) join_send(j, probes_address(j, i), 0, &accept);
@@ -173,10 +174,11 @@ static void receive_leader_credentials(struct join *j, const struct join_situati
   if (is_news) {
     const enum node_log_level level = level_of_step(j, datagram->from, datagram->term);
     j->handshake = HANDSHAKE_CREDENTIALS;
-    join_log(j, level, "step 5: CREDENTIALS from %s: http %s, term %" PRIu64, message->card.name,
-             address_format(&message->card.http, http), datagram->term);
-    join_log(j, level, "step 6: sent CREDENTIALS to %s: http %s", message->card.name,
-             address_format(&j->options.http, http));
+    join_event(j, EVENT_STEP_5, level, message->card.name,
+               "step 5: CREDENTIALS from %s: http %s, term %" PRIu64, message->card.name,
+               address_format(&message->card.http, http), datagram->term);
+    join_event(j, EVENT_STEP_6, level, message->card.name, "step 6: sent CREDENTIALS to %s: http %s",
+               message->card.name, address_format(&j->options.http, http));
   }
   j->accept_next_ms = j->now_ms + j->options.heartbeat_ms;
   send_credentials(j, s, &datagram->source, datagram->from, true);
@@ -266,9 +268,11 @@ static void lead_accept(struct join *j, const struct join_situation *s,
   }
   members_note(j, s, datagram);
   if (entry == NULL) {
-    join_log(j, NODE_LOG_INFO, "step 4: ACCEPT from %s (%016" PRIx64 ")", card->name, datagram->from);
-    join_log(j, NODE_LOG_INFO, "step 5: sent CREDENTIALS to %s: http %s, term %" PRIu64, card->name,
-             address_format(&j->options.http, http), s->raft.term);
+    join_event(j, EVENT_STEP_4, NODE_LOG_INFO, card->name, "step 4: ACCEPT from %s (%016" PRIx64 ")",
+               card->name, datagram->from);
+    join_event(j, EVENT_STEP_5, NODE_LOG_INFO, card->name,
+               "step 5: sent CREDENTIALS to %s: http %s, term %" PRIu64, card->name,
+               address_format(&j->options.http, http), s->raft.term);
   }
   send_credentials(j, s, &datagram->source, datagram->from, true);
 }
@@ -318,9 +322,10 @@ static void receive_follower_credentials(struct join *j, const struct join_situa
   }
   struct table_entry *entry = members_note(j, s, datagram);
   if (!entry->has_token) {
-    join_log(j, NODE_LOG_INFO, "step 6: CREDENTIALS from %s: http %s", entry->card.name,
-             address_format(&entry->card.http, http));
-    join_log(j, NODE_LOG_INFO, "step 7: saved %s's credentials", entry->card.name);
+    join_event(j, EVENT_STEP_6, NODE_LOG_INFO, entry->card.name, "step 6: CREDENTIALS from %s: http %s",
+               entry->card.name, address_format(&entry->card.http, http));
+    join_event(j, EVENT_STEP_7, NODE_LOG_INFO, entry->card.name, "step 7: saved %s's credentials",
+               entry->card.name);
   } else if (memcmp(entry->token, message->token, WRITE_TOKEN_BYTES) != 0) {
     entry->token_is_new = true;
     entry->has_host = false; /* it was restarted, and says so if clients reach it in another way now */
@@ -380,8 +385,8 @@ void handshake_receive(struct join *j, const struct join_situation *s, const str
     if (!is_ours || message->round != j->options.start) return;
     if (j->handshake != HANDSHAKE_CREDENTIALS || datagram->from != j->handshake_leader) return;
     j->handshake = HANDSHAKE_SAVED;
-    join_log(j, level_of_step(j, j->handshake_leader, j->handshake_term), "step 7: %s saved our credentials",
-             j->handshake_name);
+    join_event(j, EVENT_STEP_7, level_of_step(j, j->handshake_leader, j->handshake_term), j->handshake_name,
+               "step 7: %s saved our credentials", j->handshake_name);
     j->told_leader = j->handshake_leader;
     j->told_term = j->handshake_term;
     return;

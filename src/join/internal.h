@@ -224,8 +224,10 @@ static inline bool join_is_ours(const struct join *j, const struct join_datagram
 
 /* Appends an action to the queue. The caller completes it in place before the next one is appended. */
 struct join_action *join_act(struct join *, enum join_action_type);
-__attribute__((format(printf, 3, 4))) void join_log(struct join *, enum node_log_level, const char *format,
-                                                    ...);
+/* Logs a cluster event. `peer` is the name of the other node that takes part in it, or NULL. */
+__attribute__((format(printf, 5, 6))) void join_event(struct join *, enum event_kind, enum node_log_level,
+                                                      const char *peer, const char *format, ...);
+#define join_log(join, level, ...) join_event(join, EVENT_NONE, level, NULL, __VA_ARGS__)
 /* The leader proposes `next` in place of the latest configuration; `text` is for the log. */
 void join_change(struct join *, const struct join_situation *, const struct coracle_raft_configuration *next,
                  struct slice text);

@@ -75,8 +75,9 @@ void join_tick(struct join *j, const struct join_situation *s, uint64_t now_ms) 
     char http[ADDRESS_TEXT_MAX];
     j->http_open = true;
     join_act(j, JOIN_DO_OPEN_HTTP);
-    join_log(j, NODE_LOG_INFO, "step 8: HTTP open on %s%s%s", address_format(&j->options.http, http),
-             serves ? "" : ": no leader yet; ", serves ? "" : join_no_leader_reason(j, s, now_ms));
+    join_event(j, EVENT_STEP_8, NODE_LOG_INFO, NULL, "step 8: HTTP open on %s%s%s",
+               address_format(&j->options.http, http), serves ? "" : ": no leader yet; ",
+               serves ? "" : join_no_leader_reason(j, s, now_ms));
   }
   size_tick(j, s);
   members_tick(j, s);
@@ -130,10 +131,13 @@ bool join_next_action(struct join *j, struct join_action *action) {
   return true;
 }
 
-void join_log(struct join *j, enum node_log_level level, const char *format, ...) {
+void join_event(struct join *j, enum event_kind event, enum node_log_level level, const char *peer,
+                const char *format, ...) {
   struct join_action *action = join_act(j, JOIN_DO_LOG);
   va_list args;
   action->level = level;
+  action->event = event;
+  if (peer != NULL) snprintf(action->peer, sizeof action->peer, "%s", peer);
   va_start(args, format);
   vsnprintf(action->text, sizeof action->text, format, args);
   va_end(args);
@@ -144,7 +148,6 @@ void join_change(struct join *j, const struct join_situation *s,
   struct join_action *action = join_act(j, JOIN_DO_CHANGE);
   action->base_index = s->raft.configuration_index;
   action->configuration = *next;
-  action->level = NODE_LOG_INFO;
   snprintf(action->text, sizeof action->text, "%.*s", (int)text.n, text.at);
 }
 
@@ -476,10 +479,10 @@ static void size_tick(struct join *j, const struct join_situation *s) {
   if (j->voteless_ms == 0 || !join_elapsed(j, j->voteless_ms, j->options.election_timeout_ms)) return;
   j->voteless_ms = 0;
   if (join_leads(s))
-    join_log(j, NODE_LOG_INFO, "membership: %u without a vote: %s",
-             (unsigned)(s->configuration->members_n - voters), text);
+    join_event(j, EVENT_MEMBERS, NODE_LOG_INFO, NULL, "membership: %u without a vote: %s",
+               (unsigned)(s->configuration->members_n - voters), text);
   else if (!s->raft.voter)
-    join_log(j, NODE_LOG_INFO, "membership: this node has no vote: %s", text);
+    join_event(j, EVENT_MEMBERS, NODE_LOG_INFO, NULL, "membership: this node has no vote: %s", text);
 }
 
 bool size_shrink(const struct join *j, const struct join_situation *s,

@@ -21,6 +21,7 @@
 
 #include "base/address.h"
 #include "base/cluster_id.h"
+#include "base/event.h"
 #include "base/node.h"
 #include "coracle/raft.h"
 
@@ -195,7 +196,9 @@ struct join_action {
   struct coracle_raft_configuration configuration;
   uint64_t base_index; /* CHANGE: of the configuration entry that `configuration` was made from */
   enum node_log_level level;
-  char text[256];
+  enum event_kind event;
+  char peer[NODE_NAME_BYTES_MAX + 1]; /* LOG: name of the other node in a handshake step; empty: none */
+  char text[512];
 };
 
 /* ---- Events ---- */

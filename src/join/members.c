@@ -478,6 +478,6 @@ void members_tick(struct join *j, const struct join_situation *s) {
       coracle_raft_configuration_find(s->configuration, j->blocked_logged);
   struct join_member info;
   if (member != NULL && join_member_decode(member, &info) == 0)
-    join_log(j, NODE_LOG_INFO, "membership: a learner waits for its vote until %s is in contact or removed",
-             info.name);
+    join_event(j, EVENT_MEMBERS, NODE_LOG_INFO, NULL,
+               "membership: a learner waits for its vote until %s is in contact or removed", info.name);
 }

@@ -215,13 +215,16 @@ void probes_tick(struct join *j, const struct join_situation *s) {
   char text[HOST_TEXT_MAX];
   if (!j->peers_announced) {
     j->peers_announced = true;
-    join_log(j, NODE_LOG_INFO, "step 1: the election address %s is this node's own, one of %zu",
-             host_name_format(names, &j->options.election, text), j->options.peers.n);
+    join_event(j, EVENT_STEP_1, NODE_LOG_INFO, NULL,
+               "step 1: the election address %s is this node's own, one of %zu",
+               host_name_format(names, &j->options.election, text), j->options.peers.n);
     if (join_is_fresh(j) && is_lowest)
-      join_log(j, NODE_LOG_INFO, "step 2: it is the lowest: asking the others whether they are fresh");
+      join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
+                 "step 2: it is the lowest: asking the others whether they are fresh");
     else if (join_is_fresh(j))
-      join_log(j, NODE_LOG_INFO, "step 3: only %s, the lowest, may found a cluster; following",
-               host_name_format(names, &j->options.peers.at[0], text));
+      join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL,
+                 "step 3: only %s, the lowest, may found a cluster; following",
+                 host_name_format(names, &j->options.peers.at[0], text));
   }
 
   if (join_is_fresh(j)) {
@@ -242,7 +245,7 @@ void probes_tick(struct join *j, const struct join_situation *s) {
   if (j->campaign_at_ms == 0 || j->now_ms < j->campaign_at_ms || join_holds_back(j, s)) return;
   j->campaign_at_ms = 0;
   if (join_hears_leader(s) || !s->raft.voter || s->raft.role != CORACLE_RAFT_FOLLOWER || j->removed) return;
-  join_log(j, NODE_LOG_INFO, "step 2: asking for votes");
+  join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: asking for votes");
   join_act(j, JOIN_DO_CAMPAIGN);
 }
 

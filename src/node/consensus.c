@@ -117,7 +117,8 @@ static bool log_configuration(struct node *node) {
       separator = ",";
     }
   }
-  outbox_log(&node->outbox, NODE_LOG_INFO, "membership: %.*s", (int)line.n, (const char *)line.data);
+  outbox_event(&node->outbox, EVENT_MEMBERS, NODE_LOG_INFO, "membership: %.*s", (int)line.n,
+               (const char *)line.data);
   bytes_close(&line);
   return true;
 }
@@ -129,7 +130,7 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
   storage_persist(&node->storage, persist); /* first: the messages may depend on it */
   for (size_t i = 0; i < effects->messages_n; i++) {
     leaders_heed_sent(node, &effects->messages[i]);
-    events_heed_sent(node, &effects->messages[i]);
+    events_on_send(node, &effects->messages[i]);
     peers_send(node->peers, &effects->messages[i]);
   }
   node->raft_wakeup_ms = effects->wakeup_ms;
@@ -409,7 +410,7 @@ static void change_configuration(struct node *node, const struct join_action *ac
   node_status(node, &status);
   if (!status.configuration_committed || !status.committed_own_term || node->stop_deadline_ms != 0) return;
   if (status.configuration_index != action->base_index) return;
-  outbox_log(&node->outbox, action->level, "%s", action->text);
+  outbox_event(&node->outbox, EVENT_MEMBERS, NODE_LOG_INFO, "%s", action->text);
   consensus_step(node, &event);
 }
 
@@ -447,7 +448,8 @@ static void carry_out_join(struct node *node, struct join_action *action) {
     outbox_push(&node->outbox, NODE_OPEN_HTTP, NULL);
     return;
   case JOIN_DO_LOG:
-    outbox_log(&node->outbox, action->level, "%s", action->text);
+    outbox_event(&node->outbox, action->event, action->level, "%s", action->text);
+    if (action->peer[0] != '\0') outbox_log_text(&node->outbox, "peer", action->peer);
     return;
   }
 }
@@ -477,7 +479,7 @@ void consensus_heed(struct node *node, struct peers_event *event) {
   switch (event->type) {
   case PEERS_MESSAGE:
     leaders_heed(node, &event->message);
-    events_heed(node, &event->message);
+    events_on_receive(node, &event->message);
     log_followers_copy(node, &event->message);
     consensus_step(node, &received);
     raft_message_close(&event->message);

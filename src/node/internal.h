@@ -308,12 +308,13 @@ enum storage_condition memory_judge(enum storage_condition before, uint64_t max_
 /* By how much the log may grow before the next snapshot. */
 uint64_t memory_for_log(uint64_t max_bytes, uint64_t left_bytes);
 
+/* events.c */
 void events_close(struct events *);
-/* A log line, as it is given out. Most lines are no event. */
-void events_heed_line(struct node *, const struct node_effect *);
-/* A message that is part of an election: received, or sent by the core. */
-void events_heed(struct node *, const struct coracle_raft_message *);
-void events_heed_sent(struct node *, const struct coracle_raft_message *);
+/* Copies a log line that has an event kind into the ring buffer. */
+void events_record(struct node *, const struct node_effect *);
+/* These log an election event if the Raft message requests, grants or denies a vote. */
+void events_on_receive(struct node *, const struct coracle_raft_message *);
+void events_on_send(struct node *, const struct coracle_raft_message *);
 
 /* After each step of the core. */
 void progress_note(struct node *, const struct coracle_raft_effects *);

@@ -91,8 +91,8 @@ static void log_end(struct node *node, const struct coracle_raft_status *status)
     }
     break;
   }
-  outbox_log(&node->outbox, is_trouble ? NODE_LOG_WARN : NODE_LOG_INFO, "no longer leading: %.*s", (int)why.n,
-             (const char *)why.data);
+  outbox_event(&node->outbox, EVENT_STEPPED_DOWN, is_trouble ? NODE_LOG_WARN : NODE_LOG_INFO,
+               "no longer leading: %.*s", (int)why.n, (const char *)why.data);
   outbox_log_number(&node->outbox, "term", node->leaders.term);
   bytes_close(&why);
 }
@@ -106,8 +106,9 @@ static void log_leader(struct node *node, const struct coracle_raft_status *stat
   const bool was_told = l->cause == LOSS_SELF && leaderless_ms == 0;
   const bool is_change =
       !was_told && l->former_id != 0 && l->lost_ms != 0 && (l->cause != LOSS_UNKNOWN || was_handed_on);
+  const bool leads = status->role == CORACLE_RAFT_LEADER;
   struct bytes line = {0};
-  if (status->role == CORACLE_RAFT_LEADER)
+  if (leads)
     bytes_printf(&line, "leading term %" PRIu64, status->term);
   else
     bytes_printf(&line, "following %s in term %" PRIu64, name, status->term);
@@ -120,7 +121,8 @@ static void log_leader(struct node *node, const struct coracle_raft_status *stat
     else if (l->cause == LOSS_ENDED)
       bytes_printf(&line, ": %s ended or stepped down", l->former);
   }
-  outbox_log(&node->outbox, NODE_LOG_INFO, "%.*s", (int)line.n, (const char *)line.data);
+  outbox_event(&node->outbox, leads ? EVENT_LEADING : EVENT_FOLLOWING, NODE_LOG_INFO, "%.*s", (int)line.n,
+               (const char *)line.data);
   outbox_log_number(&node->outbox, "term", status->term);
   outbox_log_text(&node->outbox, "leader", name);
   if (is_change) {
@@ -209,8 +211,9 @@ void leaders_watch(struct node *node) {
   if (span_ms < MISSED_TIMEOUTS * node->options.settings.election_timeout_ms) return;
   l->missed = true;
   peers_situation(node->peers, &situation);
-  outbox_log(&node->outbox, NODE_LOG_WARN, "no leader for %" PRIu64 " s, so no writes: %s", span_ms / 1000,
-             join_no_leader_reason(node->join, &situation, node->outbox.now_ms));
+  outbox_event(&node->outbox, EVENT_LEADERLESS, NODE_LOG_WARN,
+               "no leader for %" PRIu64 " s, so no writes: %s", span_ms / 1000,
+               join_no_leader_reason(node->join, &situation, node->outbox.now_ms));
   outbox_log_number(&node->outbox, "leaderless_ms", span_ms);
 }
 
@@ -371,8 +374,8 @@ uint64_t handover_choose(struct node *node) {
     if (name == NULL) name = "?";
     h->target = best->id;
     put_reason(h->reason, "this node's", &why);
-    outbox_log(&node->outbox, NODE_LOG_WARN, "hands leadership to %s: %.*s", name, (int)why.n,
-               (const char *)why.data);
+    outbox_event(&node->outbox, EVENT_HANDS_OVER, NODE_LOG_WARN, "hands leadership to %s: %.*s", name,
+                 (int)why.n, (const char *)why.data);
     outbox_log_number(&node->outbox, "term", status.term);
     outbox_log_text(&node->outbox, "peer", name);
     bytes_close(&why);

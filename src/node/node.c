@@ -215,7 +215,7 @@ void node_stop(struct node *node) {
   struct coracle_raft_status status;
   if (node->stop_deadline_ms != 0) return;
   node_status(node, &status);
-  outbox_log(&node->outbox, NODE_LOG_INFO, "stopping");
+  outbox_event(&node->outbox, EVENT_STOPPING, NODE_LOG_INFO, "stopping");
   node->stop_deadline_ms = node->outbox.now_ms + STOP_MS;
   node->drain_deadline_ms = node->outbox.now_ms + STOP_MS / 2;
   node->deadline_check_ms = node->outbox.now_ms;
@@ -440,7 +440,7 @@ static void set_wake(struct node *node) {
 
 static bool next_effect(struct node *node, struct node_effect *effect) {
   if (!outbox_next(&node->outbox, effect)) return false;
-  if (effect->type == NODE_LOG) events_heed_line(node, effect);
+  if (effect->event != EVENT_NONE) events_record(node, effect);
   return true;
 }
 

@@ -99,8 +99,8 @@ static void log_lost(struct node *node, const struct coracle_raft_peer_status *p
   if (entry->why == NULL) entry->why = explain_end(node, peer, entry);
   if (entry->why == NULL) return;
   entry->is_told = true;
-  outbox_log(&node->outbox, entry->is_expected ? NODE_LOG_INFO : NODE_LOG_WARN, "lost %s: %s", name,
-             entry->why);
+  outbox_event(&node->outbox, EVENT_FOLLOWER_LOST, entry->is_expected ? NODE_LOG_INFO : NODE_LOG_WARN,
+               "lost %s: %s", name, entry->why);
   outbox_log_text(&node->outbox, "peer", name);
 }
 
@@ -133,8 +133,9 @@ static void log_back(struct node *node, const struct absent_follower *entry) {
                                        : "it was started anew";
   if (name == NULL || (!entry->is_told && !was_quick && !led)) return;
   if (went_on && ends_again(node, entry)) return;
-  outbox_log(&node->outbox, NODE_LOG_INFO, "%s is back after %" PRIu64 ".%" PRIu64 " s%s%s", name,
-             away_ms / 1000, away_ms % 1000 / 100, was_quick ? ": " : "", was_quick ? why : "");
+  outbox_event(&node->outbox, EVENT_FOLLOWER_BACK, NODE_LOG_INFO,
+               "%s is back after %" PRIu64 ".%" PRIu64 " s%s%s", name, away_ms / 1000, away_ms % 1000 / 100,
+               was_quick ? ": " : "", was_quick ? why : "");
   outbox_log_text(&node->outbox, "peer", name);
   outbox_log_number(&node->outbox, "away_ms", away_ms);
 }

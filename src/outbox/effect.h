@@ -4,6 +4,7 @@
 
 #include "base/address.h"
 #include "base/cluster_id.h"
+#include "base/event.h"
 #include "base/node.h"
 #include "coracle/raft.h"
 
@@ -49,7 +50,7 @@ enum node_effect_type {
   NODE_RESUME,     /* stream: read again */
   NODE_CLOSE,   /* stream: let what was written leave (for at most five seconds), then close; answer CLOSED.
                    Nothing more is received from it. See node_stream_ends_at_once() */
-  NODE_LOG,     /* level, text, fields */
+  NODE_LOG,     /* level, event, text, fields */
   NODE_WAKE,    /* TICK no later than at_ms; replaces the one before */
   NODE_PERSIST, /* persist; answer with PERSISTED. Only with options.durable */
   NODE_LOAD,    /* read about n bytes of durable entries back, from `first` on and of its term; answer with
@@ -70,6 +71,7 @@ struct node_effect {
   size_t n;
   uint64_t at_ms;
   enum node_log_level level;
+  enum event_kind event;
   const char *text;   /* one line, no newline */
   const char *fields; /* NULL: none */
   const struct node_persist *persist;

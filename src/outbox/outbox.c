@@ -55,7 +55,8 @@ void outbox_send(struct outbox *o, const struct address *to, const struct bytes 
   push_bytes(o, effect, datagram->data, datagram->n);
 }
 
-void outbox_log(struct outbox *o, enum node_log_level level, const char *format, ...) {
+void outbox_event(struct outbox *o, enum event_kind event, enum node_log_level level, const char *format,
+                  ...) {
   char line[LOG_LINE_BYTES_MAX];
   va_list args;
   va_start(args, format);
@@ -63,8 +64,10 @@ void outbox_log(struct outbox *o, enum node_log_level level, const char *format,
   va_end(args);
   struct node_effect *effect = outbox_push(o, NODE_LOG, NULL);
   effect->level = level;
+  effect->event = event;
   push_bytes(o, effect, line, strlen(line) + 1);
   bytes_append(&o->arena, "", 1); /* no fields yet */
+  if (event != EVENT_NONE) outbox_log_text(o, "event", event_name(event));
 }
 
 static void add_field(struct outbox *o, char kind, const char *name, const char *value) {

@@ -66,8 +66,10 @@ void outbox_close(struct outbox *); /* all its streams are freed */
 
 struct node_effect *outbox_push(struct outbox *, enum node_effect_type, struct node_stream *);
 void outbox_send(struct outbox *, const struct address *to, const struct bytes *datagram);
-__attribute__((format(printf, 3, 4))) void outbox_log(struct outbox *, enum node_log_level,
-                                                      const char *format, ...);
+/* Logs a line. Unless the kind is EVENT_NONE, the line is a cluster event and gets the field `event`. */
+__attribute__((format(printf, 4, 5))) void outbox_event(struct outbox *, enum event_kind, enum node_log_level,
+                                                        const char *format, ...);
+#define outbox_log(outbox, ...) outbox_event(outbox, EVENT_NONE, __VA_ARGS__)
 /* Add a field to the line that was logged last; nothing may be pushed in between. */
 void outbox_log_number(struct outbox *, const char *name, uint64_t value);
 void outbox_log_text(struct outbox *, const char *name, const char *value);

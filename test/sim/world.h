@@ -175,6 +175,7 @@ void world_dismiss_stranger(struct world *);
 bool world_http_is_open(const struct world *, int node);
 /* It has logged such a line since it was started. */
 bool world_has_logged(const struct world *, int node, const char *text);
+bool world_has_event(const struct world *, int node, enum event_kind);
 /* It has warned since then, and of more than that its cluster is open to other hosts, as all are here. */
 bool world_has_warned(const struct world *, int node);
 

@@ -209,6 +209,7 @@ struct process {
   uint64_t wake_ms;
   enum bind_report bind_report;
   struct bytes log;
+  uint32_t events; /* one bit for each event kind in the log */
   struct checked checked;
   struct world_disk disk;
   struct world_disk *former; /* an older copy has taken its place, and lacks something yet; else NULL */

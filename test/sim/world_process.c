@@ -82,7 +82,8 @@ static void wake_at(struct world *w, int node, uint64_t at_ms) {
 
 static void log_line(struct world *w, int node, const struct node_effect *effect) {
   static const char *const levels[] = {"ERROR", "WARN ", "INFO ", "DEBUG"};
-  if (strncmp(effect->text, "hands leadership to ", 20) == 0) room_count_handover(w, node);
+  if (effect->event == EVENT_HANDS_OVER) room_count_handover(w, node);
+  w->processes[node].events |= 1u << effect->event;
   bytes_printf(&w->processes[node].log, "%s %s\n", levels[effect->level], effect->text);
   world_trace(w, node, "%s %s", levels[effect->level], effect->text);
 }
@@ -324,6 +325,7 @@ static void reset(struct world *w, int node) {
   p->handed_ms = 0;
   p->bind_report = BIND_NOTHING;
   p->log.n = 0;
+  p->events = 0;
   p->checked = (struct checked){0};
 }
 
@@ -620,6 +622,10 @@ bool world_has_warned(const struct world *w, int node) {
     of_openness += (size_t)(end - at) >= strlen(is_open) && memcmp(at, is_open, strlen(is_open)) == 0;
   }
   return warnings > of_openness;
+}
+
+bool world_has_event(const struct world *w, int node, enum event_kind kind) {
+  return (w->processes[node].events & 1u << kind) != 0;
 }
 
 bool world_has_logged(const struct world *w, int node, const char *text) {

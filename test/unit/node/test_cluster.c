@@ -261,7 +261,7 @@ static void a_hiccup_deposes_nobody(void **state) {
       world_run(w, 2 * HEARTBEAT_MS);
     }
     assert_int_equal(world_leader(w), leader);
-    assert_false(world_has_logged(w, leader, "no longer leading"));
+    assert_false(world_has_event(w, leader, EVENT_STEPPED_DOWN));
     world_free(w);
   }
 }
@@ -277,7 +277,7 @@ static void a_flapping_stream_deposes_nobody(void **state) {
   }
   WORLD_UNTIL(w, world_is_formed(w), 200);
   assert_int_equal(world_leader(w), leader);
-  assert_false(world_has_logged(w, leader, "no longer leading"));
+  assert_false(world_has_event(w, leader, EVENT_STEPPED_DOWN));
   world_free(w);
 }
 
@@ -309,7 +309,7 @@ static void lost_datagrams_depose_nobody(void **state) {
       put(w, leader, i);
     }
     assert_int_equal(world_leader(w), leader);
-    assert_false(world_has_logged(w, leader, "no longer leading"));
+    assert_false(world_has_event(w, leader, EVENT_STEPPED_DOWN));
     world_free(w);
   }
 }
@@ -515,7 +515,7 @@ static void two_established_clusters_wait_for_people(void **state) {
   world_resume(w, b);
   world_resume(w, c);
   world_run(w, 5000);
-  const int first = world_has_logged(w, b, "leading term") ? b : c;
+  const int first = world_has_event(w, b, EVENT_LEADING) ? b : c;
   assert_true(world_has_logged(w, first, "two established clusters at one election address"));
   assert_true(world_has_logged(w, second, "two established clusters at one election address"));
   assert_has(w, first, 1);

@@ -43,7 +43,7 @@ static void assert_untouched(struct world *w, int leader) {
   WORLD_UNTIL(w, world_is_formed(w), 100);
   assert_int_equal(world_leader(w), leader);
   for (int i = 0; i < 3; i++) assert_int_equal(term_of(w, i), 1);
-  assert_false(world_has_logged(w, leader, "no longer leading"));
+  assert_false(world_has_event(w, leader, EVENT_STEPPED_DOWN));
 }
 
 static struct address target(struct world *w, int i) {

@@ -72,7 +72,7 @@ static void a_transfer(void **state) {
   WORLD_CHECK(w, world_transfer(w, before, (before + 1) % 3));
   check_lines(w, before, "handed leadership on");
   WORLD_CHECK(w, world_has_logged(w, before, ", as was asked for"));
-  WORLD_CHECK(w, !world_has_logged(w, (before + 1) % 3, "is back after"));
+  WORLD_CHECK(w, !world_has_event(w, (before + 1) % 3, EVENT_FOLLOWER_BACK));
   world_free(w);
 }
 

@@ -72,7 +72,7 @@ static void new_credentials_end_the_stream_of_before(void **state) {
     world_drop_resets(w, true);
     world_run(w, 50);
     world_start(w, follower);
-    WORLD_UNTIL(w, world_has_logged(w, leader, "is back after"), SILENCE_MS / 2);
+    WORLD_UNTIL(w, world_has_event(w, leader, EVENT_FOLLOWER_BACK), SILENCE_MS / 2);
     WORLD_UNTIL(w, reads(w, follower), 1000);
     WORLD_CHECK(w, world_leader(w) == leader);
     world_free(w);

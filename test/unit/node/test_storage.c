@@ -125,7 +125,7 @@ static void what_an_identity_had_to_say_ends_with_it(void **state) {
   world_run(w, 100);
   world_hang_disk(w, 0, 2000);
   world_start(w, 0);
-  WORLD_UNTIL(w, world_has_logged(w, 0, "leaving unestablished cluster"), 100);
+  WORLD_UNTIL(w, world_has_event(w, 0, EVENT_LEFT_CLUSTER), 100);
   world_run(w, 60);
   world_kill(w, 1);
   WORLD_UNTIL(w, world_has_logged(w, 0, "founded cluster"), 1000);
@@ -176,7 +176,7 @@ static void what_an_identity_waited_for_comes_too_late(void **state) {
           .type = NODE_DATAGRAM, .from = other.tap->address, .data = datagram.data, .n = datagram.n});
   world_disk_feed(w, 0);
   world_resume(w, 0);
-  WORLD_UNTIL(w, world_has_logged(w, 0, "leaving unestablished cluster"), 10);
+  WORLD_UNTIL(w, world_has_event(w, 0, EVENT_LEFT_CLUSTER), 10);
   world_run(w, 2 * HEARTBEAT_MS);
   assert_false(impostor_heard(&joined, joined.tap, JOIN_CREDENTIALS));
   bytes_close(&datagram);

@@ -135,7 +135,7 @@ static void counters_outlive_an_identity(void **state) {
   world_start(w, 0);
   for (size_t i = 0; i < COUNTERS; i++) before[i] = metric(w, 0, counters[i]);
   assert_true(before[0] > 0);
-  WORLD_UNTIL(w, world_has_logged(w, 0, "leaving unestablished cluster"), 1000);
+  WORLD_UNTIL(w, world_has_event(w, 0, EVENT_LEFT_CLUSTER), 1000);
   for (int round = 0; round < 50; round++) {
     for (size_t i = 0; i < COUNTERS; i++) {
       const uint64_t now = metric(w, 0, counters[i]);
