@@ -5,7 +5,6 @@
 #include "net/internal.h"
 
 #include "base/memory.h"
-#include "net/job.h"
 
 #include <stdio.h>
 #include <stdlib.h>

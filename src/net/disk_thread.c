@@ -10,7 +10,7 @@
  *   struct batch         one is the loop's and one the thread's; they change places under that mutex
  *   struct disk          the thread's alone, from disk_thread_start() until the news that it has ended
  *   struct log           each has one of its own; both write whole lines to one descriptor
- *   malloc(3)            and no other allocator: log entries and documents lie in base/memory.h, which is the
+ *   malloc(3)            and no other allocator: log entries and documents lie in base/slab.h, which is the
  *                        loop's. So the code of disk/ that runs here makes no entries
  *
  * `make tsan` runs the program under ThreadSanitizer.
@@ -19,7 +19,7 @@
  * A node that does not know what is on its disk may say nothing more. And the pages of a failed sync may be
  * marked clean, so another sync would succeed and mean nothing (Rebello et al., ATC 2020). Only where the
  * data directory was deleted does the thread go on, and keeps nothing: there is nothing left that could be
- * wrong, and the cluster may need this process (node/folder.c). And old entries that cannot be loaded end
+ * wrong, and the cluster may need this process (node/integrity.c). And old entries that cannot be loaded end
  * nothing: the store has their result, and a snapshot takes their place. */
 #include "net/internal.h"
 

@@ -145,6 +145,13 @@ bool service_notify(const char *fields);
 void service_ready(struct shell *);
 void service_close(struct shell *);
 
+/* ---- job.c: blocking calls ---- */
+
+typedef void job_function(void *argument);
+/* Calls `work` on a new thread, and afterwards `done` on the loop, which runs until then. Returns 0, or a
+ * libuv error: then neither is called. */
+MUST_CHECK int job_start(uv_loop_t *, job_function *work, job_function *done, void *argument);
+
 /* ---- disk_thread.c: writes and syncs, on a thread of their own ---- */
 
 struct disk_thread;

@@ -1,5 +1,8 @@
-/* A thread for one job. The loop joins it when it has sent word of its end. */
-#include "net/job.h"
+/* Runs a blocking function on a thread of its own, and reports its completion on the event loop.
+ *
+ * libuv's thread pool is not used: it allocates 32 MiB of stacks for its first job, and aborts the process if
+ * a memory or thread limit prevents that. */
+#include "net/internal.h"
 
 #include "base/memory.h"
 

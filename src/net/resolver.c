@@ -12,7 +12,6 @@
 
 #include "base/address.h"
 #include "base/memory.h"
-#include "net/job.h"
 
 #include <netdb.h>
 #include <stdio.h>

@@ -4,6 +4,7 @@
 
 #include "base/address.h"
 #include "base/memory.h"
+#include "base/slab.h"
 #include "coracle/version.h"
 #include "disk/secret.h"
 
@@ -312,7 +313,7 @@ static int load_and_run(struct start *start, int listener) {
   log_init(&start->log, start->options->log_level, start->name);
   start->log.format = start->options->log_format;
   start->recovery = (struct recovery){0};
-  memory_return_released();
+  memory_return_released(SLAB_SLOT_BYTES_MAX);
   if (recovery_open(&start->recovery, (const char *)start->home.path.data,
                     start->options->settings.compact_bytes, &start->log, start->why,
                     sizeof start->why) == 0) {
@@ -338,11 +339,11 @@ static int restart(struct start *start) {
 }
 
 static void *allocate_entry(size_t bytes) {
-  return slots_alloc(SLOTS_LOG, bytes);
+  return slab_alloc(SLAB_LOG, bytes);
 }
 
 static void release_entry(void *entry, size_t bytes) {
-  slots_free(SLOTS_LOG, entry, bytes);
+  slab_free(SLAB_LOG, entry, bytes);
 }
 
 int serve(const struct serve_options *given) {
@@ -351,7 +352,7 @@ int serve(const struct serve_options *given) {
       .options = &options, .is_durable = options.storage == SERVE_DISK, .home = {.lock = -1}};
   int status = STATUS_FAILED;
   start.hangup_is_ignored = set_signals_for_start();
-  memory_heed_limits();
+  memory_detect_limits();
   memory_keep_released();
   coracle_raft_entry_memory(allocate_entry, release_entry);
 

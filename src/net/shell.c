@@ -7,7 +7,7 @@
 #include "disk/secret.h"
 #include "net/internal.h"
 
-#include "base/memory.h"
+#include "base/slab.h"
 #include "node/node.h"
 
 #include <assert.h>
@@ -245,7 +245,7 @@ static void turn(struct shell *shell) {
     streams_tell_drained(shell);
     if (shell->exiting || !shell->stepped) break;
   }
-  const bool returns_memory = slots_pace_returns();
+  const bool returns_memory = slab_throttle_returns();
   if (!shell->exiting && (shell->stepped || returns_memory))
     uv_idle_start(&shell->again, on_again);
   else

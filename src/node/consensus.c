@@ -150,7 +150,7 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
                          node->committed_configuration != node->logged.configuration;
   if (committed) node->committed_configuration = node->logged.configuration;
   if (effects->role_changed || node->leaders.leader == 0) leaders_changed(node);
-  progress_note(node, effects);
+  commit_latency_on_step(node, effects);
   if (effects->role_changed) {
     struct coracle_raft_status status;
     node_status(node, &status);
@@ -189,7 +189,7 @@ void consensus_flush(struct node *node) {
 void consensus_persisted(struct node *node, uint64_t sequence) {
   const bool was_behind = storage_is_behind(&node->storage);
   if (storage_has(&node->storage, sequence)) return;
-  progress_stored(node, sequence);
+  commit_latency_on_persisted(node, sequence);
   struct coracle_raft_event event = {.type = CORACLE_RAFT_PERSISTED,
                                      .persisted = storage_persisted(&node->storage, sequence)};
   if (event.persisted != 0) consensus_step(node, &event);
@@ -282,11 +282,11 @@ static void start_afresh(struct node *node) {
   consensus_abandon(node);
   begin_identity(node);
   storage_end_identity(&node->storage);
-  progress_end_log(node);
+  commit_latency_on_log_discarded(node);
   replica_free(node->replica);
   node->member = false;
   consensus_start(node);
-  node->states_told = 0;
+  node->sent_hashes.newest_index = 0;
   node->logged = (struct logged){.storage = node->logged.storage};
   node->leaders = (struct leaders){0};
   node->handover = (struct handover){0};
@@ -490,9 +490,7 @@ void consensus_heed(struct node *node, struct peers_event *event) {
     return;
   case PEERS_LINK_UP:
     if (event->is_follower) {
-      /* A follower that has been away gets the newest state. The states before need no comparison then. */
-      node->quiet_told = false;
-      if (node->states_told > 0) peers_tell_states(node->peers, event->peer, node->states_told - 1);
+      integrity_on_follower_connected(node, event->peer);
     } else {
       if (event->peer == node->leaders.leader) node->leaders.lost_ms = 0;
       if (node->stop_deadline_ms != 0) peers_say_farewell(node->peers); /* the next leader has not heard it */
@@ -565,7 +563,8 @@ bool consensus_settle(struct node *node) {
     any = true;
   }
   while (tend_snapshots(node)) any = true;
-  any = reports_tend(node) || any;
+  any = resources_report(node) || any;
+  any = integrity_check_hashes(node) || any;
   any = answer_results(node) || any;
   if (clients_have_work(node->clients) || clients_wait_for_leader(node->clients)) {
     any = clients_work(node->clients, node_view(node)) || any;

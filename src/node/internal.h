@@ -4,10 +4,11 @@
  *   consensus.c    drives replica/ and join/, and carries out their wishes
  *   leadership.c   which node leads, why the one before does not, and when this one hands over
  *   voters.c       how the other members do, as their leader sees it: lost, back, or not counting
- *   folder.c       a node whose data directory is gone
  *   view.c         the node as the HTTP endpoints see it, with the reasons why it takes no writes
- *   news.c         reports to other nodes, short memory, cluster events, and commit times
- *   restored.c     the last address of a node that is not there yet */
+ *   resources.c    shortages of memory, disk space and processor time
+ *   integrity.c    stops a node whose data differs from the leader's, or is gone
+ *   events.c       the recent cluster events
+ *   commit_latency.c  how long log entries take to commit */
 #ifndef CORACLE_NODE_INTERNAL_H
 #define CORACLE_NODE_INTERNAL_H
 
@@ -105,27 +106,28 @@ struct voters {
   char fault[SENTENCE_BYTES_MAX]; /* why no majority gets new entries */
 };
 
-/* ---- The data directory ---- */
+/* ---- Hashes, commit latency and events ---- */
 
-struct folder_state {
-  bool is_gone;       /* it was deleted, moved or unmounted */
-  uint64_t logged_ms; /* until then the reason why this node stays is not logged again */
+/* The store hashes that this node has sent to its followers. */
+struct sent_hashes {
+  uint64_t newest_index;  /* log index of the newest regular hash that was sent; 0: none */
+  uint64_t idle_index;    /* the last applied log index */
+  uint64_t idle_since_ms; /* when idle_index was applied */
+  bool has_idle_hash;     /* all connected followers were sent the hash at idle_index */
 };
 
-/* ---- News ---- */
-
-/* Entries that were proposed together. */
-struct proposed {
-  uint64_t last, n;  /* index of the last entry, and the number of entries */
-  uint64_t sequence; /* of storage, which has all of them at this one */
-  uint64_t begun_us;
-  uint64_t stored_us; /* when this node's storage had them; 0: not yet */
+/* Log entries that were proposed together. */
+struct proposed_batch {
+  uint64_t last_index, entries_n;
+  uint64_t sequence;    /* the storage sequence number that makes the batch durable */
+  uint64_t proposed_us; /* when the batch was proposed */
+  uint64_t stored_us;   /* when the batch became durable on this node; 0: not yet */
 };
 
 /* The part of the log that GET /metrics shows: how long entries take until a majority has them. */
 struct progress {
   struct api_progress shown;
-  struct queue batches;         /* of struct proposed: this leader's uncommitted proposals, oldest first */
+  struct queue batches; /* of struct proposed_batch: this leader's uncommitted proposals, oldest first */
   uint64_t leader, leader_term; /* that were seen last */
 };
 
@@ -159,7 +161,7 @@ struct node {
   uint64_t wall_ms, started_ms, joined_ms;
   uint64_t stepped_ms;       /* of the last node_step() */
   uint64_t ticked_ms;        /* when everything that is due was last done */
-  uint64_t watched_ms;       /* when the node last saw that it runs; 0: never */
+  uint64_t last_awake_ms;    /* when the node last saw that it runs; 0: never */
   uint64_t reading_until_ms; /* until then nothing is judged by the clock */
   bool started, http_closed, stopping, exited;
   int exit_status; /* of the process, when it has stopped */
@@ -182,9 +184,6 @@ struct node {
   uint64_t founded_wall_ms; /* when this node founded its cluster; 0: another did */
   uint64_t raft_wakeup_ms;
   uint64_t committed_configuration; /* index of the last one known to be committed */
-  uint64_t states_told;             /* index of the newest state that followers were told; 0: none */
-  uint64_t quiet_index, quiet_ms;   /* the last applied index, and since when it has been the last */
-  bool quiet_told;                  /* all followers in contact were told the state at quiet_index */
   uint64_t image_sequence;          /* the node's, of the last chunk of an own image */
   bool is_loading;                  /* a NODE_LOAD is not answered; it may be of an earlier replica */
   struct logged logged;
@@ -193,10 +192,12 @@ struct node {
   struct followers followers;
   struct voters voters;
   struct handover handover;
-  struct folder_state folder;
+  struct sent_hashes sent_hashes;
   struct events events;
   enum storage_condition memory; /* FINE, or one of the shortages of memory */
-  uint64_t memory_logged_ms;     /* until then short memory is not logged again */
+  uint64_t next_memory_warning_ms; /* earliest time of the next low-memory warning */
+  bool directory_is_gone;          /* the data directory was deleted, moved or unmounted */
+  uint64_t next_directory_log_ms;  /* earliest time of the next log line about that */
 
   struct api_view view;
   bool view_is_shared; /* nothing but requests has happened since it was made, so the next one takes it too */
@@ -281,32 +282,34 @@ const char *voters_fault(struct node *, const struct api_view *);
  * `why` is a sentence about it then. */
 bool voters_need(const struct api_view *, uint64_t id, char *why, size_t n);
 
-/* folder.c */
-/* Takes NODE_FOLDER. */
-void folder_note(struct node *, bool is_gone);
-/* Ends the node when its folder is gone and the others can do without it. */
-void folder_watch(struct node *);
-/* This leader's folder is gone, and no other node would have what is written now. */
-bool folder_refuses(const struct node *);
-
 /* view.c */
 /* The node as it is now; valid until the next call. */
 const struct api_view *node_view(struct node *);
 /* The state of this node's own storage. */
 enum storage_condition shortage_of_storage(const struct node *);
 
-/* news.c */
-/* Logs it when the process did not run for a while. Restarts a node that has lost its documents. */
-void reports_watch(struct node *);
-/* Takes NODE_MEMORY. True: the condition has changed, so paused streams may go on. */
-MUST_CHECK bool reports_memory(struct node *, uint64_t max_bytes, uint64_t left_bytes);
-/* Tells the other nodes everything that is new. True: there was something. Ends the node when its documents
- * are not the leader's. */
-bool reports_tend(struct node *);
-/* A condition ends a little above the mark where it begins. */
-enum storage_condition memory_judge(enum storage_condition before, uint64_t max_bytes, uint64_t left_bytes);
-/* By how much the log may grow before the next snapshot. */
-uint64_t memory_for_log(uint64_t max_bytes, uint64_t left_bytes);
+/* resources.c */
+/* Handles NODE_MEMORY. Returns true if the memory condition changed, so that paused streams may continue. */
+MUST_CHECK bool resources_update_memory(struct node *, uint64_t max_bytes, uint64_t left_bytes);
+/* Logs a change of the disk's condition, and reports disk and memory to the leader. False: nothing is new. */
+bool resources_report(struct node *);
+/* Logs a line if the process did not run for an election timeout or longer. */
+void resources_detect_pause(struct node *);
+/* Returns the memory condition that follows `before` when `left_bytes` of `max_bytes` are free. */
+enum storage_condition memory_condition(enum storage_condition before, uint64_t max_bytes,
+                                        uint64_t left_bytes);
+/* Returns how many bytes the log may grow by before the next snapshot. */
+uint64_t memory_log_budget(uint64_t max_bytes, uint64_t left_bytes);
+
+/* integrity.c */
+/* Sends new store hashes and returns whether it did. Ends the process if this node's hash was wrong. */
+bool integrity_check_hashes(struct node *);
+void integrity_on_follower_connected(struct node *, uint64_t follower);
+void integrity_set_directory_gone(struct node *, bool is_gone);
+/* Returns true if this leader's data directory is gone and no other voter would store a new write. */
+bool integrity_blocks_writes(const struct node *);
+void integrity_restart_if_documents_dropped(struct node *);
+void integrity_exit_if_directory_gone(struct node *);
 
 /* events.c */
 void events_close(struct events *);
@@ -316,11 +319,9 @@ void events_record(struct node *, const struct node_effect *);
 void events_on_receive(struct node *, const struct coracle_raft_message *);
 void events_on_send(struct node *, const struct coracle_raft_message *);
 
-/* After each step of the core. */
-void progress_note(struct node *, const struct coracle_raft_effects *);
-/* This node's storage has everything up to that sequence. */
-void progress_stored(struct node *, uint64_t sequence);
-/* The node starts afresh with an empty log. */
-void progress_end_log(struct node *);
+/* commit_latency.c */
+void commit_latency_on_step(struct node *, const struct coracle_raft_effects *);
+void commit_latency_on_persisted(struct node *, uint64_t sequence);
+void commit_latency_on_log_discarded(struct node *);
 
 #endif

@@ -29,7 +29,7 @@ struct node *node_new(const struct node_options *options, uint64_t now_ms) {
   node->wake_ms = UINT64_MAX;
   node->random.state = options->seed;
   outbox_open(&node->outbox, now_ms);
-  node->progress.batches = QUEUE_OF(struct proposed);
+  node->progress.batches = QUEUE_OF(struct proposed_batch);
 
   struct api_options api = {.name = node->name,
                             .seed = random_next(&node->random),
@@ -121,6 +121,25 @@ void node_free(struct node *node) {
   api_free(node->api);
   seal_forget(node, sizeof *node); /* tokens */
   free(node);
+}
+
+struct address node_restored_udp(const struct node_restored *restored, uint64_t id) {
+  const struct coracle_raft_restored *raft = &restored->raft;
+  struct coracle_raft_configuration configuration;
+  struct join_member info;
+  size_t i = raft->entries_n;
+  while (i > 0 && raft->entries[i - 1]->type != CORACLE_RAFT_CONFIGURATION) i--;
+  if (i > 0) {
+    const struct coracle_raft_entry *entry = raft->entries[i - 1];
+    if (coracle_raft_configuration_decode(entry->data, entry->bytes, &configuration) != 0)
+      return (struct address){0};
+  } else if (raft->snapshot != NULL) {
+    configuration = raft->snapshot->configuration;
+  } else {
+    return (struct address){0};
+  }
+  const struct coracle_raft_member *member = coracle_raft_configuration_find(&configuration, id);
+  return member != NULL && join_member_decode(member, &info) == 0 ? info.udp : (struct address){0};
 }
 
 /* The replica's identity is the one in storage: a node that takes another gives both up in one turn. */
@@ -285,12 +304,13 @@ static void tick(struct node *node) {
     peers_check_reach(node->peers);
     while (peers_end_silent(node->peers, &event)) consensus_heed(node, &event);
   }
-  reports_watch(node);
+  integrity_restart_if_documents_dropped(node);
+  resources_detect_pause(node);
   leaders_watch(node);
   followers_watch(node);
   voters_watch(node);
   handover_watch(node);
-  folder_watch(node);
+  integrity_exit_if_directory_gone(node);
   replica_expire_reads(node->replica, now_ms);
   if (now_ms >= replica_expiry_wakeup_ms(node->replica)) {
     /* Deletions make room in memory, but none on a disk that is full. */
@@ -384,11 +404,11 @@ void node_step(struct node *node, const struct node_event *event) {
     handover_consider(node);
     break;
   case NODE_FOLDER:
-    folder_note(node, event->gone);
+    integrity_set_directory_gone(node, event->gone);
     break;
   case NODE_MEMORY:
     clients_limit_memory(node->clients, event->max_bytes, event->left_bytes);
-    if (reports_memory(node, event->max_bytes, event->left_bytes)) consensus_heed_paused(node);
+    if (resources_update_memory(node, event->max_bytes, event->left_bytes)) consensus_heed_paused(node);
     handover_consider(node);
     break;
   case NODE_SECRETS:

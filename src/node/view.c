@@ -92,7 +92,7 @@ static const char *shortage_of_disks(struct node *node, const struct coracle_raf
   size_t voters = 0, roomy = 0, full = 0, n = 0;
   bool self_full = false;
   node->disk_full[0] = '\0';
-  if (folder_refuses(node)) {
+  if (integrity_blocks_writes(node)) {
     snprintf(node->disk_full, sizeof node->disk_full,
              "The data directory of %s is gone, and no other node would have the write. Put the folder back "
              "where it was, or save the documents with 'coracle backup' before you start the node again.",
@@ -182,8 +182,8 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
   if (view->hands_on) return; /* writes wait: the next leader may have room */
   const enum storage_condition memory = shortage_of_memory(node, &situation->raft);
   view->disk_full = shortage_of_disks(node, &situation->raft);
-  view->has_reserve = view->disk_full != NULL && !folder_refuses(node) && view->writes_stopped == NULL &&
-                      view->committed_own_term;
+  view->has_reserve = view->disk_full != NULL && !integrity_blocks_writes(node) &&
+                      view->writes_stopped == NULL && view->committed_own_term;
   view->memory_short = memory >= STORAGE_MEMORY_SHORT ? node->memory_short : NULL;
   view->memory_full = memory >= STORAGE_MEMORY_FULL;
 }

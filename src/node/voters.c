@@ -283,7 +283,7 @@ static void log_counting(struct node *node, const struct api_view *view, const s
                          struct voter_progress *voter) {
   const uint64_t now_ms = node->outbox.now_ms;
   const bool counts = member->voter_state == API_VOTER_COUNTS;
-  /* Other lines tell of members out of contact (above), of disks (peers/), and of this node (news.c). */
+  /* Other lines tell of members out of contact (above), of disks (peers/), and of this node (resources.c). */
   const bool is_to_be_told = !member->self && (member->voter_state == API_VOTER_MEMORY_SHORT ||
                                                member->voter_state == API_VOTER_STANDS_STILL);
   if (!counts) voter->uncounted_ms = now_ms;

@@ -6,7 +6,7 @@
  * are well filled, and the average holds without moving single entries between neighbours. */
 #include "store/internal.h"
 
-#include "base/memory.h"
+#include "base/slab.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -34,12 +34,12 @@ static size_t node_bytes(uint16_t height) {
 }
 
 static void free_node(struct index_node *node) {
-  slots_free(SLOTS_DOCUMENTS, node, node_bytes(node->height));
+  slab_free(SLAB_DOCUMENTS, node, node_bytes(node->height));
 }
 
 /* Nodes lie with the documents: they share their huge pages, and go back to the system as they do. */
 static struct index_node *new_node(uint16_t height) {
-  struct index_node *node = slots_alloc(SLOTS_DOCUMENTS, node_bytes(height));
+  struct index_node *node = slab_alloc(SLAB_DOCUMENTS, node_bytes(height));
   node->references = 1;
   node->n = 0;
   node->height = height;

@@ -3,6 +3,7 @@
 
 #include "base/codec.h"
 #include "base/memory.h"
+#include "base/slab.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -42,7 +43,7 @@ void store_free(struct store *store) {
 
 struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t body_bytes, bool expires) {
   const size_t data_bytes = collection_bytes + id_bytes + body_bytes + (expires ? EXPIRY_BYTES : 0);
-  struct store_record *r = slots_alloc(SLOTS_DOCUMENTS, offsetof(struct store_record, data) + data_bytes);
+  struct store_record *r = slab_alloc(SLAB_DOCUMENTS, offsetof(struct store_record, data) + data_bytes);
   assert(collection_bytes <= UINT8_MAX && id_bytes <= DOCUMENT_ID_BYTES_MAX);
   assert(body_bytes <= UINT32_MAX);
   /* Field by field: the padding at the end of the struct may lie behind a short record. */
@@ -65,7 +66,7 @@ void store_record_unref(struct store_record *r) {
   if (r == NULL) return;
   assert(r->references > 0);
   if (--r->references == 0)
-    slots_free(SLOTS_DOCUMENTS, r, offsetof(struct store_record, data) + record_bytes(r));
+    slab_free(SLAB_DOCUMENTS, r, offsetof(struct store_record, data) + record_bytes(r));
 }
 
 uint64_t record_bytes(const struct store_record *r) {

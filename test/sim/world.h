@@ -145,7 +145,7 @@ bool world_knows_of_copy(const struct world *, int node);
 void world_confine(struct world *, int node, int other);
 /* All have all room; none hangs, none is about to fail. */
 void world_heal_disks(struct world *);
-/* So many parts of 32 are left of the memory that it may use (node/news.c has the marks). */
+/* So many parts of 32 are left of the memory that it may use (node/resources.c has the thresholds). */
 void world_limit_memory(struct world *, int node, unsigned parts);
 /* Its HTTP port takes no new connections, as behind a firewall, or takes them again. */
 void world_close_port(struct world *, int node, bool closed);

@@ -454,6 +454,11 @@ bool node_next_effect(struct node *node, uint64_t now_ms, struct node_effect *ef
   return true;
 }
 
+struct address node_restored_udp(const struct node_restored *restored, uint64_t id) {
+  (void)restored, (void)id;
+  return (struct address){0};
+}
+
 bool node_committed(const struct node *node, struct node_commit *commit) {
   (void)node;
   (void)commit;

@@ -1,6 +1,6 @@
 /* Goal: pieces of all sizes keep what was written to them while others come and go in any order; what is used
  * is counted; and memory that is released goes back to the system, also from huge pages. */
-#include "base/memory.h"
+#include "base/slab.h"
 
 #include "base/random.h"
 #include "golden.h"
@@ -31,14 +31,14 @@ static size_t any_size(struct random *random) {
 
 static void check_and_free(struct piece *piece) {
   for (size_t i = 0; i < piece->bytes; i++) assert_int_equal(piece->at[i], piece->filled);
-  slots_free(SLOTS_DOCUMENTS, piece->at, piece->bytes);
+  slab_free(SLAB_DOCUMENTS, piece->at, piece->bytes);
   piece->at = NULL;
 }
 
 static void in_any_order(void **state) {
   static struct piece pieces[PIECES];
   struct random random = {.state = 1};
-  const uint64_t before = slots_used_bytes();
+  const uint64_t before = slab_used_bytes();
   (void)state;
   for (int i = 0; i < 200000; i++) {
     struct piece *piece = &pieces[random_next(&random) % PIECES];
@@ -48,23 +48,23 @@ static void in_any_order(void **state) {
     }
     piece->bytes = any_size(&random);
     piece->filled = (uint8_t)i;
-    piece->at = slots_alloc(SLOTS_DOCUMENTS, piece->bytes);
+    piece->at = slab_alloc(SLAB_DOCUMENTS, piece->bytes);
     assert_true((uintptr_t)piece->at % 8 == 0);
     memset(piece->at, piece->filled, piece->bytes);
   }
   for (size_t i = 0; i < PIECES; i++)
     if (pieces[i].at != NULL) check_and_free(&pieces[i]);
-  assert_true(slots_used_bytes() == before);
+  assert_true(slab_used_bytes() == before);
 }
 
 static void sizes_up_to_the_greatest(void **state) {
   (void)state;
-  for (size_t bytes = 1; bytes <= SLOTS_BYTES_MAX + 1; bytes++) {
-    uint8_t *a = slots_alloc(SLOTS_DOCUMENTS, bytes), *b = slots_alloc(SLOTS_DOCUMENTS, bytes);
+  for (size_t bytes = 1; bytes <= SLAB_SLOT_BYTES_MAX + 1; bytes++) {
+    uint8_t *a = slab_alloc(SLAB_DOCUMENTS, bytes), *b = slab_alloc(SLAB_DOCUMENTS, bytes);
     assert_true(a + bytes <= b || b + bytes <= a);
     a[bytes - 1] = b[bytes - 1] = 1;
-    slots_free(SLOTS_DOCUMENTS, a, bytes);
-    slots_free(SLOTS_DOCUMENTS, b, bytes);
+    slab_free(SLAB_DOCUMENTS, a, bytes);
+    slab_free(SLAB_DOCUMENTS, b, bytes);
   }
 }
 
@@ -80,10 +80,10 @@ static unsigned long resident(void) {
 
 /* Sanitizers watch malloc, so all pieces come from there; and they keep what is released. */
 static bool is_watched(void) {
-  const uint64_t used = slots_used_bytes();
-  void *piece = slots_alloc(SLOTS_DOCUMENTS, 1);
-  const bool is_counted = slots_used_bytes() > used;
-  slots_free(SLOTS_DOCUMENTS, piece, 1);
+  const uint64_t used = slab_used_bytes();
+  void *piece = slab_alloc(SLAB_DOCUMENTS, 1);
+  const bool is_counted = slab_used_bytes() > used;
+  slab_free(SLAB_DOCUMENTS, piece, 1);
   return !is_counted;
 }
 
@@ -92,19 +92,19 @@ static void goes_back(void **state) {
   enum { N = 65536, BYTES = 1024, KEPT_EVERY = 4096, PAGES = N / 4 };
   static uint8_t *pieces[N];
   (void)state;
-  const uint64_t used = slots_used_bytes();
+  const uint64_t used = slab_used_bytes();
   if (is_watched()) SKIP("sanitizers switch the allocator off");
   const unsigned long before = resident();
-  const uint64_t free_before = slots_free_bytes();
-  for (size_t i = 0; i < N; i++) memset(pieces[i] = slots_alloc(SLOTS_DOCUMENTS, BYTES), 1, BYTES);
-  assert_true(slots_used_bytes() - used == (uint64_t)N * BYTES);
+  const uint64_t free_before = slab_free_bytes();
+  for (size_t i = 0; i < N; i++) memset(pieces[i] = slab_alloc(SLAB_DOCUMENTS, BYTES), 1, BYTES);
+  assert_true(slab_used_bytes() - used == (uint64_t)N * BYTES);
   assert_true(resident() + free_before / 4096 >= before + PAGES); /* what was free is used first */
   for (size_t i = 0; i < N; i++)
-    if (i % KEPT_EVERY != 0) slots_free(SLOTS_DOCUMENTS, pieces[i], BYTES);
+    if (i % KEPT_EVERY != 0) slab_free(SLAB_DOCUMENTS, pieces[i], BYTES);
   assert_true(resident() < before + PAGES / 8);
-  assert_true(slots_free_bytes() < free_before + (uint64_t)N * BYTES / 8);
-  for (size_t i = 0; i < N; i += KEPT_EVERY) slots_free(SLOTS_DOCUMENTS, pieces[i], BYTES);
-  assert_true(slots_used_bytes() == used);
+  assert_true(slab_free_bytes() < free_before + (uint64_t)N * BYTES / 8);
+  for (size_t i = 0; i < N; i += KEPT_EVERY) slab_free(SLAB_DOCUMENTS, pieces[i], BYTES);
+  assert_true(slab_used_bytes() == used);
 }
 
 /* In a process of its own, since the pace stays. The exit status is the number of turns. */
@@ -116,12 +116,12 @@ static void goes_back_a_little_in_each_turn(void **state) {
   if (is_watched()) SKIP("sanitizers switch the allocator off");
   const pid_t child = fork();
   if (child == 0) {
-    for (size_t i = 0; i < N; i++) pieces[i] = slots_alloc(SLOTS_LOG, BYTES);
-    const uint64_t free_before = slots_free_bytes();
-    slots_pace_returns();
-    for (size_t i = 0; i < N; i++) slots_free(SLOTS_LOG, pieces[i], BYTES);
-    while (slots_pace_returns()) turns++;
-    _exit(slots_free_bytes() < free_before + (uint64_t)N * BYTES / 8 ? turns : 0);
+    for (size_t i = 0; i < N; i++) pieces[i] = slab_alloc(SLAB_LOG, BYTES);
+    const uint64_t free_before = slab_free_bytes();
+    slab_throttle_returns();
+    for (size_t i = 0; i < N; i++) slab_free(SLAB_LOG, pieces[i], BYTES);
+    while (slab_throttle_returns()) turns++;
+    _exit(slab_free_bytes() < free_before + (uint64_t)N * BYTES / 8 ? turns : 0);
   }
   assert_int_equal(waitpid(child, &status, 0), child);
   assert_true(WIFEXITED(status));
@@ -153,25 +153,25 @@ static struct mappings read_mappings(void) {
 }
 
 /* Adds pieces of a kibibyte to a list that runs through them. */
-static void **add_pieces(void **list, enum slots_kind kind, size_t mebibytes) {
+static void **add_pieces(void **list, enum slab_pool kind, size_t mebibytes) {
   for (size_t i = 0; i < mebibytes * 1024; i++) {
-    void **piece = memset(slots_alloc(kind, 1024), 1, 1024);
+    void **piece = memset(slab_alloc(kind, 1024), 1, 1024);
     *piece = list;
     list = piece;
   }
   return list;
 }
 
-static void free_pieces(void **list, enum slots_kind kind) {
+static void free_pieces(void **list, enum slab_pool kind) {
   for (void **next; list != NULL; list = next) {
     next = *list;
-    slots_free(kind, list, 1024);
+    slab_free(kind, list, 1024);
   }
 }
 
 /* The slots have counted as many bytes as the process has grown by, but for the heads of spans. */
 static void check_count(uint64_t counted_before, uint64_t own_before) {
-  const uint64_t counted = slots_used_bytes() + slots_free_bytes() - counted_before;
+  const uint64_t counted = slab_used_bytes() + slab_free_bytes() - counted_before;
   assert_in_range(read_mappings().own_bytes - own_before + MIB, counted + MIB / 2, counted + 2 * MIB);
 }
 
@@ -181,31 +181,31 @@ static void huge_pages_are_for_many_documents(void **state) {
   (void)state;
   if (is_watched()) SKIP("sanitizers switch the allocator off");
   const struct mappings before = read_mappings();
-  const uint64_t counted = slots_used_bytes() + slots_free_bytes();
-  void **log = add_pieces(NULL, SLOTS_LOG, 20), **documents = add_pieces(NULL, SLOTS_DOCUMENTS, 15);
+  const uint64_t counted = slab_used_bytes() + slab_free_bytes();
+  void **log = add_pieces(NULL, SLAB_LOG, 20), **documents = add_pieces(NULL, SLAB_DOCUMENTS, 15);
   assert_true(read_mappings().huge_bytes == before.huge_bytes);
   for (int i = 0; i < 8; i++) {
-    documents = add_pieces(documents, SLOTS_DOCUMENTS, 1);
+    documents = add_pieces(documents, SLAB_DOCUMENTS, 1);
     check_count(counted, before.own_bytes);
   }
   const struct mappings many = read_mappings();
   assert_false(many.is_advised);
 
   void *rare[64]; /* sizes of one piece each */
-  for (size_t i = 0; i < 64; i++) rare[i] = slots_alloc(SLOTS_DOCUMENTS, 8 * (i + 1));
+  for (size_t i = 0; i < 64; i++) rare[i] = slab_alloc(SLAB_DOCUMENTS, 8 * (i + 1));
   assert_true(read_mappings().own_bytes < many.own_bytes + MIB);
-  for (size_t i = 0; i < 64; i++) slots_free(SLOTS_DOCUMENTS, rare[i], 8 * (i + 1));
+  for (size_t i = 0; i < 64; i++) slab_free(SLAB_DOCUMENTS, rare[i], 8 * (i + 1));
 
   assert_int_equal(prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0), 0); /* they are asked for, and do not come */
-  documents = add_pieces(documents, SLOTS_DOCUMENTS, 6);
+  documents = add_pieces(documents, SLAB_DOCUMENTS, 6);
   assert_int_equal(prctl(PR_SET_THP_DISABLE, 0, 0, 0, 0), 0);
   check_count(counted, before.own_bytes);
 
-  free_pieces(documents, SLOTS_DOCUMENTS);
-  free_pieces(log, SLOTS_LOG);
+  free_pieces(documents, SLAB_DOCUMENTS);
+  free_pieces(log, SLAB_LOG);
   /* The unused rest of the last huge page stays, with less than 2 MiB. */
   assert_true(read_mappings().own_bytes < before.own_bytes + 4 * (uint64_t)MIB);
-  assert_true(slots_free_bytes() < counted + 3 * (uint64_t)MIB);
+  assert_true(slab_free_bytes() < counted + 3 * (uint64_t)MIB);
 }
 
 static void free_huge_pages_are_counted(void **state) {
@@ -218,22 +218,22 @@ static void free_huge_pages_are_counted(void **state) {
   const int file = mkstemp(path);
   assert_int_equal(write(file, text, sizeof text - 1), sizeof text - 1);
   close(file);
-  assert_int_equal(memory_free_huge_pages(path), 1 + 2 * 3 + 20 + 2 * 100);
+  assert_int_equal(slab_free_huge_pages(path), 1 + 2 * 3 + 20 + 2 * 100);
   unlink(path);
-  assert_int_equal(memory_free_huge_pages(path), 0);
+  assert_int_equal(slab_free_huge_pages(path), 0);
 }
 
 /* ---- Threads ---- */
 
 static void *allocate(void *argument) {
   (void)argument;
-  return slots_alloc(SLOTS_LOG, 1);
+  return slab_alloc(SLAB_LOG, 1);
 }
 
 /* The lists have no lock: what two threads did there showed as damage elsewhere, and much later. */
 static void another_thread_ends_the_process(void **state) {
   (void)state;
-  slots_free(SLOTS_LOG, slots_alloc(SLOTS_LOG, 1), 1); /* they are this thread's */
+  slab_free(SLAB_LOG, slab_alloc(SLAB_LOG, 1), 1); /* they are this thread's */
   const pid_t child = fork();
   if (child == 0) {
     pthread_t thread;
@@ -247,7 +247,7 @@ static void another_thread_ends_the_process(void **state) {
   assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
 }
 
-UNIT(slots) {
+UNIT(slab) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(huge_pages_are_for_many_documents),
       cmocka_unit_test(free_huge_pages_are_counted),

@@ -1,0 +1,129 @@
+/* Stops or restarts a node whose copy of the data can no longer be trusted. There are three cases.
+ *
+ * The documents differ from the leader's. The leader sends the hash of its store at certain log indexes, and
+ * a follower with a different hash exits at once.
+ *
+ * The data directory was deleted, moved or unmounted. Open files keep working, so no write fails, but the
+ * node's log and votes are lost when the process exits. On its next start the node finds the directory again,
+ * or starts empty and gets all documents from the leader.
+ *
+ * The node dropped its documents to free memory for the leader's snapshot, and the transfer was abandoned.
+ * The node restarts within its process and loads the documents from its disk.
+ *
+ * A node without a usable disk may hold the last copy of a write or a vote. It therefore keeps running until
+ * the leader confirms that one voter may fail (node_is_spare()). If all data directories are deleted at once,
+ * the nodes are replaced one at a time. */
+#include "node/internal.h"
+
+#include <inttypes.h>
+
+enum {
+  EXIT_STATUS_DIRECTORY_GONE = 1, /* an ordinary failure, so service managers restart the node */
+  EXIT_STATUS_DIVERGED = 3,       /* the node's documents differ from the leader's */
+  IDLE_HASH_DELAY_MS = 1000,      /* time without writes after which the leader sends its latest hash */
+  GONE_FIRST_LOG_MS = 5000,       /* delay before a node logs that it runs without its data directory */
+  GONE_LOG_INTERVAL_MS = 60000,   /* time between repetitions of that log line */
+};
+
+/* ---- Store hashes ---- */
+
+/* Sends the followers the hashes that they have not seen yet, and returns whether it sent any. A cluster may
+ * take weeks to reach the next regular hash, so the latest hash is also sent after a second without writes.
+ */
+static bool send_hashes(struct node *node) {
+  const struct states *states = replica_states(node->replica);
+  struct sent_hashes *sent = &node->sent_hashes;
+  const bool has_new_hash = states->newest != sent->newest_index;
+  if (has_new_hash) {
+    peers_tell_states(node->peers, 0, sent->newest_index);
+    sent->newest_index = states->newest;
+  }
+  if (states->latest.index != sent->idle_index) {
+    sent->idle_index = states->latest.index;
+    sent->idle_since_ms = node->outbox.now_ms;
+    sent->has_idle_hash = false;
+  }
+  const bool is_idle = node->outbox.now_ms - sent->idle_since_ms >= IDLE_HASH_DELAY_MS;
+  if (sent->has_idle_hash || states->latest.index == 0 || !is_idle) return has_new_hash;
+  sent->has_idle_hash = true;
+  if (!peers_node_leads(node->peers)) return has_new_hash;
+  peers_tell_state(node->peers, 0, &states->latest);
+  return true;
+}
+
+void integrity_on_follower_connected(struct node *node, uint64_t follower) {
+  struct sent_hashes *sent = &node->sent_hashes;
+  sent->has_idle_hash = false;
+  /* The newest hash covers all earlier writes, so the older hashes are not sent. */
+  if (sent->newest_index > 0) peers_tell_states(node->peers, follower, sent->newest_index - 1);
+}
+
+bool integrity_check_hashes(struct node *node) {
+  const uint64_t diverged_index = replica_states(node->replica)->differs_at;
+  if (node->exited || diverged_index == 0) return send_hashes(node);
+  /* This node may be serving wrong documents. Only an operator can find out which copy is correct. */
+  outbox_log(&node->outbox, NODE_LOG_ERROR,
+             "the documents of this node differ from the leader's as of index %" PRIu64
+             ": it ends. Keep its data directory for an inquiry, and start it with an empty one: it will get "
+             "all documents from the leader",
+             diverged_index);
+  outbox_push(&node->outbox, NODE_EXIT, NULL)->status = EXIT_STATUS_DIVERGED;
+  node->exited = true;
+  return false;
+}
+
+/* ---- A missing data directory, and dropped documents ---- */
+
+void integrity_set_directory_gone(struct node *node, bool is_gone) {
+  if (is_gone == node->directory_is_gone) return;
+  node->directory_is_gone = is_gone;
+  node->next_directory_log_ms = node->outbox.now_ms + GONE_FIRST_LOG_MS;
+  if (!is_gone) outbox_log(&node->outbox, NODE_LOG_INFO, "the data directory is there again");
+}
+
+bool integrity_blocks_writes(const struct node *node) {
+  struct coracle_raft_status status;
+  size_t other_voters = 0;
+  if (!node->directory_is_gone) return false;
+  node_status(node, &status);
+  for (size_t i = 0; i < status.peers_n; i++)
+    other_voters +=
+        status.peers[i].voter && status.peers[i].link && status.peers[i].id != join_id(node->join);
+  return status.role == CORACLE_RAFT_LEADER && other_voters == 0;
+}
+
+/* Logs the reason and begins an orderly shutdown that ends with the given exit status. */
+static void shut_down(struct node *node, int exit_status, enum node_log_level level, const char *reason) {
+  outbox_log(&node->outbox, level, "%s", reason);
+  node->exit_status = exit_status;
+  node_stop(node);
+}
+
+void integrity_restart_if_documents_dropped(struct node *node) {
+  struct coracle_raft_status status;
+  if (!replica_is_lost(node->replica) || node->stop_deadline_ms != 0) return;
+  node_status(node, &status);
+  if ((node->options.durable && !node->directory_is_gone) || node_is_spare(node))
+    shut_down(node, NODE_STATUS_RESTART, NODE_LOG_WARN,
+              "starts again to get its documents back: they made room for a snapshot that was not completed. "
+              "With more memory this is not necessary");
+  else if (status.role == CORACLE_RAFT_LEADER && !replica_hands_on(node->replica, &status))
+    replica_transfer(node->replica, 0);
+}
+
+void integrity_exit_if_directory_gone(struct node *node) {
+  if (!node->directory_is_gone || node->stop_deadline_ms != 0) return;
+  if (node_is_spare(node)) {
+    shut_down(
+        node, EXIT_STATUS_DIRECTORY_GONE, NODE_LOG_ERROR,
+        "ends: the data directory of this node is gone, and the others can do without it. Started again, it "
+        "gets the documents from them");
+  } else if (node->outbox.now_ms >= node->next_directory_log_ms) {
+    node->next_directory_log_ms = node->outbox.now_ms + GONE_LOG_INTERVAL_MS;
+    outbox_log(
+        &node->outbox, NODE_LOG_ERROR,
+        "the data directory of this node is gone, and it goes on only because the cluster cannot do without "
+        "it: put the folder back where it was, start the nodes that are away, or save the documents "
+        "with 'coracle backup'");
+  }
+}

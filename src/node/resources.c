@@ -1,0 +1,120 @@
+/* Watches the node's own memory, disk and processor time, and logs shortages.
+ *
+ * Free memory is compared with three thresholds. Below the first, documents may not grow. Below the second,
+ * they may not be replaced either. Below the third, a follower stops reading the leader's log.
+ *
+ * A follower reports the condition of its disk and memory to the leader, so that the leader accepts no writes
+ * that a majority could not store. */
+#include "node/internal.h"
+
+#include <inttypes.h>
+
+/* ---- Memory ---- */
+
+enum {
+  MEMORY_PARTS = 32,                  /* thresholds are given in 32nds of the process's memory limit */
+  MEMORY_WARNING_INTERVAL_MS = 60000, /* minimum time between two low-memory warnings */
+};
+
+/* A condition ends at a higher threshold than it begins at, so that it does not flap. */
+static const struct {
+  uint64_t begins_below, ends_from; /* free memory, in 32nds of the limit */
+} memory_thresholds[] = {
+    [STORAGE_MEMORY_SHORT] = {6, 7},
+    [STORAGE_MEMORY_FULL] = {2, 3},
+    [STORAGE_MEMORY_OUT] = {1, 2},
+};
+
+enum storage_condition memory_condition(enum storage_condition before, uint64_t max_bytes,
+                                        uint64_t left_bytes) {
+  const uint64_t part_bytes = max_bytes / MEMORY_PARTS;
+  for (enum storage_condition condition = STORAGE_MEMORY_OUT; condition >= STORAGE_MEMORY_SHORT;
+       condition--) {
+    const uint64_t threshold = before >= condition ? memory_thresholds[condition].ends_from
+                                                   : memory_thresholds[condition].begins_below;
+    if (left_bytes < part_bytes * threshold) return condition;
+  }
+  return STORAGE_FINE;
+}
+
+uint64_t memory_log_budget(uint64_t max_bytes, uint64_t left_bytes) {
+  /* A snapshot writes all documents, so the minimum keeps snapshots from following each other at once. */
+  const uint64_t min_bytes = max_bytes / (2 * MEMORY_PARTS);
+  return left_bytes / 4 > min_bytes ? left_bytes / 4 : min_bytes;
+}
+
+bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) {
+  static const char *const texts[] = {[STORAGE_FINE] = "has room",
+                                      [STORAGE_MEMORY_SHORT] = "is short",
+                                      [STORAGE_MEMORY_FULL] = "is used up until the next snapshot",
+                                      [STORAGE_MEMORY_OUT] =
+                                          "is used up: nothing more is taken from the leader"};
+  /* A restart reads the whole log into memory, so evicted log entries count as used memory. Otherwise a node
+   * could accept more data than it can restart with. */
+  const uint64_t evicted_bytes = replica_evicted_bytes(node->replica);
+  const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, evicted_bytes);
+  const enum storage_condition memory = memory_condition(node->memory, max_bytes, free_bytes);
+  /* A restart also loads the documents that were deleted since the last snapshot. Their size only makes the
+   * next snapshot come earlier. It must not block writes, because users delete documents to unblock them. */
+  const uint64_t free_at_restart = free_bytes - smaller_of(free_bytes, replica_shrunk_bytes(node->replica));
+  replica_limit_memory(node->replica, memory_log_budget(max_bytes, free_at_restart),
+                       memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
+  /* Building an index must not push free memory below the first threshold. */
+  const uint64_t reserved_bytes =
+      max_bytes / MEMORY_PARTS * memory_thresholds[STORAGE_MEMORY_SHORT].ends_from;
+  replica_limit_indexes(node->replica,
+                        (struct index_budget){.bytes = free_bytes - smaller_of(free_bytes, reserved_bytes),
+                                              .is_used_up = memory >= STORAGE_MEMORY_FULL});
+  if (memory == node->memory) return false;
+  /* Near the limit the condition changes with every snapshot, so the warning is rate-limited. */
+  if (memory != STORAGE_FINE && node->outbox.now_ms >= node->next_memory_warning_ms) {
+    node->next_memory_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
+    outbox_log(&node->outbox, NODE_LOG_WARN,
+               "memory is short: little is left of the %" PRIu64
+               " MiB that this process may use; a leader lets "
+               "no documents grow while that is so",
+               max_bytes / 1024 / 1024);
+  } else {
+    outbox_log(&node->outbox, NODE_LOG_DEBUG, "memory %s", texts[memory]);
+  }
+  node->memory = memory;
+  node->storage.memory_short = memory != STORAGE_FINE;
+  node->storage.memory_out = memory == STORAGE_MEMORY_OUT;
+  return true;
+}
+
+/* ---- Disk ---- */
+
+bool resources_report(struct node *node) {
+  const enum storage_condition before = node->logged.storage;
+  enum storage_condition condition = shortage_of_storage(node);
+  const bool changed = condition != before;
+  node->logged.storage = condition;
+  if (changed && condition == STORAGE_FULL)
+    outbox_log(&node->outbox, NODE_LOG_WARN,
+               "storage is full: a leader takes no writes until there is room; reads go on");
+  else if (changed && condition == STORAGE_HANGS)
+    outbox_log(&node->outbox, NODE_LOG_WARN, "storage hangs: nothing has become durable for %d ms",
+               STORAGE_HANGS_MS);
+  else if (changed)
+    outbox_log(&node->outbox, NODE_LOG_INFO, "storage %s",
+               before == STORAGE_FULL ? "has room again" : "goes on");
+  /* The report holds one condition. A disk problem blocks more writes than low memory, so it wins. */
+  if (condition == STORAGE_FINE)
+    condition = node->memory == STORAGE_MEMORY_OUT ? STORAGE_MEMORY_FULL : node->memory;
+  return peers_tell_storage(node->peers, condition) || changed;
+}
+
+/* ---- Processor time ---- */
+
+void resources_detect_pause(struct node *node) {
+  const uint64_t now_ms = node->outbox.now_ms, paused_ms = now_ms - node->last_awake_ms;
+  const bool is_first = node->last_awake_ms == 0;
+  node->last_awake_ms = now_ms;
+  if (is_first || paused_ms < node->options.settings.election_timeout_ms) return;
+  /* The other nodes only saw this node go silent, so its own log has to give the reason. */
+  outbox_log(&node->outbox, NODE_LOG_INFO,
+             "this node did not run for %" PRIu64 " ms: its process was stopped, or got no processor",
+             paused_ms);
+  outbox_log_number(&node->outbox, "stopped_ms", paused_ms);
+}
