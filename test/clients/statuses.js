@@ -11,7 +11,7 @@ const METHODS = ['get', 'head', 'post', 'put', 'patch', 'delete', 'options'];
 // Not to be had from outside, each for its reason.
 const UNSEEN = {
   'GET /v1/replication 101':
-    'takes the write token of a node, which only nodes tell each other (test_replication_stream.py has it)',
+    'takes the write token of a node, which only nodes tell each other (the unit tests have it)',
   'PUT /v1/cluster/size 409': 'takes a node of an older version (old_nodes.py has it)',
   'PUT /v1/tokens/{id} 409': 'takes a node of an older version, as do the next four',
   'PATCH /v1/tokens/{id} 409': 'likewise',

@@ -112,14 +112,6 @@ def stored_trio(make_cluster, storage, patience):
     return cluster
 
 
-@pytest.fixture
-def forgetful_trio(make_cluster):
-    """The same, of nodes that forget everything when they end."""
-    cluster = make_cluster(3, ["--storage=memory"]).start()
-    cluster.wait_formed()
-    return cluster
-
-
 @pytest.fixture(scope="module")
 def shared_trio(tmp_path_factory):
     """The same for all tests of a file: for those that must leave no trace."""

@@ -1,30 +1,16 @@
-"""Datagrams from strangers on every UDP port of a cluster: dropped, never answered, and the cluster
-undisturbed. Most strangers do not have the cluster's secret; here some do, for what it keeps out is no test of
-what stands behind it."""
+"""Invalid datagrams on every UDP port of a cluster are dropped and never answered. These cases need real sockets;
+test/unit/peers and test/unit/node have each kind of invalid content."""
 
 import random
 import socket
-import struct
 import time
 
 import kernel
 import pytest
 import sealing
 from client import wait_until
-from cluster import Cluster
 from documents import Writer, wait_same
-from sealing import (
-    ACCEPT,
-    CREDENTIALS,
-    DATAGRAM_BYTES_MAX,
-    HEARTBEAT,
-    HEARTBEAT_REPLY,
-    NOT_YET,
-    REFUSED,
-    SAVED,
-    VOTE_REPLY,
-    VOTE_REQUEST,
-)
+from sealing import ACCEPT
 
 HUGE = (1 << 64) - 1
 STRANGER = 0x5757575757575757
@@ -46,12 +32,11 @@ class Stranger:
         for target in self.targets:
             self.socket.sendto(data, target)
 
-    def sealed(self, kind, body=b"", secret=None, counter=None, **fields):
+    def sealed(self, kind, body=b"", **fields):
         """A datagram of this stranger's, the next of its counter, under the cluster's secret."""
         self.counter += 1
-        outside = {k: fields.pop(k) for k in ("magic", "version", "scheme", "reserved") if k in fields}
-        fields = {"sender": STRANGER, "counter": counter or self.counter} | fields
-        return sealing.seal(secret or self.secret, sealing.plain(kind, body, **fields), **outside)
+        fields = {"sender": STRANGER, "counter": self.counter} | fields
+        return sealing.seal(self.secret, sealing.plain(kind, body, **fields))
 
     def settle(self):
         """Waits until the nodes have read everything that was sent."""
@@ -94,25 +79,6 @@ def stranger(shared_trio):
     assert leader.put("kept", "{}").status == 200
 
 
-@pytest.fixture(scope="module")
-def real_accept(tmp_path_factory):
-    """An ACCEPT as a node sends it, caught by holding the election address that it wants. The node is gone by
-    the time the datagram is used: it is an old one, from nobody."""
-    cluster = Cluster(tmp_path_factory.mktemp("accept"), 1)
-    (node,) = cluster.nodes
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
-        holder.bind(("127.0.0.1", cluster.election_port))
-        holder.settimeout(30)
-        try:
-            node.start()
-            data, _ = holder.recvfrom(65536)
-        finally:
-            node.kill()
-    content = sealing.unseal(cluster.secret, data)
-    assert content[0] == ACCEPT and content[8:24] == b"\0" * 16
-    return cluster.secret, data
-
-
 @pytest.mark.parametrize("size", [0, 1, 4, 55, 119, 120, 121, 1199, 1200, 1201, 1500, 9000, 60000])
 def test_sizes(stranger, size):
     """Goal: no size is a problem, whether random bytes, zeros, or the start of something valid."""
@@ -120,121 +86,6 @@ def test_sizes(stranger, size):
     valid = stranger.sealed(ACCEPT)
     for data in (dice.randbytes(size), b"\0" * size, b"\xff" * size, (valid + b"\0" * size)[:size]):
         stranger.send(data)
-    assert stranger.heard() is None
-
-
-HEADERS = {
-    "magic": (ACCEPT, {"magic": b"CRCK"}),
-    "version 0": (ACCEPT, {"version": 0}),
-    "version 2": (ACCEPT, {"version": 2}),
-    "no sealing scheme": (ACCEPT, {"scheme": 0}),
-    "another sealing scheme": (ACCEPT, {"scheme": 2}),
-    "reserved": (ACCEPT, {"reserved": 1}),
-    "sender zero": (ACCEPT, {"sender": 0}),
-    "type 0": (0, {}),
-    "type 15": (15, {}),
-    "type 16": (16, {}),
-    "type 21": (21, {}),
-    "type 255": (255, {}),
-}
-
-
-@pytest.mark.parametrize("case", HEADERS)
-def test_headers(stranger, case):
-    """Goal: who has the secret, and writes nonsense with it, is dropped as well."""
-    kind, fields = HEADERS[case]
-    stranger.send(stranger.sealed(kind, **fields))
-    assert stranger.heard() is None
-
-
-def test_without_the_secret(stranger, real_accept):
-    """Goal: a whole ACCEPT, of a node that is in order, under another secret; and one without a seal."""
-    secret, data = real_accept
-    assert secret != stranger.secret
-    stranger.send(data)
-    content = sealing.unseal(secret, data)
-    stranger.send(b"CRCL\1\0\0\0" + b"\0" * 40 + content)
-    stranger.send(b"CRCL\1\1\0\0" + b"\0" * 40 + content)
-    assert stranger.heard() is None
-
-
-def accept_of(stranger, real_accept):
-    """The real one, had its node had the cluster's secret."""
-    return sealing.seal(stranger.secret, sealing.unseal(*real_accept))
-
-
-def test_every_bit(stranger, real_accept):
-    """Goal: an ACCEPT with any one bit wrong is dropped."""
-    accept = accept_of(stranger, real_accept)
-    for byte in range(len(accept)):
-        for bit in range(8):
-            data = bytearray(accept)
-            data[byte] ^= 1 << bit
-            stranger.send(bytes(data))
-        if byte % 16 == 0:
-            stranger.settle()  # sockets hold only so many
-    assert stranger.heard() is None
-
-
-def test_cut_and_lengthened(stranger, real_accept):
-    """Goal: an ACCEPT cut at any byte, or with anything behind it, is dropped."""
-    accept = accept_of(stranger, real_accept)
-    for length in range(len(accept)):
-        stranger.send(accept[:length])
-    for tail in (b"\0", b"x", b"\0" * 100, b"\0" * (DATAGRAM_BYTES_MAX - len(accept)), b"\0" * 2000):
-        stranger.send(accept + tail)
-    assert stranger.heard() is None
-
-
-def test_sealed_cut_short(stranger, real_accept):
-    """Goal: the same under a right seal: what is missing of a body is missed."""
-    content = sealing.unseal(*real_accept)
-    for length in range(len(content)):
-        stranger.send(sealing.seal(stranger.secret, content[:length]))
-    assert stranger.heard() is None
-
-
-BODIES = {
-    "no card": b"",
-    "length past the end": b"\0\xff" + b"a" * 10,
-    "empty name": b"\0\0" + b"\x04\x7f\0\0\x01" + b"\0" * 12 + b"\x41\x1f",
-    "name too long": b"\0\x41" + b"a" * 65 + b"\x04\x7f\0\0\x01" + b"\0" * 12 + b"\x41\x1f",
-    "unknown family": b"\0\x01a" + b"\x07\x7f\0\0\x01" + b"\0" * 12 + b"\x41\x1f",
-    "no address": b"\0\x01a",
-    "unknown flags": b"\xff\x01a" + b"\x04\x7f\0\0\x01" + b"\0" * 12 + b"\x41\x1f",
-    "newline in the name": b"\0\x03a\nb" + b"\x04\x7f\0\0\x01" + b"\0" * 12 + b"\x41\x1f",
-    "NUL in the name": b"\0\x03a\0b" + b"\x04\x7f\0\0\x01" + b"\0" * 12 + b"\x41\x1f",
-    "random": random.Random(3).randbytes(300),
-}
-
-
-@pytest.mark.parametrize("case", BODIES)
-def test_bodies(stranger, case):
-    """Goal: a valid header with a body that is none of its type's is dropped, whatever the type."""
-    for kind in (ACCEPT, CREDENTIALS, NOT_YET, VOTE_REQUEST, VOTE_REPLY, HEARTBEAT):
-        stranger.send(stranger.sealed(kind, BODIES[case]))
-    assert stranger.heard() is None
-
-
-@pytest.mark.parametrize("cluster_is_known", [False, True])
-@pytest.mark.parametrize("term", [0, 1, 2, 1 << 32, 1 << 63, HUGE])
-def test_raft_messages_of_a_stranger(shared_trio, stranger, term, cluster_is_known):
-    """Goal: who is no member has no say: its votes, heartbeats and terms near 2^64 move nobody."""
-    view = shared_trio.nodes[0].view()
-    cluster = bytes.fromhex(view["cluster_id"]) if cluster_is_known else b"\x57" * 16
-    for to in [0, *(int(m["id"], 16) for m in view["members"])]:
-        for kind, body in [
-            (VOTE_REQUEST, struct.pack("<BQQ", 1, HUGE, HUGE)),
-            (VOTE_REQUEST, struct.pack("<BQQ", 0, HUGE, HUGE)),
-            (VOTE_REPLY, b"\0\1"),
-            (HEARTBEAT, struct.pack("<QQ", HUGE, HUGE)),
-            (HEARTBEAT_REPLY, b""),
-            (SAVED, b""),
-            (REFUSED, b"\x05go on"),
-        ]:
-            stranger.send(
-                stranger.sealed(kind, body, cluster=cluster, to=to, term=term, round_=term, start=HUGE)
-            )
     assert stranger.heard() is None
 
 

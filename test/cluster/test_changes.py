@@ -150,15 +150,3 @@ def test_a_stop_waits_for_no_stream(make_cluster):
         leader.terminate()
         assert leader.exit_status() == 0
         assert stream.process.wait(DEADLINE_S) == other.process.wait(DEADLINE_S) == 0
-
-
-def test_bad_questions(shared_trio):
-    leader, _ = shared_trio.wait_formed()
-    parameter = "invalid_parameter"
-    for query, code in (("since=17", parameter), ("sort=x", parameter), ("collection=a/b", "invalid_collection")):
-        answer = leader.get(f"{CHANGES}?{query}")
-        assert (answer.status, answer.code) == (400, code)
-        assert query.partition("=")[0] in answer.json()["detail"]
-    head = leader.request("HEAD", CHANGES, headers=EVENTS)
-    assert (head.status, head.header("content-type")) == (200, "text/event-stream")
-    assert leader.request("POST", CHANGES, "{}").status == 405

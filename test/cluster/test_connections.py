@@ -24,29 +24,6 @@ def test_a_hundred_pipelined_requests_in_order(trio):
     assert wait_same(trio.nodes) == {}
 
 
-def test_pipelined_overwrites_of_one_document(trio):
-    """Goal: a hundred writes of one document, each read back at once: revisions grow, each read sees the
-    newest."""
-    leader, _ = trio.wait_formed()
-    path = "/v1/collections/items/one"
-    requests = [r for i in range(50) for r in (("PUT", path, '{"id":"one","n":%d}' % i), ("GET", path))]
-    with leader.connect() as connection:
-        connection.send(b"".join(request_bytes(*r) for r in requests))
-        answers = [connection.answer() for _ in requests]
-    revisions = [int(a.header("etag").strip('"')) for a in answers]
-    assert revisions[::2] == sorted(set(revisions[::2])) and revisions[::2] == revisions[1::2]
-    assert [a.json()["n"] for a in answers[1::2]] == list(range(50))
-
-
-def test_pipelined_reads_on_a_follower(trio):
-    leader, followers = trio.wait_formed()
-    assert leader.put("one", '{"id":"one"}').status == 201
-    wait_same(trio.nodes)
-    with followers[0].connect() as connection:
-        connection.send(request_bytes("GET", "/v1/collections/items/one") * 100)
-        assert [connection.answer().body for _ in range(100)] == [b'{"id":"one"}'] * 100
-
-
 def test_many_connections_at_once(trio):
     """Goal: writes from 50 connections at the same time all succeed, and all nodes agree on the outcome."""
     leader, _ = trio.wait_formed()

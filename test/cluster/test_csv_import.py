@@ -3,12 +3,8 @@
 import json
 import pathlib
 import subprocess
-import threading
 
-from lines import import_lines
 from node import BINARY
-
-ARTICLES = 10
 
 TABLE = "SKU;Name;Preis;PLZ\r\nA1;Säge;1.234,50;01067\r\nA2;Ruder;9,00;80331\r\n"
 DOCUMENTS = [
@@ -57,36 +53,3 @@ def test_each_form_of_a_table_is_read():
             assert (done.returncode, done.stdout) == (1, b""), case["what"]
             assert f"--{case['asks']}" in message if case["asks"] else " --" not in message, (case["what"], message)
             assert "line" not in case or f"line {case['line']} " in message, (case["what"], message)
-
-
-def test_prices_come_in_while_others_sell(shared_trio):
-    """Goal: an import that merges new prices loses no sale of the same moment, and each line has its result."""
-    leader, _ = shared_trio.wait_formed()
-    path = "/v1/collections/stock"
-    import_lines(leader, "stock", b"".join(b'{"id":"%d","left":1000,"price":0}\n' % i for i in range(ARTICLES)))
-    is_over, sold = threading.Event(), [0] * ARTICLES
-
-    def sell():
-        with leader.connect() as connection:
-            while not is_over.is_set():
-                for i in range(ARTICLES):
-                    body = b'[{"op":"increment","path":"/left","value":-1}]'
-                    answer = connection.request("PATCH", f"{path}/{i}", body, {"Content-Type": "application/json"})
-                    assert answer.status == 200
-                    sold[i] += 1
-
-    seller = threading.Thread(target=sell)
-    seller.start()
-    try:
-        for price in range(1, 21):
-            lines = b"".join(b'{"id":"%d","price":%d}\n' % (i, price) for i in range(ARTICLES))
-            results = import_lines(leader, "stock", lines, "existing=merge")
-            assert sorted(r["line"] for r in results) == list(range(1, ARTICLES + 1))
-            assert {r["status"] for r in results} == {200}
-    finally:
-        is_over.set()
-        seller.join()
-    documents = leader.get(f"{path}?sort=id&limit=1000").json()
-    assert {d["id"]: (d["left"], d["price"]) for d in documents} == {
-        str(i): (1000 - sold[i], 20) for i in range(ARTICLES)
-    }

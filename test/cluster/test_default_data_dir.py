@@ -134,6 +134,7 @@ def test_three_terminals(host):
     started = [host.start()[0] for _ in range(3)]
     host.wait_ready(8001, 8002, 8003)
     members = host.wait_members(8001, 3)
+    assert '"name":"den-8002"' in host.run(f"curl -fsS {CLUSTER.format(8001)}")
     host.write(8002, "a")
     host.stop(*started)
     host.take_port()

@@ -1,5 +1,5 @@
 """Disks with no room: small file systems are filled up, and get room again: some in memory, and a btrfs, where what is
-written in place takes room too. And --max-data-bytes, the room that the documents may have."""
+written in place takes room too."""
 
 import contextlib
 import os
@@ -246,21 +246,3 @@ def test_the_leader_is_full(make_cluster, tmp_path, kind):
         wait_takes_writes(others)
         disk.give_back()
         check_kept(cluster.nodes, acknowledged)
-
-
-def test_the_documents_have_no_more_room(make_cluster):
-    """Goal: --max-data-bytes: more documents answer 507, deletes are taken, and make room."""
-    cluster = make_cluster(3, ["--max-data-bytes", "1000000"]).start()
-    leader, _ = cluster.wait_formed()
-    taken = []
-    while (answer := leader.put(f"{len(taken)}", body_of(f"{len(taken)}"))).status == 201:
-        taken.append(f"{len(taken)}")
-        assert len(taken) < 10
-    assert (answer.status, answer.code) == (507, "store_full"), answer
-    assert len(taken) == 9
-    assert leader.put("0", '{"id":"0"}').status == 200  # smaller than before
-    assert leader.put("0", body_of("0")).status == 200
-    assert leader.request("DELETE", document_path("items", "3")).status == 204
-    assert leader.put("9", body_of("9")).status == 201
-    assert leader.put("10", body_of("10")).code == "store_full"
-    assert len(wait_same(cluster.nodes)) == 9

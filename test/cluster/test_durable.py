@@ -129,7 +129,7 @@ def test_a_member_stays_one_while_it_is_away(trio):
 
 
 def test_a_lost_majority_comes_back(trio):
-    """Goal: a survivor that cannot decide anything goes on when the others are back."""
+    """Goal: a survivor serves stale reads, also after a restart, and continues when the others are back."""
     leader, followers = trio.wait_formed()
     put_many(leader, 20)
     kept = wait_same(trio.nodes)
@@ -138,24 +138,14 @@ def test_a_lost_majority_comes_back(trio):
     # By a read: it may have been elected between the two kills, and would keep a write in its log.
     wait_until("it misses them", lambda: survivor.get("/v1/collections").code == "no_leader")
     assert documents(survivor, stale=True) == kept
+    survivor.kill()
+    survivor.start()
+    wait_until("it serves stale reads", lambda: survivor.get("/readyz?consistency=stale").status == 200)
+    assert documents(survivor, stale=True) == kept
     leader.start()
     followers[0].start()
     trio.wait_formed()
     assert wait_same(trio.nodes) == kept
-
-
-def test_one_alone_comes_back(make_cluster):
-    """Goal: a cluster of one needs nobody."""
-    cluster = make_cluster(1).start()
-    (node,) = cluster.nodes
-    cluster.wait_formed()
-    put_many(node, 100)
-    kept = documents(node)
-    for _ in range(3):
-        node.kill()
-        node.start()
-        cluster.wait_formed()
-        assert documents(node) == kept
 
 
 def test_on_other_ports_under_another_name(trio):

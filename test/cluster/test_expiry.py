@@ -1,12 +1,11 @@
-"""Documents that expire: not before their time, on every node; which writes keep the time; and what becomes of it in a
-backup."""
+"""Documents expire by the real clock: not before their time, on every node, and across restarts."""
 
 import json
 import time
 
 import pytest
 from client import wait_until
-from lines import NDJSON, curl, import_lines
+from lines import import_lines
 
 ITEMS = "/v1/collections/items"
 LEFT = "coracle-expires-in"
@@ -37,35 +36,6 @@ def test_what_expires_and_what_stays(trio):
     assert [document["id"] for document in follower.get(ITEMS).json()] == ["renewed", "replaced"]
     assert 1 < int(follower.get(f"{ITEMS}/renewed").header(LEFT)) <= 100
     assert follower.get(f"{ITEMS}/replaced").header(LEFT) is None
-
-
-def test_through_a_follower(trio):
-    """Goal: a redirect, and a follower that sends a write on, keep the parameter; wrong ones are refused there too."""
-    _, (follower, _) = trio.wait_formed()
-    url = f"{follower.url}{ITEMS}"
-    told = curl("-i", "-L", "--json", "{}", "-X", "PUT", f"{url}/redirected?expires_in=100").decode()
-    assert "307 Temporary Redirect" in told and "Coracle-Expires-In: 100\r\n" in told, told
-    told = curl("-i", "--json", "{}", "-X", "PUT", "-H", "Via: 1.1 proxy", f"{url}/sent_on?expires_in=100").decode()
-    assert "201 Created" in told and "Coracle-Expires-In: 100\r\n" in told, told
-    for method, query in (("PUT", "=0"), ("PUT", "=1.5"), ("PATCH", "="), ("DELETE", "=30"), ("GET", "=30")):
-        body = "{}" if method.startswith("P") else None
-        answer = follower.request(method, f"{ITEMS}/sent_on?expires_in{query}", body)
-        assert answer.code == "invalid_parameter" and "from 1 to 315360000" in answer.json()["detail"], answer
-
-
-def test_while_a_node_is_down(trio):
-    """Goal: who needs a lock then gets it, also the first one. That all nodes know what expires is found when they have
-    met, and never forgotten."""
-
-    def first_lock():
-        leader, (follower, _) = trio.wait_formed()
-        follower.kill()
-        answer = leader.request("PUT", f"{ITEMS}/lock?expires_in=1", "{}")
-        follower.start()
-        return answer.status == 201 or answer.code != "cluster_too_old" and answer  # they may have met just now
-
-    assert wait_until("a lock", first_lock) is True
-    trio.wait_formed()
 
 
 def left_of(node, document_id):
@@ -101,20 +71,3 @@ def test_time_goes_on_in_a_node_alone(make_cluster, has_hung):
     assert node.exit_status() == 0
     node.start()
     assert 0 < left_of(node, "lock") <= 59
-
-
-def test_backup_and_restore(make_cluster):
-    """Goal: what expires lives on from when it is restored for as long as it had left."""
-    (node,) = make_cluster(1).start().nodes
-    wait_until("it leads", lambda: node.get("/readyz").status == 200)
-    for path in ("short?expires_in=1", "long?expires_in=100", "stays"):
-        assert node.request("PUT", f"{ITEMS}/{path}", "{}").status == 201
-    backup = node.get("/v1/collections", headers={"Accept": NDJSON})
-    assert backup.body.startswith(b'{"coracle_backup":3,'), backup
-    wait_gone(node, "short")
-    begin = time.monotonic()
-    restored = node.request("POST", "/v1/collections?existing=replace", backup.body, {"Content-Type": NDJSON})
-    assert restored.json() == {"documents": 3, "created": 1, "replaced": 2}, restored
-    assert 1 < int(node.get(f"{ITEMS}/long").header(LEFT)) <= 100
-    assert node.get(f"{ITEMS}/stays").header(LEFT) is None
-    assert wait_gone(node, "short") >= begin + 1

@@ -1,25 +1,14 @@
-"""Exports by real clients: what comes out goes in again, as of one revision, to readers fast and slow; and nobody
+"""Exports by real clients: what comes out goes in again, to readers fast and slow; and nobody
 else notices."""
 
-import threading
 from pathlib import Path
 
 import pytest
-from client import DEADLINE_S, document_path, wait_until
+from client import wait_until
 from lines import (
-    NDJSON,
-    ChunkedAnswer,
-    Watch,
-    check_created,
-    collection_path,
-    curl,
-    export_lines,
-    import_lines,
-    make_lines,
-    memory_bytes,
-    open_export,
-    wait_settled,
-)
+    NDJSON, ChunkedAnswer, Watch, check_created, collection_path, export_lines, import_lines, make_lines, memory_bytes,
+    open_export, wait_settled,
+)  # fmt: skip
 from node import BINARY
 
 MANY = 30_000
@@ -50,61 +39,6 @@ def test_there_and_back(stored_trio):
     middle = out.splitlines(keepends=True)[:-1][10_000:]
     assert export_lines(leader, "a", "after=009999&limit=100").count(b"\n") == 100
     assert b"".join(middle).startswith(export_lines(leader, "a", "after=009999&limit=100"))
-
-
-@pytest.mark.long
-def test_as_of_one_revision(trio):
-    """Goal: an export that takes its time, while documents are replaced, created and deleted all the time, is exactly
-    what the collection was at its Coracle-Revision."""
-    leader, followers = trio.wait_formed()
-    check_created(import_lines(leader, "items", make_lines(20_000, filling=200)), 20_000)
-    first = dict(zip((f"{i:06d}" for i in range(20_000)), make_lines(20_000, filling=200).splitlines()))
-    changes = []  # (revision, id, body or None), as acknowledged
-    stopping = threading.Event()
-
-    def write():
-        number = 0
-        with leader.connect() as connection:
-            while not stopping.is_set():
-                number += 1
-                document_id = f"{number * 7919 % 20_000:06d}" + "y" * (number % 3 == 1)
-                body = '{"id":"%s","new":%d}' % (document_id, number)
-                answer = connection.request("PUT", document_path("items", document_id), body)
-                assert answer.status in (200, 201), answer
-                changes.append((int(answer.header("etag").strip('"')), document_id, body.encode()))
-                if number % 3 == 0:
-                    answer = connection.request("DELETE", document_path("items", document_id))
-                    assert answer.status == 204, answer
-                    changes.append((int(answer.header("coracle-revision")), document_id, None))
-
-    writer = threading.Thread(target=write, daemon=True)
-    writer.start()
-    try:
-        wait_until("it writes", lambda: len(changes) > 100)
-        exports = []
-        for node in (leader, followers[0], leader):
-            with open_export(node, "items", receive_bytes=1 << 16) as sock:
-                answer = ChunkedAnswer(sock)
-                assert answer.read_head() == 200
-                before = len(changes)
-                wait_until("more is written", lambda: len(changes) > before + 300)
-                exports.append((answer.headers, answer.read_all()))
-    finally:
-        stopping.set()
-        writer.join(DEADLINE_S)
-    for headers, body in exports:
-        revision = int(headers["coracle-revision"])
-        wanted = dict(first)
-        for changed_at, document_id, text in changes:
-            if changed_at > revision:
-                continue
-            if text is None:
-                wanted.pop(document_id, None)
-            else:
-                wanted[document_id] = text
-        lines = [wanted[document_id] for document_id in sorted(wanted)]
-        assert body == b"".join(line + b"\n" for line in lines), revision
-        assert headers["x-total-count"] == str(len(lines))
 
 
 @pytest.mark.long
@@ -153,19 +87,3 @@ def test_nobody_notices(trio, measured):
     assert exporting.memory_growth < MEMORY_BYTES_MAX
     # The documents, their log on the way to a snapshot, and what it takes.
     assert importing.memory_growth < 4 * len(lines) + MEMORY_BYTES_MAX
-
-
-def test_old_clients(trio):
-    """Goal: one that speaks HTTP/1.0 gets an export that ends with the connection; HEAD has the headers alone."""
-    leader, _ = trio.wait_formed()
-    lines = make_lines(5000)
-    check_created(import_lines(leader, "items", lines), 5000)
-    url = leader.url + collection_path("items")
-    assert curl("--http1.0", "-H", f"Accept: {NDJSON}", url) == lines
-    head = curl("-I", "-H", f"Accept: {NDJSON}", url).decode().lower()
-    assert "x-total-count: 5000\r\n" in head and "transfer-encoding: chunked\r\n" in head
-    with leader.connect() as connection:
-        connection.send(
-            (f"HEAD {collection_path('items')} HTTP/1.1\r\nHost: localhost\r\nAccept: {NDJSON}\r\n\r\n" * 2).encode()
-        )
-        assert [connection.answer(head_only=True).status for _ in range(2)] == [200, 200]

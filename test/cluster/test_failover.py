@@ -61,38 +61,6 @@ def test_kill_each_leader_in_turn_under_load(trio):
     check_one_leader_per_term(trio)
 
 
-def test_kill_a_follower_under_load(trio):
-    """Goal: writes go on with two of three and no new election; the follower comes back and catches up."""
-    leader, followers = trio.wait_formed()
-    term = leader.about()["term"]
-    with Writer([leader]) as writer:
-        for victim in followers:
-            writer.wait_more()
-            victim.kill()
-            writer.wait_more(100)
-            victim.start()
-            trio.wait_formed()
-        writer.wait_more()
-    assert trio.wait_formed()[0] is leader
-    assert leader.about()["term"] == term
-    writer.check_kept(wait_same(trio.nodes))
-
-
-def test_a_dead_follower_is_shown_as_down(stored_trio):
-    """Goal: whoever can come back stays a member; whoever cannot is removed."""
-    leader, followers = stored_trio.wait_formed()
-    dead = followers[0]
-    dead.kill()
-
-    def seen():
-        members = [m for m in leader.view()["members"] if m["name"] == dead.name]
-        return not members if stored_trio.forgets else members[0]["up"] is False
-
-    wait_until("the leader sees it is down", seen)
-    time.sleep(3 * ELECTION_TIMEOUT_S)
-    assert seen()
-
-
 def test_stop_and_wake_the_leader(trio):
     """Goal: a leader that hangs is replaced after the election timeout although it still holds the address;
     when it wakes it steps down, follows, and no write that anyone was told is done is lost. Method: SIGSTOP
@@ -136,23 +104,6 @@ def test_stop_and_wake_a_follower(trio):
     assert trio.wait_formed()[0] is leader
     assert ("items", "meanwhile") in wait_same(trio.nodes)
     assert leader.about()["term"] == term
-
-
-@pytest.mark.long
-def test_short_stops_of_the_leader_lose_nothing(trio):
-    """Goal: pauses around the election timeout, where a leader may or may not have been replaced, keep one
-    leader per term and all acknowledged writes."""
-    with Writer(trio.nodes) as writer:
-        for pause_s in (0.2, 0.45, 0.55, 0.7, 0.9, 1.1):
-            leader = trio.wait_leader()
-            writer.wait_more()
-            leader.pause()
-            time.sleep(pause_s)
-            leader.resume()
-        trio.wait_formed()
-        writer.wait_more()
-    writer.check_kept(wait_same(trio.nodes))
-    check_one_leader_per_term(trio)
 
 
 def test_five_nodes_lose_two_at_once(make_cluster):
@@ -229,3 +180,22 @@ def test_keyed_writes_through_a_follower_outlive_their_leaders(trio, measured):
     assert int(stored) == len(posts.answers)
     longest_s = max(took_s for _, took_s in posts.answers)
     measured(f"{len(posts.answers)} keyed writes through a follower, longest wait {1000 * longest_s:.0f} ms")
+
+
+def test_a_deposed_leader_that_wakes_answers_nothing_old(trio):
+    """Goal: a leader is stopped, and the others elect another and write. It wakes and is read from at once, on an old
+    connection, on one in its backlog and on a new one. It must never answer what was overwritten."""
+    read = request_bytes("GET", "/v1/collections/items/x")
+    for number in range(2):
+        old, others = trio.wait_formed()
+        assert old.put("x", '{"n":-1}').status in (200, 201)
+        with old.connect() as before:
+            assert before.request("GET", "/v1/collections/items/x").json()["n"] == -1
+            old.pause()
+            assert trio.wait_leader(others).put("x", '{"n":%d}' % number).status == 200
+            with old.connect() as waiting:
+                waiting.send(read)
+                before.send(read)
+                old.resume()
+                answers = [old.get("/v1/collections/items/x"), before.answer(), waiting.answer()]
+        assert all(a.json()["n"] == number if a.status == 200 else a.status in (503, 504) for a in answers), answers

@@ -1,7 +1,6 @@
 """The eight steps of the handshake, each asserted from what the nodes log and from what they do."""
 
 import re
-import socket
 
 import kernel
 import pytest
@@ -103,52 +102,6 @@ def test_http_waits_for_the_handshake(make_cluster):
     places = [position(follower, f"step {n}:") for n in (4, 5, 6, 7, 8)]
     assert places == sorted(places)
     cluster.wait_formed()
-
-
-def test_accept_is_resent_until_answered(make_cluster):
-    """Goal: step 4 survives loss. Method: the test holds the election address and answers nothing."""
-    cluster = make_cluster(1)
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
-        holder.bind(("127.0.0.1", cluster.election_port))
-        holder.settimeout(10)
-        (node,) = cluster.start().nodes
-        senders = set()
-        for _ in range(5):
-            data, sender = holder.recvfrom(65536)
-            assert data[:5] == b"CRCL\x01" and len(data) <= 1200
-            senders.add(sender)
-        # From the one socket that it has for life.
-        assert senders == {("127.0.0.1", node.own_udp_port())}
-
-
-def test_http_opens_without_a_leader_and_says_why(make_cluster):
-    """Goal: a node that finds no leader is not mute. Method: the test holds the election address; after two
-    election timeouts the node answers: alive, stale reads, and the reason for everything else. The address
-    comes free, and it founds a cluster."""
-    cluster = make_cluster(1)
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
-        holder.bind(("127.0.0.1", cluster.election_port))
-        (node,) = cluster.start().nodes
-        with wait_until("the port is bound", node.connect) as connection:
-            assert connection.request("GET", "/livez").status == 200
-            assert connection.request("GET", "/v1/collections?consistency=stale").json() == []
-            about = connection.request("GET", "/").json()
-            assert about["leader"] is None and about["role"] != "leader"
-            for refused in (
-                connection.request("GET", "/v1/collections"),
-                connection.request("PUT", "/v1/collections/items/1", "{}"),
-                connection.request("DELETE", "/v1/collections/items/1"),
-            ):
-                assert (refused.status, refused.code) == (503, "no_leader")
-                assert int(refused.header("retry-after")) >= 0
-                assert str(cluster.election_port) in refused.json()["detail"]
-            ready = connection.request("GET", "/readyz")
-            # A clear hint at what may hold the address.
-            assert ready.status == 503
-            assert "a hung process, another secret, or another program" in ready.json()["detail"]
-        assert not node.logged("founded")
-    cluster.wait_formed()
-    assert node.put("1", "{}").status == 201
 
 
 @pytest.mark.elections

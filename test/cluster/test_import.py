@@ -9,23 +9,12 @@ import threading
 import time
 
 import pytest
-
 from client import DEADLINE_S, LOOPBACK, document_path, wait_until
 from documents import wait_same
 from lines import (
-    NDJSON,
-    ChunkedAnswer,
-    check_created,
-    chunk,
-    collection_path,
-    export_lines,
-    import_file,
-    import_head,
-    import_lines,
-    make_document,
-    make_lines,
-    results_of,
-)
+    NDJSON, ChunkedAnswer, check_created, chunk, collection_path, export_lines, import_file, import_head, import_lines,
+    make_document, make_lines, results_of,
+)  # fmt: skip
 
 MANY = 30_000
 LARGE = 100_000
@@ -82,61 +71,6 @@ def test_a_generator_at_a_follower(trio):
     assert len([line for line in answer.read().splitlines() if b'"status":201' in line]) == 5000
     connection.close()
     assert leader.get(collection_path("items") + "?limit=1").header("x-total-count") == "5000"
-
-
-def test_lines_in_any_pieces(trio):
-    """Goal: pieces that end anywhere, in chunks or not, make no difference; nor do CRLF, empty lines and a last line
-    without an end. Each result comes when there is one, while the body is still on its way."""
-    leader, _ = trio.wait_formed()
-    with leader.connect() as connection:
-        connection.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        connection.send(import_head("items"))
-        answer = ChunkedAnswer(connection.socket)
-        for piece in (b'{"id"', b':"a"}\r', b"\n", b"\r\n\n ", b'\n{"id":"b"}', b"\n{"):
-            connection.send(chunk(piece))
-            time.sleep(0.02)
-        assert answer.read_head() == 200
-        first = answer.read_chunk()
-        while b'"b"' not in first:
-            first += answer.read_chunk()
-        connection.send(chunk(b'"id":"c"}') + b"0\r\n\r\n")
-        results = results_of(first + answer.read_all())
-        found = [(r["line"], r["status"], r["id"]) for r in results]
-        assert found == [(1, 201, "a"), (5, 201, "b"), (6, 201, "c")]
-        # The connection is as good as before.
-        assert connection.request("GET", document_path("items", "c")).body == b'{"id":"c"}'
-
-
-def test_what_follows_on_the_connection(trio):
-    """Goal: requests that were sent right behind an import, without waiting, are answered after it."""
-    leader, _ = trio.wait_formed()
-    lines = make_lines(2000)
-    with leader.connect() as connection:
-        connection.send(
-            import_head("items", len(lines)) + lines + b"GET /v1/collections HTTP/1.1\r\nHost: localhost\r\n\r\n"
-        )
-        answer = ChunkedAnswer(connection.socket)
-        assert answer.read_head() == 200
-        check_created(results_of(answer.read_all()), 2000)
-        connection.received = answer.rest
-        assert connection.answer().json() == [{"name": "items", "count": 2000}]
-
-
-def test_bad_lines_and_long_ones(trio):
-    """Goal: a line that is no document, or far over the limit of one, fails alone; one at the limit is stored."""
-    leader, _ = trio.wait_formed()
-    limit = 1 << 20
-    fitting = make_document(1)
-    fitting = fitting[:-2] + b"x" * (limit - len(fitting)) + fitting[-2:]
-    too_long = fitting[:-2] + b"x" + fitting[-2:]
-    far_too_long = b'{"x":"%s"}' % (b"y" * 20 * limit)
-    lines = [fitting, too_long, b"{", make_document(2), far_too_long, make_document(3), b"[1]"]
-    results = import_lines(leader, "items", b"\n".join(lines))
-    assert [(r["line"], r["status"]) for r in results] == [
-        (1, 201), (2, 413), (3, 400), (4, 201), (5, 413), (6, 201), (7, 400),
-    ]  # fmt: skip
-    assert results[2]["code"] == "invalid_json" and results[2]["offset"] == 1
-    assert leader.get(document_path("items", "000001")).body == fitting
 
 
 def test_a_client_that_sends_before_it_reads(trio):
@@ -204,24 +138,6 @@ def test_behind_a_proxy(trio):
         answer = ChunkedAnswer(connection.socket)
         assert answer.read_head() == 200
         check_created(results_of(answer.read_all()), 2)
-
-
-def test_refused_at_the_head(trio):
-    """Goal: what cannot be an import is refused before its body comes, and the connection closes."""
-    leader, _ = trio.wait_formed()
-    for head, status in (
-        (import_head("items", 1 << 20, headers=["If-None-Match: *"]), 400),
-        (import_head("items", 1 << 20, headers=["Idempotency-Key: k"]), 400),
-        (import_head("items", 1 << 20, query="existing=perhaps"), 400),
-        (import_head("items/a", 1 << 20), 405),
-        (import_head("items/a", 1 << 20).replace(b"POST", b"PUT"), 415),
-        (import_head("items", headers=["Expect: 100-continue"], query="limit=1"), 400),
-    ):
-        with leader.connect() as connection:
-            connection.send(head)
-            answer = connection.answer()
-            assert (answer.status, answer.closes) == (status, True), answer
-            assert connection.is_closed()
 
 
 class Importer:

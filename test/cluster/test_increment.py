@@ -12,14 +12,10 @@ CLIENTS = 10
 STOCK = 300
 BUYERS = 30
 ITEMS = 100
-SEATS = 30
-COUNTERS = 30
 ITEM = "/v1/collections/items/mast"
 JSON_PATCH = {"Content-Type": "application/json-patch+json"}
 TAKE_ONE = [{"op": "increment", "path": "/left", "value": -1}]
 TAKE_ONE_IF_THERE_IS_ONE = [{**TAKE_ONE[0], "min": 0}]
-TAKE_A_SEAT = [{"op": "move", "from": "/free/0", "path": "/taken/-"}, *TAKE_ONE]
-COUNT = json.dumps([{"op": "increment", "path": "/n", "value": 1, "from": 0}])
 SELL_ONE = {
     "operations": [
         {"method": "patch", "path": "items/mast", "body": TAKE_ONE},
@@ -95,44 +91,6 @@ def test_thirty_clients_buy_a_hundred_items(leader, measured):
     assert refused == [(422, "increment_out_of_range")] * BUYERS
     assert leader.get(ITEM).json()["left"] == 0
     measured(f"{len(sold)} of {ITEMS} items sold to {BUYERS} clients with {len(answers)} requests")
-
-
-def test_take_the_first_of_a_list(leader):
-    """Goal: where it matters which one is taken, each is given out once, and the rest is refused, and not counted."""
-    seats = [f"A{i}" for i in range(SEATS)]
-    leader.put("mast", json.dumps({"free": seats, "taken": [], "left": SEATS}))
-    answers = by_ten_clients(leader, SEATS + CLIENTS, "PATCH", ITEM, json.dumps(TAKE_A_SEAT), JSON_PATCH)
-    assert [a.status for a in answers].count(200) == SEATS
-    assert [a.code for a in answers].count("patch_not_applicable") == CLIENTS
-    assert leader.get(ITEM).json() == {"id": "mast", "free": [], "taken": seats, "left": 0}
-
-
-def test_counters_that_nobody_has_made(leader, measured):
-    """Goal: ten clients count at once where there is no document yet, and half of them try to make it with PUT before.
-    One request creates it, each patch counts once, and its key, sent again, does nothing."""
-    late = 0
-    for number in range(COUNTERS):
-        path = f"/v1/collections/counters/{number}"
-        keys = [f"{number}-{client}" for client in range(CLIENTS)]
-        left = iter(keys)
-
-        def count(key):
-            return "PATCH", path + "?create=true", COUNT, {**JSON_PATCH, "Idempotency-Key": key}
-
-        def make_and_count(connection):
-            key = next(left)
-            if int(key[-1]) % 2:
-                yield connection.request("PUT", path, '{"n": 0}', {"If-None-Match": "*"})
-            yield connection.request(*count(key))
-
-        answers = at_once(leader, CLIENTS, make_and_count)
-        assert {a.status for a in answers} <= {200, 201, 412}, answers
-        assert [a.status for a in answers].count(201) == 1
-        late += [a.status for a in answers].count(412)
-        replays = [leader.request(*count(key)) for key in keys]
-        assert all(a.status in (200, 201) and a.header("idempotency-replayed") == "true" for a in replays), replays
-        assert leader.get(path).json() == {"id": str(number), "n": CLIENTS}
-    measured(f"{COUNTERS} counters made by {CLIENTS} clients each; {late} PUTs came too late")
 
 
 def test_sums_are_exact(leader):

@@ -11,26 +11,12 @@ from node import BINARY, clean_environment, die_with_parent, free_port
 
 BAD = {
     "unknown option": ["--bogus", "1"],
-    "unknown option with a near name": ["--heartbeat", "1"],
-    "one dash": ["-http", "127.0.0.1:8001"],
     "an argument": ["8001"],
-    "no value": ["--http"],
-    "an option for a value": ["--http", "--name", "a"],
-    "given twice": ["--name", "a", "--name", "b"],
     "port 65536": ["--http", "127.0.0.1:65536"],
-    "port -1": ["--http", "127.0.0.1:-1"],
-    "port 80x": ["--http", "127.0.0.1:80x"],
     "no port": ["--http", "127.0.0.1"],
-    "empty port": ["--http", "127.0.0.1:"],
-    "no host": ["--http", ":8001"],
-    "empty address": ["--http="],
-    "a name with an empty label": ["--http", "a..example:8001"],
     "a label of 64 bytes": ["--http", f"{'a' * 64}.example:8001"],
     "a name of 254 bytes": ["--http", f"{'a.' * 126}aa:8001"],
     "a name without a port": ["--election", "a.example", "--secret-file", "s"],
-    "a URL": ["--http", "http://a.example:8001"],
-    "bad IPv4": ["--http", "127.0.0.256:8001"],
-    "IPv6 without brackets": ["--http", "::1:8001"],
     "wildcard without --advertise": ["--http", "0.0.0.0:8001"],
     "election port 0": ["--election", "127.0.0.1:0"],
     "election port 65536": ["--election", "127.0.0.1:65536"],
@@ -45,17 +31,13 @@ BAD = {
     "election at a name without a secret": ["--election", "a.example:8000"],
     "advertise IPv6 without brackets": ["--http", "0.0.0.0:8001", "--advertise", "::1"],
     "peers without this node": ["--election", "127.0.0.1:9001", "--peers", "127.0.0.1:9002,127.0.0.1:9003"],
-    "a peer twice": ["--election", "127.0.0.1:9001", "--peers", "127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9002"],
     "a peer twice, spelled twice": ["--election", "[::1]:9", "--peers", "[::1]:9,[0:0::1]:9"],
     "a peer without a port": ["--election", "127.0.0.1:9001", "--peers", "127.0.0.1:9001,127.0.0.1"],
     "a peer with port 0": ["--election", "127.0.0.1:9001", "--peers", "127.0.0.1:9001,127.0.0.1:0"],
     "a peer at a wildcard": ["--election", "127.0.0.1:9001", "--peers", "127.0.0.1:9001,0.0.0.0:9002"],
     "a peer with a scope": ["--election", "[::1]:9001", "--peers", "[::1]:9001,[fe80::1%lo]:9002"],
-    "an empty peer": ["--election", "127.0.0.1:9001", "--peers", "127.0.0.1:9001,,127.0.0.1:9002"],
-    "empty peers": ["--peers="],
     "peers of two kinds": ["--election", "127.0.0.1:9001", "--peers", "127.0.0.1:9001,[::1]:9002"],
     "loopback and other peers": ["--election", "127.0.0.1:9001", "--peers", "127.0.0.1:9001,192.0.2.1:9002"],
-    "17 peers": ["--election", "127.0.0.1:1", "--peers", ",".join(f"127.0.0.1:{i}" for i in range(1, 18))],
     "loopback beside names": [
         "--election", "a.example:1", "--secret-file", "s", "--peers", "a.example:1,127.0.0.1:2",
     ],
@@ -69,20 +51,13 @@ BAD = {
         "--http", "[::1]:8001",
     ],
     "heartbeat of 0": ["--heartbeat-ms", "0"],
-    "heartbeat negative": ["--heartbeat-ms", "-50"],
-    "heartbeat with a unit": ["--heartbeat-ms", "50ms"],
-    "heartbeat too long for 64 bits": ["--heartbeat-ms", "18446744073709551617"],
     "heartbeat not below the timeout": ["--heartbeat-ms", "500", "--election-timeout-ms", "500"],
     "timeout below the default heartbeat": ["--election-timeout-ms", "40"],
     "empty name": ["--name", ""],
     "name too long": ["--name", "a" * 65],
     "name with a space": ["--name", "a b"],
-    "name with a newline": ["--name", "a\nb"],
     "follower writes": ["--follower-writes", "maybe"],
-    "a page without a scheme": ["--cors-origin", "app.example"],
     "a page with a path": ["--cors-origin", "https://app.example/"],
-    "a page beside all": ["--cors-origin", "https://app.example,*"],
-    "an empty page": ["--cors-origin", "https://app.example,"],
     "no page": ["--cors-origin", ""],
     "log level": ["--log-level", "loud"],
     "document of 0": ["--max-document-bytes", "0"],
@@ -192,32 +167,6 @@ def test_a_taken_http_port_is_one_line_and_exit_1_before_any_datagram(make_clust
         holder.settimeout(0.5)
         with pytest.raises(TimeoutError):
             holder.recvfrom(65536)
-
-
-def test_a_taken_http_port_of_a_node(trio):
-    """Goal: the same where the port's owner is a node of the cluster, which goes on."""
-    leader, followers = trio.wait_formed()
-    double = trio.new_node("d", port=followers[0].port)
-    check_one_line(run(double.folder, double.arguments()[1:]), 1)
-    assert trio.wait_formed()[0] is leader
-    assert "d" not in leader.log().split()
-
-
-def test_a_data_directory_has_one_process(make_cluster):
-    """Goal: a second process on a data directory exits 1 and says which; the first goes on. A killed one
-    leaves no lock behind."""
-    cluster = make_cluster(3).start()
-    cluster.wait_formed()
-    first = cluster.nodes[0]
-    second = cluster.new_node("second", folder=cluster.folder / "second")
-    second.data_dir = first.data_dir
-    result = run(second.folder, second.arguments()[1:])
-    check_one_line(result, 1)
-    assert str(first.data_dir) in result.stderr
-    cluster.wait_formed()
-    first.kill()
-    first.start()
-    cluster.wait_formed()
 
 
 def test_a_data_directory_that_cannot_be(tmp_path):

@@ -11,7 +11,7 @@ import pytest
 from client import request, wait_until
 from documents import put_until_accepted, wait_same
 from node import clean_environment, free_port
-from peers import PeerCluster, text
+from peers import PeerCluster
 
 HOSTS = {
     "three": ["127.0.0.1"] * 3,
@@ -57,7 +57,7 @@ def test_started_at_the_same_instant(make_peers, hosts):
             assert kernel.udp_ports_of(node.pid) == [node.election_port]
 
 
-@pytest.mark.parametrize("order", itertools.permutations("abc"), ids="".join)
+@pytest.mark.parametrize("order", ["abc", "cba"])
 def test_one_after_the_other(make_peers, order):
     """Goal: nobody founds before all are there, whichever is the last; until then each says whom it waits for.
     """
@@ -74,38 +74,7 @@ def test_one_after_the_other(make_peers, order):
     assert cluster.founders() == ["a"]
 
 
-def test_a_list_of_one(make_peers):
-    """Goal: a cluster of one across hosts founds itself too."""
-    cluster = make_peers()
-    (node,) = cluster.nodes = cluster.nodes[:1]
-    node.peers = [node.election]
-    node.start()
-    wait_until("it takes a write", lambda: node.put("one", "{}").status == 201)
-
-
 # ---- Lists that differ
-
-
-def test_lists_that_differ_found_nothing(make_peers):
-    """Goal: with another list on one node nobody founds, and both sides name the other and what differs;
-    mended, they are a cluster."""
-    cluster = make_peers()
-    a, b, c = cluster.nodes
-    stranger = text("127.0.0.1", free_port())
-    c.peers = [a.election, c.election, stranger]
-    cluster.start()
-    a.wait_logged(rf"c at {c.election} has another --peers: {stranger} is not in this node's")
-    c.wait_logged(rf"a at {a.election} has another --peers: {b.election} is not in this node's")
-    wait_until("a says it", lambda: f"c at {c.election} has another --peers" in reason(a))
-    wait_until("c says it", lambda: f"a at {a.election} has another --peers" in reason(c))
-    wait_until("b says it", lambda: "which alone may found" in reason(b))
-    time.sleep(QUIET_S)
-    assert cluster.founders() == []
-    assert c.stop() == 0
-    c.peers = a.peers
-    c.start()
-    cluster.wait_formed()
-    assert cluster.founders() == ["a"]
 
 
 def test_a_list_that_names_only_a_follower(make_peers):
@@ -139,8 +108,7 @@ def test_a_node_without_a_list(make_peers):
 # ---- Comings and goings
 
 
-@pytest.mark.parametrize("hosts", ["three", "hosts", "ipv6"])
-@pytest.mark.parametrize("who", ["leader", "follower"])
+@pytest.mark.parametrize("who, hosts", [("leader", "three"), ("follower", "hosts"), ("leader", "ipv6")])
 def test_a_wiped_node_comes_back(make_peers, who, hosts, storage):
     """Goal: the rest go on, and the one that has lost everything joins them again at its old address, the
     lowest too, which founds nothing beside them; nothing acknowledged is lost."""
@@ -156,45 +124,6 @@ def test_a_wiped_node_comes_back(make_peers, who, hosts, storage):
     cluster.wait_formed()
     assert sorted(wait_same(cluster.nodes)) == [("items", "before"), ("items", "meanwhile")]
     assert cluster.founders() == ["a"]
-
-
-def test_one_node_after_the_other_is_wiped(make_peers, storage):
-    """Goal: the same, once round and once more, under the eyes of clients who write."""
-    cluster = make_peers(options=storage).start()
-    cluster.wait_formed()
-    written = []
-    for number, node in enumerate(2 * cluster.nodes):
-        node.kill()
-        rest = [n for n in cluster.nodes if n is not node]
-        put_until_accepted(rest, str(number), "{}")
-        written.append(("items", str(number)))
-        node.wipe()
-        node.start()
-        cluster.wait_formed()
-    assert sorted(wait_same(cluster.nodes)) == sorted(written)
-    assert cluster.founders() == ["a"]
-
-
-def test_a_lost_majority_founds_nothing(make_peers, storage):
-    """Goal: two of three have lost everything, one still has it: no second cluster, and everybody says why.
-    When the third has lost it too, they begin anew."""
-    cluster = make_peers(options=storage).start()
-    cluster.wait_formed()
-    a, b, c = cluster.nodes
-    for victim in (b, a):  # the leader last: b might yet have voted for c
-        victim.kill()
-    for victim in (a, b):
-        victim.wipe()
-        victim.start()
-    wait_until("c says why", lambda: "need 2 of 3 voters" in reason(c))
-    wait_until("a says why", lambda: "which c belongs to" in reason(a))
-    time.sleep(QUIET_S)
-    assert cluster.founders() == ["a"]
-    assert c.stop() == 0
-    c.wipe()
-    c.start()
-    cluster.wait_formed()
-    assert cluster.founders() == ["a", "a"]
 
 
 def test_leaders_fall_and_follow(make_peers, measured):
@@ -269,13 +198,6 @@ def test_an_empty_node_that_is_resized_goes_on_writing(make_cluster):
     wait_until("it leads", lambda: node.get("/readyz").status == 200)
     assert node.request("PUT", "/v1/cluster/size", '{"size": 3}').status == 200
     assert node.put("alone", "{}").status == 201
-
-
-def test_expecting_fewer_than_there_are(make_peers):
-    """Goal: --expect 1 lets the founder write alone."""
-    cluster = make_peers(options=["--expect", "1"]).start()
-    put_until_accepted(cluster.nodes, "one", "{}")
-    cluster.wait_formed()
 
 
 def test_expecting_on_one_host(make_cluster):

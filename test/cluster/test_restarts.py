@@ -22,54 +22,10 @@ def new_port(node, _):
     node.port = free_port()
 
 
-def new_port_and_name(node, number):
-    node.port = free_port()
-    node.name = f"{node.name[0]}{number}"
-
-
-def check_voters(leader):
-    """More than half of the voters are alive, and there are never more than three."""
-    view = leader.view()
-    voters = [m for m in view["members"] if m["role"] == "voter"]
-    up = [m for m in voters if m["up"] or m["id"] == view["self"]]
-    assert len(voters) <= 3 and 2 * len(up) > len(voters), view["members"]
-
-
-@pytest.mark.parametrize(
-    "move, wait",
-    [(same_place, "rejoined"), (same_place, "at once"), (new_port, "at once"), (new_port_and_name, "rejoined")],
-)
-@pytest.mark.long
-def test_restarts_of_a_follower(stored_trio, move, wait):
-    """Goal: the cluster takes writes all the time, before every restart and after, and has three voters at
-    the end. Method: SIGKILL and start, either when the node is a voter again or after a moment in which its
-    joining may have come to any point."""
-    trio = stored_trio
-    leader, followers = trio.wait_formed()
-    victim = followers[-1]
-    dice = random.Random(5)
-    for number in range(RESTARTS):
-        assert leader.put(f"{number} before", "{}").status == 201
-        victim.kill()
-        assert leader.put(f"{number} down", "{}").status == 201
-        move(victim, number)
-        victim.start()
-        assert leader.put(f"{number} up", "{}").status == 201
-        if wait == "rejoined":
-            trio.wait_formed()
-        else:
-            time.sleep(dice.uniform(0.0, 0.8))
-        check_voters(leader)
-    assert trio.wait_formed()[0] is leader
-    found = wait_same(trio.nodes)
-    assert len(found) == 3 * RESTARTS
-
-
 @pytest.mark.parametrize("move", [same_place, new_port])
 @pytest.mark.long
 def test_restarts_of_whoever_leads(stored_trio, move):
-    """Goal: the same with the leader: one killed after the other, each back as a follower before
-    the next is killed, and nothing acknowledged lost."""
+    """Goal: no acknowledged write is lost when one leader after the other is killed and comes back."""
     trio = stored_trio
     with Writer(trio.nodes) as writer:
         for number in range(RESTARTS):

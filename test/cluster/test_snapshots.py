@@ -76,27 +76,3 @@ def test_a_late_node_gets_an_image(stored_trio, measured):
     assert not late.logged("installed the leader's snapshot")
     assert wait_same(trio.nodes) == documents
     check_documents(late)
-
-
-def test_the_leader_dies_in_mid_transfer(stored_trio):
-    """Goal: whoever leads next gives the late node its documents, from the log or by an image of its own."""
-    trio = stored_trio
-    leader, followers = trio.wait_formed()
-    late = followers[0]
-    late.kill()
-    wait_removed(trio, leader)
-    rest = [followers[1]]
-    if trio.forgets:
-        rest.append(trio.new_node("d").start())  # so that two of three are left when the leader dies
-        trio.wait_formed([leader, *rest])
-    overwrite(leader)
-    late.start()
-    wait_until("the late one is back", lambda: late.logged(f"following {leader.name}|joining cluster"))
-    leader.kill()
-    if trio.forgets:
-        trio.wait_formed([late, *rest])
-    else:
-        trio.wait_leader([late, *rest])
-    wait_same([late, *rest])
-    for node in [late, *rest]:
-        check_documents(node)

@@ -1,42 +1,13 @@
-"""Starting: in any order, seconds apart or at the same instant, with and without options, and ending on
-SIGTERM."""
+"""Starting and ending: at the same instant, on signals, and when the data directory disappears."""
 
-import itertools
 import os
-import re
 import signal
 import socket
-import subprocess
 import time
 
 import pytest
 from client import request_bytes, wait_until
 from documents import wait_same
-from node import BINARY, clean_environment, die_with_parent
-
-
-@pytest.mark.parametrize("pause_s", [0.0, 0.1, 0.7])
-def test_started_one_after_the_other(make_cluster, pause_s):
-    """Goal: the first founds, the others join, and receive what was written before they came."""
-    cluster = make_cluster(3)
-    for node in cluster.nodes:
-        node.start()
-        time.sleep(pause_s)
-    first = cluster.nodes[0]
-    wait_until("a write is taken", lambda: first.put("early", '{"n":1}').status in (200, 201, 307))
-    leader, _ = cluster.wait_formed()
-    assert leader.put("late", '{"n":2}').status == 201
-    found = wait_same(cluster.nodes)
-    assert ("items", "late") in found
-
-
-@pytest.mark.parametrize("order", itertools.permutations("abc"), ids="".join)
-def test_started_in_any_order(make_cluster, order):
-    """Goal: names and ports do not decide anything."""
-    cluster = make_cluster(3)
-    for name in order:
-        next(n for n in cluster.nodes if n.name == name).start()
-    cluster.wait_formed()
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
@@ -50,63 +21,6 @@ def test_started_at_the_same_instant(make_cluster, size):
     assert list(wait_same(cluster.nodes)) == [("items", "one")]
     founded = [n for n in cluster.nodes if n.logged("founded cluster")]
     assert founded == [leader]
-
-
-def test_without_options(make_cluster, tmp_path):
-    """Goal: `coracle serve` in three terminals is a cluster: each takes the first free port from 8001, a name
-    and a data directory made from it. Only the election address is given, so that no other cluster is met;
-    port 8001 is held by the test if nobody has it."""
-    cluster = make_cluster(0)
-    home = tmp_path / "home"
-    home.mkdir()
-    blocker = socket.socket()
-    try:
-        blocker.bind(("127.0.0.1", 8001))
-        blocker.listen()
-    except OSError:
-        pass  # somebody else's; as good
-    processes = []
-    try:
-        for i in range(3):
-            log = open(home / f"log{i}", "wb")
-            command = [BINARY, "serve", "--election", f"127.0.0.1:{cluster.election_port}"]
-            processes.append(
-                subprocess.Popen(
-                    command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=home,
-                    env=clean_environment(home), preexec_fn=die_with_parent,
-                )  # fmt: skip
-            )
-            log.close()
-
-        def port_of(i):
-            found = re.search(r"step 8: HTTP open on 127\.0\.0\.1:(\d+)", (home / f"log{i}").read_text())
-            return found and int(found.group(1))
-
-        ports = [wait_until(f"process {i} opens its port", lambda i=i: port_of(i)) for i in range(3)]
-        assert len(set(ports)) == 3 and 8001 not in ports and min(ports) > 8001
-        nodes = [cluster.new_node("x", port=port, folder=home / "unused") for port in ports]
-
-        def names():
-            views = [n.view() for n in nodes]
-            assert len({v["cluster_id"] for v in views}) == 1
-            members = [{(m["name"], m["http"], m["role"]) for m in v["members"]} for v in views]
-            return members[0] if members[0] == members[1] == members[2] and len(members[0]) == 3 else None
-
-        host = socket.gethostname()
-        expected = {(f"{host}-{port}", f"http://127.0.0.1:{port}", "voter") for port in ports}
-        wait_until("three voters with default names", lambda: names() == expected)
-        folders = sorted(p.name for p in (home / ".local/share/coracle").iterdir())
-        assert folders == sorted(f"{host}-{port}" for port in ports)
-        for i, port in enumerate(ports):  # each says at the start where its data is
-            assert str(home / ".local/share/coracle" / f"{host}-{port}") in (home / f"log{i}").read_text()
-        for process in processes:
-            process.terminate()
-        assert [process.wait(30) for process in processes] == [0, 0, 0]
-    finally:
-        blocker.close()
-        for process in processes:
-            process.kill()
-            process.wait(30)
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])

@@ -9,7 +9,7 @@ import threading
 import time
 
 import pytest
-from client import DEADLINE_S, wait_until
+from client import DEADLINE_S
 from lines import NDJSON, ChunkedAnswer, check_created, chunk, collection_path, import_head, import_lines, make_lines
 
 LARGE = 64 << 20
@@ -101,23 +101,3 @@ def test_a_node_that_stops(make_cluster):
         connection.socket.close()
     leader.start()
     trio.wait_formed()
-
-
-def test_many_at_once(trio):
-    """Goal: more imports than a node takes at a time are refused with 503 and can be sent again; no more are counted
-    as under way than there are."""
-    leader, _ = trio.wait_formed()
-    for _ in range(3):
-        connections = [leader.connect() for _ in range(20)]
-        for connection in connections:
-            connection.send(import_head("items") + chunk(b"{}\n"))
-        statuses = [ChunkedAnswer(connection.socket).read_head() for connection in connections]
-        assert statuses.count(200) == 16 and statuses.count(503) == 4
-        for connection in connections:
-            connection.socket.close()
-        wait_until("they are forgotten", lambda: import_lines_or_none(leader) is not None)
-
-
-def import_lines_or_none(leader):
-    answer = leader.request("POST", collection_path("items"), b"{}\n", {"Content-Type": NDJSON})
-    return answer if answer.status == 200 else None

@@ -4,7 +4,7 @@ import socket
 import struct
 
 import sealing
-from node import LOOPBACK
+from client import LOOPBACK
 
 MEMORY_STORAGE = 4  # a flag of a node's card
 IP4 = 4
@@ -22,7 +22,8 @@ def test_what_a_node_sends_is_read(make_cluster, storage):
         node.start()
         seen, nonces = [], set()
         while len(seen) < 5:
-            datagram, _ = holder.recvfrom(65536)
+            datagram, source = holder.recvfrom(65536)
+            assert source == (LOOPBACK, node.own_udp_port())
             assert datagram[:8] == b"CRCL\1\1\0\0"
             nonces.add(datagram[8:32])
             seen.append(sealing.unseal(cluster.secret, datagram))
