@@ -184,8 +184,7 @@ void manual_page(const struct option_command *command, struct bytes *out) {
     }
     bytes_append_string(out, "\n");
     options_describe(option, &text);
-    bytes_append(&text, "", 1);
-    append_prose(out, (const char *)text.data);
+    append_prose(out, bytes_text(&text));
     bytes_close(&text);
   }
   bytes_append_string(out, ".SH SEE ALSO\n\\fBcoracle\\fR(1)\n");

@@ -16,6 +16,7 @@ enum {
   OPTIONS_MAX = 32,     /* in one table */
   NAME_BYTES_MAX = 40,  /* of an option */
   SHOWN_BYTES_MAX = 80, /* of a bad value in an error */
+  PATH_BYTES_MAX = 4000,
   HELP_COLUMNS = 80,
   HELP_INDENT = 6,
   ENVIRONMENT_BYTES_MAX = sizeof "CORACLE_" + NAME_BYTES_MAX,
@@ -51,8 +52,7 @@ char *options_default_path(const char *variable, const char *below_home, const c
   struct bytes path = {0};
   if (!is_given && (home == NULL || home[0] != '/')) return NULL;
   bytes_printf(&path, "%s%s/coracle%s", is_given ? folder : home, is_given ? "" : below_home, file);
-  bytes_append(&path, "", 1);
-  return (char *)path.data;
+  return bytes_text(&path);
 }
 
 /* heartbeat-ms: CORACLE_HEARTBEAT_MS */
@@ -84,6 +84,9 @@ static void append_allowed(struct bytes *out, const struct option *option) {
       bytes_append_string(out, option->allowed);
     else
       bytes_printf(out, "%" PRIu64 " to %" PRIu64 " bytes", option->min, option->max);
+    break;
+  case OPTION_PATH:
+    bytes_printf(out, "1 to %d bytes", PATH_BYTES_MAX);
     break;
   case OPTION_NAME:
     bytes_printf(out, "%" PRIu64 " to %" PRIu64 " letters, digits, '-', '_' and '.'", option->min,
@@ -189,6 +192,9 @@ static bool store_value(const struct option *option, const char *text, void *fie
     *(uint64_t *)field = number;
     return true;
   }
+  case OPTION_PATH:
+    *(const char **)field = text;
+    return value.n >= 1 && value.n <= PATH_BYTES_MAX;
   case OPTION_TEXT:
   case OPTION_NAME:
     *(const char **)field = text;
@@ -204,8 +210,7 @@ static bool store_value(const struct option *option, const char *text, void *fie
     if (why->n > 0) return false;
     struct bytes with_port = {0};
     bytes_printf(&with_port, "%s:0", text);
-    bytes_append(&with_port, "", 1);
-    const bool is_stored = store_address(option, (const char *)with_port.data, names, field, why);
+    const bool is_stored = store_address(option, bytes_text(&with_port), names, field, why);
     bytes_close(&with_port);
     return is_stored;
   }
@@ -504,11 +509,10 @@ int options_read(const struct option_command *command, int argc, char **argv, vo
     status = 0;
     break;
   case OPTIONS_BAD:
-    bytes_append(&text, "", 1);
     if (command->report != NULL)
-      command->report(argc, argv, (const char *)text.data + strlen("coracle : ") + strlen(command->name));
+      command->report(argc, argv, bytes_text(&text) + strlen("coracle : ") + strlen(command->name));
     else
-      fprintf(stderr, "%s\n", (const char *)text.data);
+      fprintf(stderr, "%s\n", bytes_text(&text));
     status = 2;
     break;
   }
@@ -574,8 +578,7 @@ void options_help(const struct option_command *command, struct bytes *out) {
       bytes_printf(out, " %s", option->kind == OPTION_CHOICE ? option->choices : option->value);
     bytes_append(out, "\n", 1);
     options_describe(option, &text);
-    bytes_append(&text, "", 1);
-    append_wrapped(out, (const char *)text.data, HELP_INDENT);
+    append_wrapped(out, bytes_text(&text), HELP_INDENT);
     bytes_close(&text);
   }
   bytes_append_string(out, "\n  --help\n      This text.\n");

@@ -15,7 +15,8 @@ enum option_kind {
   OPTION_FLAG,      /* bool; takes no value on the command line, 1 or 0 in the environment */
   OPTION_NUMBER,    /* uint64_t, min to max */
   OPTION_TEXT,      /* const char *, min to max bytes; points into argv or the environment */
-  OPTION_NAME,      /* the same, of letters, digits, '-', '_' and '.' only */
+  OPTION_PATH,      /* the same, 1 to 4000 bytes */
+  OPTION_NAME,      /* a text of letters, digits, '-', '_' and '.' only */
   OPTION_ADDRESS,   /* struct address, its port min to max */
   OPTION_HOST,      /* the same; the port may be missing, and is 0 then */
   OPTION_ADDRESSES, /* struct address_list: with commas between them, each once, their ports min to max */
@@ -38,6 +39,9 @@ struct option {
   /* A further rule for a value that parsed: NULL when it is fine, else what is wrong: "is not ...". */
   const char *(*refuse)(const void *field);
 };
+
+/* Puts an array of options into a struct option_command. */
+#define OPTION_TABLE(table) .options = (table), .options_n = sizeof(table) / sizeof *(table)
 
 /* A word that tells a command what to do. */
 struct option_action {

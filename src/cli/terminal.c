@@ -39,8 +39,16 @@ void printable_append(struct bytes *out, const char *text) {
 char *printable_copy(const char *text) {
   struct bytes printable = {0};
   if (text != NULL) printable_append(&printable, text);
-  bytes_append(&printable, "", 1);
-  return (char *)printable.data;
+  return bytes_text(&printable);
+}
+
+void catch_interrupt_once(void (*handler)(int number)) {
+  static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
+  struct sigaction action = {.sa_handler = handler, .sa_flags = (int)SA_RESETHAND}, before;
+  sigemptyset(&action.sa_mask);
+  for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+    if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
+      sigaction(numbers[i], &action, NULL);
 }
 
 /* ---- Tables ---- */
@@ -76,13 +84,15 @@ void table_end(struct table *table, struct bytes *out) {
 
 /* ---- Progress ---- */
 
-void progress_number(struct bytes *out, uint64_t number) {
-  char digits[24];
+const char *number_grouped(uint64_t number, char text[NUMBER_GROUPED_BYTES]) {
+  char digits[24], *end = text;
   const int n = snprintf(digits, sizeof digits, "%" PRIu64, number);
   for (int i = 0; i < n; i++) {
-    if (i > 0 && (n - i) % 3 == 0) bytes_append_string(out, ",");
-    bytes_append(out, &digits[i], 1);
+    if (i > 0 && (n - i) % 3 == 0) *end++ = ',';
+    *end++ = digits[i];
   }
+  *end = '\0';
+  return text;
 }
 
 void progress_show(struct progress *progress, uint64_t done, uint64_t total) {
@@ -100,9 +110,8 @@ void progress_show(struct progress *progress, uint64_t done, uint64_t total) {
     for (int i = 0; i < BAR_COLUMNS; i++) bytes_append_string(&line, i < columns ? "#" : " ");
     bytes_printf(&line, "] %3d %%  ", (int)((double)part / (double)total * 100));
   }
-  progress_number(&line, done);
-  if (total > 0) bytes_append_string(&line, " of ");
-  if (total > 0) progress_number(&line, total);
+  bytes_append_string(&line, GROUPED(done));
+  if (total > 0) bytes_printf(&line, " of %s", GROUPED(total));
   bytes_append_string(&line, " documents" CLEAR_LINE);
   fwrite(line.data, 1, line.n, stderr);
   fflush(stderr);

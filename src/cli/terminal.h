@@ -14,6 +14,10 @@ void printable_append(struct bytes *out, const char *text);
 /* Returns such a text, empty for NULL. The caller's to free. */
 char *printable_copy(const char *text);
 
+/* Calls `handler` at the first SIGINT, SIGTERM or SIGHUP; a second one ends the process. A signal that is
+ * ignored, as under nohup(1), stays ignored. */
+void catch_interrupt_once(void (*handler)(int number));
+
 /* ---- Tables ---- */
 
 /* A table has columns as wide as their widest cell, with two spaces between them.
@@ -51,8 +55,10 @@ void progress_show(struct progress *, uint64_t done, uint64_t total);
 /* Removes the line, so that other text can follow. */
 void progress_end(struct progress *);
 
-/* Appends "1,234,567". */
-void progress_number(struct bytes *out, uint64_t number);
+/* Formats a number as "1,234,567". The text lives until the end of the enclosing block. */
+#define GROUPED(number) number_grouped(number, (char[NUMBER_GROUPED_BYTES]){0})
+enum { NUMBER_GROUPED_BYTES = sizeof "18,446,744,073,709,551,615" };
+const char *number_grouped(uint64_t number, char text[NUMBER_GROUPED_BYTES]);
 
 /* ---- The screen ---- */
 

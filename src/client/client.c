@@ -17,7 +17,7 @@ enum {
 
 static const char CLUSTER_PATH[] = "/v1/cluster";
 
-const char *client_refuse_node(const void *field) {
+const char *client_validate_node(const void *field) {
   char node[HTTP_NODE_MAX];
   return http_node_read(*(const char *const *)field, node)
              ? NULL
@@ -26,34 +26,59 @@ const char *client_refuse_node(const void *field) {
 
 void client_open(struct client *client, const char *command, const struct client_options *options) {
   *client = (struct client){.command = command, .http = http_client_new(options->ca)};
-  (void)http_node_read(options->node, client->node); /* succeeds, as when the options were read */
-  memcpy(client->at, client->node, sizeof client->at);
+  (void)http_node_read(options->node, client->node); /* cannot fail: the option was validated */
+  memcpy(client->current, client->node, sizeof client->current);
   credentials_open(&client->credentials, options->secret_file);
 }
 
 void client_close(struct client *client) {
   http_client_free(client->http);
   http_client_reply_close(&client->reply);
-  bytes_close(&client->why);
 }
 
-/* ---- Refusals ---- */
+int client_run(const struct option_command *command, int argc, char **argv, void *options,
+               bool (*run)(struct client *, const void *options)) {
+  struct client client;
+  const int status = options_read(command, argc, argv, options);
+  if (status != OPTIONS_GO_ON) return status;
+  client_open(&client, command->name, options);
+  const bool is_done = run(&client, options) && client_flush(&client);
+  if (!is_done) client_print_error(&client);
+  client_close(&client);
+  return is_done ? 0 : 1;
+}
 
-bool client_refuse(struct client *client, const char *format, ...) {
+/* ---- Errors ---- */
+
+bool client_fail(struct client *client, const char *format, ...) {
   char text[HTTP_CLIENT_TEXT_MAX];
   va_list arguments;
   va_start(arguments, format);
   vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
   options_hide_tokens(text);
-  client->why.n = 0;
-  printable_append(&client->why, text);
+  char *printable = printable_copy(text);
+  snprintf(client->error, sizeof client->error, "%s", printable);
+  free(printable);
   return false;
 }
 
-int client_refused(const struct client *client) {
-  fprintf(stderr, "coracle %s: %.*s\n", client->command, (int)client->why.n, (const char *)client->why.data);
-  return 1;
+bool client_fail_file(struct client *client, const char *name, const char *text, int error) {
+  struct bytes shown = {0};
+  options_show(name, &shown);
+  client_fail(client, "%s %s%s%s", bytes_text(&shown), text, error != 0 ? ": " : "",
+              error != 0 ? strerror(error) : "");
+  bytes_close(&shown);
+  return false;
+}
+
+bool client_fail_too_old(struct client *client, const char *feature) {
+  return client_fail(client, "the node at %s is too old for %s", client->current, feature);
+}
+
+void client_print_error(struct client *client) {
+  if (client->error[0] != '\0') fprintf(stderr, "coracle %s: %s\n", client->command, client->error);
+  client->error[0] = '\0';
 }
 
 bool client_has_code(const struct http_client_reply *reply, const char *code) {
@@ -69,29 +94,28 @@ char *client_problem(const char *node, const struct http_client_reply *reply,
   json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
   const char *detail = json_string_value(json_object_get(problem, "detail"));
   const bool lacks_right = client_has_code(reply, "token_needed") || client_has_code(reply, "not_allowed");
-  /* Where a proxy has left TLS, another --node is no remedy, and the node names no URL. */
-  const bool wants_tls =
+  /* If a proxy has stripped TLS, a different --node does not help; the node's message then has no URL. */
+  const bool needs_tls =
       client_has_code(reply, "https_required") && detail != NULL && strstr(detail, "https://") != NULL;
   char status[HTTP_CLIENT_TEXT_MAX];
   struct bytes text = {0};
   if (detail == NULL) detail = json_string_value(json_object_get(problem, "title"));
   snprintf(status, sizeof status, "%s answered with status %d %s", node, reply->status, reply->reason);
-  /* A user without a token reads how to get the right, and not how a program would send one. */
+  /* A user without a token needs advice on getting one, not the node's text about HTTP headers. */
   const bool has_token = credentials->authorization[0] != '\0';
-  if (wants_tls)
+  if (needs_tls)
     bytes_printf(&text, "%s is reached by https from other hosts: name it --node https://%s", node, node);
   else if (has_token || !lacks_right)
     printable_append(&text, detail != NULL ? detail : status);
   if (has_token && lacks_right) bytes_append_string(&text, " ");
   if (lacks_right) printable_append(&text, credentials->advice);
-  bytes_append(&text, "", 1);
   json_decref(problem);
-  return (char *)text.data;
+  return bytes_text(&text);
 }
 
 /* ---- Requests ---- */
 
-/* Takes a node in any form that http_node_read() takes. */
+/* Parses a node's address in any form that http_node_read() accepts. */
 static bool parse_node(const char *text, struct http_url *parsed) {
   char node[HTTP_NODE_MAX];
   struct bytes url = {0};
@@ -99,7 +123,7 @@ static bool parse_node(const char *text, struct http_url *parsed) {
   http_node_url(node, "", &url);
   const bool is_parsed = http_url_parse((const char *)url.data, parsed) == 0;
   bytes_close(&url);
-  parsed->target = (struct slice){0}; /* it pointed into the text */
+  parsed->target = (struct slice){0}; /* it pointed into the freed URL */
   return is_parsed;
 }
 
@@ -108,24 +132,25 @@ static bool has_authority(const char *node, const struct http_url *url) {
   return parse_node(node, &parsed) && strcasecmp(parsed.authority, url->authority) == 0;
 }
 
-/* Credentials follow a redirect only to a node of the same cluster, or to the same host if TLS proves that.
- * A proxy in front of the cluster may send requests elsewhere, for example to a login page. */
-static bool may_take_credentials(struct client *client, const struct http_url *next) {
-  struct http_url here;
-  if (!credentials_exist(&client->credentials) || has_authority(client->at, next)) return true;
-  if (next->is_encrypted && parse_node(client->at, &here) && strcasecmp(here.host, next->host) == 0)
+/* Credentials follow a redirect only to a member of the same cluster, or to the same host over TLS. A proxy
+ * in front of the cluster may redirect elsewhere, for example to a login page. */
+static bool may_send_credentials(struct client *client, const struct http_url *next) {
+  struct http_url previous;
+  if (!credentials_exist(&client->credentials) || has_authority(client->current, next)) return true;
+  if (next->is_encrypted && parse_node(client->current, &previous) &&
+      strcasecmp(previous.host, next->host) == 0)
     return true;
 
   struct bytes url = {0};
   struct http_client_reply reply = {0};
   struct cluster_view view = {0};
-  http_node_url(client->at, CLUSTER_PATH, &url);
+  http_node_url(client->current, CLUSTER_PATH, &url);
   const struct http_client_call call = {
       .method = "GET", .url = (const char *)url.data, .timeout_ms = READ_TIMEOUT_MS};
   credentials_ask(&client->credentials, client->http, &call, &reply);
-  const bool is_seen = reply.status == 200 && cluster_view_parse(&view, slice_of_bytes(&reply.body)) == 0;
-  bool is_member = is_seen && has_authority(view.leader_url, next);
-  for (size_t i = 0; is_seen && i < view.members_n; i++)
+  const bool has_view = reply.status == 200 && cluster_view_parse(&view, slice_of_bytes(&reply.body)) == 0;
+  bool is_member = has_view && has_authority(view.leader_url, next);
+  for (size_t i = 0; has_view && i < view.members_n; i++)
     is_member = is_member || has_authority(view.members[i].http, next);
   cluster_view_close(&view);
   http_client_reply_close(&reply);
@@ -133,107 +158,124 @@ static bool may_take_credentials(struct client *client, const struct http_url *n
   return is_member;
 }
 
-bool client_ask(struct client *client, const char *method, const char *path, const char *json) {
+static bool request(struct client *client, const char *method, const char *path, const char *json,
+                    const struct http_client_stream *stream) {
   struct http_client_reply *reply = &client->reply;
-  const bool is_read = strcmp(method, "GET") == 0 && client->stream == NULL;
-  bool is_answered = false;
+  const bool is_read = strcmp(method, "GET") == 0 && stream == NULL;
+  bool is_final = false;
   struct bytes url = {0};
-  http_node_url(client->at, path, &url);
-  for (int redirects = 0; !is_answered; redirects++) {
+  http_node_url(client->current, path, &url);
+  for (int redirects = 0; !is_final; redirects++) {
     const struct http_client_call call = {
         .method = method,
         .url = (const char *)url.data,
         .json = json,
         .timeout_ms = is_read ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS,
-        .stream = client->stream,
+        .stream = stream,
     };
     credentials_ask(&client->credentials, client->http, &call, reply);
 
-    /* These two keep the method and the body (RFC 9110, 15.4). */
-    is_answered = (reply->status != 307 && reply->status != 308) || reply->location[0] == '\0';
-    if (is_answered) break;
+    /* Only 307 and 308 preserve the method and the body (RFC 9110, 15.4). */
+    is_final = (reply->status != 307 && reply->status != 308) || reply->location[0] == '\0';
+    if (is_final) break;
     struct http_url next;
     char node[HTTP_NODE_MAX];
     if (redirects == REDIRECTS_MAX) {
-      client_refuse(client, "%s sent the request on, as %d others had before", client->at, redirects);
+      client_fail(client, "%s sent the request on, as %d others had before", client->current, redirects);
       break;
     }
     if (reply->location[0] == '/') {
-      http_node_url(client->at, reply->location, &url);
+      http_node_url(client->current, reply->location, &url);
       continue;
     }
     if (http_url_parse(reply->location, &next) != 0) {
-      client_refuse(client, "%s sent the request on to %s, which is no http:// or https:// URL", client->at,
-                    reply->location);
+      client_fail(client, "%s sent the request on to %s, which is no http:// or https:// URL",
+                  client->current, reply->location);
       break;
     }
     http_node_of(&next, node);
-    if (!http_node_may_lead_to(client->at, node)) {
-      client_refuse(
+    if (!http_node_may_lead_to(client->current, node)) {
+      client_fail(
           client,
           "%s sent the request on to %s, which has no TLS: what you send could be read on the way. Give "
           "that node a certificate, too, or name it yourself with --node %s",
-          client->at, node, node);
+          client->current, node, node);
       break;
     }
-    if (!may_take_credentials(client, &next)) {
-      client_refuse(client,
-                    "%s sent the request on to %s, which it does not name as a node of its cluster, so your "
-                    "credentials were not sent there. If you trust it, name it yourself with --node %s",
-                    client->at, node, node);
+    if (!may_send_credentials(client, &next)) {
+      client_fail(client,
+                  "%s sent the request on to %s, which it does not name as a node of its cluster, so your "
+                  "credentials were not sent there. If you trust it, name it yourself with --node %s",
+                  client->current, node, node);
       break;
     }
-    memcpy(client->at, node, sizeof client->at);
+    memcpy(client->current, node, sizeof client->current);
     url.n = 0;
     bytes_append(&url, reply->location, strlen(reply->location) + 1);
   }
   bytes_close(&url);
-  if (!is_answered) return false;
-  if (reply->status == 0) return client_refuse(client, "%s", reply->error);
+  if (!is_final) return false;
+  if (reply->status == 0) return client_fail(client, "%s", reply->error);
   if (reply->status / 100 == 2) return true;
 
-  char *text = client_problem(client->at, reply, &client->credentials);
-  if (client_has_code(reply, "not_found"))
-    client_refuse(client, "the node at %s is too old for this command", client->at);
-  else
-    client_refuse(client, "%s", text);
+  if (client_has_code(reply, "not_found")) return client_fail_too_old(client, "this command");
+  char *text = client_problem(client->current, reply, &client->credentials);
+  client_fail(client, "%s", text);
   free(text);
   return false;
 }
 
-bool client_ask_view(struct client *client, const char *method, const char *path, const char *json,
-                     struct cluster_view *view) {
-  *view = (struct cluster_view){0};
-  if (!client_ask(client, method, path, json)) return false;
-  return cluster_view_parse(view, slice_of_bytes(&client->reply.body)) == 0 ||
-         client_refuse(client, "%s does not answer as a node does", client->at);
+bool client_request(struct client *client, const char *method, const char *path, const char *json) {
+  return request(client, method, path, json, NULL);
 }
 
-bool client_look(struct client *client, struct cluster_view *view) {
-  struct cluster_view leaders;
-  char leader[HTTP_NODE_MAX], here[HTTP_NODE_MAX];
-  bool is_seen = client_ask_view(client, "GET", CLUSTER_PATH, NULL, view);
-  if (!is_seen && strcmp(client->at, client->node) != 0) {
-    memcpy(client->at, client->node, sizeof client->at);
-    is_seen = client_ask_view(client, "GET", CLUSTER_PATH, NULL, view);
-  }
-  if (!is_seen) return false;
-  if (cluster_view_is_leaders(view) || !http_node_read(view->leader_url, leader)) return true;
-  if (strcmp(leader, client->unreached) == 0 || !http_node_may_lead_to(client->at, leader)) return true;
+bool client_stream(struct client *client, const char *method, const char *path,
+                   const struct http_client_stream *stream) {
+  return request(client, method, path, NULL, stream);
+}
 
-  memcpy(here, client->at, sizeof here);
-  memcpy(client->at, leader, sizeof client->at);
-  /* Another cluster may answer at the leader's address: behind a tunnel 127.0.0.1 is another host. */
-  if (client_ask_view(client, "GET", CLUSTER_PATH, NULL, &leaders) &&
-      strcmp(view->cluster_id, leaders.cluster_id) == 0 && strcmp(view->leader, leaders.self) == 0) {
+bool client_request_view(struct client *client, const char *method, const char *path, const char *json,
+                         struct cluster_view *view) {
+  *view = (struct cluster_view){0};
+  if (!client_request(client, method, path, json)) return false;
+  return cluster_view_parse(view, slice_of_bytes(&client->reply.body)) == 0 ||
+         client_fail(client, "%s does not answer as a node does", client->current);
+}
+
+static bool find_leader(struct client *client, struct cluster_view *view) {
+  struct cluster_view leader_view;
+  char leader[HTTP_NODE_MAX], previous[HTTP_NODE_MAX];
+  bool has_view = client_request_view(client, "GET", CLUSTER_PATH, NULL, view);
+  if (!has_view && strcmp(client->current, client->node) != 0) {
+    memcpy(client->current, client->node, sizeof client->current);
+    has_view = client_request_view(client, "GET", CLUSTER_PATH, NULL, view);
+  }
+  if (!has_view) return false;
+  if (cluster_view_is_leaders(view) || !http_node_read(view->leader_url, leader)) return true;
+  if (strcmp(leader, client->unreachable) == 0 || !http_node_may_lead_to(client->current, leader))
+    return true;
+
+  memcpy(previous, client->current, sizeof previous);
+  memcpy(client->current, leader, sizeof client->current);
+  /* Check the ids, because another cluster may be at the leader's address: through a tunnel, 127.0.0.1 is a
+   * different host. */
+  if (client_request_view(client, "GET", CLUSTER_PATH, NULL, &leader_view) &&
+      strcmp(view->cluster_id, leader_view.cluster_id) == 0 && strcmp(view->leader, leader_view.self) == 0) {
     cluster_view_close(view);
-    *view = leaders;
+    *view = leader_view;
     return true;
   }
-  cluster_view_close(&leaders);
-  memcpy(client->unreached, leader, sizeof client->unreached);
-  memcpy(client->at, here, sizeof here);
+  cluster_view_close(&leader_view);
+  memcpy(client->unreachable, leader, sizeof client->unreachable);
+  memcpy(client->current, previous, sizeof previous);
   return true;
+}
+
+bool client_find_leader(struct client *client, struct cluster_view *view) {
+  struct cluster_view unused = {0};
+  const bool is_found = find_leader(client, view != NULL ? view : &unused);
+  cluster_view_close(&unused);
+  return is_found;
 }
 
 const struct cluster_member *client_find_member(struct client *client, const struct cluster_view *view,
@@ -245,21 +287,19 @@ const struct cluster_member *client_find_member(struct client *client, const str
   if (member != NULL) return member;
   for (size_t i = 0; i < view->members_n; i++)
     bytes_printf(&names, "%s%s", i > 0 ? ", " : "", view->members[i].name);
-  client_refuse(client, "the cluster has no member %s; it has %.*s", name, (int)names.n,
-                (const char *)names.data);
+  client_fail(client, "the cluster has no member %s; it has %s", name, bytes_text(&names));
   bytes_close(&names);
   return NULL;
 }
 
-/* ---- Output ---- */
+/* ---- The terminal ---- */
 
-bool client_may_go_on(const struct client *client, const struct bytes *text) {
+bool client_confirm(struct client *client, const char *warning) {
   char answer[16];
   if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return true;
-  fprintf(stderr, "%.*sGo on? [y/N] ", (int)text->n, (const char *)text->data);
+  fprintf(stderr, "%sGo on? [y/N] ", warning);
   if (fgets(answer, sizeof answer, stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y')) return true;
-  fprintf(stderr, "coracle %s: nothing was changed\n", client->command);
-  return false;
+  return client_fail(client, "nothing was changed");
 }
 
 void client_print(const struct bytes *text) {
@@ -275,8 +315,7 @@ void client_print_json(struct slice body) {
   fputs("\n", stdout);
 }
 
-int client_finish(const struct client *client) {
-  if (fflush(stdout) == 0 && !ferror(stdout)) return 0;
-  fprintf(stderr, "coracle %s: cannot write the answer: %s\n", client->command, strerror(errno));
-  return 1;
+bool client_flush(struct client *client) {
+  if (fflush(stdout) == 0 && !ferror(stdout)) return true;
+  return client_fail(client, "cannot write the answer: %s", strerror(errno));
 }

@@ -1,14 +1,13 @@
-/* The shared part of the commands that ask a running cluster: their options, the way to the leader, and the
- * message when a request is refused.
+/* The part that all commands share that talk to a running cluster: their options, finding the leader,
+ * following redirects, and reporting an error.
  *
- *     struct client client;
- *     client_open(&client, "members", &options.client);
- *     if (client_look(&client, &view)) ...        or: client_ask(&client, "PUT", path, json)
- *     else status = client_refused(&client);
- *     client_close(&client);
+ *     static bool run(struct client *client, const void *options) {
+ *       return client_request(client, "PUT", path, json);
+ *     }
+ *     return client_run(&command, argc, argv, &options, run);
  *
- * The first question goes to the node that the user names. Later ones go to the leader, once it is known and
- * can be reached from here. */
+ * The first request goes to the node that the user names. Later requests go to the leader, once it is known
+ * and reachable from this host. A function that returns false has left a message in client->error. */
 #ifndef CORACLE_CLIENT_CLIENT_H
 #define CORACLE_CLIENT_CLIENT_H
 
@@ -19,10 +18,10 @@
 
 enum client_output { CLIENT_TEXT, CLIENT_JSON };
 
-/* The options on the way to the cluster, as the member `client` of each command's struct of options. */
+/* The options that say how to reach the cluster. Each command's options have them as the field `client`. */
 struct client_options {
-  const char *node;             /* as it was typed */
-  const char *ca, *secret_file; /* NULL: not given */
+  const char *node;             /* the value of --node, as the user typed it */
+  const char *ca, *secret_file; /* file paths; NULL if the option was not given */
 };
 
 /* Rows for the option tables of these commands; `type` is the command's struct of options. */
@@ -37,19 +36,19 @@ struct client_options {
       .max = HTTP_NODE_MAX - 1,                                                                              \
       .allowed = "a name or an IP address, and a port, such as 127.0.0.1:8001, [::1]:8001 or "               \
                  "https://a.example:8001",                                                                   \
-      .refuse = client_refuse_node,                                                                          \
+      .refuse = client_validate_node,                                                                        \
       .help = "The HTTP address of any node of the cluster. With https:// in front the command speaks TLS.", \
   },                                                                                                         \
       CLIENT_OPTION_CA(type, client.ca), {                                                                   \
-    .name = "secret-file", .kind = OPTION_TEXT, .offset = offsetof(type, client.secret_file),                \
-    .value = "PATH", .initial_help = "/etc/coracle/secret, or the user's own", .min = 1, .max = 4000,        \
+    .name = "secret-file", .kind = OPTION_PATH, .offset = offsetof(type, client.secret_file),                \
+    .value = "PATH", .initial_help = "/etc/coracle/secret, or the user's own",                               \
     .help = "The file with the cluster's secret, by which a command on a node's host may do everything. "    \
             "CORACLE_TOKEN and CORACLE_TOKEN_FILE come before it: a token, or the file that has one.",       \
   }
 #define CLIENT_OPTION_CA(type, member)                                                                       \
   {                                                                                                          \
-    .name = "ca", .kind = OPTION_TEXT, .offset = offsetof(type, member), .value = "FILE",                    \
-    .initial_help = TRANSPORT_CA ", or those that the system trusts", .min = 1, .max = 4000,                 \
+    .name = "ca", .kind = OPTION_PATH, .offset = offsetof(type, member), .value = "FILE",                    \
+    .initial_help = TRANSPORT_CA ", or those that the system trusts",                                        \
     .help = "The authorities that the certificates of nodes are from, in PEM.",                              \
   }
 #define CLIENT_OPTION_OUTPUT(type)                                                                           \
@@ -58,63 +57,77 @@ struct client_options {
     .initial = "text", .help = "For people, or the node's answer as one JSON object.",                       \
   }
 
-/* For CLIENT_OPTIONS. */
-const char *client_refuse_node(const void *field);
+/* Validates the value of --node; see `refuse` in struct option. */
+const char *client_validate_node(const void *field);
 
 struct client {
-  const char *command;           /* "members" */
-  char node[HTTP_NODE_MAX];      /* the node that the user named */
-  char at[HTTP_NODE_MAX];        /* the node that is asked now */
-  char unreached[HTTP_NODE_MAX]; /* a leader that could not be reached from here; or empty */
+  const char *command;             /* the subcommand's name, which prefixes error messages */
+  char node[HTTP_NODE_MAX];        /* the address that the user gave */
+  char current[HTTP_NODE_MAX];     /* the address that the next request goes to */
+  char unreachable[HTTP_NODE_MAX]; /* the address of a leader that this host could not reach, or empty */
   struct credentials credentials;
-  struct http_client *http; /* owned */
-  struct http_client_reply reply;
-  struct bytes why; /* the last refusal, a sentence */
-
-  /* For the next requests, if their bodies do not fit into memory; not owned; NULL: they do. */
-  const struct http_client_stream *stream;
+  struct http_client *http;         /* owned */
+  struct http_client_reply reply;   /* the response to the last request */
+  char error[HTTP_CLIENT_TEXT_MAX]; /* the last error message, in printable ASCII */
 };
 
-/* The texts of the options must live as long as the client. */
+/* Runs a whole command: parses the command line into `options`, which must begin with a struct
+ * client_options, and calls `run` with an open client. Prints client->error if `run` fails. Returns the exit
+ * status. */
+int client_run(const struct option_command *, int argc, char **argv, void *options,
+               bool (*run)(struct client *, const void *options));
+
+/* The strings in the options must outlive the client. */
 void client_open(struct client *, const char *command, const struct client_options *);
 void client_close(struct client *);
 
-/* Sends a request, without a body when `json` is NULL, and follows redirects within the cluster. True after a
- * status of 2xx; client->reply has the answer. Otherwise client->why has the reason. */
-bool client_ask(struct client *, const char *method, const char *path, const char *json);
+/* ---- Requests ---- */
 
-/* The same, for requests that are answered with the cluster. The view is to be closed either way. */
-bool client_ask_view(struct client *, const char *method, const char *path, const char *json,
-                     struct cluster_view *);
+/* Sends a request, without a body if `json` is NULL, and follows redirects within the cluster. Returns true
+ * for a 2xx status. The response is in client->reply. */
+bool client_request(struct client *, const char *method, const char *path, const char *json);
+/* Like client_request(), but streams the bodies, which may be too large for memory. */
+bool client_stream(struct client *, const char *method, const char *path, const struct http_client_stream *);
+/* Like client_request(), for a response that describes the cluster. The caller closes the view, also after an
+ * error. */
+bool client_request_view(struct client *, const char *method, const char *path, const char *json,
+                         struct cluster_view *);
 
-/* Fetches the leader's view of the cluster, or another node's when the leader cannot be reached. False when
- * no node answers: client->why has the reason. The view is to be closed either way. */
-bool client_look(struct client *, struct cluster_view *);
+/* Directs later requests to the leader and fetches its view of the cluster. If the leader is unreachable, it
+ * stays with the current node and gives that node's view. Fails only if no node responds. The caller closes
+ * the view, also after an error; it may pass NULL instead. */
+bool client_find_leader(struct client *, struct cluster_view *);
 
-/* Finds a member by its name or id. NULL: client->why says so, and names the members. */
+/* Finds a member by name or id. If there is none, it returns NULL and client->error lists the members. */
 const struct cluster_member *client_find_member(struct client *, const struct cluster_view *,
                                                 const char *name);
 
-/* Prints what the command would do, and asks whether to go on. Without a terminal nobody can be asked, and
- * the command does as it is told. */
-bool client_may_go_on(const struct client *, const struct bytes *text);
+/* ---- Errors ---- */
 
-/* Whether the reply has problem details with that code, such as "not_found". */
+/* Tells whether the response is a problem (RFC 9457) with the given code, such as "not_found". */
 bool client_has_code(const struct http_client_reply *, const char *code);
-/* Returns why the node at that address refuses: the sentence for people in its problem details (RFC 9457), or
- * how to get the right. The caller's to free. */
+/* Returns the message for an error response from `node`: the problem's detail, or advice on credentials if
+ * the request lacked a right. The caller frees it. */
 char *client_problem(const char *node, const struct http_client_reply *, const struct credentials *);
 
-/* Sets client->why, fit for a terminal. Returns false. */
-__attribute__((format(printf, 2, 3))) bool client_refuse(struct client *, const char *format, ...);
-/* Prints client->why. Returns the exit status. */
-int client_refused(const struct client *);
+/* Sets client->error, without tokens or control characters. Always returns false. */
+__attribute__((format(printf, 2, 3))) bool client_fail(struct client *, const char *format, ...);
+/* Like client_fail(), with the message "NAME TEXT: strerror(error)". An `error` of 0 is left out. */
+bool client_fail_file(struct client *, const char *name, const char *text, int error);
+/* Like client_fail(), for a feature that the node's version lacks. */
+bool client_fail_too_old(struct client *, const char *feature);
+/* Prints client->error, if there is one, to standard error and clears it. */
+void client_print_error(struct client *);
 
-/* Prints to standard output at once: a reader may need the text while the command waits. */
+/* ---- The terminal ---- */
+
+/* Prints a warning and asks the user whether to continue. Without a terminal it continues without asking. */
+bool client_confirm(struct client *, const char *warning);
+/* Prints to standard output and flushes, because a reader may need the text while the command waits. */
 void client_print(const struct bytes *text);
-/* Prints an answer as one line of ASCII, which does no harm to a terminal. */
+/* Prints a JSON response as one line of ASCII, which is safe on a terminal. */
 void client_print_json(struct slice body);
-/* Returns the exit status of a command that did its work: 1 when its output could not be written. */
-int client_finish(const struct client *);
+/* Flushes standard output. Fails if any earlier output could not be written. */
+bool client_flush(struct client *);
 
 #endif

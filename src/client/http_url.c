@@ -66,8 +66,7 @@ bool http_node_read(const char *text, char node[HTTP_NODE_MAX]) {
   struct http_url parsed;
   struct bytes url = {0};
   bytes_printf(&url, "%s%s", has_scheme(text, plain) || has_scheme(text, encrypted) ? "" : plain, text);
-  bytes_append(&url, "", 1);
-  bool is_node = http_url_parse((const char *)url.data, &parsed) == 0 &&
+  bool is_node = http_url_parse(bytes_text(&url), &parsed) == 0 &&
                  (parsed.target.n == 0 || slice_is(parsed.target, "/"));
   bytes_close(&url); /* the rest of `parsed` are copies */
   /* A URL without a port means port 80 or 443, and no node has those. */

@@ -78,11 +78,10 @@ uint64_t backup_text_documents(const struct backup_text *text) {
   return text->lines > others ? text->lines - others : 0;
 }
 
-const char *backup_text_fault(int fd, uint64_t size, bool *is_cut) {
+const char *backup_text_fault(int fd, uint64_t size) {
   char bytes[2 * BACKUP_TEXT_LINE_MAX];
   struct backup_text ignored = {0};
   const ssize_t begin_n = pread(fd, bytes, sizeof bytes, 0);
-  *is_cut = false;
   if (begin_n <= 0) return "is empty";
   if (begin_n >= 2 && memcmp(bytes, "\x1f\x8b", 2) == 0)
     return "is compressed: restore it with gunzip -c FILE | coracle restore -";
@@ -101,8 +100,8 @@ const char *backup_text_fault(int fd, uint64_t size, bool *is_cut) {
   const char *before = n > 0 ? memrchr(bytes, '\n', n) : NULL;
   const char *last = before != NULL ? before + 1 : bytes;
   if (is_last((struct slice){last, n - (size_t)(last - bytes)})) return NULL;
-  *is_cut = true;
-  return "is not whole: its last line is missing, so documents may be, too";
+  return "is not whole: its last line is missing, so documents may be, too. Restore another backup; if there "
+         "is none, 'coracle restore - <FILE' stores what this one has, and says how much that is";
 }
 
 bool backup_file_has_tokens(const char *name) {
@@ -134,14 +133,6 @@ static void remove_and_end(int number) {
   raise(number); /* by its default: SA_RESETHAND */
 }
 
-/* Appends a sentence on the file, with the reason for `error` unless that is 0. Returns false. */
-static bool refuse_file(struct bytes *why, const char *name, const char *what, int error) {
-  options_show(name, why);
-  bytes_append_string(why, what);
-  if (error != 0) bytes_printf(why, ": %s", strerror(error));
-  return false;
-}
-
 static void drop_file(struct file *file) {
   if (file->fd >= 0) close(file->fd);
   if (unfinished != NULL) unlink(unfinished);
@@ -150,33 +141,27 @@ static void drop_file(struct file *file) {
   *file = (struct file){.fd = -1};
 }
 
-/* False: `why` gets a sentence. */
-static bool open_file(struct file *file, const char *name, bool overwrites, struct bytes *why) {
+static bool open_file(struct client *client, struct file *file, const char *name, bool overwrites) {
   static const char suffix[] = ".XXXXXX";
-  static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
-  struct sigaction action = {.sa_handler = remove_and_end, .sa_flags = (int)SA_RESETHAND}, before;
   const size_t n = strlen(name);
   struct stat there;
   *file = (struct file){.fd = -1, .overwrites = overwrites, .name = name};
   if (lstat(name, &there) != 0) {
-    if (errno != ENOENT) return refuse_file(why, name, " cannot be looked at", errno);
+    if (errno != ENOENT) return client_fail_file(client, name, "cannot be looked at", errno);
   } else if (!S_ISREG(there.st_mode)) {
-    return refuse_file(why, name, " is there and no plain file; name another, or write to standard output",
-                       0);
+    return client_fail_file(client, name,
+                            "is there and no plain file; name another, or write to standard output", 0);
   } else if (!overwrites) {
-    return refuse_file(why, name, " exists; name another file, or overwrite it with --overwrite", 0);
+    return client_fail_file(client, name, "exists; name another file, or overwrite it with --overwrite", 0);
   }
 
-  sigemptyset(&action.sa_mask);
-  for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-    if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
-      sigaction(numbers[i], &action, NULL);
+  catch_interrupt_once(remove_and_end);
   file->temporary = memory_alloc(n + sizeof suffix);
   memcpy(file->temporary, name, n);
   memcpy(file->temporary + n, suffix, sizeof suffix);
   file->fd = mkostemp(file->temporary, O_CLOEXEC); /* mode 0600 */
   if (file->fd < 0) {
-    refuse_file(why, name, " cannot be written", errno);
+    client_fail_file(client, name, "cannot be written", errno);
     drop_file(file);
     return false;
   }
@@ -208,8 +193,8 @@ static bool sync_folder(const char *name) {
   return is_synced;
 }
 
-/* Gives the complete file its name. False: `why` gets a sentence. */
-static bool keep_file(struct file *file, struct bytes *why) {
+/* Gives the complete file its name. */
+static bool keep_file(struct client *client, struct file *file) {
   bool is_kept = fsync(file->fd) == 0;
   if (close(file->fd) != 0) is_kept = false;
   file->fd = -1;
@@ -217,7 +202,7 @@ static bool keep_file(struct file *file, struct bytes *why) {
                                          : rename_to_free(file->temporary, file->name));
   if (is_kept) unfinished = NULL;
   is_kept = is_kept && sync_folder(file->name);
-  if (!is_kept) refuse_file(why, file->name, " cannot be written", errno);
+  if (!is_kept) client_fail_file(client, file->name, "cannot be written", errno);
   drop_file(file);
   return is_kept;
 }
@@ -230,38 +215,39 @@ static bool keep_file(struct file *file, struct bytes *why) {
 static bool find_whether_partial(struct client *client, struct backup_text *text) {
   struct cluster_view view;
   if (text->is_partial || text->version != BACKUP_TEXT_VERSION_LIMITED) return text->is_partial;
-  const bool is_answered = client_ask_view(client, "GET", "/v1/cluster", NULL, &view);
+  const bool is_answered = client_request_view(client, "GET", "/v1/cluster", NULL, &view);
   text->is_partial = is_answered && !view.data_bytes.known;
   cluster_view_close(&view);
   return text->is_partial || !is_answered;
 }
 
-/* A node may have ignored a bad token or proof, and sent what anyone may read. False: client->why says so. */
+/* A node may have ignored a bad token or proof, and sent what anyone may read. False: client->error says so.
+ */
 static bool were_credentials_taken(struct client *client, const struct backup_text *text) {
   if (!text->is_partial || text->is_of_token || !credentials_exist(&client->credentials)) return true;
-  if (client_ask(client, "GET", "/v1/tokens", NULL))
-    return client_refuse(client, "%s sent only some collections, though you may read all; try again",
-                         client->at);
+  if (client_request(client, "GET", "/v1/tokens", NULL))
+    return client_fail(client, "%s sent only some collections, though you may read all; try again",
+                       client->current);
   return client->reply.status == 403; /* the token is good, and limited */
 }
 
-/* Asks whether the client may read a collection of the file. False: client->why says that it may not. */
+/* Asks whether the client may read a collection of the file. False: client->error says that it may not. */
 static bool may_read(struct client *client, const char *file, const char *collection) {
   struct bytes text = {0};
   bytes_append_string(&text, "/v1/collections/");
   percent_encode(&text, slice_of(collection));
   bytes_append(&text, "?limit=1&consistency=stale", sizeof "?limit=1&consistency=stale");
-  const bool is_readable = client_ask(client, "GET", (const char *)text.data, NULL);
+  const bool is_readable = client_request(client, "GET", (const char *)text.data, NULL);
   bytes_close(&text);
   if (client->reply.status != 401 && client->reply.status != 403) return is_readable;
-  return client_refuse(client,
-                       "%s has the collection %s, which you may not read, so the file stays as it is. Name "
-                       "another file, or use a token for all collections",
-                       file, collection);
+  return client_fail(client,
+                     "%s has the collection %s, which you may not read, so the file stays as it is. Name "
+                     "another file, or use a token for all collections",
+                     file, collection);
 }
 
 /* Adds the collections of a backup to `known`, an object that serves as a set. With `asks`, the client must
- * be allowed to read each one that is new to it. False: client->why says why not. */
+ * be allowed to read each one that is new to it. False: client->error says why not. */
 static bool gather_collections(struct client *client, const char *name, bool asks, json_t *known) {
   char *line = NULL, collection[128 + 1];
   size_t capacity = 0;
@@ -275,15 +261,15 @@ static bool gather_collections(struct client *client, const char *name, bool ask
     is_fine = !asks || may_read(client, name, collection);
   }
   if (is_fine && (file == NULL || !feof(file)))
-    is_fine = client_refuse(client, "cannot check that no collection of %s would be lost: %s", name,
-                            strerror(errno));
+    is_fine =
+        client_fail(client, "cannot check that no collection of %s would be lost: %s", name, strerror(errno));
   if (file != NULL) fclose(file);
   free(line);
   return is_fine;
 }
 
 /* A partial backup may replace a file only if the collections that it lacks are gone, and not hidden. False:
- * client->why says why it may not. */
+ * client->error says why it may not. */
 static bool may_replace(struct client *client, const struct file *file) {
   json_t *known = json_object();
   const bool is_fine = gather_collections(client, file->temporary, false, known) &&
@@ -327,8 +313,7 @@ static const struct option_command COMMAND = {
     .summary =
         "Saves all documents of a cluster, as they are at one moment, to FILE, or without one to standard "
         "output. FILE has its name only when the backup is whole. 'coracle restore' puts it back.",
-    .options = OPTIONS,
-    .options_n = sizeof OPTIONS / sizeof *OPTIONS,
+    OPTION_TABLE(OPTIONS),
     .argument = "[FILE]",
     .argument_offset = offsetof(struct backup_options, file),
     .takes_dash = true,
@@ -362,11 +347,9 @@ static bool write_piece(void *context, struct slice piece) {
 static bool ask(struct client *client, struct sink *sink) {
   const struct http_client_stream stream = {
       .context = sink, .accept = "application/x-ndjson", .write = write_piece};
-  client->stream = &stream;
+
   client->credentials.is_needed = true; /* without them the node may send only what anyone may read */
-  const bool is_answered = client_ask(client, "GET", sink->path, NULL);
-  client->stream = NULL;
-  return is_answered;
+  return client_stream(client, "GET", sink->path, &stream);
 }
 
 static bool fetch(struct client *client, struct sink *sink) {
@@ -374,78 +357,55 @@ static bool fetch(struct client *client, struct sink *sink) {
   if (!is_answered && client->reply.status == 503) {
     /* The node is behind, has no leader's stream, or has too much to do. Without another node to ask, its
      * refusal is the one to show. */
-    struct cluster_view view;
-    struct bytes why = client->why;
-    client->why = (struct bytes){0};
-    const bool has_leader = client_look(client, &view) && strcmp(client->at, client->node) != 0;
-    cluster_view_close(&view);
-    if (has_leader) {
-      bytes_close(&why);
-      is_answered = ask(client, sink);
-    } else {
-      bytes_close(&client->why);
-      client->why = why;
-    }
+    char error[sizeof client->error];
+    memcpy(error, client->error, sizeof error);
+    const bool has_leader = client_find_leader(client, NULL) && strcmp(client->current, client->node) != 0;
+    is_answered = has_leader ? ask(client, sink) : client_fail(client, "%s", error);
   }
   progress_end(&sink->progress);
-  if (sink->error != 0) return client_refuse(client, "cannot write the backup: %s", strerror(sink->error));
-  if (client->reply.status == 406)
-    return client_refuse(client, "the node at %s is too old for this command", client->at);
+  if (sink->error != 0) return client_fail(client, "cannot write the backup: %s", strerror(sink->error));
+  if (client->reply.status == 406) return client_fail_too_old(client, "this command");
   if (client->reply.status == 400) /* the one parameter that there can be */
-    return client_refuse(client, "the node at %s is too old for --tokens; leave it out", client->at);
+    return client_fail_too_old(client, "--tokens; leave it out");
   if (is_answered && !sink->text.is_whole)
-    return client_refuse(client, "%s did not send a whole backup; try again", client->at);
+    return client_fail(client, "%s did not send a whole backup; try again", client->current);
   return is_answered;
 }
 
-static int save(struct client *client, const struct backup_options *options) {
+static bool save(struct client *client, const void *values) {
+  const struct backup_options *options = values;
   struct sink sink = {.fd = STDOUT_FILENO,
                       .path = options->tokens ? "/v1/collections?tokens=true" : "/v1/collections"};
   struct backup_text *text = &sink.text;
   struct file file = {.fd = -1};
-  struct bytes line = {0};
   const bool to_output = options->file == NULL || strcmp(options->file, "-") == 0;
-  client->why.n = 0;
-  if (!to_output && !open_file(&file, options->file, options->overwrite, &client->why))
-    return client_refused(client);
+  if (!to_output && !open_file(client, &file, options->file, options->overwrite)) return false;
   if (!to_output) sink.fd = file.fd;
   const bool is_fetched = fetch(client, &sink);
   const bool may_be_partial = is_fetched && find_whether_partial(client, text);
   if (!is_fetched || !were_credentials_taken(client, text) ||
       (may_be_partial && file.overwrites && !may_replace(client, &file))) {
     drop_file(&file);
-    return client_refused(client);
+    return false;
   }
   const bool loses_tokens = file.overwrites && !options->tokens && backup_file_has_tokens(file.name);
-  client->why.n = 0;
-  if (!to_output && !keep_file(&file, &client->why)) return client_refused(client);
+  if (!to_output && !keep_file(client, &file)) return false;
 
   if (text->is_partial)
     fputs("coracle backup: this backup is partial: it has only the collections that you may read\n", stderr);
   if (loses_tokens)
     fputs("coracle backup: the file had the cluster's tokens, and now has none; --tokens saves them\n",
           stderr);
-  if (options->output == CLIENT_JSON) {
-    bytes_printf(&line, "{\"documents\":%" PRIu64 ",\"revision\":%" PRIu64 ",\"bytes\":%" PRIu64 "%s}\n",
-                 text->documents, text->revision, text->bytes, text->is_partial ? ",\"partial\":true" : "");
-  } else if (!to_output || isatty(STDERR_FILENO)) {
-    progress_number(&line, text->documents);
-    bytes_printf(&line, " documents as of revision %" PRIu64 " are saved: ", text->revision);
-    progress_number(&line, text->bytes);
-    bytes_append_string(&line, " bytes.\n");
-  }
-  if (line.n > 0) fwrite(line.data, 1, line.n, to_output ? stderr : stdout);
-  bytes_close(&line);
-  return client_finish(client);
+  FILE *out = to_output ? stderr : stdout;
+  if (options->output == CLIENT_JSON)
+    fprintf(out, "{\"documents\":%" PRIu64 ",\"revision\":%" PRIu64 ",\"bytes\":%" PRIu64 "%s}\n",
+            text->documents, text->revision, text->bytes, text->is_partial ? ",\"partial\":true" : "");
+  else if (!to_output || isatty(STDERR_FILENO))
+    fprintf(out, "%s documents as of revision %" PRIu64 " are saved: %s bytes.\n", GROUPED(text->documents),
+            text->revision, GROUPED(text->bytes));
+  return true;
 }
 
 int backup_command(int argc, char **argv) {
-  struct backup_options options = {0};
-  struct client client;
-  int status = options_read(&COMMAND, argc, argv, &options);
-  if (status != OPTIONS_GO_ON) return status;
-  client_open(&client, COMMAND.name, &options.client);
-  status = save(&client, &options);
-  client_close(&client);
-  return status;
+  return client_run(&COMMAND, argc, argv, &(struct backup_options){0}, save);
 }

@@ -4,34 +4,34 @@
 
 #include "base/bytes.h"
 
-enum { BACKUP_TEXT_LINE_MAX = 256 }; /* bytes of its first line and of its last */
+enum { BACKUP_TEXT_LINE_MAX = 256 }; /* the longest first or last line of a backup, in bytes */
 
-/* Versions of the format (api/backup.h). */
+/* The versions of the backup format that may be partial, and that contain tokens. */
 enum { BACKUP_TEXT_VERSION_LIMITED = 3, BACKUP_TEXT_VERSION_TOKENS = 4 };
 
-/* Counts the documents of a backup while it passes through a command, and checks that its last line has come.
- * The lines are described in openapi.json. All zero to begin with. */
+/* Counts the documents of a backup that streams through a command, and checks that its last line arrives.
+ * openapi.json describes the lines. Initialise it with zeros. */
 struct backup_text {
   uint64_t bytes;
-  uint64_t lines;     /* that have ended */
-  uint64_t documents; /* by the first line; 0: it has no such number */
-  uint64_t revision;  /* likewise */
-  uint64_t version;   /* of the format; likewise */
-  bool is_partial;    /* it has only the collections that its client could read */
-  bool is_of_token;   /* a partial one says that it was made with the rights of a token, not of anyone */
-  bool is_whole;      /* the newest complete line is the last line of a backup */
+  uint64_t lines;     /* complete lines so far */
+  uint64_t documents; /* the number of documents that the first line announces, or 0 */
+  uint64_t revision;  /* the revision in the first line, or 0 */
+  uint64_t version;   /* the format version in the first line, or 0 */
+  bool is_partial;    /* the backup has only the collections that its creator could read */
+  bool is_of_token;   /* the partial backup was made with a token's rights, not anonymously */
+  bool is_whole;      /* the last complete line so far is the backup's end marker */
   size_t kept_n;
-  char kept[BACKUP_TEXT_LINE_MAX]; /* the beginning of the line that is passing */
+  char kept[BACKUP_TEXT_LINE_MAX]; /* the first kept_n bytes of the current line */
 };
 
 void backup_text_pass(struct backup_text *, struct slice piece);
-/* Returns the number of documents that have passed: all lines but the first and the last. */
+/* Returns the number of documents so far: all lines except the first and the end marker. */
 uint64_t backup_text_documents(const struct backup_text *);
 
-/* Looks at the first and the last bytes of a file. Returns what is wrong with it: "is ...", static; NULL: it
- * can be a whole backup. *is_cut: only its end is missing. */
-const char *backup_text_fault(int fd, uint64_t size, bool *is_cut);
-/* False also for what is no plain file: a pipe can be read only once. */
+/* Checks the first and last bytes of a file. Returns NULL if it looks like a complete backup, or else a
+ * static text such as "is empty". */
+const char *backup_text_fault(int fd, uint64_t size);
+/* Tells whether a backup contains tokens. Returns false for a pipe, which can be read only once. */
 bool backup_file_has_tokens(const char *name);
 
 #endif

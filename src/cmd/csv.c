@@ -9,21 +9,22 @@
 
 enum { BLOCK_BYTES = 64 * 1024 };
 
-struct csv_values {
+struct csv_command_options {
   struct csv_options csv;
   const char *file;
 };
 
-/* Prints why the file cannot be used, and returns the exit status. */
-static int refuse_csv(const char *file, const char *why) {
+/* Prints an error message about the file, and returns the exit status. */
+static int print_error(const char *file, const char *message) {
   struct bytes name = {0};
   options_show(strcmp(file, "-") == 0 ? "standard input" : file, &name);
-  fprintf(stderr, "coracle csv: %.*s: %s\n", (int)name.n, (const char *)name.data, why);
+  fprintf(stderr, "coracle csv: %.*s: %s\n", (int)name.n, (const char *)name.data, message);
   bytes_close(&name);
   return 1;
 }
 
-/* False with errno. */
+/* Appends the whole file to `out`; the path "-" is standard input. Returns false and sets errno on failure.
+ */
 static bool read_all(const char *path, struct bytes *out) {
   FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rb");
   size_t n;
@@ -40,7 +41,7 @@ int csv_command(int argc, char **argv) {
       {
           .name = "id",
           .kind = OPTION_TEXT,
-          .offset = offsetof(struct csv_values, csv.id),
+          .offset = offsetof(struct csv_command_options, csv.id),
           .value = "COLUMN",
           .initial_help = "the one named id; without one each document gets a new id",
           .min = 1,
@@ -48,7 +49,7 @@ int csv_command(int argc, char **argv) {
           .help = "The column whose cells are the documents' ids, such as an article number. With it a "
                   "second import finds the same documents.",
       },
-      TABLE_OPTIONS(struct csv_values),
+      TABLE_OPTIONS(struct csv_command_options),
   };
   static const struct option_command command = {
       .name = "csv",
@@ -56,29 +57,27 @@ int csv_command(int argc, char **argv) {
           "Prints the rows of a table as JSON documents, a line each, fit for an import. The table is a CSV "
           "file as spreadsheets and databases save it; with - it comes from standard input. Where it can be "
           "read in two ways, nothing is printed, and a message says which option decides.",
-      .options = table,
-      .options_n = sizeof table / sizeof table[0],
+      OPTION_TABLE(table),
       .argument = "FILE",
-      .argument_offset = offsetof(struct csv_values, file),
+      .argument_offset = offsetof(struct csv_command_options, file),
       .takes_dash = true,
   };
-  struct csv_values values = {0};
-  struct bytes file = {0}, text = {0}, out = {0};
+  struct csv_command_options values = {0};
+  struct bytes file = {0}, description = {0}, out = {0};
   struct csv csv;
   int status = options_read(&command, argc, argv, &values);
   if (status != OPTIONS_GO_ON) return status;
   if (strcmp(values.file, "-") == 0 && isatty(STDIN_FILENO))
-    return refuse_csv(values.file, "this is the terminal; name a file, or pipe one in");
+    return print_error(values.file, "this is the terminal; name a file, or pipe one in");
   if (!read_all(values.file, &file)) {
-    status = refuse_csv(values.file, strerror(errno));
+    status = print_error(values.file, strerror(errno));
     bytes_close(&file);
     return status;
   }
-  const bool is_open = csv_read(&csv, slice_of_bytes(&file), &values.csv);
-  (is_open ? csv_describe : csv_explain)(&csv, &text);
-  bytes_append(&text, "", 1);
-  if (!is_open) {
-    status = refuse_csv(values.file, (const char *)text.data);
+  const bool is_parsed = csv_read(&csv, slice_of_bytes(&file), &values.csv);
+  (is_parsed ? csv_describe : csv_explain)(&csv, &description);
+  if (!is_parsed) {
+    status = print_error(values.file, bytes_text(&description));
     goto done;
   }
 
@@ -90,7 +89,7 @@ int csv_command(int argc, char **argv) {
   }
   if (is_written && out.n > 0) is_written = fwrite(out.data, out.n, 1, stdout) == 1;
   if (fflush(stdout) == 0 && is_written) {
-    fprintf(stderr, "%s\n", (const char *)text.data);
+    fprintf(stderr, "%s\n", bytes_text(&description));
     status = 0;
   } else {
     perror("coracle csv: cannot write the documents");
@@ -99,7 +98,7 @@ int csv_command(int argc, char **argv) {
 done:
   csv_close(&csv);
   bytes_close(&file);
-  bytes_close(&text);
+  bytes_close(&description);
   bytes_close(&out);
   return status;
 }

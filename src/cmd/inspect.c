@@ -738,8 +738,7 @@ int inspect_command(int argc, char **argv) {
       .summary = "Tells what is in a node's data directory, all damage that can be found in it, and what a "
                  "start would do. It changes nothing, and may be used while a node runs. Exit status: 0 "
                  "sound, 1 damaged, 2 it could not be looked at.",
-      .options = table,
-      .options_n = sizeof table / sizeof table[0],
+      OPTION_TABLE(table),
       .argument = "DATA",
       .argument_offset = offsetof(struct inspect_options, path),
       .check = check_inspect,

@@ -9,8 +9,8 @@
 
 enum {
   VOTERS_MAX = 16,
-  LOOK_MS = 100,    /* between two looks at the progress of a change */
-  NOBODY_MS = 2000, /* for a node that is just joining, where no other could get a vote */
+  POLL_INTERVAL_MS = 100,      /* between two requests for the progress of a change */
+  NO_CANDIDATE_WAIT_MS = 2000, /* how long to wait for a joining node when no member could become a voter */
 };
 
 struct membership_options {
@@ -23,6 +23,21 @@ struct membership_options {
 
 /* ---- members ---- */
 
+static bool list_members(struct client *client, const void *values) {
+  const struct membership_options *options = values;
+  struct cluster_view view;
+  struct bytes text = {0};
+  const bool has_view = client_find_leader(client, &view);
+  if (has_view && options->output == CLIENT_JSON)
+    client_print_json(slice_of_bytes(&view.body));
+  else if (has_view)
+    cluster_text_members(&view, &text);
+  client_print(&text);
+  bytes_close(&text);
+  cluster_view_close(&view);
+  return has_view;
+}
+
 int members_command(int argc, char **argv) {
   static const struct option table[] = {
       CLIENT_OPTIONS(struct membership_options),
@@ -34,32 +49,9 @@ int members_command(int argc, char **argv) {
                  "leader hears it, and the last entry of the log that it has. Below: how many members are to "
                  "vote, how many do, and how many of those may fail before writes stop. How they do is told "
                  "by 'coracle status'.",
-      .options = table,
-      .options_n = sizeof table / sizeof *table,
+      OPTION_TABLE(table),
   };
-  struct membership_options options = {0};
-  int status = options_read(&command, argc, argv, &options);
-  if (status != OPTIONS_GO_ON) return status;
-
-  struct client client;
-  struct cluster_view view;
-  struct bytes text = {0};
-  client_open(&client, command.name, &options.client);
-  if (!client_look(&client, &view)) {
-    status = client_refused(&client);
-  } else {
-    if (options.output == CLIENT_JSON) {
-      client_print_json(slice_of_bytes(&view.body));
-    } else {
-      cluster_text_members(&view, &text);
-      client_print(&text);
-    }
-    status = client_finish(&client);
-  }
-  bytes_close(&text);
-  cluster_view_close(&view);
-  client_close(&client);
-  return status;
+  return client_run(&command, argc, argv, &(struct membership_options){0}, list_members);
 }
 
 /* ---- Changes ---- */
@@ -85,18 +77,16 @@ static const struct option CHANGE_OPTIONS[] = {
     },
 };
 
-enum { CHANGE_OPTIONS_N = sizeof CHANGE_OPTIONS / sizeof *CHANGE_OPTIONS };
-
-/* A change that is on its way. */
+/* A change of membership in progress. */
 struct change {
   const struct membership_options *options;
-  struct cluster_view view; /* the last one */
-  struct bytes awaited;     /* the last text about votes to come */
+  struct cluster_view view; /* the newest view of the cluster */
+  struct bytes awaited;     /* the last line printed about pending promotions and demotions */
 };
 
-/* Replaces the view by a newer one, and prints the difference and the votes to come. So a user who ends the
- * command early knows what is still to come. */
-static void update(struct change *change, struct cluster_view *view) {
+/* Takes over a newer view. Prints what has changed and what is still pending, so a user who interrupts the
+ * command knows where the change stands. */
+static void print_progress(struct change *change, struct cluster_view *view) {
   struct bytes text = {0}, awaited = {0};
   cluster_text_changes(&change->view, view, &text);
   cluster_text_awaited(view, &awaited);
@@ -110,48 +100,45 @@ static void update(struct change *change, struct cluster_view *view) {
   change->view = *view;
 }
 
-/* Waits until as many members vote as the size says. A node that does not answer is asked again: the change
- * may take its vote from the leader. */
-static bool wait_for_votes(struct client *client, struct change *change) {
+/* Waits until the number of voters equals the cluster's size. A failed request is retried, because the change
+ * may demote the leader itself. */
+static bool wait_for_voters(struct client *client, struct change *change) {
   const uint64_t begin_ms = clock_now_ms(), wait_ms = change->options->wait_ms;
   while (change->awaited.n > 0) {
-    const bool is_brief = !cluster_text_is_under_way(&change->view) && wait_ms > NOBODY_MS;
+    const bool has_no_candidate = !cluster_text_is_under_way(&change->view) && wait_ms > NO_CANDIDATE_WAIT_MS;
     struct cluster_view view;
-    if (clock_now_ms() - begin_ms >= (is_brief ? NOBODY_MS : wait_ms)) return false;
-    clock_pause_ms(LOOK_MS);
-    /* Another node may answer now, and be behind: its view would show old changes as new ones. */
-    if (client_look(client, &view) && view.commit.n >= change->view.commit.n)
-      update(change, &view);
+    if (clock_now_ms() - begin_ms >= (has_no_candidate ? NO_CANDIDATE_WAIT_MS : wait_ms)) return false;
+    clock_pause_ms(POLL_INTERVAL_MS);
+    /* Ignore the view of a node that lags behind: it would show old changes as new ones. */
+    if (client_find_leader(client, &view) && view.commit.n >= change->view.commit.n)
+      print_progress(change, &view);
     else
       cluster_view_close(&view);
   }
   return true;
 }
 
-/* Appends what the change takes from nodes that run, for the user to decide; nothing if it takes nothing.
- * False: the change cannot be, and client->why says why. */
-typedef bool judge_change(struct client *, const struct membership_options *, const struct cluster_view *,
-                          struct bytes *text);
+/* Checks a change before it is sent. If it affects running nodes, appends a warning for the user to confirm.
+ * Returns false, with client->error, if the change is impossible. */
+typedef bool change_precheck(struct client *, const struct membership_options *, const struct cluster_view *,
+                             struct bytes *text);
 
-/* Sends a request that changes the members, and waits until the votes have followed. */
-static int change_members(const char *command, const struct membership_options *options, judge_change *judge,
-                          const char *method, const char *path, const char *json) {
-  struct client client;
+/* Sends a request that changes the membership, and waits until promotions and demotions are done. */
+static bool change_members(struct client *client, const struct membership_options *options,
+                           change_precheck *precheck, const char *method, const char *path,
+                           const char *json) {
   struct cluster_view view = {0};
   struct change change = {.options = options};
   struct bytes text = {0};
-  int status;
-  client_open(&client, command, &options->client);
-  /* The difference is told from a view before the change. */
-  const bool is_possible = client_look(&client, &change.view) && judge(&client, options, &change.view, &text);
-  if (is_possible && text.n > 0 && !options->yes && !client_may_go_on(&client, &text)) {
-    status = 1;
-  } else if (!is_possible || !client_ask_view(&client, method, path, json, &view)) {
-    status = client_refused(&client);
-  } else {
+  /* The view from before the change is the base for printing differences. */
+  const bool is_accepted = client_find_leader(client, &change.view) &&
+                           precheck(client, options, &change.view, &text) &&
+                           (text.n == 0 || options->yes || client_confirm(client, bytes_text(&text))) &&
+                           client_request_view(client, method, path, json, &view);
+  if (is_accepted) {
     text.n = 0;
-    update(&change, &view);
-    const bool is_done = wait_for_votes(&client, &change);
+    print_progress(&change, &view);
+    const bool is_done = wait_for_voters(client, &change);
     if (options->output == CLIENT_JSON)
       client_print_json(slice_of_bytes(&change.view.body));
     else if (is_done)
@@ -159,45 +146,53 @@ static int change_members(const char *command, const struct membership_options *
     else if (cluster_text_is_under_way(&change.view))
       bytes_append_string(&text, "The cluster goes on with it by itself; see 'coracle members'.\n");
     client_print(&text);
-    status = client_finish(&client);
   }
   bytes_close(&text);
   cluster_view_close(&change.view);
   bytes_close(&change.awaited);
-  client_close(&client);
-  return status;
+  return is_accepted;
 }
 
-static bool judge_removal(struct client *client, const struct membership_options *options,
-                          const struct cluster_view *view, struct bytes *text) {
+static bool precheck_removal(struct client *client, const struct membership_options *options,
+                             const struct cluster_view *view, struct bytes *text) {
   const struct cluster_member *member = client_find_member(client, view, options->argument);
-  if (member == NULL) return !cluster_view_is_leaders(view); /* others may not know it yet */
+  if (member == NULL) return !cluster_view_is_leaders(view); /* a follower may not know a new member yet */
   if (member->leads)
-    return client_refuse(client, "%s leads the cluster. Have another node lead first, with 'coracle lead'",
-                         member->name);
+    return client_fail(client, "%s leads the cluster. Have another node lead first, with 'coracle lead'",
+                       member->name);
   if (member->contact == CLUSTER_CONTACT_SILENT) return true;
-  const uint64_t may_fail = cluster_view_may_fail(view, member), left = view->voters_n - member->votes;
-  uint64_t heard = 0;    /* of the voters that are left */
-  bool has_next = false; /* a node that waits gets the vote */
+  const uint64_t may_fail = cluster_view_may_fail(view, member), remaining = view->voters_n - member->votes;
+  uint64_t reachable = 0;       /* remaining voters that are in contact with the leader */
+  bool has_replacement = false; /* a learner will be promoted in the member's place */
   for (size_t i = 0; i < view->members_n; i++) {
     const struct cluster_member *other = &view->members[i];
-    heard += other != member && other->votes && other->contact != CLUSTER_CONTACT_SILENT;
-    has_next = has_next || (member->votes && other != member && !other->votes &&
-                            other->contact != CLUSTER_CONTACT_SILENT);
+    reachable += other != member && other->votes && other->contact != CLUSTER_CONTACT_SILENT;
+    has_replacement = has_replacement || (member->votes && other != member && !other->votes &&
+                                          other->contact != CLUSTER_CONTACT_SILENT);
   }
   bytes_printf(text, "%s %s. Without it %" PRIu64 " voter%s left, and ", member->name,
-               member->contact == CLUSTER_CONTACT_UP ? "is running" : "may be running", left,
-               left == 1 ? " is" : "s are");
-  if (heard <= left / 2)
+               member->contact == CLUSTER_CONTACT_UP ? "is running" : "may be running", remaining,
+               remaining == 1 ? " is" : "s are");
+  if (reachable <= remaining / 2)
     bytes_append_string(text, "too few of them answer for a majority");
   else if (may_fail == 0)
     bytes_append_string(text, "none may fail");
   else
     bytes_printf(text, "%" PRIu64 " may fail", may_fail);
-  if (has_next) bytes_append_string(text, " until another node has its vote");
+  if (has_replacement) bytes_append_string(text, " until another node has its vote");
   bytes_append_string(text, ".\nIt stays out until it is started with an empty data directory. To restart or "
                             "upgrade a node, just stop it.\n");
   return true;
+}
+
+static bool remove_member(struct client *client, const void *values) {
+  const struct membership_options *options = values;
+  struct bytes path = {0};
+  bytes_append_string(&path, "/v1/cluster/members/");
+  percent_encode(&path, slice_of(options->argument));
+  const bool is_done = change_members(client, options, precheck_removal, "DELETE", bytes_text(&path), NULL);
+  bytes_close(&path);
+  return is_done;
 }
 
 int remove_command(int argc, char **argv) {
@@ -206,21 +201,11 @@ int remove_command(int argc, char **argv) {
       .summary = "Takes a member that is gone for good out of the cluster, by its name or id, so that it "
                  "counts for no majority any more. A node that waits for its place then gets its vote. "
                  "Asks first if the member is running. Refused where the cluster would lose its majority.",
-      .options = CHANGE_OPTIONS,
-      .options_n = CHANGE_OPTIONS_N,
+      OPTION_TABLE(CHANGE_OPTIONS),
       .argument = "NAME_OR_ID",
       .argument_offset = offsetof(struct membership_options, argument),
   };
-  struct membership_options options = {0};
-  struct bytes path = {0};
-  int status = options_read(&command, argc, argv, &options);
-  if (status != OPTIONS_GO_ON) return status;
-  bytes_append_string(&path, "/v1/cluster/members/");
-  percent_encode(&path, slice_of(options.argument));
-  bytes_append(&path, "", 1);
-  status = change_members(command.name, &options, judge_removal, "DELETE", (const char *)path.data, NULL);
-  bytes_close(&path);
-  return status;
+  return client_run(&command, argc, argv, &(struct membership_options){0}, remove_member);
 }
 
 static bool read_size(const char *text, uint64_t *size) {
@@ -236,19 +221,28 @@ static bool check_resize(const void *values, struct bytes *why) {
   return false;
 }
 
-static bool judge_resize(struct client *client, const struct membership_options *options,
-                         const struct cluster_view *view, struct bytes *text) {
-  uint64_t size = 0, counting = 0;
+static bool precheck_resize(struct client *client, const struct membership_options *options,
+                            const struct cluster_view *view, struct bytes *text) {
+  uint64_t size = 0, working = 0;
   (void)client;
-  for (size_t i = 0; i < view->members_n; i++) counting += view->members[i].counts;
-  if (!read_size(options->argument, &size) || size >= counting) return true;
-  const uint64_t fewer = counting - size, may_fail = (size - 1) / 2;
+  for (size_t i = 0; i < view->members_n; i++) working += view->members[i].counts;
+  if (!read_size(options->argument, &size) || size >= working) return true;
+  const uint64_t demoted = working - size, may_fail = (size - 1) / 2;
   bytes_printf(text,
                "This takes the vote%s of %" PRIu64 " node%s that work%s. %" PRIu64
                " may fail now, and %" PRIu64 " with a size of %" PRIu64 ".\n",
-               fewer == 1 ? "" : "s", fewer, fewer == 1 ? "" : "s", fewer == 1 ? "s" : "", view->may_fail,
-               may_fail, size);
+               demoted == 1 ? "" : "s", demoted, demoted == 1 ? "" : "s", demoted == 1 ? "s" : "",
+               view->may_fail, may_fail, size);
   return true;
+}
+
+static bool resize(struct client *client, const void *values) {
+  const struct membership_options *options = values;
+  uint64_t size = 0;
+  char json[40];
+  (void)read_size(options->argument, &size); /* cannot fail: the argument was validated */
+  snprintf(json, sizeof json, "{\"size\":%" PRIu64 "}", size);
+  return change_members(client, options, precheck_resize, "PUT", "/v1/cluster/size", json);
 }
 
 int resize_command(int argc, char **argv) {
@@ -259,17 +253,10 @@ int resize_command(int argc, char **argv) {
           "are there: of 3 one may fail, of 4 also one, of 5 two. Nodes beyond that number have all "
           "documents too, and wait for a vote. Asks first if nodes that work lose theirs. Refused where "
           "the cluster would lose its majority.",
-      .options = CHANGE_OPTIONS,
-      .options_n = CHANGE_OPTIONS_N,
+      OPTION_TABLE(CHANGE_OPTIONS),
       .argument = "N",
       .argument_offset = offsetof(struct membership_options, argument),
       .check = check_resize,
   };
-  struct membership_options options = {0};
-  uint64_t size;
-  char json[40];
-  int status = options_read(&command, argc, argv, &options);
-  if (status != OPTIONS_GO_ON || !read_size(options.argument, &size)) return status;
-  snprintf(json, sizeof json, "{\"size\":%" PRIu64 "}", size);
-  return change_members(command.name, &options, judge_resize, "PUT", "/v1/cluster/size", json);
+  return client_run(&command, argc, argv, &(struct membership_options){0}, resize);
 }

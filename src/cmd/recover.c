@@ -565,12 +565,10 @@ int recover_command(int argc, char **argv) {
       },
       {
           .name = "into",
-          .kind = OPTION_TEXT,
+          .kind = OPTION_PATH,
           .offset = offsetof(struct recover_options, into),
           .value = "DIR",
           .initial_help = "the new cluster takes the place of what is in DATA",
-          .min = 1,
-          .max = 4000,
           .help = "Makes the new cluster in this directory, which must be empty or missing. DATA is only "
                   "read then, and its node may run.",
       },
@@ -587,8 +585,7 @@ int recover_command(int argc, char **argv) {
                  "cluster, with all documents that it has, or those that it had. The node must not be "
                  "running, unless --into is given. Tells what there is and what will be lost, and asks "
                  "before it changes anything. Exit status: 0 done, 1 not done.",
-      .options = table,
-      .options_n = sizeof table / sizeof table[0],
+      OPTION_TABLE(table),
       .argument = "DATA",
       .argument_offset = offsetof(struct recover_options, path),
   };

@@ -58,8 +58,7 @@ static const struct option_command COMMAND = {
     .name = "restore",
     .summary = "Puts all documents of a backup into a cluster that has none, from FILE, or with - from "
                "standard input. A file that was cut off is refused before anything is stored.",
-    .options = OPTIONS,
-    .options_n = sizeof OPTIONS / sizeof *OPTIONS,
+    OPTION_TABLE(OPTIONS),
     .argument = "FILE",
     .argument_offset = offsetof(struct restore_options, file),
     .takes_dash = true,
@@ -95,50 +94,34 @@ static ssize_t read_source(void *context, void *to, size_t n) {
   return got;
 }
 
-static int refuse_file(const char *file, const char *what, const char *more) {
-  struct bytes name = {0};
-  options_show(file, &name);
-  fprintf(stderr, "coracle restore: %.*s %s%s\n", (int)name.n, (const char *)name.data, what, more);
-  bytes_close(&name);
-  return 1;
-}
-
-/* Opens the backup, and refuses a file that is no whole one before anything is sent. Returns the exit status,
- * or 0. */
-static int open_source(const char *file, struct source *source) {
+/* Opens the backup, and rejects an incomplete file before anything is sent. */
+static bool open_source(struct client *client, const char *file, struct source *source) {
   struct stat status;
-  bool is_cut;
   *source = (struct source){.fd = STDIN_FILENO};
-  if (strcmp(file, "-") == 0) {
-    if (!isatty(STDIN_FILENO)) return 0;
-    fputs("coracle restore: standard input is the terminal; name a file, or pipe a backup in\n", stderr);
-    return 1;
-  }
+  if (strcmp(file, "-") == 0)
+    return !isatty(STDIN_FILENO) ||
+           client_fail(client, "standard input is the terminal; name a file, or pipe a backup in");
   source->fd = open(file, O_RDONLY | O_CLOEXEC);
   if (source->fd < 0 || fstat(source->fd, &status) != 0)
-    return refuse_file(file, "cannot be read: ", strerror(errno));
-  if (S_ISDIR(status.st_mode)) return refuse_file(file, "is a folder, and no backup", "");
-  if (!S_ISREG(status.st_mode)) return 0; /* a pipe */
+    return client_fail_file(client, file, "cannot be read", errno);
+  if (S_ISDIR(status.st_mode)) return client_fail_file(client, file, "is a folder, and no backup", 0);
+  if (!S_ISREG(status.st_mode)) return true; /* a pipe */
   source->is_file = true;
-  const char *fault = backup_text_fault(source->fd, (uint64_t)status.st_size, &is_cut);
-  if (fault == NULL) return 0;
-  return refuse_file(file, fault,
-                     is_cut ? ". Restore another backup; if there is none, 'coracle restore - <FILE' stores "
-                              "what this one has, and says how much that is"
-                            : "");
+  const char *fault = backup_text_fault(source->fd, (uint64_t)status.st_size);
+  return fault == NULL || client_fail_file(client, file, fault, 0);
 }
 
 /* ---- The cluster ---- */
 
 /* Asks the user before documents are overwritten. */
-static bool is_wanted(const struct restore_options *options, const struct client *client) {
+static bool is_wanted(const struct restore_options *options, struct client *client) {
   struct bytes text = {0};
   if (options->existing != EXISTING_REPLACE || options->yes || strcmp(options->file, "-") == 0) return true;
   bytes_printf(&text, "Documents of the cluster at %s are overwritten where the backup has the same ids.\n",
-               client->at);
+               client->current);
   if (!options->without_tokens && backup_file_has_tokens(options->file))
     bytes_append_string(&text, "So are tokens and their rights, unless you give --without-tokens.\n");
-  const bool is_wanted = client_may_go_on(client, &text);
+  const bool is_wanted = client_confirm(client, bytes_text(&text));
   bytes_close(&text);
   return is_wanted;
 }
@@ -153,21 +136,12 @@ static bool send_backup(struct client *client, struct source *source, const stru
            options->without_tokens ? "tokens=false" : "");
   const struct http_client_stream stream = {
       .context = source, .type = "application/x-ndjson", .rewind = rewind_source, .read = read_source};
-  client->stream = &stream;
-  const bool is_stored = client_ask(client, "POST", path, NULL);
-  client->stream = NULL;
+  const bool is_stored = client_stream(client, "POST", path, &stream);
   progress_end(&source->progress);
   return is_stored;
 }
 
-static bool look(struct client *client) {
-  struct cluster_view view;
-  const bool is_seen = client_look(client, &view);
-  cluster_view_close(&view);
-  return is_seen;
-}
-
-/* Sends the backup, and again while the leader is lost in the middle. False: the reason was printed. */
+/* Sends the backup, and again while the leader is lost in the middle. */
 static bool restore_all(struct client *client, struct source *source, const struct restore_options *options) {
   /* An earlier attempt may have stored documents. They may be overwritten only if the user has allowed that.
    */
@@ -177,25 +151,21 @@ static bool restore_all(struct client *client, struct source *source, const stru
     const int status = client->reply.status;
     const bool is_interrupted = status == 0 || status == 503 || status == 504;
     if (!is_interrupted) break;
-    fprintf(stderr, "coracle restore: %.*s\nIt is sent again.\n", (int)client->why.n,
-            (const char *)client->why.data);
+    fprintf(stderr, "coracle restore: %s\nIt is sent again.\n", client->error);
     clock_pause_ms(NEXT_LEADER_MS);
-    if (look(client)) is_stored = send_backup(client, source, options);
+    if (client_find_leader(client, NULL)) is_stored = send_backup(client, source, options);
   }
   if (is_stored) return true;
-  if (source->error != 0) {
-    fprintf(stderr, "coracle restore: cannot read the backup: %s; what came before may be stored\n",
-            strerror(source->error));
-  } else if (client->reply.status == 405) {
-    fprintf(stderr, "coracle restore: the node at %s is too old for this command\n", client->at);
-  } else if (options->without_tokens && client_has_code(&client->reply, "invalid_parameter")) {
-    fprintf(stderr, "coracle restore: the leader is too old for --without-tokens; this does the same: grep "
-                    "-v '^{\"token\"' FILE | coracle restore -\n");
-  } else {
-    client_refused(client);
-    if (client->reply.status == 0 && source->text.bytes > 0)
-      fputs("Some documents may be stored. Restore the backup again with --existing replace.\n", stderr);
-  }
+  if (source->error != 0)
+    return client_fail(client, "cannot read the backup: %s; what came before may be stored",
+                       strerror(source->error));
+  if (client->reply.status == 405) return client_fail_too_old(client, "this command");
+  if (options->without_tokens && client_has_code(&client->reply, "invalid_parameter"))
+    return client_fail(client, "the leader is too old for --without-tokens; this does the same: grep -v "
+                               "'^{\"token\"' FILE | coracle restore -");
+  client_print_error(client);
+  if (client->reply.status == 0 && source->text.bytes > 0)
+    fputs("Some documents may be stored. Restore the backup again with --existing replace.\n", stderr);
   return false;
 }
 
@@ -234,13 +204,9 @@ static void print_summary(const struct client *client, enum client_output output
   struct bytes line = {0};
   json_t *answer = json_loadb(body.at, body.n, 0, NULL);
   const json_int_t replaced = json_integer_value(json_object_get(answer, "replaced"));
-  progress_number(&line, (uint64_t)json_integer_value(json_object_get(answer, "documents")));
-  bytes_append_string(&line, " documents are restored");
-  if (replaced > 0) {
-    bytes_append_string(&line, "; ");
-    progress_number(&line, (uint64_t)replaced);
-    bytes_append_string(&line, " of them took the place of others");
-  }
+  const json_int_t documents = json_integer_value(json_object_get(answer, "documents"));
+  bytes_printf(&line, "%s documents are restored", GROUPED((uint64_t)documents));
+  if (replaced > 0) bytes_printf(&line, "; %s of them took the place of others", GROUPED((uint64_t)replaced));
   bytes_append_string(&line, ".");
   json_t *outcomes = json_object_get(answer, "token_outcomes");
   if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* an older leader names none */
@@ -252,27 +218,19 @@ static void print_summary(const struct client *client, enum client_output output
   json_decref(answer);
 }
 
-int restore_command(int argc, char **argv) {
-  struct restore_options options = {0};
-  struct client client;
+static bool restore(struct client *client, const void *values) {
+  const struct restore_options *options = values;
   struct source source;
-  int status = options_read(&COMMAND, argc, argv, &options);
-  if (status != OPTIONS_GO_ON) return status;
-  status = open_source(options.file, &source);
-  if (status != 0) return status;
-  client_open(&client, COMMAND.name, &options.client);
-  if (!look(&client)) {
-    status = client_refused(&client);
-  } else if (!is_wanted(&options, &client) || !restore_all(&client, &source, &options)) {
-    status = 1;
-  } else {
-    if (source.text.is_partial)
-      fputs(
-          "coracle restore: this backup is partial: it has only the collections that its token could read\n",
+  if (!open_source(client, options->file, &source) || !client_find_leader(client, NULL) ||
+      !is_wanted(options, client) || !restore_all(client, &source, options))
+    return false;
+  if (source.text.is_partial)
+    fputs("coracle restore: this backup is partial: it has only the collections that its token could read\n",
           stderr);
-    print_summary(&client, options.output);
-    status = client_finish(&client);
-  }
-  client_close(&client);
-  return status;
+  print_summary(client, options->output);
+  return true;
+}
+
+int restore_command(int argc, char **argv) {
+  return client_run(&COMMAND, argc, argv, &(struct restore_options){0}, restore);
 }

@@ -17,7 +17,7 @@ int secret_command(int argc, char **argv) {
       .argument = "generate [PATH]",
   };
   uint8_t secret[SECRET_FILE_BYTES];
-  char text[SECRET_TEXT_BYTES], why[8 * 1024];
+  char text[SECRET_TEXT_BYTES], message[8 * 1024];
   int error = 0;
   if (argc == 2 && manual_is_asked(argv[1])) {
     manual_print_options(argv[1], &command);
@@ -27,8 +27,8 @@ int secret_command(int argc, char **argv) {
     printf("%s\n%s\n", usage, command.summary);
     return 0;
   }
-  const bool is_path = argc == 3 && argv[2][0] != '-' && argv[2][0] != '\0';
-  if (argc < 2 || strcmp(argv[1], "generate") != 0 || (argc != 2 && !is_path)) {
+  const bool has_path = argc == 3 && argv[2][0] != '-' && argv[2][0] != '\0';
+  if (argc < 2 || strcmp(argv[1], "generate") != 0 || (argc != 2 && !has_path)) {
     fputs(usage, stderr);
     return 2;
   }
@@ -38,9 +38,9 @@ int secret_command(int argc, char **argv) {
     return 1;
   }
   randombytes_buf(secret, sizeof secret);
-  if (is_path) {
-    error = secret_make(argv[2], secret, why, sizeof why);
-    if (error != 0) fprintf(stderr, "coracle secret: %s\n", why);
+  if (has_path) {
+    error = secret_make(argv[2], secret, message, sizeof message);
+    if (error != 0) fprintf(stderr, "coracle secret: %s\n", message);
   } else { /* the secret is shown only to a user who asked for it on standard output */
     secret_format(secret, text);
     if (fwrite(text, sizeof text, 1, stdout) != 1 || fflush(stdout) != 0) {

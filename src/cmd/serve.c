@@ -128,12 +128,10 @@ static const struct option serve_table[] = {
     },
     {
         .name = "data-dir",
-        .kind = OPTION_TEXT,
+        .kind = OPTION_PATH,
         .offset = FIELD(data_dir),
         .value = "PATH",
         .initial_help = "$XDG_DATA_HOME/coracle/NAME, or ~/.local/share/coracle/NAME",
-        .min = 1,
-        .max = 4000,
         .help = "The node's folder, made if it is missing. One process at a time can use it. Without this "
                 "and --name a node finds its data again under another hostname and on another free port.",
     },
@@ -148,23 +146,19 @@ static const struct option serve_table[] = {
     },
     {
         .name = "secret-file",
-        .kind = OPTION_TEXT,
+        .kind = OPTION_PATH,
         .offset = FIELD(secret_file),
         .value = "PATH",
         .initial_help = "$XDG_CONFIG_HOME/coracle/secret, or ~/.config/coracle/secret, made if it is missing",
-        .min = 1,
-        .max = 4000,
         .help = "The file with the cluster's secret, which seals elections, joining and the log between "
                 "nodes: the same on all of them, mode 0600. 'coracle secret generate PATH' makes one.",
     },
     {
         .name = "tls-cert",
-        .kind = OPTION_TEXT,
+        .kind = OPTION_PATH,
         .offset = FIELD(tls_cert),
         .value = "PATH",
         .initial_help = "none, and the HTTP port speaks no TLS",
-        .min = 1,
-        .max = 4000,
         .help =
             "A certificate in PEM, with those of the authorities between it and a root. The HTTP port then "
             "speaks HTTPS, too, and other hosts have to. The file is read again every minute and at SIGHUP, "
@@ -172,12 +166,10 @@ static const struct option serve_table[] = {
     },
     {
         .name = "tls-key",
-        .kind = OPTION_TEXT,
+        .kind = OPTION_PATH,
         .offset = FIELD(tls_key),
         .value = "PATH",
         .initial_help = "the key is in the file of --tls-cert",
-        .min = 1,
-        .max = 4000,
         .help = "The private key of --tls-cert in PEM, without a passphrase, which others cannot read.",
     },
     {
@@ -328,8 +320,7 @@ static const struct option_command command = {
     .summary = "Runs one node until SIGTERM or SIGINT. Nodes with the same election address are one cluster: "
                "started three times on one host, without options, they are three nodes that agree. Nodes on "
                "several hosts are one cluster by the same --peers and the same --secret-file.",
-    .options = serve_table,
-    .options_n = sizeof serve_table / sizeof serve_table[0],
+    OPTION_TABLE(serve_table),
     .check = check_serve,
     .report = report,
 };
@@ -365,8 +356,7 @@ int serve_command(int argc, char **argv) {
   int status = options_read(&command, argc, argv, &options);
   if (status != OPTIONS_GO_ON) return status;
   options_find_misspelled(&command, others, &warnings);
-  bytes_append(&warnings, "", 1);
-  options.warnings = (const char *)warnings.data;
+  options.warnings = bytes_text(&warnings);
   /* Scripts that rotate logs send these, and by default they end a process. */
   signal(SIGUSR1, SIG_IGN);
   signal(SIGUSR2, SIG_IGN);

@@ -159,12 +159,10 @@ static const struct option OPTIONS[] = {
     },
     {
         .name = "from",
-        .kind = OPTION_TEXT,
+        .kind = OPTION_PATH,
         .offset = FIELD(from),
         .value = "FILE",
         .initial_help = "the node makes one",
-        .min = 1,
-        .max = 4000,
         .help = "Takes a token that was made elsewhere, from the first line of the file; with - from "
                 "standard input. It has at least 32 letters, digits and -._~+/=.",
     },
@@ -209,8 +207,7 @@ static const struct option_command COMMAND = {
     .summary = "Says who may do what in a cluster. Whoever comes without a token is 'anyone', and may do "
                "everything until that is changed. Clients send a token as 'Authorization: Bearer TOKEN'; "
                "commands take it from CORACLE_TOKEN or CORACLE_TOKEN_FILE.",
-    .options = OPTIONS,
-    .options_n = sizeof OPTIONS / sizeof *OPTIONS,
+    OPTION_TABLE(OPTIONS),
     .actions = ACTIONS,
     .actions_n = sizeof ACTIONS / sizeof *ACTIONS,
     .action_offset = FIELD(action),
@@ -261,8 +258,8 @@ static void append_list(const json_t *tokens, struct bytes *out) {
     table_cell(&table, "%s", may);
     table_cell(&table, "%d", (int)tokens_n);
     table_cell(&table, "%.10s", made != NULL ? made : ""); /* the day */
-    table_cell(&table, "%.*s", (int)span.n, (const char *)span.data);
-    table_cell(&table, "%.*s", (int)collections.n, (const char *)collections.data);
+    table_cell(&table, "%s", bytes_text(&span));
+    table_cell(&table, "%s", bytes_text(&collections));
     bytes_close(&span);
     bytes_close(&collections);
     free(name);
@@ -309,7 +306,7 @@ static bool can_join_others(const struct cluster_view *view, const json_t *token
 }
 
 /* The rights to watch and to manage are for all collections, so a limited token gets them only with
- * --collections '*'. False: client->why says so. */
+ * --collections '*'. False: client->error says so. */
 static bool keeps_limits(struct client *client, const struct token_options *options, const json_t *entry) {
   const char *may = options->may != NOT_GIVEN ? rights[options->may] : text_of(entry, "may");
   const bool will_be_limited = options->collections != NULL ? is_limited(options->collections)
@@ -317,14 +314,13 @@ static bool keeps_limits(struct client *client, const struct token_options *opti
   if (options->action != SET || !will_be_limited ||
       (strcmp(may, rights[WATCH]) != 0 && strcmp(may, rights[MANAGE]) != 0))
     return true;
-  return client_refuse(client,
-                       "the right to %s cannot be limited to some collections: give %s --collections '*' "
-                       "with it, or --may read or --may write",
-                       may, options->name);
+  return client_fail(client,
+                     "the right to %s cannot be limited to some collections: give %s --collections '*' "
+                     "with it, or --may read or --may write",
+                     may, options->name);
 }
 
-/* Tells what the change has in store, and asks. False: client->why says why it is not made, or the user was
- * told. */
+/* Warns of a change that is hard to undo, and asks. False: client->error says why it is not made. */
 static bool is_wanted(struct client *client, const struct token_options *options,
                       const struct cluster_view *view, const json_t *tokens) {
   static const char alone[] = "This node is alone in its cluster. With its first token it stays a cluster of "
@@ -335,13 +331,13 @@ static bool is_wanted(struct client *client, const struct token_options *options
   if (options->yes) return true;
   const bool is_first = (options->action == ADD || options->action == SET) && can_join_others(view, tokens);
   if (is_first && !has_terminal)
-    return client_refuse(client, "%.*s If that is right, pass --yes", (int)sizeof alone - 2, alone);
+    return client_fail(client, "%.*s If that is right, pass --yes", (int)sizeof alone - 2, alone);
   if (is_first) bytes_append_string(&text, alone);
   if (options->action == SET && strcmp(options->name, ANYONE) == 0 && options->may < READ &&
       !has_reader(tokens))
     bytes_append_string(&text, closes);
   if (!has_terminal && text.n > 0) fwrite(text.data, 1, text.n, stderr);
-  const bool is_wanted = text.n == 0 || client_may_go_on(client, &text);
+  const bool is_wanted = text.n == 0 || client_confirm(client, bytes_text(&text));
   bytes_close(&text);
   return is_wanted;
 }
@@ -389,12 +385,11 @@ static bool send_change(struct client *client, const struct token_options *optio
   if (options->action != ADD) percent_encode(&path, slice_of(options->name));
   if (options->done) bytes_append_string(&path, "/former");
   if (options->undo) bytes_append_string(&path, "/latter");
-  bytes_append(&path, "", 1);
-  bool is_done = client_ask(client, method, (const char *)path.data, json);
+  bool is_done = client_request(client, method, bytes_text(&path), json);
   if (options->action == SET && client->reply.status == 405) { /* an older node has only PUT */
     free(json);
     json = make_body(options, token, entry);
-    is_done = client_ask(client, "PUT", (const char *)path.data, json);
+    is_done = client_request(client, "PUT", bytes_text(&path), json);
     if (is_done && options->may == NOTHING && json_object_get(entry, "collections") != NULL)
       fprintf(stderr,
               "The node is of an older version, and forgets its collections: name them when you give %s a "
@@ -459,14 +454,14 @@ static void tell_unseen(const struct token_options *options) {
             options->name);
 }
 
-/* Reads the token of --from, if that is given. False: client->why says why not. */
+/* Reads the token of --from, if that is given. False: client->error says why not. */
 static bool read_from(struct client *client, const char *from, char token[HTTP_TOKEN_BYTES_MAX + 1]) {
   struct bytes why = {0};
   if (from == NULL) return true;
   if (credentials_read_token(from, token, &why) && strlen(token) < HTTP_TOKEN_BYTES_MIN)
     bytes_printf(&why, "%s has a token of less than %d characters, which can be guessed", from,
                  HTTP_TOKEN_BYTES_MIN);
-  if (why.n > 0) client_refuse(client, "--from %.*s", (int)why.n, (const char *)why.data);
+  if (why.n > 0) client_fail(client, "--from %.*s", (int)why.n, (const char *)why.data);
   const bool is_read = why.n == 0;
   bytes_close(&why);
   return is_read;
@@ -483,28 +478,21 @@ static void protect_output(void) {
     fputs("All users of this host can read the file with the token: 'chmod 600' it.\n", stderr);
 }
 
-/* Returns the exit status. */
-static int change(struct client *client, const struct token_options *options) {
+static bool change(struct client *client, const struct token_options *options) {
   char token[HTTP_TOKEN_BYTES_MAX + 1] = "";
   struct cluster_view view = {0};
   struct bytes line = {0};
   json_t *before = NULL, *after = NULL;
-  int status = 1;
-  if (!read_from(client, options->from, token) || !client_look(client, &view) ||
-      !client_ask(client, "GET", LIST_PATH, NULL)) {
-    client_refused(client);
+  bool is_done = false;
+  if (!read_from(client, options->from, token) || !client_find_leader(client, &view) ||
+      !client_request(client, "GET", LIST_PATH, NULL))
     goto done;
-  }
   before = json_loadb((const char *)client->reply.body.data, client->reply.body.n, 0, NULL);
   const json_t *tokens = json_object_get(before, "tokens");
   const json_t *entry = find_entry(tokens, options->name);
-  client->why.n = 0;
-  if (!keeps_limits(client, options, entry) || !is_wanted(client, options, &view, tokens)) {
-    if (client->why.n > 0) client_refused(client);
-    goto done;
-  }
+  if (!keeps_limits(client, options, entry) || !is_wanted(client, options, &view, tokens)) goto done;
   if (!send_change(client, options, token, entry)) {
-    client_refused(client);
+    client_print_error(client);
     if (client->reply.status == 0 || client->reply.status == 504) tell_unseen(options);
     goto done;
   }
@@ -520,24 +508,28 @@ static int change(struct client *client, const struct token_options *options) {
     client_print(&line);
   else if (body.n > 0)
     client_print_json(body);
-  status = client_finish(client);
-  if (status != 0)
+  is_done = client_flush(client);
+  if (!is_done) {
+    client_print_error(client);
     tell_unseen(options);
-  else if (options->output == CLIENT_TEXT)
+  } else if (options->output == CLIENT_TEXT) {
     explain(options, after, text_of(json_array_get(tokens, 0), "may"));
+  }
 done:
   explicit_bzero(token, sizeof token);
   cluster_view_close(&view);
   bytes_close(&line);
   json_decref(before);
   json_decref(after);
-  return status;
+  return is_done;
 }
 
-static int list(struct client *client, enum client_output output) {
-  if (!client_ask(client, "GET", LIST_PATH, NULL)) return client_refused(client);
+static bool run(struct client *client, const void *values) {
+  const struct token_options *options = values;
+  if (options->action != LIST) return change(client, options);
+  if (!client_request(client, "GET", LIST_PATH, NULL)) return false;
   const struct slice body = slice_of_bytes(&client->reply.body);
-  if (output == CLIENT_JSON) {
+  if (options->output == CLIENT_JSON) {
     client_print_json(body);
   } else {
     json_t *answer = json_loadb(body.at, body.n, 0, NULL);
@@ -547,16 +539,9 @@ static int list(struct client *client, enum client_output output) {
     bytes_close(&text);
     json_decref(answer);
   }
-  return client_finish(client);
+  return true;
 }
 
 int token_command(int argc, char **argv) {
-  struct token_options options = {.action = LIST, .may = NOT_GIVEN};
-  struct client client;
-  int status = options_read(&COMMAND, argc, argv, &options);
-  if (status != OPTIONS_GO_ON) return status;
-  client_open(&client, COMMAND.name, &options.client);
-  status = options.action == LIST ? list(&client, options.output) : change(&client, &options);
-  client_close(&client);
-  return status;
+  return client_run(&COMMAND, argc, argv, &(struct token_options){.action = LIST, .may = NOT_GIVEN}, run);
 }

@@ -415,9 +415,8 @@ static void name_node(const struct examination *e, const struct place *place, st
   struct bytes text = {0};
   bytes_printf(&text, "%s%s", e->tls_cert != NULL && !is_loopback(place) ? "https://" : "", place->text);
   if (place->port[0] == '\0') bytes_printf(&text, ":%s", e->http->port);
-  bytes_append(&text, "", 1);
   node->text[0] = '\0'; /* there is no port 0 */
-  (void)http_node_read((const char *)text.data, node->text);
+  (void)http_node_read(bytes_text(&text), node->text);
   bytes_close(&text);
 }
 

@@ -128,17 +128,16 @@ static void check_syncs(struct examination *e, const char *folder, bool is_on_di
   struct bytes path = {0};
   sigset_t set, before;
   bytes_printf(&path, "%s/.coracle-doctor-XXXXXX", folder);
-  bytes_append(&path, "", 1);
   /* The file keeps its name while it is used, since some file systems do not sync a file without one. So
    * Ctrl-C waits until it is removed. */
   sigemptyset(&set);
   for (size_t i = 0; i < sizeof ending / sizeof *ending; i++) sigaddset(&set, ending[i]);
   sigprocmask(SIG_BLOCK, &set, &before);
-  const int fd = mkostemp((char *)path.data, O_CLOEXEC);
+  const int fd = mkostemp(bytes_text(&path), O_CLOEXEC);
   const int error = fd < 0 ? errno : measure_syncs(fd, &took);
   if (fd >= 0) {
     close(fd);
-    unlink((const char *)path.data);
+    unlink(bytes_text(&path));
   }
   sigprocmask(SIG_SETMASK, &before, NULL);
   bytes_close(&path);

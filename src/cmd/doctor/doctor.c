@@ -23,11 +23,10 @@ static const char *const verdict_names[] = {
     [VERDICT_OK] = "ok", [VERDICT_LOOK] = "look", [VERDICT_WRONG] = "wrong"};
 
 static json_t *json_printable(const char *text) {
-  struct bytes printable = {0};
   if (text == NULL) return json_null();
-  printable_append(&printable, text);
-  json_t *value = json_stringn((const char *)printable.data, printable.n);
-  bytes_close(&printable);
+  char *printable = printable_copy(text);
+  json_t *value = json_string(printable);
+  free(printable);
   return value;
 }
 
@@ -43,12 +42,9 @@ void findings_add(struct findings *findings, enum verdict verdict, const char *c
   va_end(arguments);
   findings->counts[verdict]++;
   if (findings->checks != NULL) {
-    json_t *object = json_object();
-    json_object_set_new(object, "check", json_string(check));
-    json_object_set_new(object, "verdict", json_string(name));
-    json_object_set_new(object, "finding", json_printable(text));
-    json_object_set_new(object, "remedy", json_printable(remedy));
-    json_array_append_new(findings->checks, object);
+    json_array_append_new(findings->checks,
+                          json_pack("{s:s,s:s,s:o,s:o}", "check", check, "verdict", name, "finding",
+                                    json_printable(text), "remedy", json_printable(remedy)));
     return;
   }
   struct screen_text line = {.marked_n = strlen(name), .colour = colours[verdict]};
@@ -248,44 +244,31 @@ static const struct option OPTIONS[] = {
      .refuse = refuse_host,
      .help = "Where clients and other nodes reach the HTTP port."},
     {.name = "secret-file",
-     .kind = OPTION_TEXT,
+     .kind = OPTION_PATH,
      .offset = FIELD(secret_file),
      .value = "PATH",
      .initial_help = "$XDG_CONFIG_HOME/coracle/secret, or ~/.config/coracle/secret",
-     .min = 1,
-     .max = 4000,
      .help = "The file with the cluster's secret."},
     {.name = "tls-cert",
-     .kind = OPTION_TEXT,
+     .kind = OPTION_PATH,
      .offset = FIELD(tls_cert),
      .value = "PATH",
      .initial_help = "none, and the node speaks no TLS",
-     .min = 1,
-     .max = 4000,
      .help = "The certificate that the node shows to clients."},
     {.name = "tls-key",
-     .kind = OPTION_TEXT,
+     .kind = OPTION_PATH,
      .offset = FIELD(tls_key),
      .value = "PATH",
      .initial_help = "the key is in the file of --tls-cert",
-     .min = 1,
-     .max = 4000,
      .help = "The certificate's key."},
     CLIENT_OPTION_CA(struct doctor_options, ca),
     {.name = "data-dir",
-     .kind = OPTION_TEXT,
+     .kind = OPTION_PATH,
      .offset = FIELD(data_dir),
      .value = "PATH",
      .initial_help = "$XDG_DATA_HOME/coracle, or ~/.local/share/coracle",
-     .min = 1,
-     .max = 4000,
      .help = "The node's folder. A small file is written there and removed again."},
-    {.name = "output",
-     .kind = OPTION_CHOICE,
-     .offset = FIELD(output),
-     .choices = "text|json",
-     .initial = "text",
-     .help = "For people, or one JSON object for programs."},
+    CLIENT_OPTION_OUTPUT(struct doctor_options),
 };
 
 static const struct option_command COMMAND = {
@@ -295,8 +278,7 @@ static const struct option_command COMMAND = {
         "the certificate, the data directory, the disk, and the cluster if it runs. Give it the options "
         "or the environment of 'coracle serve', and run it as the same user or as root, before the node "
         "is started or beside it. The exit status is 0 when nothing is wrong.",
-    .options = OPTIONS,
-    .options_n = sizeof OPTIONS / sizeof *OPTIONS,
+    OPTION_TABLE(OPTIONS),
 };
 
 /* ---- The command ---- */

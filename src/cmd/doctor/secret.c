@@ -29,7 +29,7 @@ static bool gets_unopened(const struct examination *e, const struct survey_node 
   while (!is_more && clock_now_ms() < until_ms) {
     struct cluster_view view;
     clock_pause_ms(LOOK_MS);
-    is_more = client_ask_view(&client, "GET", "/v1/cluster", NULL, &view) &&
+    is_more = client_request_view(&client, "GET", "/v1/cluster", NULL, &view) &&
               view.unopened.n > node->view.unopened.n && view.uptime_ms.n >= node->view.uptime_ms.n;
     cluster_view_close(&view);
   }
@@ -48,14 +48,11 @@ static void check_node(struct examination *e, const char *file) {
                  "If the secret has changed, send the node SIGHUP (systemctl reload coracle).",
                  "%s was written after the node had started, which still uses what it read then", file);
   if (node->view.unopened.n == 0 || !gets_unopened(e, node)) return;
-  if (node->view.leader[0] == '\0')
-    findings_add(&e->findings, VERDICT_WRONG, "secret",
-                 "Give all hosts the same secret file, and restart the nodes that had another.",
-                 "the node hears others and cannot open what they say: they have another secret");
-  else
-    findings_add(&e->findings, VERDICT_LOOK, "secret",
-                 "Give all hosts the same secret file, and restart the nodes that had another.",
-                 "the node follows its leader, and hears a node that has another secret");
+  const bool has_leader = node->view.leader[0] != '\0';
+  findings_add(&e->findings, has_leader ? VERDICT_LOOK : VERDICT_WRONG, "secret",
+               "Give all hosts the same secret file, and restart the nodes that had another.", "%s",
+               has_leader ? "the node follows its leader, and hears a node that has another secret"
+                          : "the node hears others and cannot open what they say: they have another secret");
 }
 
 void check_secret(struct examination *e) {

@@ -110,8 +110,7 @@ static void leave_root(struct examination *e, uid_t service_uid) {
   struct bytes path = {0};
   char *existing = existing_folder(e->data_path);
   bytes_printf(&path, "%s/lock", e->data_path);
-  bytes_append(&path, "", 1);
-  const bool has_run = lstat((const char *)path.data, &lock) == 0;
+  const bool has_run = lstat(bytes_text(&path), &lock) == 0;
   if (stat(existing, &folder) != 0) folder.st_uid = 0;
   bool is_known = true;
   uid_t uid = service_uid; /* root's without a unit */
@@ -172,9 +171,8 @@ static void apply(struct rule *rule, const char *path, const char *property_name
     const char *end = memchr(begin, ':', (size_t)(at - begin)); /* options follow */
     struct bytes folder = {0};
     bytes_printf(&folder, "%s%.*s", above, (int)((end != NULL ? end : at) - begin), begin);
-    bytes_append(&folder, "", 1);
-    char *real = realpath((const char *)folder.data, NULL);
-    const char *known = real != NULL ? real : (const char *)folder.data;
+    char *real = realpath(bytes_text(&folder), NULL);
+    const char *known = real != NULL ? real : bytes_text(&folder);
     size_t depth = strlen(known);
     while (depth > 0 && known[depth - 1] == '/') depth--;
     const bool is_above = strncmp(path, known, depth) == 0 && (path[depth] == '/' || path[depth] == '\0');
@@ -229,10 +227,9 @@ static char *real_path(const char *path) {
   struct bytes whole = {0};
   bytes_printf(&whole, "%s%s%s", real != NULL ? real : folder, *rest != '\0' && *rest != '/' ? "/" : "",
                rest);
-  bytes_append(&whole, "", 1);
   free(folder);
   free(real);
-  return (char *)whole.data;
+  return bytes_text(&whole);
 }
 
 /* The ports were tried as the user of this command, and root may bind all of them. */

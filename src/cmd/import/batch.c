@@ -23,12 +23,7 @@ static void end(int number) {
 }
 
 void import_catch_signals(void) {
-  static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
-  struct sigaction action = {.sa_handler = end, .sa_flags = (int)SA_RESETHAND}, before;
-  sigemptyset(&action.sa_mask);
-  for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-    if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
-      sigaction(numbers[i], &action, NULL);
+  catch_interrupt_once(end);
 }
 
 bool import_is_ended(void) {
@@ -83,9 +78,9 @@ static bool look_through(struct import_target *target, const char *node) {
   struct client *client = target->client;
   struct cluster_view view;
   snprintf(client->node, sizeof client->node, "%s", node);
-  memcpy(client->at, client->node, sizeof client->at);
-  client->unreached[0] = '\0';
-  bool is_found = client_look(client, &view);
+  memcpy(client->current, client->node, sizeof client->current);
+  client->unreachable[0] = '\0';
+  bool is_found = client_find_leader(client, &view);
   if (is_found && target->nodes.n == 0) {
     snprintf(target->cluster_id, sizeof target->cluster_id, "%s", view.cluster_id);
     bytes_append(&target->nodes, node, strlen(node) + 1);
@@ -93,7 +88,7 @@ static bool look_through(struct import_target *target, const char *node) {
       if (strcmp(view.members[i].http, node) != 0 && http_node_may_lead_to(node, view.members[i].http))
         bytes_append(&target->nodes, view.members[i].http, strlen(view.members[i].http) + 1);
   } else if (is_found && strcmp(view.cluster_id, target->cluster_id) != 0) {
-    is_found = client_refuse(client, "%s belongs to another cluster", node);
+    is_found = client_fail(client, "%s belongs to another cluster", node);
   }
   cluster_view_close(&view);
   return is_found;
@@ -116,8 +111,7 @@ bool import_find_cluster(struct import_target *target) {
   if (!look_through(target, node)) return false;
   /* A read waits for a leader during an election, and a cluster without a majority says so. */
   bytes_printf(&path, "/v1/collections/%s?limit=1&count=false&wait_ms=%d", target->collection, ELECTION_MS);
-  bytes_append(&path, "", 1);
-  const bool is_led = client_ask(target->client, "GET", (const char *)path.data, NULL);
+  const bool is_led = client_request(target->client, "GET", bytes_text(&path), NULL);
   bytes_close(&path);
   return is_led;
 }
@@ -209,7 +203,8 @@ static void append_id(struct bytes *path, struct slice id) {
   bytes_close(&text);
 }
 
-/* Looks up the documents that have ids of the batch, and compares them. False: client->why has the reason. */
+/* Looks up the documents that have ids of the batch, and compares them. False: client->error has the reason.
+ */
 static bool look_up(struct import_target *target) {
   const struct http_client_stream stream = {
       .context = target, .accept = "application/x-ndjson", .write = take_documents};
@@ -228,10 +223,7 @@ static bool look_up(struct import_target *target) {
       append_id(&path, import_slice(batch, item->id));
     }
     if (ids_n == 0) continue;
-    bytes_append(&path, "", 1);
-    target->client->stream = &stream;
-    is_answered = client_ask(target->client, "GET", (const char *)path.data, NULL);
-    target->client->stream = NULL;
+    is_answered = client_stream(target->client, "GET", bytes_text(&path), &stream);
   }
   /* A document that was not found was deleted in the meantime, and can be created. */
   for (size_t i = 0; is_answered && i < batch->n; i++) batch->items[i].exists = false;
@@ -279,7 +271,7 @@ static void take_result(struct import_target *target, struct slice result) {
   if (slice_is(slice_of_bytes(&code), "document_exists"))
     item->exists = true;
   else if (status >= 500 || slice_is(slice_of_bytes(&code), "write_conflict")) /* it can be sent again */
-    client_refuse(target->client, "%.*s", (int)detail.n, (const char *)detail.data);
+    client_fail(target->client, "%.*s", (int)detail.n, (const char *)detail.data);
   else
     refuse(target, item, slice_of_bytes(&detail));
   bytes_close(&code);
@@ -291,7 +283,7 @@ static bool take_results(void *context, struct slice piece) {
   return true;
 }
 
-/* Sends the documents that wait, and takes their results. False: client->why has the reason. */
+/* Sends the documents that wait, and takes their results. False: client->error has the reason. */
 static bool send_documents(struct import_target *target) {
   static const char *const words[] = {
       [IMPORT_FAIL] = "fail", [IMPORT_REPLACE] = "replace", [IMPORT_MERGE] = "merge"};
@@ -314,10 +306,7 @@ static bool send_documents(struct import_target *target) {
   }
   if (target->sent_n == 0) return true;
   bytes_printf(&path, "/v1/collections/%s?existing=%s", target->collection, words[target->existing]);
-  bytes_append(&path, "", 1);
-  target->client->stream = &stream;
-  const bool is_answered = client_ask(target->client, "POST", (const char *)path.data, NULL);
-  target->client->stream = NULL;
+  const bool is_answered = client_stream(target->client, "POST", bytes_text(&path), &stream);
   for (size_t i = 0; i < target->sent_n; i++) {
     struct import_item *item = &batch->items[target->sent[i]];
     item->may_be_stored = item->may_be_stored || !item->is_answered;
@@ -340,9 +329,7 @@ bool import_store(struct import_target *target, struct import_batch *batch) {
     if (target->done > done) moved_ms = clock_now_ms();
     if (is_refused || import_is_ended() || clock_now_ms() > moved_ms + PATIENCE_MS) return false;
     progress_end(&target->progress);
-    if (!is_told)
-      fprintf(stderr, "coracle import: %.*s\nTrying again.\n", (int)client->why.n,
-              (const char *)client->why.data);
+    if (!is_told) fprintf(stderr, "coracle import: %s\nTrying again.\n", client->error);
     is_told = true;
     clock_pause_ms(PAUSE_MS);
     find_next(target);

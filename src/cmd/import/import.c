@@ -138,8 +138,7 @@ static const struct option_command COMMAND = {
         "that is there already stays as it is, so an import that has stopped can be repeated. What is not "
         "taken is written to a new file beside FILE, which can be corrected and imported. Exit status: 0 all "
         "is stored, 1 something is not.",
-    .options = OPTIONS,
-    .options_n = sizeof OPTIONS / sizeof *OPTIONS,
+    OPTION_TABLE(OPTIONS),
     .argument = "FILE",
     .argument_offset = offsetof(struct import_options, file),
     .takes_dash = true,
@@ -183,10 +182,9 @@ static bool open_file(struct import *import) {
     why.n = 0;
     is_open = import_open(&import->source, import->options.file, &import->reading, &why);
     if (is_open) break;
-    bytes_append(&why, "", 1);
     is_answered =
         import->asks && import->source.is_file && import_ask_reading(&import->source.csv, &import->reading);
-    if (!is_answered) refuse_file(import, (const char *)why.data);
+    if (!is_answered) refuse_file(import, bytes_text(&why));
     import_close(&import->source);
   }
   bytes_close(&why);
@@ -230,8 +228,7 @@ static bool check_wrapper(struct import *import, struct slice first) {
     import_offer_documents(first, &text);
   const bool is_wrapper = text.n > sentence_n && !import_next(source, &second, &ignored);
   if (!makes_new) bytes_append_string(&text, "\nIf it is one document, say --id=FIELD or --new-ids.");
-  bytes_append(&text, "", 1);
-  if (is_wrapper) refuse_file(import, (const char *)text.data);
+  if (is_wrapper) refuse_file(import, bytes_text(&text));
   bytes_close(&id);
   bytes_close(&text);
   bytes_close(&ignored);
@@ -323,11 +320,10 @@ static bool is_wanted(struct import *import) {
   } else if (import->asks) {
     for (; import_next(source, &document, &text); text.n = 0) import->target.total++;
     import_rewind(source);
-    progress_number(&text, import->target.total);
-    bytes_append_string(&text, " documents");
+    bytes_printf(&text, "%s documents", GROUPED(import->target.total));
   }
   if (text.n > 0) bytes_append_string(&text, "\n");
-  bytes_printf(&text, "Into the collection %s at %s\n", import->target.collection, import->client.at);
+  bytes_printf(&text, "Into the collection %s at %s\n", import->target.collection, import->client.current);
   if (import->options.existing != IMPORT_FAIL)
     bytes_printf(&text, "Documents with the same ids are %s\n",
                  import->options.existing == IMPORT_MERGE ? "changed" : "replaced");
@@ -406,8 +402,7 @@ static bool is_plausible(const struct import *import) {
     return true;
   bytes_printf(&why, "nothing was stored. Line %" PRIu64 ": ", first->line);
   import_show(import_slice(batch, first->why), SIZE_MAX, &why);
-  bytes_append(&why, "", 1);
-  refuse_file(import, (const char *)why.data);
+  refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return false;
 }
@@ -499,9 +494,8 @@ static void tell_refused(struct import *import) {
   struct import_refused *refused = &import->refused;
   struct bytes text = {0};
   if (refused->n == 0) return;
-  bytes_append_string(&text, "coracle import: ");
-  progress_number(&text, refused->n);
-  bytes_printf(&text, " document%s refused:\n", refused->n == 1 ? " was" : "s were");
+  bytes_printf(&text, "coracle import: %s document%s refused:\n", GROUPED(refused->n),
+               refused->n == 1 ? " was" : "s were");
   bytes_append_slice(&text, slice_of_bytes(&import->reasons));
   if (refused->n > REASONS_SHOWN) bytes_append_string(&text, "  …\n");
   import->keeps_refused = import_refused_finish(refused);
@@ -550,14 +544,11 @@ static void print_summary(const struct import *import) {
                                [IMPORT_REFUSED] = "refused"};
   struct bytes line = {0};
   for (size_t i = IMPORT_CREATED; i < IMPORT_OUTCOMES; i++) {
-    if (is_json) {
-      bytes_printf(&line, "%s\"%s\":%" PRIu64, i == IMPORT_CREATED ? "{" : ",", names[i],
-                   import->outcomes[i]);
-      continue;
-    }
-    if (i > IMPORT_CREATED) bytes_append_string(&line, ", ");
-    progress_number(&line, import->outcomes[i]);
-    bytes_printf(&line, " %s", names[i]);
+    const bool is_first = i == IMPORT_CREATED;
+    if (is_json)
+      bytes_printf(&line, "%s\"%s\":%" PRIu64, is_first ? "{" : ",", names[i], import->outcomes[i]);
+    else
+      bytes_printf(&line, "%s%s %s", is_first ? "" : ", ", GROUPED(import->outcomes[i]), names[i]);
   }
   bytes_append_string(&line, is_json ? "}\n" : "\n");
   client_print(&line);
@@ -578,13 +569,14 @@ static int store(struct import *import) {
   }
   progress_end(&import->target.progress);
   const bool is_whole = is_stored && import->batch.n == 0 && import->source.error == 0;
-  if (!is_stored && !import_is_ended()) client_refused(&import->client);
+  if (!is_stored && !import_is_ended()) client_print_error(&import->client);
   if (import->source.error != 0) refuse_file(import, strerror(import->source.error));
   if (is_whole) tell_refused(import); /* else they are refused again */
   print_summary(import);
   if (!is_whole) tell_rest(import);
-  const int status = client_finish(&import->client);
-  return is_whole && import->refused.n == 0 ? status : 1;
+  const bool is_written = client_flush(&import->client);
+  if (!is_written) client_print_error(&import->client);
+  return is_written && is_whole && import->refused.n == 0 ? 0 : 1;
 }
 
 int import_command(int argc, char **argv) {
@@ -606,7 +598,7 @@ int import_command(int argc, char **argv) {
   memcpy(import.target.seed, import.source.seed, sizeof import.target.seed);
   if (!check_form(&import) || !look_at_first(&import, &has_id) || !choose_collection(&import)) goto done;
   if (!import_find_cluster(&import.target)) {
-    client_refused(&import.client);
+    client_print_error(&import.client);
     goto done;
   }
   if (choose_ids(&import, has_id) && is_wanted(&import)) status = store(&import);

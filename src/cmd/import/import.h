@@ -5,7 +5,7 @@
  *     batch.c      stores them, a batch at a time, also when a node dies meanwhile
  *     refused.c    writes the documents that were not taken to a file
  *     questions.c  shows the documents at a terminal, and asks what the file leaves open
- *     import.c            the command
+ *     import.c     the command
  *
  * The command checks each document itself, and sends only objects with an id. So a document whose answer was
  * lost can be sent again: the id shows whether it is there. */
@@ -169,11 +169,11 @@ struct import_target {
   struct bytes line;             /* owned; the line of the answer that is coming */
 };
 
-/* Looks for the cluster and its leader. False: client->why has the reason. */
+/* Looks for the cluster and its leader. False: client->error has the reason. */
 bool import_find_cluster(struct import_target *);
 /* Stores the documents of the batch that wait. While no node answers, or there is no leader, it asks one
  * after the other. False: some still wait, since no node has taken them, or the user has ended the import;
- * client->why has the reason. */
+ * client->error has the reason. */
 bool import_store(struct import_target *, struct import_batch *);
 void import_target_close(struct import_target *);
 

@@ -92,9 +92,8 @@ static bool apply(struct import_reading *reading, const struct csv_answer *answe
   struct bytes text = {0}, allowed = {0};
   if (answer->kind == CSV_ADDS && list != NULL) bytes_printf(&text, "%s,", list);
   bytes_append_slice(&text, value);
-  bytes_append(&text, "", 1);
-  *(char **)queue_push(&reading->answers) = (char *)text.data;
-  const bool is_set = csv_set_option(&reading->csv, answer->option, (const char *)text.data, &allowed);
+  *(char **)queue_push(&reading->answers) = bytes_text(&text);
+  const bool is_set = csv_set_option(&reading->csv, answer->option, bytes_text(&text), &allowed);
   if (!is_set) fprintf(stderr, "It has to be %.*s.\n", (int)allowed.n, (const char *)allowed.data);
   bytes_close(&allowed);
   return is_set;
@@ -113,8 +112,8 @@ static bool ask_question(const struct csv_question *question, struct import_read
     bytes_printf(&text, "%*s", width < ANSWER_COLUMNS ? (int)(ANSWER_COLUMNS - width) : 2, "");
     bytes_append_slice(&text, slice_of_bytes(&answer->effect));
   }
-  bytes_append(&text, "\nWhich one, or none? ", sizeof "\nWhich one, or none? ");
-  bool is_answered = read_answer((const char *)text.data, &typed) &&
+  bytes_append_string(&text, "\nWhich one, or none? ");
+  bool is_answered = read_answer(bytes_text(&text), &typed) &&
                      slice_to_u64(slice_of_bytes(&typed), &chosen) && chosen > 0 &&
                      chosen <= question->answers_n;
   if (is_answered) {
