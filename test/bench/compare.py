@@ -367,7 +367,7 @@ def measure(options: argparse.Namespace, folder: Path) -> None:
     finally:
         # A failure in a late part leaves the figures of the earlier ones.
         text = report.text(run.figures, options, versions, folder)
-        print(text, flush=True)
+        print(text, *report.targets_section(run.figures, options), sep="\n\n", flush=True)
     # The picture is drawn in every run, so that the smoke test covers it.
     picture = report.picture(run.figures, folder)
     if options.write:

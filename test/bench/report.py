@@ -134,11 +134,11 @@ def way_section(figures: Figures) -> list[str]:
     }
     lines = []
     for name, of in figures.rows.get(WAY, {}).items():
-        lines.append(f"{name}: {with_spread(of['per_sync'])} writes in a sync")
+        lines.append(f"{name}: {with_spread(of['per_sync'])} writes per sync")
         for stage, label in stages.items():
             bar = "#" * round(statistics.median(known(of[stage]) or [0]) / WAY_US_A_MARK)
             lines.append(f"{label:40}{with_spread(of[stage]) + ' µs':26}{bar[:WAY_MARKS_MAX]}")
-    title = f"### The way of a write at {CONNECTIONS} connections, in means"
+    title = f"### Stages of a write at {CONNECTIONS} connections (mean times)"
     return [title, "\n".join(["```text", *lines, "```"])] if lines else []
 
 
@@ -208,25 +208,24 @@ def text(figures: Figures, options: argparse.Namespace, versions: list[str], fol
     notes = [
         f"Measured on {', '.join([hardware(folder), *versions])}.",
         f"Rounds: {options.rounds}, with {options.seconds:g} s of load each. Figures are medians (lowest–highest).",
-        "Ratios are taken within a round. The number after a request is its connections.",
+        "Ratios are taken within a round. The number after a request counts its connections.",
     ]
     names = {name for contestants in figures.rows.values() for name in contestants}
     if "Redis" in names:
         notes.append("Redis answers a write after its own sync, and does not wait for its replicas.")
     if "etcd" in names:
         notes.append("etcd is asked through its JSON gateway, which is slower than gRPC.")
-    rates = {"rate": "a second", "median_ms": "median ms", "leader_us": "leader µs", "follower_us": "follower µs"}
-    rate_ratios = {"rate": "Coracle's rate, of this", "leader_us": "Coracle's leader µs, of this"}
+    rates = {"rate": "per second", "median_ms": "median ms", "leader_us": "leader µs", "follower_us": "follower µs"}
+    rate_ratios = {"rate": "rate: Coracle ÷ server", "leader_us": "leader µs: Coracle ÷ server"}
     memory = {"leader_mib": "leader MiB", "follower_mib": "follower MiB", "peak_mib": "peak MiB of any node"}
     tails = {"writes": "writes", "p50_ms": "median ms", "p999_ms": "p99.9 ms", "slowest_ms": "slowest ms"}
     return "\n\n".join([
         "\n".join(notes),
         *section(figures, "Rates, and processor time for each request", rates, rate_ratios),
         *way_section(figures),
-        *section(figures, "Resident memory", memory, {"leader_mib": "Coracle's leader, of this"}),
+        *section(figures, "Resident memory", memory, {"leader_mib": "leader MiB: Coracle ÷ server"}),
         *section(figures, f"Writes at {CONNECTIONS} connections to {options.documents:,} documents", tails, {}),
         *failover_section(figures),
-        *targets_section(figures, options),
     ])  # fmt: skip
 
 
