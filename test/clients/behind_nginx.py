@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from client import LOOPBACK, wait_until
 from cluster import Maker
-from node import die_with_parent, free_port
+from process import die_with_parent, free_port
 
 # Not on every PATH.
 NGINX = shutil.which("nginx", path=os.environ.get("PATH", "") + ":/usr/sbin")

@@ -23,7 +23,7 @@ from client import LOOPBACK, wait_until
 from cluster import Maker
 from documents import Writer, put_until_accepted
 from monitoring import RULES, configuration, queries
-from node import die_with_parent, free_port
+from process import die_with_parent, free_port
 
 PROMTOOL, PROMETHEUS = shutil.which("promtool"), shutil.which("prometheus")
 assert PROMTOOL and PROMETHEUS, "there is no Prometheus here (Debian: prometheus)"

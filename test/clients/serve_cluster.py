@@ -19,7 +19,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "harness"))
 
 from cluster import Cluster  # noqa: E402
-from node import BINARY  # noqa: E402
+from process import BINARY  # noqa: E402
 
 
 def say(cluster):

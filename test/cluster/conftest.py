@@ -9,15 +9,17 @@ A failed test prints the log of each of its nodes. At the end of every test its 
 must exit with 0, so each test is a test for leaks as well when CORACLE_BIN was built with the asan preset.
 Nothing a test starts outlives it."""
 
+import contextlib
 import os
 import signal
 
+import hosts
 import pytest
 from cluster import STEADY, Maker
-from node import BINARY
+from fake_node import FakeNode
+from process import BINARY
 
 TEST_LIMIT_S = 300  # for one test; @pytest.mark.limit_s(N) sets another
-LOG_LINES_SHOWN = 200  # of each start of each node, the newest
 
 _measured = []  # lines for the end of the run
 _failed = pytest.StashKey()
@@ -36,17 +38,9 @@ def pytest_runtest_makereport(item, call):
     report = outcome.get_result()
     if report.failed:
         item.stash[_failed] = True
-        report.sections += [section for cluster in Maker.alive for section in log_sections(cluster)]
+        report.sections += [tail for cluster in Maker.alive for node in cluster.nodes for tail in node.log_tails()]
     if report.when == "teardown":
         Maker.alive[:] = [cluster for cluster in Maker.alive if not cluster.closed]
-
-
-def log_sections(cluster):
-    for node in cluster.nodes:
-        for file in node.log_files():
-            lines = file.read_text(errors="replace").splitlines()
-            if lines:
-                yield f"{node} {file.name}, {len(lines)} lines", "\n".join(lines[-LOG_LINES_SHOWN:])
 
 
 def pytest_terminal_summary(terminalreporter):
@@ -96,6 +90,20 @@ def trio(make_cluster, patience):
     cluster = make_cluster(3, patience).start()
     cluster.wait_formed()
     return cluster
+
+
+@pytest.fixture
+def fake_node():
+    """fake_node(name) is a FakeNode that is closed after the test."""
+    with contextlib.ExitStack() as stack:
+        yield lambda *arguments: stack.enter_context(contextlib.closing(FakeNode(*arguments)))
+
+
+@pytest.fixture(scope="module")
+def network():
+    """Three hosts in network namespaces."""
+    with hosts.Network(3) as network:
+        yield network
 
 
 @pytest.fixture(params=["disk", "memory"])

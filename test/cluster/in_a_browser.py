@@ -16,7 +16,7 @@ import threading
 
 import pytest
 from client import LOOPBACK
-from node import die_with_parent
+from process import die_with_parent
 
 CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 EXAMPLE = pathlib.Path(__file__).resolve().parents[2] / "docs/examples/index.html"

@@ -8,10 +8,9 @@ import threading
 
 import pytest
 from certificates import Authority
-from client import DEADLINE_S, JSON, LOOPBACK, wait_until
-from fake_node import run
-from node import BINARY
-from old_nodes import COMPACT, VersionedCluster
+from client import DEADLINE_S, JSON, LOOPBACK, NETWORK_ERRORS, wait_until
+from old_nodes import COMPACT, of_old_nodes
+from process import BINARY, run
 
 TOKEN = "made-elsewhere-for-an-upgrade-with-tls"
 OLD = "0.1.0 (protocol 9)"
@@ -43,7 +42,7 @@ class Writer(threading.Thread):
             name = f"{self.number}-{turn}"
             try:
                 status, body = ask(self.nodes[turn % 3], self.context, "PUT", f"/v1/collections/used/{name}", "{}")
-            except (OSError, http.client.HTTPException):
+            except NETWORK_ERRORS:
                 continue  # the node is being upgraded
             if status == 201:
                 self.acknowledged.append(name)
@@ -55,10 +54,8 @@ class Writer(threading.Thread):
 def test_upgraded_with_tokens_and_tls(make_cluster, tmp_path, measured):
     """Goal: no acknowledged write is lost, the cluster stays closed, and `coracle status` names the versions."""
     authority = Authority(tmp_path)
-    certificate, key = authority.certify(LOOPBACK)
     context = ssl.create_default_context(cafile=authority.file)
-    options = [*COMPACT, "--tls-cert", certificate, "--tls-key", key]
-    cluster = make_cluster.adopt(VersionedCluster(tmp_path / "closed", 3, options))
+    cluster = of_old_nodes(make_cluster(3, [*COMPACT, *authority.options(LOOPBACK)]))
     leader, followers = cluster.start().wait_formed()
     add = json.dumps({"name": "users", "token": TOKEN, "may": "write", "collections": ["used"]})
     wait_until("all are known", lambda: leader.request("POST", "/v1/tokens", add).status == 201)

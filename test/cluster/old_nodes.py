@@ -4,7 +4,6 @@ undone. Not a test_*.py, since it takes the older program: `make test-clients` b
     export CORACLE_BIN=BUILD/coracle CORACLE_OLD_BIN=$(test/clients/old_binary.sh BUILD)
     python3 -B -m pytest test/cluster/old_nodes.py"""
 
-import http.client
 import itertools
 import json
 import os
@@ -14,15 +13,13 @@ from urllib.parse import unquote
 
 import hosts
 import pytest
-from client import wait_until
-from cluster import Cluster
+from client import NETWORK_ERRORS, wait_until
 from documents import documents, put_until_accepted, wait_same
-from fake_node import run
 from keyed import KeyedWork
 from lost_members import lose_members, write_a_segment
 from named_hosts import NamedCluster, NamedNode
-from node import BINARY, Node
-from peers import PeerCluster, PeerNode
+from peers import PeerCluster
+from process import BINARY, run
 
 OLD_BINARY = os.environ.get("CORACLE_OLD_BIN", "")
 COMPACT = ["--compact-bytes", "20000"]  # so that nodes get snapshots from each other, too
@@ -33,19 +30,23 @@ PATCH = {"Content-Type": "application/json-patch+json"}
 NDJSON = {"Content-Type": "application/x-ndjson"}
 
 
-class VersionedNode(Node):
-    """One that can be started with another program the next time."""
-
-    binary = OLD_BINARY
-
-    def arguments(self):
-        return [self.binary, *super().arguments()[1:]]
+def of_old_nodes(cluster):
+    for node in cluster.nodes:
+        node.binary = OLD_BINARY
+    return cluster
 
 
-class VersionedCluster(Cluster):
-    def new_node(self, name, port=None, options=(), folder=None):
-        options = [*self.options, *options]
-        return VersionedNode(folder or self.folder / name, self.election_port, name, options, port)
+def start_old_node(cluster):
+    node = cluster.new_node("d")
+    node.binary = OLD_BINARY
+    return node.start()
+
+
+def restart_as(cluster, node, binary):
+    assert node.stop() == 0
+    node.binary = binary
+    node.start()
+    cluster.wait_formed()
 
 
 class Various:
@@ -132,12 +133,12 @@ def change_one(cluster, node, binary, various, step):
 
 @pytest.mark.limit_s(900)
 @pytest.mark.parametrize("writes", ["redirect", "forward"])
-def test_upgraded_and_back(make_cluster, tmp_path, measured, writes):
+def test_upgraded_and_back(make_cluster, measured, writes):
     """Goal: with any mixture of versions nothing acknowledged is lost, each key takes effect once, all nodes
     have the same documents and ETags, and none ends. Method: three old nodes are exchanged for new ones, one at
     a time, and these for old ones again, whoever leads."""
     assert os.access(OLD_BINARY, os.X_OK), "set CORACLE_OLD_BIN to the program of the older version"
-    cluster = make_cluster.adopt(VersionedCluster(tmp_path / "mixed", 3, [*COMPACT, "--follower-writes", writes]))
+    cluster = of_old_nodes(make_cluster(3, [*COMPACT, "--follower-writes", writes]))
     cluster.start().wait_formed()
     various, done, dice = Various(), [], random.Random(1)
     various.write(cluster.wait_leader(), 0)
@@ -155,38 +156,21 @@ def test_upgraded_and_back(make_cluster, tmp_path, measured, writes):
             assert step not in [at for at, _ in various.refused], various.refused
 
 
-def test_the_size_is_set_after_the_upgrade(make_cluster, tmp_path):
+def test_the_size_is_set_after_the_upgrade(make_cluster):
     """Goal: the log gets no size of the cluster while a node is there that cannot read it."""
-    cluster = make_cluster.adopt(VersionedCluster(tmp_path / "mixed", 3, []))
-    old = cluster.nodes[2]
-    for node in cluster.nodes[:2]:
-        node.binary = BINARY
-    leader = cluster.nodes[0].start()
-    cluster.wait_leader([leader])
-    for node in cluster.nodes[1:]:
-        node.start()
-    assert cluster.wait_formed()[0] is leader
+    cluster, leader = start_mixed(make_cluster, BINARY, OLD_BINARY)
+    old = cluster.nodes[1]
     refused = leader.request("PUT", "/v1/cluster/size", '{"size":3}')
     assert refused.code == "cluster_too_old" and f"{old.name} is of an older version" in refused.json()["detail"]
-    old.stop()
-    old.binary = BINARY
-    old.start()
-    cluster.wait_formed()
+    restart_as(cluster, old, BINARY)
     assert leader.request("PUT", "/v1/cluster/size", '{"size":3}').status == 200
 
 
-def test_some_things_come_after_the_upgrade(make_cluster, tmp_path):
+def test_some_things_come_after_the_upgrade(make_cluster):
     """Goal: the log gets no index and no document that expires while a node is there, or may come back, that cannot
     read it."""
-    cluster = make_cluster.adopt(VersionedCluster(tmp_path / "mixed", 3, []))
-    old = cluster.nodes[2]
-    for node in cluster.nodes[:2]:
-        node.binary = BINARY
-    leader = cluster.nodes[0].start()
-    cluster.wait_leader([leader])
-    for node in cluster.nodes[1:]:
-        node.start()
-    assert cluster.wait_formed()[0] is leader
+    cluster, leader = start_mixed(make_cluster, BINARY, OLD_BINARY)
+    old = cluster.nodes[1]
     path = "/v1/collections/items/indexes/price"
     refused = leader.request("PUT", path)
     assert refused.code == "cluster_too_old" and f"{old.name} (older version)" in refused.json()["detail"]
@@ -194,33 +178,27 @@ def test_some_things_come_after_the_upgrade(make_cluster, tmp_path):
     expiring = "/v1/collections/items/b?expires_in=100"
     refused = leader.request("PUT", expiring, "{}")
     assert refused.code == "cluster_too_old" and f"{old.name} (older version)" in refused.json()["detail"]
-    assert leader.put("a", '{"price": 1}').status == 201
-    old.stop()
-    old.binary = BINARY
-    old.start()
-    cluster.wait_formed()
+    assert leader.put("a", '{"price": 1}').status == 200
+    restart_as(cluster, old, BINARY)
     assert leader.request("PUT", path).status == 201
     assert leader.request("PUT", expiring, "{}").status == 201
     assert len(wait_same(cluster.nodes)) == 2
 
 
-def test_too_old_for_a_new_cluster(make_cluster, tmp_path):
+def test_too_old_for_a_new_cluster(make_cluster):
     """Goal: who cannot read the log of a cluster gets none of it, goes on, and says what is to be done; then it is let
     in."""
-    cluster = make_cluster.adopt(VersionedCluster(tmp_path / "new", 3, []))
-    for node in cluster.nodes:
-        node.binary = BINARY
+    cluster = make_cluster(3)
     leader, _ = cluster.start().wait_formed()
     wait_until("all are known", lambda: leader.request("PUT", f"{COUNTED}?expires_in=100", "{}").status < 300)
-    old = cluster.new_node("d").start()
+    old = start_old_node(cluster)
     refused = wait_until("it is told", lambda: "upgrade it" in (a := old.get("/readyz")).body.decode() and a)
     assert refused.status == 503 and "d is of an older version" in refused.json()["detail"]
     leader.wait_logged("d is of an older version, which cannot read what this cluster has: upgrade it")
     wait_until("/v1/cluster has it", lambda: "upgrade it" in leader.get("/v1/cluster").body.decode())
     assert old.stop() == 0  # it had not ended
     old.binary = BINARY
-    old.start()
-    wait_until("it is let in", lambda: old.get("/readyz").status == 200)
+    old.start().wait_ready()
     assert old.get(COUNTED).status == 200
     assert old.stop() == 0
 
@@ -244,7 +222,7 @@ class TokenUser(threading.Thread):
             for method, body in (("PUT", json.dumps({"turn": turn})), ("GET", None)):
                 try:
                     answer = self.nodes[turn % 3].request(method, path, body, headers)
-                except (OSError, http.client.HTTPException):
+                except NETWORK_ERRORS:
                     break  # it is being upgraded
                 if answer.status in (200, 201):
                     self.done += 1
@@ -255,38 +233,32 @@ class TokenUser(threading.Thread):
 
 
 @pytest.mark.limit_s(600)
-def test_upgraded_and_closed(make_cluster, tmp_path, measured):
+def test_upgraded_and_closed(make_cluster, measured):
     """Goal: a cluster that is in use is upgraded, gets its first tokens, and is closed, and clients that have theirs
     notice nothing. There are no tokens while a node could not read them, so until then each can go back."""
-    cluster = make_cluster.adopt(VersionedCluster(tmp_path / "closed", 3, [*COMPACT, "--follower-writes", "forward"]))
+    cluster = of_old_nodes(make_cluster(3, [*COMPACT, "--follower-writes", "forward"]))
     cluster.start().wait_formed()
     token, rights = "made-elsewhere-" + "x" * 25, {"may": "write", "collections": ["used"]}
     users = [TokenUser(number, cluster.nodes, token) for number in range(3)]
     for user in users:
         user.start()
 
-    def change(node, binary):
-        assert node.stop() == 0
-        node.binary = binary
-        node.start()
-        cluster.wait_formed()
-
     def use():
         done = [user.done for user in users]
         wait_until("they go on", lambda: all(user.done > before + 20 for user, before in zip(users, done)))
 
     upgraded, back, old = cluster.nodes
-    change(upgraded, BINARY)
-    change(back, BINARY)
+    restart_as(cluster, upgraded, BINARY)
+    restart_as(cluster, back, BINARY)
     while cluster.wait_leader() is old:
-        change(old, OLD_BINARY)
+        restart_as(cluster, old, OLD_BINARY)
     add = json.dumps({"name": "users", "token": token, **rights})
     refused = cluster.wait_leader().request("POST", "/v1/tokens", add)
     assert refused.code == "cluster_too_old" and old.name in refused.json()["detail"], refused
-    change(back, OLD_BINARY)
+    restart_as(cluster, back, OLD_BINARY)
     use()
     for node in (back, old):
-        change(node, BINARY)
+        restart_as(cluster, node, BINARY)
     leader = cluster.wait_leader()
     use()
     for user in users:
@@ -297,7 +269,7 @@ def test_upgraded_and_closed(make_cluster, tmp_path, measured):
     assert leader.get("/v1/collections/used").status == 401
     measured(f"{sum(user.done for user in users)} requests, {sum(len(user.failed) for user in users)} failed")
 
-    late = cluster.new_node("d").start()
+    late = start_old_node(cluster)
     refused = wait_until("it is told", lambda: "upgrade it" in (a := late.get("/readyz")).body.decode() and a)
     assert refused.status == 503 and "d is of an older version" in refused.json()["detail"]
     assert late.get("/v1/collections/used/1?consistency=stale").status in (404, 503)  # it has nothing
@@ -313,13 +285,12 @@ COUNTED = "/v1/collections/items/a"
 CREATED = "/v1/collections/items/b?create=true"
 
 
-def start_mixed(make_cluster, folder, leading, following):
-    """Returns the cluster, and its leader, which is of the version `leading`."""
-    cluster = make_cluster.adopt(VersionedCluster(folder, 3, ["--follower-writes", "forward"]))
+def start_mixed(make_cluster, leading, following):
+    """Returns the cluster, and its leader, which is of the version `leading`. The third node is new."""
+    cluster = make_cluster(3, ["--follower-writes", "forward"])
     for node, binary in zip(cluster.nodes, (leading, following, BINARY)):
         node.binary = binary
-    leader = cluster.nodes[0].start()
-    cluster.wait_leader([leader])
+    leader = cluster.wait_leader([cluster.nodes[0].start()])
     for node in cluster.nodes[1:]:
         node.start()
     assert cluster.wait_formed()[0] is leader
@@ -327,9 +298,9 @@ def start_mixed(make_cluster, folder, leading, following):
     return cluster, leader
 
 
-def test_patches_while_an_upgraded_node_leads(make_cluster, tmp_path):
+def test_patches_while_an_upgraded_node_leads(make_cluster):
     """Goal: what only a new leader knows in a patch is stored by older nodes as what has come of it."""
-    cluster, leader = start_mixed(make_cluster, tmp_path / "mixed", BINARY, OLD_BINARY)
+    cluster, leader = start_mixed(make_cluster, BINARY, OLD_BINARY)
     assert leader.request("PATCH", COUNTED, COUNT, PATCH).json() == {"id": "a", "n": 1}
     assert cluster.nodes[1].request("PATCH", COUNTED, COUNT, PATCH).json() == {"id": "a", "n": 2}
     assert cluster.nodes[1].request("PATCH", CREATED, COUNT, PATCH).code == "invalid_parameter"  # it looks first
@@ -337,9 +308,9 @@ def test_patches_while_an_upgraded_node_leads(make_cluster, tmp_path):
     assert len(wait_same(cluster.nodes)) == 2
 
 
-def test_patches_while_no_upgraded_node_leads(make_cluster, tmp_path):
+def test_patches_while_no_upgraded_node_leads(make_cluster):
     """Goal: what an older leader does not know in a patch it refuses, by whichever node it comes; nothing changes."""
-    cluster, _ = start_mixed(make_cluster, tmp_path / "mixed", OLD_BINARY, OLD_BINARY)
+    cluster, _ = start_mixed(make_cluster, OLD_BINARY, OLD_BINARY)
     for node in cluster.nodes:
         refused = node.request("PATCH", COUNTED, COUNT, PATCH)
         assert refused.code in ("invalid_patch", "patch_not_applicable")  # the first version has no increment
@@ -351,7 +322,7 @@ def test_patches_while_no_upgraded_node_leads(make_cluster, tmp_path):
 def test_how_many_may_fail(make_cluster, tmp_path, leading):
     """An older leader does not tell who counts: then each voter does that it hears."""
     other = BINARY if leading == OLD_BINARY else OLD_BINARY
-    cluster, leader = start_mixed(make_cluster, tmp_path / "mixed", leading, other)
+    cluster, leader = start_mixed(make_cluster, leading, other)
     assert ("may_fail" in leader.view()) == (leading == BINARY)
 
     def status():
@@ -362,40 +333,25 @@ def test_how_many_may_fail(make_cluster, tmp_path, leading):
     wait_until("one does not", lambda: "3 voters, 1 of them silent; none of the others may fail\n" in status())
 
 
-class VersionedPeer(PeerNode):
-    binary = OLD_BINARY
-
-    def arguments(self):
-        return [self.binary, *super().arguments()[1:]]
-
-
-class VersionedPeers(PeerCluster):
-    def new_peer(self, name, host, election_port=None):
-        peer = super().new_peer(name, host, election_port)
-        return VersionedPeer(peer.folder, host, peer.election_port, name, self.options, peer.port)
-
-
 def test_upgraded_without_members(make_cluster, tmp_path):
     """Goal: a node whose snapshot has lost the list of members, as an older version could write it, is upgraded first.
     It has the list again from an older leader, and counts for the majority."""
     hosts_of_one = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
-    cluster = make_cluster.adopt(VersionedPeers(tmp_path / "peers", hosts_of_one, ["--compact-bytes", "4096"]))
-    leader, (first, second) = cluster.start().wait_formed()
+    cluster = make_cluster.adopt(PeerCluster(tmp_path / "peers", hosts_of_one, ["--compact-bytes", "4096"]))
+    leader, (first, second) = of_old_nodes(cluster).start().wait_formed()
     write_a_segment(leader, cluster.nodes)
     wait_same(cluster.nodes)
     assert first.stop() == 0
     lose_members(first)
     first.binary = BINARY
-    first.start()
-    wait_until("it serves", lambda: first.get("/readyz").status == 200)
+    first.start().wait_ready()
     cluster.wait_formed()
     second.kill()
     assert leader.put("with a majority", "{}").status == 201
     kept = documents(leader)
     assert documents(first) == kept
     second.binary = BINARY
-    second.start()
-    wait_until("it serves", lambda: second.get("/readyz").status == 200)
+    second.start().wait_ready()
     assert leader.stop() == 0
     cluster.wait_leader([first, second])
     leader.binary = BINARY
@@ -433,8 +389,7 @@ class RenamedCluster(NamedCluster):
 def test_names_come_with_the_upgrade(make_cluster, tmp_path):
     """Goal: nodes are upgraded one at a time and go by names from then on; those that know no names stay in the
     cluster, and what they are to read has none."""
-    network = hosts.Network(3)
-    try:
+    with hosts.Network(3) as network:
         cluster = make_cluster.adopt(RenamedCluster(tmp_path / "renamed", network))
         for node in cluster.nodes:
             node.all = cluster.nodes
@@ -447,5 +402,3 @@ def test_names_come_with_the_upgrade(make_cluster, tmp_path):
             cluster.wait_formed()
         assert len(wait_same(cluster.nodes)) == 3
         make_cluster.end(cluster)
-    finally:
-        network.close()

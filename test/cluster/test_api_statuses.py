@@ -3,12 +3,12 @@ leader without its followers, bodies and headers that are refused by every path.
 test/clients it sees to it that each status of openapi.json is seen (test/clients/statuses.js)."""
 
 import contextlib
+import functools
 import itertools
-import threading
 
 import pytest
-from client import observe, request_bytes, wait_until
-from load import FAILURES
+from background import Background
+from client import NETWORK_ERRORS, observe, request_bytes, wait_until
 
 COLLECTION, DOCUMENT = "/v1/collections/statuses", "/v1/collections/statuses/d"
 TRANSACTIONS = "/v1/transactions"
@@ -172,23 +172,6 @@ def test_too_large(make_cluster):
     assert node.request("DELETE", DOCUMENT).status == 204
 
 
-class Hammer:
-    """A thread that sends one kind of write to a node until it is told to stop."""
-
-    def __init__(self, node, write, stopping):
-        self.node, self.write, self.stopping = node, write, stopping
-        self.answers = []
-        self.thread = threading.Thread(target=self._run, daemon=True)
-        self.thread.start()
-
-    def _run(self):
-        while not self.stopping.is_set():
-            try:
-                self.answers.append(self.node.request(*ALL_WRITES[self.write](name=self.write)))
-            except FAILURES:
-                pass
-
-
 @pytest.mark.long
 def test_followers_that_hang(make_cluster):
     """Goal: while the followers of a leader do not answer, the same key is refused as under way; and what
@@ -197,21 +180,24 @@ def test_followers_that_hang(make_cluster):
     leader, followers = cluster.wait_formed()
     leader.put("PATCH", "{}", "statuses")
     seen = {write: set() for write in ALL_WRITES}
+
+    def hammer(write, answers):
+        with contextlib.suppress(*NETWORK_ERRORS):
+            answers.append(leader.request(*ALL_WRITES[write](name=write)))
+
     for number in itertools.count():
-        stopping = threading.Event()
         # Only an index that is missing is declared, and only one that is there is removed: each is rare in its turn.
         rare = "declaration" if number % 2 == 0 else "removal"
-        hammers = [Hammer(leader, w, stopping) for w in ALL_WRITES for _ in range(1 if w == rare else 3)]
-        wait_until("they are at work", lambda: all(len(h.answers) > 3 for h in hammers))
-        for follower in followers:
-            follower.pause()
-        wait_until("it gives up", lambda: all(h.answers[-1].status in (503, 504) for h in hammers))
-        stopping.set()
-        for follower in followers:
-            follower.resume()
-        for hammer in hammers:
-            hammer.thread.join()
-            seen[hammer.write] |= {(answer.status, answer.code) for answer in hammer.answers}
+        hammers = [(write, []) for write in ALL_WRITES for _ in range(1 if write == rare else 3)]
+        with Background([functools.partial(hammer, *each) for each in hammers]):
+            wait_until("they are at work", lambda: all(len(answers) > 3 for _, answers in hammers))
+            for follower in followers:
+                follower.pause()
+            wait_until("it gives up", lambda: all(answers[-1].status in (503, 504) for _, answers in hammers))
+            for follower in followers:
+                follower.resume()
+        for write, answers in hammers:
+            seen[write] |= {(answer.status, answer.code) for answer in answers}
         leader, followers = cluster.wait_formed()
         if all((504, "outcome_unknown") in found for found in seen.values()):
             break

@@ -5,32 +5,17 @@ import hashlib
 import json
 import signal
 import subprocess
-import threading
 
 import pytest
-
+from background import Background
 from client import DEADLINE_S, document_path, observe, wait_until
 from documents import documents
 from lines import NDJSON, check_created, chunk, curl, export_lines, import_lines, make_lines
-from node import BINARY, clean_environment
+from process import BINARY, begin, clean_environment, run
 
 ALL = "/v1/collections"
 ACCOUNTS = 40
 AMOUNT = 1000
-
-
-def run(*arguments, stdin=None, cwd=None):
-    """coracle with these arguments; what it printed, whatever its status."""
-    return subprocess.run(
-        [BINARY, *map(str, arguments)],
-        input=stdin,
-        stdin=subprocess.DEVNULL if stdin is None else None,
-        capture_output=True,
-        timeout=DEADLINE_S,
-        env=clean_environment("/nowhere"),
-        cwd=cwd,
-        check=False,
-    )
 
 
 def collections_of(node):
@@ -79,36 +64,24 @@ def test_there_and_back_under_load(make_cluster, patience, tmp_path):
     check_created(import_lines(leader, "many", make_lines(10_000)), 10_000)
     for number in range(ACCOUNTS):
         assert leader.put(f"a{number:02d}", '{"amount":%d}' % AMOUNT, collection="accounts").status == 201
-    stopping, moved = threading.Event(), []
+    amounts, moved = [AMOUNT] * ACCOUNTS, []
 
     def move():
-        amounts = [AMOUNT] * ACCOUNTS
-        with leader.connect() as connection:
-            while not stopping.is_set():
-                source, target = len(moved) % ACCOUNTS, len(moved) * 7 % ACCOUNTS
-                if source == target:
-                    target = (target + 1) % ACCOUNTS
-                amounts[source] -= 7
-                amounts[target] += 7
-                operations = [
-                    {"method": "put", "path": f"accounts/a{n:02d}", "body": {"amount": amounts[n]}}
-                    for n in (source, target)
-                ]
-                answer = connection.request("POST", "/v1/transactions", json.dumps({"operations": operations}))
-                assert answer.status == 200, answer
-                moved.append(source)
+        source, target = len(moved) % ACCOUNTS, len(moved) * 7 % ACCOUNTS
+        if source == target:
+            target = (target + 1) % ACCOUNTS
+        amounts[source] -= 7
+        amounts[target] += 7
+        operations = [
+            {"method": "put", "path": f"accounts/a{n:02d}", "body": {"amount": amounts[n]}} for n in (source, target)
+        ]
+        assert connection.request("POST", "/v1/transactions", json.dumps({"operations": operations})).status == 200
+        moved.append(source)
 
-    writer = threading.Thread(target=move, daemon=True)
-    writer.start()
-    try:
-        for number, node in enumerate([leader, followers[0], followers[1]]):
-            before = len(moved)
-            wait_until("more is moved", lambda: len(moved) > before + 20)
-            done = run("backup", "--node", node.address, tmp_path / f"all{number}")
-            assert done.returncode == 0, done
-    finally:
-        stopping.set()
-        writer.join(DEADLINE_S)
+    with leader.connect() as connection, Background([move]) as writer:
+        for number, node in enumerate([leader, *followers]):
+            writer.wait_for(20, lambda: len(moved))
+            run(tmp_path, "backup", "--node", node.address, tmp_path / f"all{number}", status=0)
     sums = []
     for number in range(3):
         first, *lines, last = (tmp_path / f"all{number}").read_bytes().splitlines()
@@ -119,12 +92,12 @@ def test_there_and_back_under_load(make_cluster, patience, tmp_path):
     assert (tmp_path / "all0").stat().st_mode & 0o777 == 0o600
     assert sorted(p.name for p in tmp_path.iterdir() if p.name.startswith("all")) == ["all0", "all1", "all2"]
 
-    done = run("backup", "--node", leader.address, "--output", "json", tmp_path / "last")
+    done = run(tmp_path, "backup", "--node", leader.address, "--output", "json", tmp_path / "last")
     assert json.loads(done.stdout)["documents"] == 10_000 + ACCOUNTS + len(ODD)
     new = make_cluster(3, patience).start()
     _, followers = new.wait_formed()
-    done = run("restore", "--node", followers[0].address, tmp_path / "last")
-    assert (done.returncode, done.stdout) == (0, b"10,044 documents are restored.\n"), done
+    done = run(tmp_path, "restore", "--node", followers[0].address, tmp_path / "last")
+    assert (done.returncode, done.stdout) == (0, "10,044 documents are restored.\n"), done
     for document_id, text in ODD.items():
         assert followers[1].get(document_path("odd", document_id)).body == text
     assert export_lines(followers[0], "many") == make_lines(10_000)
@@ -199,15 +172,12 @@ def test_the_leader_is_lost_in_the_middle(make_cluster, tmp_path):
         follower.resume()
     leader, followers = trio.wait_formed()
     (tmp_path / "all").write_bytes(b"".join(make_backup(60_000)))
-    command = subprocess.Popen(
-        [BINARY, "restore", "--node", followers[0].address, "--existing=replace", str(tmp_path / "all")],
-        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=clean_environment(tmp_path),
-    )  # fmt: skip
+    command = begin(tmp_path, "restore", "--node", followers[0].address, "--existing=replace", tmp_path / "all")
     wait_until("many are stored", lambda: collections_of(leader).get("many", 0) > 5000)
     leader.kill()
     output, error = command.communicate(timeout=DEADLINE_S)
     assert command.returncode == 0, error
-    assert output.startswith(b"60,000 documents are restored") and b"It is sent again." in error, error
+    assert output.startswith("60,000 documents are restored") and "It is sent again." in error, error
     assert export_lines(followers[0], "many") == make_lines(60_000)
 
 
@@ -229,8 +199,8 @@ def test_through_gzip(make_cluster, tmp_path):
     drop(node, "many")
     assert shell('gunzip -c all.gz | "$BIN" restore --node "$NODE" -') == b"5,000 documents are restored.\n"
     assert export_lines(node, "many") == make_lines(5000)
-    compressed = run("restore", "--node", node.address, tmp_path / "all.gz")
-    assert compressed.returncode == 1 and b"gunzip" in compressed.stderr
+    compressed = run(tmp_path, "restore", "--node", node.address, tmp_path / "all.gz")
+    assert compressed.returncode == 1 and "gunzip" in compressed.stderr
 
 
 def test_what_is_no_whole_backup(make_cluster, tmp_path):
@@ -252,17 +222,17 @@ def test_what_is_no_whole_backup(make_cluster, tmp_path):
     }
     for name, (data, wanted) in cases.items():
         (tmp_path / "file").write_bytes(data)
-        done = run("restore", "--node", node.address, tmp_path / "file")
-        assert done.returncode == 1 and wanted in done.stderr.decode(), (name, done)
+        done = run(tmp_path, "restore", "--node", node.address, tmp_path / "file")
+        assert done.returncode == 1 and wanted in done.stderr, (name, done)
         assert collections_of(node) == {}, name
     status, answer = post_backup(node, cases["cut"][0])
     assert (status, answer["code"], answer["stored"]) == (400, "incomplete_backup", 1000)
     assert "1000 documents are stored" in answer["detail"]
     # As Windows saves it: a mark in front, and other line ends.
     (tmp_path / "file").write_bytes(b"\xef\xbb\xbf" + whole.replace(b"\n", b"\r\n"))
-    refused = run("restore", "--node", node.address, tmp_path / "file")
-    assert refused.returncode == 1 and b"existing=replace" in refused.stderr
-    assert run("restore", "--node", node.address, "--existing", "replace", tmp_path / "file").returncode == 0
+    refused = run(tmp_path, "restore", "--node", node.address, tmp_path / "file")
+    assert refused.returncode == 1 and "existing=replace" in refused.stderr
+    assert run(tmp_path, "restore", "--node", node.address, "--existing", "replace", tmp_path / "file").returncode == 0
     assert export_lines(node, "many") == make_lines(1000)
 
 
@@ -274,38 +244,24 @@ def test_a_backup_that_does_not_get_through(make_cluster, tmp_path):
     place = tmp_path / "place"
     place.mkdir()
 
-    def begin():
-        """A backup that has begun, and cannot get on: the node stands still."""
-        command = subprocess.Popen(
-            [BINARY, "backup", "--node", node.address, str(place / "all")],
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=clean_environment(tmp_path),
-        )  # fmt: skip
-        wait_until("it writes", lambda: any(p.stat().st_size > 0 for p in place.iterdir()))
-        return command
-
-    command = begin()
+    command = begin(tmp_path, "backup", "--node", node.address, place / "all")
+    wait_until("it writes", lambda: any(p.stat().st_size > 0 for p in place.iterdir()))
     command.send_signal(signal.SIGTERM)
     command.communicate(timeout=DEADLINE_S)
     if command.returncode != 0:  # it may have been done by then
         assert command.returncode == -signal.SIGTERM and not list(place.iterdir())
-    full = subprocess.run(
-        ["bash", "-c", '"$BIN" backup --node "$NODE" >/dev/full'],
-        env=clean_environment(tmp_path) | {"BIN": BINARY, "NODE": node.address},
-        capture_output=True, timeout=DEADLINE_S, check=False,
-    )  # fmt: skip
-    assert full.returncode == 1 and b"No space left" in full.stderr
+    with open("/dev/full", "w") as full:
+        assert "No space left" in run(tmp_path, "backup", "--node", node.address, stdout=full, status=1).stderr
+
     (place / "all").write_text("something else")
-    exists = run("backup", "--node", node.address, place / "all")
-    assert exists.returncode == 1 and b"--overwrite" in exists.stderr
+    exists = run(tmp_path, "backup", "--node", node.address, place / "all")
+    assert exists.returncode == 1 and "--overwrite" in exists.stderr
     assert (place / "all").read_text() == "something else"
-    assert run("backup", "--node", node.address, "--overwrite", place / "all").returncode == 0
+    assert run(tmp_path, "backup", "--node", node.address, "--overwrite", place / "all").returncode == 0
     assert [p.name for p in place.iterdir()] == ["all"]
     node.pause()
     (place / "all").unlink()
-    command = subprocess.Popen(
-        [BINARY, "backup", "--node", node.address, str(place / "all")],
-        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=clean_environment(tmp_path),
-    )  # fmt: skip
+    command = begin(tmp_path, "backup", "--node", node.address, place / "all")
     wait_until("it has begun", lambda: list(place.iterdir()))
     node.kill()
     _, error = command.communicate(timeout=DEADLINE_S)

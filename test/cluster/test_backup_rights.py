@@ -4,8 +4,8 @@ the whole, and no file loses what the command cannot see."""
 import json
 
 import pytest
-
-from fake_node import VIEW, FakeNode, ok, problem, run
+from fake_node import VIEW, ok, problem
+from process import run
 
 ALL = "/v1/collections"
 PARTIAL = "this backup is partial"
@@ -85,7 +85,7 @@ def test_a_restore_names_the_tokens_that_it_changes(news, tmp_path):
     ]
 
 
-def test_a_node_that_does_not_mark_a_partial_backup(tmp_path):
+def test_a_node_that_does_not_mark_a_partial_backup(tmp_path, fake_node):
     """Goal: the command finds out by itself, as it has to with version 0.1.0."""
 
     def backup(*collections):
@@ -93,7 +93,7 @@ def test_a_node_that_does_not_mark_a_partial_backup(tmp_path):
         lines = [{"coracle_backup": 3, "documents": len(lines)}, *lines, {"end": True, "documents": len(lines)}]
         return "".join(json.dumps(line) + "\n" for line in lines)
 
-    node, file = FakeNode("a"), tmp_path / "all"
+    node, file = fake_node("a"), tmp_path / "all"
     file.write_text(backup("news", "orders"))
     node.replies["GET", ALL] = ok(backup("news"))
     node.replies["GET", VIEW] = ok(node.view([node.member()], data_bytes=None))
@@ -113,4 +113,3 @@ def test_a_node_that_does_not_mark_a_partial_backup(tmp_path):
     node.replies["GET", VIEW] = ok(node.view([node.member()], data_bytes=20))
     done = save(str(file), "--overwrite")
     assert (done.returncode, done.stderr, collections_in(file)) == (0, "", {"news"})
-    node.close()

@@ -52,7 +52,7 @@ def written(collection, document_id, revision, **members):
 def put(node, document_id, collection, **members):
     answer = node.put(document_id, json.dumps(members), collection)
     assert answer.status < 300, answer
-    return int(answer.header("etag").strip('"'))
+    return answer.revision
 
 
 def test_whoever_follows_is_told(shared_trio):

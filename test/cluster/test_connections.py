@@ -56,8 +56,7 @@ def test_a_client_that_does_not_read(trio):
         except TimeoutError:
             pass
         assert sent < 64 << 20, "the node buffered requests without a bound"
-        resident = next(line for line in open(f"/proc/{leader.pid}/status") if line.startswith("VmRSS"))
-        assert int(resident.split()[1]) < 512 << 10, resident
+        assert leader.memory_bytes() < 512 << 20
         assert leader.put("other", "{}").status == 201
         assert trio.wait_formed()[0] is leader
     assert leader.put("another", "{}").status == 201
@@ -112,8 +111,7 @@ def test_too_few_open_files_to_start(make_cluster, limit):
     """Goal: the node ends with status 1 and says why."""
     (node,) = make_cluster(1).nodes
     node.wrapper = ["prlimit", f"--nofile={limit}:{limit}"]
-    node.start().expected_down = True
-    assert node.exit_status() == 1 and "open files" in node.log()
+    assert node.start_to_fail() == 1 and "open files" in node.log()
 
 
 def test_more_idle_clients_than_open_files(make_cluster):

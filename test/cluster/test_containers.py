@@ -17,7 +17,8 @@ import pytest
 import yaml
 from client import DEADLINE_S, wait_until
 from cluster import Cluster
-from node import BINARY, Node
+from node import Node
+from process import BINARY
 
 CONTAINERS = Path(__file__).resolve().parents[2] / "packaging/containers"
 USER = 800  # and the group, of the image
@@ -135,13 +136,6 @@ class Container(Node):
         done = subprocess.run(self.running(words), capture_output=True, text=True, timeout=DEADLINE_S, check=False)
         assert done.returncode == 0, f"{self}: {words}: {done.stdout}{done.stderr}"
         return done.stdout
-
-
-@pytest.fixture(scope="module")
-def network():
-    network = hosts.Network(3)
-    yield network
-    network.close()
 
 
 @pytest.fixture

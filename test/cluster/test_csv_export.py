@@ -3,9 +3,8 @@
 import csv
 import io
 import json
-import subprocess
 
-from node import BINARY, clean_environment
+from process import run
 
 CSV = {"Accept": "text/csv"}
 DOCUMENTS = [
@@ -33,7 +32,5 @@ def test_an_export_imports_again(trio, tmp_path):
     assert not [cell for row in rows for cell in (*row, *row.values()) if cell.startswith(tuple("=+-@"))]
 
     (tmp_path / "copy.csv").write_bytes(table)
-    command = [BINARY, "import", tmp_path / "copy.csv", "--exported", "--yes", "--node", leader.address]
-    done = subprocess.run(command, capture_output=True, env=clean_environment(tmp_path), text=True, check=False)
-    assert done.returncode == 0, done.stderr
+    run(tmp_path, "import", tmp_path / "copy.csv", "--exported", "--yes", "--node", leader.address, status=0)
     assert leader.get("/v1/collections/copy").json() == DOCUMENTS

@@ -4,7 +4,7 @@ import json
 import pathlib
 import subprocess
 
-from node import BINARY
+from process import BINARY
 
 TABLE = "SKU;Name;Preis;PLZ\r\nA1;Säge;1.234,50;01067\r\nA2;Ruder;9,00;80331\r\n"
 DOCUMENTS = [

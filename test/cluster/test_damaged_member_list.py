@@ -2,7 +2,6 @@
 the documents in them are whole, and no node is told to give them up."""
 
 import json
-import subprocess
 import tarfile
 from pathlib import Path
 
@@ -10,7 +9,7 @@ import pytest
 from client import wait_until
 from documents import documents, wait_same
 from lost_members import lose_members, write_a_segment
-from node import BINARY
+from process import run
 
 pytestmark = pytest.mark.elections
 
@@ -18,9 +17,7 @@ FOLDER = Path(__file__).parent / "old_data"
 
 
 def coracle(*words):
-    done = subprocess.run([BINARY, *words], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done
-    return done.stdout
+    return run("/nowhere", *words, status=0).stdout
 
 
 def test_one_that_was_written_so(make_cluster):
@@ -32,8 +29,7 @@ def test_one_that_was_written_so(make_cluster):
     (snapshot,) = json.loads(coracle("inspect", "--json", node.data_dir))["snapshots"]
     assert (snapshot["documents"], snapshot["members"], snapshot["damaged"]) == (40, None, False)
     assert "1 of the documents, a/36 first, hold bytes that nobody wrote" in coracle("recover", node.data_dir, "--yes")
-    node.start()
-    wait_until("it leads", lambda: node.about()["role"] == "leader")
+    node.start().wait_ready()
     assert node.request("DELETE", "/v1/collections/a/36").status == 204
     assert len(documents(node)) == 39
 

@@ -8,8 +8,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from node import BINARY
 from pages import Terminal, own_network
+from process import BINARY
 
 FOREIGN = "import socket,time; s=socket.create_server(('127.0.0.1',8001)); time.sleep(600)"
 CLUSTER = "http://127.0.0.1:{}/v1/cluster"

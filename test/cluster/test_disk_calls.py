@@ -9,7 +9,6 @@ import contextlib
 import os
 import re
 import shutil
-import socket
 import time
 from pathlib import Path
 
@@ -19,6 +18,7 @@ from client import wait_until
 from cluster import Cluster
 from documents import put_until_accepted, wait_same
 from load import Load
+from process import holding
 from torture import OPTIONS, kill, torture
 
 ALL = os.environ.get("CORACLE_CALLS") == "all"
@@ -36,14 +36,6 @@ FAST = ["--heartbeat-ms", "20", "--election-timeout-ms", "200"]
 
 REASON = strace.why_not()
 pytestmark = pytest.mark.skipif(REASON is not None, reason=str(REASON))
-
-
-@contextlib.contextmanager
-def holding(port):
-    """The election address: a new node cannot found a cluster as long as somebody has it."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
-        holder.bind(("127.0.0.1", port))
-        yield
 
 
 def has_disk_thread(node):
@@ -213,8 +205,7 @@ def test_under_load(make_cluster, size, effect, measured):
     or a snapshot."""
     cluster = make_cluster(size, [*OPTIONS, *FAST])
     strace.without_leak_check(cluster.nodes)
-    cluster.start()
-    cluster.wait_formed()
+    cluster.start().wait_formed()
     torture(cluster, ROUNDS, SEED, strike_at_calls(effect), measured)
 
 

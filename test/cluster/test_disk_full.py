@@ -96,8 +96,7 @@ def cluster_on_disks(make_cluster, folder, numbers, kind=Disk):
             disks[node] = stack.enter_context(kind(folder / f"disk{number}"))
             node.data_dir = disks[node].point / "data"
         stack.callback(cluster.kill_all)
-        cluster.start()
-        cluster.wait_formed()
+        cluster.start().wait_formed()
         yield cluster, disks
         make_cluster.end(cluster)
 
@@ -182,8 +181,7 @@ def test_all_are_full(make_cluster, tmp_path, measured, end):
                 node.kill()
             else:
                 assert node.stop() == 0
-        cluster.start()
-        cluster.wait_formed()
+        cluster.start().wait_formed()
         check_reads(cluster.nodes, acknowledged)
         wait_until("all say so again", lambda: len(full_ones(cluster.wait_leader())) == 3)
         assert cluster.wait_leader().put("refused", "{}").code == "disk_full"
@@ -236,9 +234,7 @@ def test_the_leader_is_full(make_cluster, tmp_path, kind):
         wait_takes_writes(others)
         if kind is CopyingDisk:
             disk.take_the_rest()
-            small.start()
-            small.expected_down = True
-            assert small.exit_status() == 1 and "No space left on device" in small.log()
+            assert small.start_to_fail() == 1 and "No space left on device" in small.log()
             disk.give_back()
             disk.take(BALLAST_MEGABYTES << 20)
         small.start()

@@ -20,8 +20,7 @@ def traced_trio(make_cluster):
     """Three nodes that have formed a cluster, and that strace may be attached to."""
     cluster = make_cluster(3)
     strace.without_leak_check(cluster.nodes)
-    cluster.start()
-    cluster.wait_formed()
+    cluster.start().wait_formed()
     return cluster
 
 

@@ -6,16 +6,15 @@ import json
 import os
 import pwd
 import socket
-import subprocess
 import tempfile
 from pathlib import Path
 
 import mounts
 import pytest
 from certificates import Authority
-from fake_node import VIEW, FakeNode, each_look, run
-from node import BINARY, clean_environment, free_port
-from sealing import write_secret
+from cluster import write_secret
+from fake_node import VIEW, each_look
+from process import free_port, run
 
 
 class Host:
@@ -77,10 +76,7 @@ def test_a_name_that_nobody_knows(host, tmp_path):
     """In a network where nobody can be asked."""
     host.options["peers"] = "db1.invalid:8000"
     options = [f"--{name}={value}" for name, value in host.options.items()]
-    done = subprocess.run(
-        ["unshare", "--net", BINARY, "doctor", *options],
-        capture_output=True, text=True, timeout=30, env=clean_environment(tmp_path), check=False,
-    )  # fmt: skip
+    done = run(tmp_path, "doctor", *options, wrapper=["unshare", "--net"])
     assert done.returncode == 1
     assert "wrong  name            --peers db1.invalid:8000: nobody knows the name db1.invalid: " in done.stdout
 
@@ -217,11 +213,7 @@ def test_what_the_unit_allows(service):
     allowed = "AmbientCapabilities=cap_net_bind_service\nCapabilityBoundingSet=cap_net_bind_service"
     for lines, is_kept in (("", True), (allowed, False)):
         systemctl.write_text(f"#!/bin/sh\ncat <<'END'\n{unit}{lines}\nEND\n")
-        done = subprocess.run(
-            ["unshare", "--net", BINARY, "doctor", *options],
-            capture_output=True, text=True, timeout=30, check=False,
-            env=clean_environment(service.folder) | environment,
-        )  # fmt: skip
+        done = run(service.folder, "doctor", *options, wrapper=["unshare", "--net"], **environment)
         assert ("keeps a node from binding --http 127.0.0.1:443" in done.stdout) == is_kept, done.stdout
 
 
@@ -250,16 +242,15 @@ def test_ipv4_alone_behind_an_ipv6_address(host):
     assert verdict == "look" and "takes IPv4 alone" in finding
 
 
-def test_a_node_with_another_secret(host):
+def test_a_node_with_another_secret(host, fake_node):
     """Goal: a node that cannot open what the others say has a secret of its own, which its file does not show. A count
     that stands still is of earlier times."""
-    node = FakeNode("a")
+    node = fake_node("a")
     host.options["http"] = node.address
     for counts, verdict in (((7, 7), "ok"), ((7, 7, 8), "wrong")):
         views = [node.view([], datagrams_unopened=count) | {"leader": None} for count in counts]
         node.replies["GET", VIEW] = each_look(*views)
         assert host.examine()[1]["secret"][0] == verdict
-    node.close()
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting a file system takes root")

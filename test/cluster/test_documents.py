@@ -35,7 +35,7 @@ def test_create_read_update_delete(trio):
     replacement = b'{"id":"%s","name":"paddle"}' % document_id.encode()
     replaced = leader.request("PUT", path, replacement)
     assert (replaced.status, replaced.body) == (200, replacement)
-    assert int(replaced.header("etag").strip('"')) > int(created.header("etag").strip('"'))
+    assert replaced.revision > created.revision
     assert read_everywhere(trio, path, replacement) == replaced.header("etag")
 
     assert leader.request("DELETE", path).status == 204

@@ -1,7 +1,6 @@
 """Disk storage: what was acknowledged is there after whatever ended the processes, under the same ids; and a data
 directory that cannot be trusted is refused before anything is sent."""
 
-import ctypes
 import os
 import random
 import re
@@ -14,16 +13,15 @@ import time
 
 import pytest
 import strace
+from checksums import xxh3
 from client import document_path, request_bytes, wait_until
 from documents import Writer, documents, put_until_accepted, wait_same
-from node import clean_environment, die_with_parent
+from process import kill_together, run
 
 pytestmark = pytest.mark.elections
 
 KILLED_EARLY = 15
 META_CHECKSUM_AT = 88
-XXHASH = ctypes.CDLL("libxxhash.so.0")
-XXHASH.XXH3_64bits.restype = ctypes.c_uint64
 
 
 # ---- Meta files: see docs/internals/disk-format.md
@@ -42,9 +40,7 @@ def write_version(path, version):
     data = bytearray(path.read_bytes())
     for block in (0, 4096):
         struct.pack_into("<I", data, block + 4, version)
-        record = bytes(data[block : block + META_CHECKSUM_AT])
-        checksum = XXHASH.XXH3_64bits(record, len(record))
-        struct.pack_into("<Q", data, block + META_CHECKSUM_AT, checksum)
+        struct.pack_into("<Q", data, block + META_CHECKSUM_AT, xxh3(data[block : block + META_CHECKSUM_AT]))
     path.write_bytes(data)
 
 
@@ -52,14 +48,6 @@ def put_many(leader, count):
     with leader.connect() as connection:
         puts = [("PUT", document_path("kept", f"{i:04}"), '{"id":"%04d"}' % i, {}) for i in range(count)]
         assert {a.status for a in connection.pipeline(puts)} == {201}
-
-
-def kill_at_once(nodes):
-    for node in nodes:
-        node.expected_down = True
-        node.process.kill()
-    for node in nodes:
-        node.kill()
 
 
 def ids(cluster):
@@ -80,7 +68,7 @@ def test_all_end_and_come_back(trio, number):
     before, cluster_id = ids(trio), leader.view()["cluster_id"]
     metas = {n.name: newest_meta(n) for n in trio.nodes}
     if number == signal.SIGKILL:
-        kill_at_once(trio.nodes)
+        kill_together(trio.nodes)
     else:
         assert trio.shut_down() == []
     trio.start()
@@ -103,7 +91,7 @@ def test_killed_together_under_load(trio):
         for _ in range(5):
             writer.wait_more(30)
             time.sleep(dice.uniform(0.0, 0.3))
-            kill_at_once(dice.sample(trio.nodes, dice.choice((2, 3, 3))))
+            kill_together(dice.sample(trio.nodes, dice.choice((2, 3, 3))))
             for node in trio.nodes:
                 if not node.is_running:
                     node.start()
@@ -133,7 +121,7 @@ def test_a_lost_majority_comes_back(trio):
     leader, followers = trio.wait_formed()
     put_many(leader, 20)
     kept = wait_same(trio.nodes)
-    kill_at_once([leader, followers[0]])
+    kill_together([leader, followers[0]])
     survivor = followers[1]
     # By a read: it may have been elected between the two kills, and would keep a write in its log.
     wait_until("it misses them", lambda: survivor.get("/v1/collections").code == "no_leader")
@@ -153,7 +141,7 @@ def test_on_other_ports_under_another_name(trio):
     leader, followers = trio.wait_formed()
     put_many(leader, 20)
     kept, before = wait_same(trio.nodes), set(ids(trio).values())
-    kill_at_once(trio.nodes)
+    kill_together(trio.nodes)
     ports = [n.port for n in trio.nodes]
     for node, port in zip(trio.nodes, ports[1:] + ports[:1]):
         node.port = port
@@ -188,8 +176,7 @@ def test_killed_early_at_its_first_start(make_cluster, measured):
 def test_killed_again_and_again_while_it_starts(make_cluster):
     """Goal: a start that is interrupted harms nothing. Method: the same on a directory with documents."""
     cluster = make_cluster(1).start()
-    (node,) = cluster.nodes
-    cluster.wait_formed()
+    node = cluster.wait_leader()
     put_many(node, 200)
     kept = documents(node)
     dice = random.Random(9)
@@ -211,8 +198,7 @@ def test_a_long_recovery_tells_how_far_it_is(make_cluster):
     """Goal: nobody has to guess whether a node that reads its log is alive. Method: each read of a segment takes
     half a second."""
     cluster = make_cluster(1).start()
-    (node,) = cluster.nodes
-    cluster.wait_formed()
+    node = cluster.wait_leader()
     for i in range(20):
         assert node.put(f"{i}", '{"padding":"%s"}' % ("x" * 950_000)).status == 201
     assert node.stop() == 0
@@ -249,8 +235,7 @@ def test_the_end_does_not_wait_for_a_disk_that_hangs(make_cluster):
 def test_memory_leaves_nothing_behind(make_cluster):
     """Goal: with memory storage there is nothing in the directory but the lock, and another id at every start."""
     cluster = make_cluster(1, ["--storage=memory"]).start()
-    (node,) = cluster.nodes
-    cluster.wait_formed()
+    node = cluster.wait_leader()
     assert node.put("lost", "{}").status == 201
     before = ids(cluster)
     assert [p.name for p in node.data_dir.iterdir()] == ["lock"]
@@ -319,11 +304,7 @@ def contents(folder):
 def start_refused(node):
     """Its one line on stderr; it must end by itself with status 1, and have changed nothing."""
     before = contents(node.data_dir)
-    result = subprocess.run(
-        node.arguments(), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=30,
-        env=clean_environment(node.folder), preexec_fn=die_with_parent,
-    )  # fmt: skip
-    assert result.returncode == 1, result
+    result = run(node.folder, *node.arguments()[1:], wrapper=node.wrapper, status=1)
     assert result.stdout == ""
     (line,) = result.stderr.splitlines()
     assert line.startswith("coracle serve: ") and str(node.data_dir) in line, line
@@ -334,9 +315,7 @@ def start_refused(node):
 @pytest.fixture
 def stopped(make_cluster):
     """A node that has run and is stopped, with a document."""
-    cluster = make_cluster(1).start()
-    (node,) = cluster.nodes
-    cluster.wait_formed()
+    node = make_cluster(1).start().wait_leader()
     assert node.put("kept", "{}").status == 201
     assert node.stop() == 0
     return node
@@ -425,8 +404,7 @@ def test_a_directory_that_cannot_be_written(make_cluster):
     command = ["unshare", "--mount", "sh", "-c", 'mount --bind -o ro "$0" "$0" && exec "$@"', str(node.data_dir)]
     if subprocess.run([*command, "true"], capture_output=True, check=False).returncode != 0:
         pytest.skip("needs mounts of its own")
-    own = node.arguments()
-    node.arguments = lambda: [*command, *own]
+    node.wrapper = command
     assert "Read-only file system" in start_refused(node)
 
 

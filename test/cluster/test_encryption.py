@@ -5,9 +5,8 @@ import re
 import socket
 import threading
 
-import pytest
-
 import hosts
+import pytest
 
 pytestmark = pytest.mark.skipif(hosts.why_not() is not None, reason=str(hosts.why_not()))
 
@@ -54,13 +53,6 @@ class Recording:
 
     def bytes(self):
         return b"\n".join(self.packets)
-
-
-@pytest.fixture
-def network():
-    network = hosts.Network(3)
-    yield network
-    network.close()
 
 
 def test_nothing_can_be_read_along(network, make_cluster, tmp_path):

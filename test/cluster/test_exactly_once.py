@@ -54,7 +54,7 @@ def test_each_key_takes_effect_once(make_cluster, measured, writes):
             leader.start()
             cluster.wait_formed()
             work.renew_lists()
-            work.check_clients()
+            work.raise_failures()
         work.wait_more()
     work.check(wait_same(cluster.nodes))
     for node in cluster.nodes:  # and all of them at once

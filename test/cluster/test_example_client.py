@@ -5,7 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from node import die_with_parent
+from process import die_with_parent
 
 CLIENT = Path(__file__).resolve().parents[2] / "docs/examples/client.py"
 

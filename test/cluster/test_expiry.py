@@ -59,8 +59,7 @@ def test_time_goes_on_over_restarts(trio):
 @pytest.mark.parametrize("has_hung", [False, True])
 def test_time_goes_on_in_a_node_alone(make_cluster, has_hung):
     """Goal: it is stopped and started, and does not begin to count anew, even if it had no processor just before."""
-    (node,) = make_cluster(1).start().nodes
-    wait_until("it leads", lambda: node.get("/readyz").status == 200)
+    node = make_cluster(1).start().wait_leader()
     assert node.request("PUT", f"{ITEMS}/lock?expires_in=60", "{}").status == 201
     if has_hung:
         node.pause()

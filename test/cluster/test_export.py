@@ -1,21 +1,18 @@
 """Exports by real clients: what comes out goes in again, to readers fast and slow; and nobody
 else notices."""
 
-from pathlib import Path
-
 import pytest
 from client import wait_until
 from lines import (
-    NDJSON, ChunkedAnswer, Watch, check_created, collection_path, export_lines, import_lines, make_lines, memory_bytes,
-    open_export, wait_settled,
+    NDJSON, ChunkedAnswer, Watch, check_created, collection_path, export_lines, import_lines, make_lines, open_export,
+    wait_settled,
 )  # fmt: skip
-from node import BINARY
+from process import is_sanitized
 
 MANY = 30_000
 LARGE = 100_000  # documents; `make bench-export` has a million
-SANITIZED = b"__asan_init" in Path(BINARY).read_bytes()
 # The address sanitizer keeps what was freed for a while, so that its use would be seen.
-MEMORY_BYTES_MAX = 512 << 20 if SANITIZED else 16 << 20
+MEMORY_BYTES_MAX = 512 << 20 if is_sanitized() else 16 << 20
 
 
 def test_there_and_back(stored_trio):
@@ -49,7 +46,7 @@ def test_slow_readers_and_those_that_go(trio):
     lines = make_lines(LARGE)
     check_created(import_lines(leader, "items", lines), LARGE)
     wait_settled(trio.nodes)
-    before = memory_bytes(leader)
+    before = leader.memory_bytes()
     socks = [open_export(leader, "items", receive_bytes=4096) for _ in range(32)]
     answers = [ChunkedAnswer(sock) for sock in socks]
     assert all(answer.read_head() == 200 for answer in answers)
@@ -57,7 +54,7 @@ def test_slow_readers_and_those_that_go(trio):
     assert (busy.status, busy.code) == (503, "busy")
     for i in range(50):
         assert leader.put(f"new{i}", "{}").status == 201
-    grown = memory_bytes(leader) - before
+    grown = leader.memory_bytes() - before
     assert grown < MEMORY_BYTES_MAX, grown
     for sock in socks[1:]:
         sock.close()

@@ -1,24 +1,20 @@
 """Losing nodes: the leader or a follower killed, and the leader stopped and woken. Nothing acknowledged is
 lost, and there is one leader to a term."""
 
+import itertools
 import os
-import threading
 import time
-from collections import Counter
 
 import kernel
 import pytest
+from background import Background
 from client import document_path, request_bytes, wait_until
 from documents import Writer, documents, put_until_accepted, wait_same
+from process import kill_together
 
 pytestmark = pytest.mark.elections
 
 ELECTION_TIMEOUT_S = 0.5  # the default
-
-
-def check_one_leader_per_term(cluster):
-    terms = Counter(term for term, _, _ in cluster.leaders_of_terms())
-    assert all(count == 1 for count in terms.values()), cluster.leaders_of_terms()
 
 
 def test_kill_the_leader_with_a_thousand_documents(trio, measured):
@@ -42,7 +38,7 @@ def test_kill_the_leader_with_a_thousand_documents(trio, measured):
     assert wait_same(trio.nodes) == expected
     assert new.put("once more", "{}").status == 201
     assert len(wait_same(trio.nodes)) == 1002
-    check_one_leader_per_term(trio)
+    trio.check_one_leader_per_term()
 
 
 def test_kill_each_leader_in_turn_under_load(trio):
@@ -58,7 +54,7 @@ def test_kill_each_leader_in_turn_under_load(trio):
         writer.wait_more()
     trio.wait_formed()
     writer.check_kept(wait_same(trio.nodes))
-    check_one_leader_per_term(trio)
+    trio.check_one_leader_per_term()
 
 
 def test_stop_and_wake_the_leader(trio):
@@ -89,7 +85,7 @@ def test_stop_and_wake_the_leader(trio):
     # A follower does not hold the address.
     wait_until("the address is the new leader's", lambda: leader.holds_election_port)
     assert len(kernel.udp_inodes(trio.election_port)) == 1
-    check_one_leader_per_term(trio)
+    trio.check_one_leader_per_term()
 
 
 def test_stop_and_wake_a_follower(trio):
@@ -113,57 +109,30 @@ def test_five_nodes_lose_two_at_once(make_cluster):
     leader, followers = cluster.wait_formed()
     with Writer(cluster.nodes) as writer:
         writer.wait_more()
-        for node in (leader, followers[0]):
-            node.expected_down = True
-            node.process.kill()
+        kill_together([leader, followers[0]])
         writer.wait_more()
-        leader.kill()
-        followers[0].kill()
         leader.start()
         followers[0].start()
         cluster.wait_formed()
         writer.wait_more()
     writer.check_kept(wait_same(cluster.nodes))
     assert len(documents(leader)) == len(documents(followers[0]))
-    check_one_leader_per_term(cluster)
-
-
-class KeyedPosts:
-    """A hundred writes a second through one node, as a proxy would send them, each with a key of its own."""
-
-    CLIENTS, EVERY_S = 20, 0.2
-
-    def __init__(self, node):
-        self.node = node
-        self.answers = []  # (status, seconds)
-        self.over = threading.Event()
-        self.threads = [threading.Thread(target=self._post, args=(i,)) for i in range(self.CLIENTS)]
-
-    def _post(self, number):
-        n = 0
-        while not self.over.wait(self.EVERY_S):
-            n += 1
-            headers = {"Idempotency-Key": f"{number}-{n}", "Via": "1.1 proxy"}
-            began = time.monotonic()
-            answer = self.node.request("POST", "/v1/collections/posts", '{"by":"%d-%d"}' % (number, n), headers)
-            self.answers.append((answer.status, time.monotonic() - began))
-
-    def __enter__(self):
-        for thread in self.threads:
-            thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.over.set()
-        for thread in self.threads:
-            thread.join()
+    cluster.check_one_leader_per_term()
 
 
 def test_keyed_writes_through_a_follower_outlive_their_leaders(trio, measured):
     """Goal: a client of one follower never hears that a leader was killed: each write with a key is answered with 201,
     and has made one document. KILLS=10 kills more of them."""
     _, (follower, _) = trio.wait_formed()
-    with KeyedPosts(follower) as posts:
+    answers, keys = [], itertools.count()  # (status, seconds)
+
+    def post():
+        key, began = str(next(keys)), time.monotonic()
+        headers = {"Idempotency-Key": key, "Via": "1.1 proxy"}
+        answer = follower.request("POST", "/v1/collections/posts", '{"key":%s}' % key, headers)
+        answers.append((answer.status, time.monotonic() - began))
+
+    with Background([post] * 20, pause_s=0.2):  # a hundred writes a second, as a proxy would send them
         for _ in range(int(os.environ.get("KILLS", "2"))):
             leader, _ = trio.wait_formed()
             if leader is follower:
@@ -175,11 +144,11 @@ def test_keyed_writes_through_a_follower_outlive_their_leaders(trio, measured):
             time.sleep(0.2)
             leader.start()
     trio.wait_formed()
-    assert {status for status, _ in posts.answers} == {201}
+    assert {status for status, _ in answers} == {201}
     stored = follower.get("/v1/collections/posts?limit=1").header("x-total-count")
-    assert int(stored) == len(posts.answers)
-    longest_s = max(took_s for _, took_s in posts.answers)
-    measured(f"{len(posts.answers)} keyed writes through a follower, longest wait {1000 * longest_s:.0f} ms")
+    assert int(stored) == len(answers)
+    longest_s = max(took_s for _, took_s in answers)
+    measured(f"{len(answers)} keyed writes through a follower, longest wait {1000 * longest_s:.0f} ms")
 
 
 def test_a_deposed_leader_that_wakes_answers_nothing_old(trio):

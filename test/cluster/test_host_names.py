@@ -12,13 +12,6 @@ from named_hosts import NamedCluster
 pytestmark = pytest.mark.skipif(hosts.why_not() is not None, reason=str(hosts.why_not()))
 
 
-@pytest.fixture(scope="module")
-def network():
-    network = hosts.Network(3)
-    yield network
-    network.close()
-
-
 @pytest.fixture
 def named(network, make_cluster, tmp_path):
     return make_cluster.adopt(NamedCluster(tmp_path / "named", network))
@@ -75,9 +68,7 @@ def test_a_name_that_others_cannot_reach(named):
     wanted = {**node.addresses(), "--http": "a.test:8001"}
     del wanted["--advertise"]
     node.addresses = lambda: wanted
-    node.start()
-    node.expected_down = True
-    assert node.exit_status() == 1
+    assert node.start_to_fail() == 1
     assert node.logged(r"a\.test is 127\.0\.1\.1:8001 on this host.* pass --http 0\.0\.0\.0:8001 --advertise a\.test")
 
 

@@ -8,12 +8,11 @@ import socket
 import time
 import types
 
-import pytest
-
 import hosts
+import pytest
 from client import document_path, wait_until
 from documents import Writer, put_until_accepted, wait_same
-from history import History, clients, wait_more
+from history import Clients, History
 from named_hosts import NamedCluster
 
 pytestmark = pytest.mark.skipif(hosts.why_not() is not None, reason=str(hosts.why_not()))
@@ -25,9 +24,8 @@ SEED = 1
 
 @pytest.fixture(scope="module")
 def network():
-    network = hosts.Network(5)
-    yield network
-    network.close()
+    with hosts.Network(5) as network:
+        yield network
 
 
 @pytest.fixture
@@ -38,11 +36,6 @@ def five(network, make_cluster, tmp_path):
     cluster.wait_formed()
     yield cluster
     network.heal()
-
-
-def check_one_leader_per_term(cluster):
-    terms = [term for term, _, _ in cluster.leaders_of_terms()]
-    assert len(terms) == len(set(terms)), cluster.leaders_of_terms()
 
 
 def test_they_found_one_cluster_and_survive_the_loss_of_two(five):
@@ -61,7 +54,7 @@ def test_they_found_one_cluster_and_survive_the_loss_of_two(five):
         five.wait_formed()
         writer.wait_more(100)
     writer.check_kept(wait_same(five.nodes))
-    check_one_leader_per_term(five)
+    five.check_one_leader_per_term()
 
 
 def test_a_minority_with_the_leader_is_cut_off(five, network):
@@ -84,7 +77,7 @@ def test_a_minority_with_the_leader_is_cut_off(five, network):
         writer.wait_more(50)
     found = wait_same(five.nodes)
     writer.check_kept(found)
-    check_one_leader_per_term(five)
+    five.check_one_leader_per_term()
 
 
 @pytest.mark.parametrize("protocol", ["udp", "tcp"])
@@ -101,19 +94,7 @@ def test_one_protocol_is_cut_and_healed(five, network, protocol):
         five.wait_formed()
         writer.wait_more(50)
     writer.check_kept(wait_same(five.nodes))
-    check_one_leader_per_term(five)
-
-
-def cut_off(network, node):
-    network.partition([node.place], [host for host in network.hosts if host is not node.place])
-
-
-def answers_reads(node):
-    """A linearizable one. A node that has yet to start, or to hear of its leader, does not."""
-    try:
-        return node.get(document_path("items", "x"), timeout_s=1).status == 200
-    except OSError:
-        return False
+    five.check_one_leader_per_term()
 
 
 @pytest.mark.long
@@ -124,7 +105,7 @@ def test_a_host_loses_its_power(five, network, measured):
     put_until_accepted([leader], "x", "{}")
     for what in ("its power", "its power and its disk"):
         node = followers.pop()
-        cut_off(network, node)
+        network.cut_off(node.place)
         node.kill()
         if "disk" in what:
             node.wipe()
@@ -132,7 +113,7 @@ def test_a_host_loses_its_power(five, network, measured):
         network.heal()
         began = time.monotonic()
         node.start()
-        wait_until(f"{node} answers reads", lambda node=node: answers_reads(node))
+        wait_until(f"{node} answers reads", lambda: node.get(document_path("items", "x"), timeout_s=1).status == 200)
         measured(f"a host lost {what}: it answers reads {time.monotonic() - began:.2f} s after its return")
     five.wait_formed()
     assert leader.logged(r"lost \w+: it fell silent")
@@ -181,15 +162,15 @@ def test_what_clients_see_is_linearizable(five, network, tmp_path, measured):
     and write through all nodes and record it; the checker looks for the order."""
     dice = random.Random(SEED)
     history = History(tmp_path / "history.jsonl")
-    with clients(history, five.nodes, 6, seed=SEED):
+    with Clients(history, five.nodes, 6, seed=SEED) as clients:
         for _ in range(TROUBLES):
-            wait_more(history)
+            clients.wait_more()
             dice.choice((cut_a_minority, cut_a_minority, kill_and_restart))(five, network, dice)
             five.wait_formed()
-        wait_more(history)
+        clients.wait_more()
     measured(f"history across hosts: {history.check()}; {history.outcomes}")
     wait_same(five.nodes)
-    check_one_leader_per_term(five)
+    five.check_one_leader_per_term()
 
 
 def test_a_leader_that_nobody_reaches_hands_over(network, make_cluster, tmp_path):
@@ -253,7 +234,5 @@ def test_a_start_fails_while_a_name_is_looked_up(named):
     node.wrapper = ["unshare", "--mount", "sh", "-c", small, str(node.data_dir)]
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as silent:
         silent.bind((server, 53))
-        node.start()
-        node.expected_down = True
-        assert node.exit_status() == 1
+        assert node.start_to_fail() == 1
     assert "No space left on device" in node.log().splitlines()[-1]

@@ -12,11 +12,11 @@ import signal
 import subprocess
 import zipfile
 
+import process
 import pytest
-
 from client import DEADLINE_S, wait_until
 from documents import documents
-from node import BINARY, clean_environment
+from process import BINARY, clean_environment
 
 TABLE = "SKU;Name;Preis;PLZ\r\nA1;Säge;1.234,50;01067\r\nA2;Ruder;9,00;80331\r\n"
 DOCUMENTS = [
@@ -25,16 +25,8 @@ DOCUMENTS = [
 ]
 
 
-def arguments_of(node, arguments):
-    return [BINARY, "import", "--node", node.address, *map(str, arguments)]
-
-
-def run(node, *arguments, stdin=None, **options):
-    return subprocess.run(
-        arguments_of(node, arguments),
-        **{"stdin": subprocess.DEVNULL} if stdin is None else {"input": stdin},
-        capture_output=True, timeout=DEADLINE_S, env=clean_environment("/nowhere"), check=False, **options,
-    )  # fmt: skip
+def run(node, *arguments, **settings):
+    return process.run("/nowhere", "import", "--node", node.address, *arguments, text=False, **settings)
 
 
 def counts(created=0, replaced=0, unchanged=0, refused=0, word="replaced"):
@@ -100,10 +92,10 @@ def test_json_in_all_its_forms(shared_trio, tmp_path):
         stored = {i: b for (c, i), (b, _) in documents(leader).items() if c == name.partition(".")[0]}
         assert {b.replace(b", ", b",") for b in stored.values()} == {first, second}
     done = run(leader, "-", "--collection", "array", "--existing=replace", cwd=tmp_path,
-               stdin=first + b"\n" + second + b"\n[5]")  # fmt: skip
+               input=first + b"\n" + second + b"\n[5]")  # fmt: skip
     assert (done.returncode, done.stdout) == (1, counts(unchanged=2, refused=1)), done
     assert (tmp_path / "array.refused.ndjson").read_bytes() == b"[5]\n"
-    done = run(leader, "-", "--collection=array", "--existing=merge", stdin=b'{"id":1,"m":2}')
+    done = run(leader, "-", "--collection=array", "--existing=merge", input=b'{"id":1,"m":2}')
     assert (done.returncode, done.stdout) == (0, counts(replaced=1, word="merged"))
     assert leader.get("/v1/collections/array/1").body == b'{"id":1,"n":1.10,"m":2}'
 
@@ -132,7 +124,7 @@ def test_documents_within_an_object(shared_trio, tmp_path):
     done = run(leader, tmp_path / "geo.json", "--new-ids")
     assert done.stdout == counts(created=1) and b"stored as one document" in done.stderr
     mongo = b'{"_id":{"$oid":"a"},"n":1}\n{"_id":{"$oid":"b"}}\n'
-    assert run(leader, "-", "--collection=mongo", "--id=_id", stdin=mongo).stdout == counts(created=2)
+    assert run(leader, "-", "--collection=mongo", "--id=_id", input=mongo).stdout == counts(created=2)
     assert leader.get("/v1/collections/mongo").json() == expected
 
 
@@ -211,7 +203,7 @@ def test_at_a_terminal(shared_trio, tmp_path):
     long = "x" * 100
     table = f"Art;Größe;SKU;Text\na;1.234;\x1b[2JA1;{long}\na;1.234;A2;\n"
     (tmp_path / "asked.csv").write_bytes(table.encode("windows-1252"))
-    command = arguments_of(leader, ["asked.csv"])
+    command = [BINARY, "import", "--node", leader.address, "asked.csv"]
     text, status = converse(command, ["1", "", "n"], tmp_path)
     assert status == 1 and "nothing was stored" in text and "“1.234” is 1234" in text and "[SKU]" in text
     assert "\x1b" not in text
@@ -234,10 +226,8 @@ def test_the_leader_is_lost_and_the_user_stops(make_cluster, tmp_path):
     (tmp_path / "ticks.ndjson").write_text("".join(f'{{"tick":{i}}}\n' for i in range(count)))
 
     def begin(node, collection):
-        command = subprocess.Popen(
-            arguments_of(node, ["ticks.ndjson", "--new-ids", "--collection", collection]), cwd=tmp_path,
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=clean_environment(tmp_path),
-        )  # fmt: skip
+        options = ["--node", node.address, "--new-ids", "--collection", collection]
+        command = process.begin(tmp_path, "import", "ticks.ndjson", *options)
         stored = {}
         wait_until(
             "many are stored",
@@ -255,7 +245,7 @@ def test_the_leader_is_lost_and_the_user_stops(make_cluster, tmp_path):
     command = begin(leader, "killed")
     leader.kill()
     output, error = command.communicate(timeout=DEADLINE_S)
-    assert (command.returncode, output) == (0, counts(created=count)), error
+    assert (command.returncode, output) == (0, counts(created=count).decode()), error
     assert ticks("killed") == list(range(count))
 
     for ended in (f"ended{i}" for i in range(10)):  # on a busy machine the import may be faster than this test
@@ -265,7 +255,7 @@ def test_the_leader_is_lost_and_the_user_stops(make_cluster, tmp_path):
         if len(ticks(ended)) < count:
             break
     assert command.returncode == -signal.SIGINT and len(ticks(ended)) < count
-    done = subprocess.CompletedProcess([], 0, output, error)
+    done = subprocess.CompletedProcess([], 0, output, error.encode())
     subprocess.run(told_command(done), cwd=tmp_path, stdin=subprocess.DEVNULL, capture_output=True, check=True)
     assert ticks(ended) == list(range(count))
 

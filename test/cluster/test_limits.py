@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from client import request_bytes
-from node import BINARY
+from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[2]
 SOURCES = [path.read_text() for folder in ("src", "include") for path in sorted((ROOT / folder).rglob("*.[ch]"))]

@@ -6,7 +6,7 @@ import subprocess
 import time
 
 import pytest
-from history import CHECKER, History, clients, wait_more
+from history import CHECKER, Clients, History
 
 pytestmark = pytest.mark.elections
 
@@ -37,12 +37,12 @@ def test_kills_and_pauses(trio, tmp_path, measured):
     Method: clients read and write through all nodes and record it; the checker looks for the order."""
     dice = random.Random(SEED)
     history = History(tmp_path / "history.jsonl")
-    with clients(history, trio.nodes, CLIENTS, seed=SEED):
+    with Clients(history, trio.nodes, CLIENTS, seed=SEED) as clients:
         for _ in range(TROUBLES):
-            wait_more(history)
+            clients.wait_more()
             dice.choice((kill_and_restart, stop_and_wake_the_leader))(trio, dice)
         trio.wait_formed()
-        wait_more(history)
+        clients.wait_more()
     measured(f"history: {history.check()}; {history.outcomes}")
 
 

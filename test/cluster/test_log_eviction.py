@@ -1,10 +1,9 @@
 """Applied entries leave the memory of real processes, and come back from their disks."""
 
-from pathlib import Path
-
 import pytest
 from client import document_path, wait_until
 from documents import wait_same
+from process import is_sanitized
 
 DOCUMENT_BYTES = 100_000
 FOLLOW = {"Accept": "application/json"}
@@ -64,12 +63,12 @@ def test_a_damaged_segment_ends_nothing(trio):
 def test_the_log_does_not_stay_in_memory(make_cluster):
     """Goal: 50 MB of log, which is not compacted yet, leave a node with one document small; also after a start."""
     node, _ = make_cluster(1).start().wait_formed()
-    if "san.so" in Path(f"/proc/{node.pid}/maps").read_text():
+    if is_sanitized():
         pytest.skip("sanitizers keep memory that was released")
     write(node, ["one"] * 500)
 
     def is_small():
-        return int(Path(f"/proc/{node.pid}/status").read_text().split("RssAnon:")[1].split()[0]) < 20 * 1024
+        return node.memory_bytes("RssAnon") < 20 << 20
 
     assert is_small()
     node.kill()

@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 from client import DEADLINE_S, wait_until
-from node import clean_environment, die_with_parent
+from process import clean_environment, die_with_parent, run
 
 # Keys, and values that are bare or quoted as strings of JSON: https://pkg.go.dev/github.com/go-logfmt/logfmt
 LOGFMT_PAIR = re.compile(r'([^ ="]+)=("(?:[^"\\\x00-\x1f]|\\.)*"|[^ ="\x00-\x1f]*)(?: |$)')
@@ -59,13 +59,8 @@ def test_lines_for_machines(make_cluster, log_format):
     (leading,) = [line for line in lines if line["msg"].startswith("leading")]
     assert (str(leading["term"]), leading["leader"]) == ("1", node.name)
 
-    second = subprocess.run(
-        ["127.0.0.1:0" if argument == node.address else argument for argument in node.arguments()],
-        capture_output=True,
-        timeout=DEADLINE_S,
-        env=clean_environment(node.folder),
-        check=False,
-    )
+    arguments = ["127.0.0.1:0" if argument == node.address else argument for argument in node.arguments()[1:]]
+    second = run(node.folder, *arguments, text=False)
     (last,) = lines_of(second.stderr, log_format)
     assert second.returncode == 1 and last["level"] == "error" and "in use by another process" in last["msg"]
 
@@ -80,10 +75,10 @@ def test_priorities_for_the_journal(make_cluster, tmp_path):
     about = os.fstat(stderr.fileno())
     environment = clean_environment(tmp_path) | {"JOURNAL_STREAM": f"{about.st_dev}:{about.st_ino}"}
 
-    def run(arguments):
+    def serve(arguments):
         return subprocess.Popen(arguments, stderr=stderr, env=environment, preexec_fn=die_with_parent)
 
-    process = run([*node.arguments(), "--max-connections", "100000"])
+    process = serve([*node.arguments(), "--max-connections", "100000"])
     try:
         wait_until("it answers", node.about)
         for number in (signal.SIGUSR1, signal.SIGUSR2, signal.SIGHUP):
@@ -92,7 +87,7 @@ def test_priorities_for_the_journal(make_cluster, tmp_path):
         assert node.about()["role"] == "leader"
         process.terminate()
         assert process.wait(DEADLINE_S) == 0
-        assert run([*node.arguments(), "--bogus"]).wait(DEADLINE_S) == 2
+        assert serve([*node.arguments(), "--bogus"]).wait(DEADLINE_S) == 2
     finally:
         process.kill()
         process.wait(DEADLINE_S)

@@ -19,8 +19,8 @@ from pathlib import Path
 
 import pytest
 from client import DEADLINE_S
-from node import BINARY
 from pages import Shown, commands_of, open_terminal
+from process import BINARY
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE, SECURITY = ROOT / "docs/operations.md", ROOT / "docs/security.md"

@@ -6,23 +6,19 @@ at it, and not with time. One test has real ones."""
 import json
 
 import pytest
-from fake_node import VIEW, FakeNode, check, each_look, member, ok, problem, run
-from node import free_port
+from fake_node import VIEW, check, each_look, member, ok, problem
+from process import free_port, run
 from terminal import Terminal
 
 
 @pytest.fixture
-def a():
-    node = FakeNode("a")
-    yield node
-    node.close()
+def a(fake_node):
+    return fake_node("a")
 
 
 @pytest.fixture
-def b():
-    node = FakeNode("b")
-    yield node
-    node.close()
+def b(fake_node):
+    return fake_node("b")
 
 
 # ---- members

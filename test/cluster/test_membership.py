@@ -1,11 +1,11 @@
 """Changes of membership by the commands, and a data directory that two processes use."""
 
 import shutil
-import subprocess
 
 import pytest
 from client import wait_until
-from node import BINARY, Node
+from node import Node
+from process import run
 
 pytestmark = pytest.mark.elections
 
@@ -16,9 +16,7 @@ def roles(node):
 
 def command(node, *words):
     """What the program prints, asked at that node."""
-    return subprocess.run(
-        [BINARY, *words, "--node", node.address], capture_output=True, text=True, timeout=60, check=True
-    ).stdout
+    return run(node.folder, *words, "--node", node.address, status=0).stdout
 
 
 def test_members_by_hand(trio):

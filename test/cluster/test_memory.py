@@ -5,13 +5,11 @@ leads."""
 import itertools
 import os
 import shutil
-from pathlib import Path
 
 import mounts
 import pytest
 from client import document_path, wait_until
-from fake_node import run
-from node import BINARY
+from process import is_sanitized, run
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a file takes root")
 
@@ -48,8 +46,7 @@ def host(tmp_path):
 
 def test_documents_do_not_grow_beyond_memory(make_cluster, host):
     cluster = make_cluster(1)
-    cluster.start()
-    cluster.wait_formed()
+    cluster.start().wait_formed()
     node = cluster.nodes[0]
     assert node.put("old", '{"n":1}').status == 201
     assert node.put("older", "{}").status == 201
@@ -120,7 +117,7 @@ def test_a_leader_short_of_memory_hands_over(make_cluster, tmp_path):
 @pytest.mark.long
 def test_limits_of_the_process_itself(make_cluster, limit):
     """Goal: under LimitDATA= or LimitAS= of systemd a node refuses documents before an allocation fails."""
-    if b"san_init" in Path(BINARY).read_bytes():
+    if is_sanitized():
         pytest.skip("sanitizers map terabytes")
     cluster = make_cluster(1)
     cluster.nodes[0].wrapper = ["prlimit", limit]

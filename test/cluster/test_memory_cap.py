@@ -2,15 +2,14 @@
 
 import itertools
 import resource
-from pathlib import Path
 
 import pytest
 from client import document_path, wait_until
 from lines import check_created, collection_path, import_lines, make_lines
-from node import BINARY
+from process import is_sanitized
 
 MIB = 1 << 20
-pytestmark = pytest.mark.skipif(b"san_init" in Path(BINARY).read_bytes(), reason="sanitizers map terabytes")
+pytestmark = pytest.mark.skipif(is_sanitized(), reason="sanitizers map terabytes")
 
 
 def cap(node, mebibytes):

@@ -61,8 +61,7 @@ def test_three_nodes_and_the_death_of_a_leader(trio):
 
 
 def test_what_is_said_of_metrics_is_true(make_cluster, tmp_path):
-    certificate, key = Authority(tmp_path).certify("127.0.0.1", ends_in_s=3600)
-    leader = make_cluster(3, ["--tls-cert", certificate, "--tls-key", key]).start().wait_formed()[0]
+    leader = make_cluster(3, Authority(tmp_path).options("127.0.0.1", ends_in_s=3600)).start().wait_formed()[0]
     wait_until("all is measured", lambda: "coracle_disk_free_bytes" in scrape(leader)[0])
     assert 3000 < value(leader, "coracle_certificate_expires_in_seconds") <= 3600
     types, _ = scrape(leader)

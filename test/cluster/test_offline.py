@@ -7,33 +7,23 @@ import os
 import pty
 import shutil
 import signal
-import subprocess
 
 import pytest
 import strace
-from client import DEADLINE_S, wait_until
 from checksums import BLOCK, u32, u64, xxh3
+from client import wait_until
 from documents import documents, wait_same
-from node import BINARY, clean_environment
+from process import kill_together, run
 
 SECTOR_BYTES = 512
 
 
-def coracle(node, *arguments, stdin=subprocess.DEVNULL, **environment):
-    return subprocess.run(
-        [BINARY, *map(str, arguments)],
-        stdin=stdin,
-        capture_output=True,
-        text=True,
-        timeout=DEADLINE_S,
-        env=clean_environment(node.folder) | environment,
-    )
+def coracle(node, *arguments, **settings):
+    return run(node.folder, *arguments, **settings)
 
 
 def inspect(node, *options, status=0):
-    done = coracle(node, "inspect", node.data_dir, *options)
-    assert done.returncode == status, done
-    return done
+    return coracle(node, "inspect", node.data_dir, *options, status=status)
 
 
 def inspect_json(node, status=0):
@@ -146,7 +136,7 @@ def test_inspect_of_a_torn_write(stopped):
     assert "torn" in inspect(node).stdout
     assert digest(node.data_dir) == before
     node.start().wait_logged("torn write")
-    wait_until("it leads", lambda: node.get("/readyz").status == 200)
+    node.wait_ready()
     assert documents(node) == kept
 
 
@@ -176,9 +166,7 @@ def test_inspect_lists_all_damage(stopped):
     recover = coracle(node, "recover", node.data_dir, "--yes")
     assert recover.returncode == 1 and "offset" in recover.stderr
     assert digest(node.data_dir) == before
-    node.start()
-    node.expected_down = True
-    assert node.exit_status() != 0
+    assert node.start_to_fail() != 0
     assert found["next_start"]["sentence"].removeprefix("would refuse: ") in node.log()
     assert digest(node.data_dir) == before
 
@@ -197,9 +185,7 @@ def test_an_image_of_another_version(stopped):
     before = digest(node.data_dir)
     found = inspect_json(node, status=1)
     assert "no image of this version" in found["next_start"]["sentence"]
-    node.start()
-    node.expected_down = True
-    assert node.exit_status() == 1
+    assert node.start_to_fail() == 1
     assert "none that this version can read" in node.log()
     assert digest(node.data_dir) == before
 
@@ -212,8 +198,7 @@ def test_one_bad_copy_of_a_meta_record_is_told(stopped):
         file.write(b"\xff" * 16)
     found = inspect_json(node, status=1)
     assert not found["next_start"]["refused"] and "no harm" in found["damage"][0]
-    node.start()
-    wait_until("it leads", lambda: node.get("/readyz").status == 200)
+    node.start().wait_ready()
     assert documents(node) == kept
     assert node.stop() == 0
     assert inspect_json(node)["sound"]
@@ -245,11 +230,8 @@ def test_what_cannot_be_inspected(stopped):
 
 def lose_majority(cluster, survivor):
     """All processes end at once, and the disks of all but one with them."""
+    kill_together(cluster.nodes)
     for node in cluster.nodes:
-        node.expected_down = True
-        node.process.kill()
-    for node in cluster.nodes:
-        node.kill()
         if node is not survivor:
             node.wipe()
 
@@ -276,15 +258,14 @@ def test_the_survivor_goes_on(make_cluster, options):
     assert found["sound"] and found["segments"] == [] and found["other_files"] == []
     assert found["cluster"] != old["cluster_id"] and found["node"] != old_id
 
-    survivor.start()
-    wait_until("it leads", lambda: survivor.get("/readyz").status == 200)
+    survivor.start().wait_ready()
     view = survivor.view()
     assert view["cluster_id"] == found["cluster"] and len(view["members"]) == 1
     assert documents(survivor) == kept
     changed = survivor.put("d5", '{"after":1}', headers={"If-Match": kept[("items", "d5")][1]})
     assert changed.status == 200, changed
     newest = max(int(etag.strip('"')) for _, etag in kept.values())
-    assert int(changed.header("etag").strip('"')) > newest
+    assert changed.revision > newest
 
     for node in cluster.nodes:
         if node is not survivor:
@@ -317,8 +298,7 @@ def test_the_other_survivor_does_not_mix(make_cluster):
     leader.wipe()
     log = inspect_log(other)
     assert coracle(survivor, "recover", survivor.data_dir, "--yes").returncode == 0
-    survivor.start()
-    wait_until("it leads", lambda: survivor.get("/readyz").status == 200)
+    survivor.start().wait_ready()
     new = survivor.view()["cluster_id"]
     other.start()
     for node in (survivor, other):
@@ -375,8 +355,7 @@ def test_nothing_happens_without_yes(left_alone):
         assert digest(node.data_dir) == before
     status, printed = answer_on_terminal(node, b"yes\n")
     assert status == 0 and "only voter" in printed
-    node.start()
-    wait_until("it leads", lambda: node.get("/readyz").status == 200)
+    node.start().wait_ready()
     assert documents(node) == kept
 
 
@@ -397,8 +376,7 @@ def test_a_closed_cluster_stays_closed(make_cluster):
     done = coracle(node, "recover", node.data_dir, "--into", into)
     assert done.returncode == 0 and "tokens     1; anyone may do nothing" in done.stdout, done
     node.data_dir = into
-    node.start()
-    wait_until("it leads", lambda: node.get("/readyz").status == 200)
+    node.start().wait_ready()
     assert node.get("/v1/collections/items/oar").code == "token_needed"
     assert node.get("/v1/collections/items/oar", headers=shop).status == 200
 
@@ -426,15 +404,8 @@ def test_root_recovers_for_the_service(left_alone):
 
 def recover_killed_at(node, call, number):
     """Recovers its directory, and is killed at so many of these system calls. False: there were not so many."""
-    trace = strace.trace_file(node)
-    done = subprocess.run(
-        strace.arguments(f"{call}:{strace.KILL}:when={number}", [], trace)
-        + [BINARY, "recover", str(node.data_dir), "--yes"],
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        timeout=DEADLINE_S,
-        env=clean_environment(node.folder) | {"LSAN_OPTIONS": "detect_leaks=0"},  # which cannot be traced
-    )
+    tracer = strace.arguments(f"{call}:{strace.KILL}:when={number}", [], strace.trace_file(node))
+    done = coracle(node, "recover", node.data_dir, "--yes", wrapper=tracer, LSAN_OPTIONS="detect_leaks=0")
     assert done.returncode in (0, -signal.SIGKILL, 128 + signal.SIGKILL), done
     return done.returncode != 0
 
@@ -466,8 +437,7 @@ def test_a_kill_at_any_step_leaves_one_or_the_other(left_alone):
             assert found["cluster"] != old and found["snapshots"][0]["documents"] == len(kept)
             number += 3  # test_recover.c tries them all, on a disk in memory
     assert outcomes["old"] > 1 and outcomes["new"] > 0, outcomes
-    node.start()
-    wait_until("it leads", lambda: node.get("/readyz").status == 200)
+    node.start().wait_ready()
     assert documents(node) == kept
 
 

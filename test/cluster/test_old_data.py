@@ -1,15 +1,15 @@
 """Data directories of an older version (old_data/make.py) are read whole, and gone on with."""
 
 import json
-import subprocess
 import tarfile
 from pathlib import Path
 
 import pytest
-from client import document_path, wait_until
+from certificates import Authority
+from client import LOOPBACK, document_path, wait_until
 from documents import documents, wait_same
-from node import BINARY
-from old_data.make import MANAGER, TOKEN, send, tls_options
+from old_data.make import MANAGER, TOKEN, send
+from process import run
 
 FOLDER = Path(__file__).parent / "old_data"
 
@@ -23,9 +23,7 @@ def unpack(name, folder):
 
 
 def inspect(node):
-    done = subprocess.run([BINARY, "inspect", "--json", node.data_dir], capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return json.loads(done.stdout)
+    return json.loads(run(node.folder, "inspect", "--json", node.data_dir, status=0).stdout)
 
 
 def check_keys(node, keyed):
@@ -79,7 +77,7 @@ def test_a_directory_of_an_older_version(make_cluster, name):
 
 def test_a_closed_cluster_with_certificates(make_cluster, tmp_path):
     """Goal: three directories are the same cluster again, still closed, with its tokens, index and documents."""
-    cluster = make_cluster(3, tls_options(tmp_path))
+    cluster = make_cluster(3, Authority(tmp_path).options(LOOPBACK))
     then, expected = unpack("closed", tmp_path / "old")
     for node in cluster.nodes:
         (tmp_path / "old" / node.name).rename(node.data_dir)

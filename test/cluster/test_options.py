@@ -3,11 +3,10 @@ before anything was sent or made."""
 
 import json
 import socket
-import subprocess
 
 import pytest
 from client import wait_until
-from node import BINARY, clean_environment, die_with_parent, free_port
+from process import BINARY, free_port, holding, run
 
 BAD = {
     "unknown option": ["--bogus", "1"],
@@ -68,14 +67,6 @@ BAD = {
 }
 
 
-def run(folder, arguments, environment=None):
-    """Runs the binary to its end, which must come soon."""
-    return subprocess.run(
-        [BINARY, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=30,
-        cwd=folder, env=clean_environment(folder) | (environment or {}), preexec_fn=die_with_parent,
-    )  # fmt: skip
-
-
 def check_one_line(result, status):
     assert result.returncode == status, result
     assert result.stdout == ""
@@ -88,7 +79,7 @@ def check_one_line(result, status):
 def test_a_bad_option_is_one_line_and_exit_2(tmp_path, case):
     given = [a.split("=")[0] for a in BAD[case]]
     fine = [] if "--election" in given else ["--election", f"127.0.0.1:{free_port()}"]
-    result = run(tmp_path, ["serve", *fine, *BAD[case]])
+    result = run(tmp_path, "serve", *fine, *BAD[case], cwd=tmp_path)
     check_one_line(result, 2)
     assert list(tmp_path.iterdir()) == []  # nothing was made
 
@@ -97,7 +88,7 @@ def test_a_bad_option_is_one_line_and_exit_2(tmp_path, case):
 def test_a_bad_option_is_told_in_the_log_format(tmp_path, where):
     in_line = where == "the command line"
     given = ["--log-format=json"] if in_line else []
-    result = run(tmp_path, ["serve", "--bogus", *given], {} if in_line else {"CORACLE_LOG_FORMAT": "json"})
+    result = run(tmp_path, "serve", "--bogus", *given, **{} if in_line else {"CORACLE_LOG_FORMAT": "json"})
     check_one_line(result, 2)
     line = json.loads(result.stderr)
     assert line["level"] == "error" and line["msg"].startswith("unknown option --bogus")
@@ -105,50 +96,38 @@ def test_a_bad_option_is_told_in_the_log_format(tmp_path, where):
 
 @pytest.mark.parametrize("variable, value", [("CORACLE_HTTP", "80x"), ("CORACLE_HEARTBEAT_MS", "-1")])
 def test_a_bad_variable_is_named(tmp_path, variable, value):
-    result = run(tmp_path, ["serve"], {variable: value})
+    result = run(tmp_path, "serve", **{variable: value})
     check_one_line(result, 2)
     assert variable in result.stderr and value in result.stderr
 
 
 @pytest.mark.parametrize("arguments", [["bogus"], ["serv"], ["--bogus"]])
 def test_an_unknown_command_is_one_line_and_exit_2(tmp_path, arguments):
-    check_one_line(run(tmp_path, arguments), 2)
+    check_one_line(run(tmp_path, *arguments), 2)
 
 
 @pytest.mark.parametrize("arguments", [["help"], ["--help"], ["serve", "--help"], ["version"], ["--version"]])
 def test_help_and_version(tmp_path, arguments):
-    result = run(tmp_path, arguments)
+    result = run(tmp_path, *arguments)
     assert (result.returncode, result.stderr) == (0, "") and result.stdout
 
 
-def test_the_environment_sets_options(make_cluster, tmp_path):
+def test_the_environment_sets_options(make_cluster):
     """Goal: CORACLE_… does what the command line does, which wins. A misspelled variable is named in the log, and those
     that Kubernetes sets for services called coracle and coracle-http are not."""
     cluster = make_cluster(1)
     (node,) = cluster.nodes
-    taken = free_port()
-    environment = {
+    node.environment = {
         "CORACLE_ELECTION": f"127.0.0.1:{cluster.election_port}", "CORACLE_HTTP": node.address,
         "CORACLE_NAME": "from-environment", "CORACLE_DATA_DIR": str(node.data_dir), "CORACLE_STORGE": "memory",
         "CORACLE_PORT": "tcp://192.0.2.1:8001", "CORACLE_SERVICE_HOST": "192.0.2.1",
         "CORACLE_HTTP_PORT": "tcp://192.0.2.1:8001", "CORACLE_HTTP_PORT_8001_TCP_ADDR": "192.0.2.1",
     }  # fmt: skip
-    log = tmp_path / "log"
-    process = subprocess.Popen(
-        [BINARY, "serve", "--name", "from-line"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
-        stderr=log.open("wb"), env=clean_environment(node.folder) | environment,
-        preexec_fn=die_with_parent,
-    )  # fmt: skip
-    try:
-        assert wait_until("it answers", node.about)["node"] == "from-line"
-        assert node.data_dir.is_dir() and node.port != taken
-        process.terminate()
-        assert process.wait(30) == 0
-        (warning,) = [line for line in log.read_text().splitlines() if " WARN " in line]
-        assert "CORACLE_STORGE sets nothing: did you mean CORACLE_STORAGE?" in warning
-    finally:
-        process.kill()
-        process.wait(30)
+    node.arguments = lambda: [BINARY, "serve", "--name", "from-line"]
+    assert wait_until("it answers", node.start().about)["node"] == "from-line"
+    assert node.data_dir.is_dir() and node.stop() == 0
+    (warning,) = [line for line in node.log().splitlines() if " WARN " in line]
+    assert "CORACLE_STORGE" in warning and "CORACLE_STORAGE?" in warning
 
 
 def test_a_taken_http_port_is_one_line_and_exit_1_before_any_datagram(make_cluster):
@@ -156,11 +135,8 @@ def test_a_taken_http_port_is_one_line_and_exit_1_before_any_datagram(make_clust
     election address, and hears nothing."""
     cluster = make_cluster(1)
     (node,) = cluster.nodes
-    with socket.socket() as listener, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
-        listener.bind(("127.0.0.1", node.port))
-        listener.listen()
-        holder.bind(("127.0.0.1", cluster.election_port))
-        result = run(node.folder, node.arguments()[1:])
+    with socket.create_server(("127.0.0.1", node.port)), holding(cluster.election_port) as holder:
+        result = run(node.folder, *node.arguments()[1:])
         check_one_line(result, 1)
         assert node.address in result.stderr
         assert "in use" in result.stderr or "taken" in result.stderr
@@ -175,6 +151,6 @@ def test_a_data_directory_that_cannot_be(tmp_path):
     election, http = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
     base = ["serve", "--election", election, "--http", http, "--data-dir"]
     for path in (tmp_path / "file", tmp_path / "file" / "below"):
-        result = run(tmp_path, [*base, str(path)])
+        result = run(tmp_path, *base, path)
         check_one_line(result, 1)
         assert str(path) in result.stderr

@@ -2,16 +2,14 @@
 keeps them from it and where that is said, and from when on writes are taken."""
 
 import itertools
-import socket
-import subprocess
 import time
 
 import kernel
 import pytest
 from client import request, wait_until
 from documents import put_until_accepted, wait_same
-from node import clean_environment, free_port
 from peers import PeerCluster
+from process import free_port, holding, run
 
 HOSTS = {
     "three": ["127.0.0.1"] * 3,
@@ -157,7 +155,7 @@ def test_writes_wait_for_the_voters_that_are_expected(make_peers):
     wait_until("three are here", lambda: "3 of the 4 voters" in leader.put("early", "{}").json()["detail"])
     answer = leader.put("early", "{}")
     assert (answer.status, answer.code) == (503, "writes_stopped")
-    wait_until("it reads", lambda: leader.get("/readyz").status == 200)
+    leader.wait_ready()
     fourth = cluster.new_peer("d", "127.0.0.1")
     fourth.peers = [*leader.peers, fourth.election]
     cluster.nodes.append(fourth)
@@ -194,8 +192,7 @@ def test_founders_that_get_their_peers_later(make_peers):
 
 def test_an_empty_node_that_is_resized_goes_on_writing(make_cluster):
     """Goal: only --expect and --peers make a founder wait; a size that a person sets does not."""
-    (node,) = make_cluster(1).start().nodes
-    wait_until("it leads", lambda: node.get("/readyz").status == 200)
+    node = make_cluster(1).start().wait_leader()
     assert node.request("PUT", "/v1/cluster/size", '{"size": 3}').status == 200
     assert node.put("alone", "{}").status == 201
 
@@ -220,12 +217,8 @@ def test_a_taken_election_address(make_peers):
     """Goal: with --peers it is this node's alone, so who does not get it says so and ends with 1."""
     cluster = make_peers()
     node = cluster.lowest
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
-        holder.bind((node.host, node.election_port))
-        result = subprocess.run(
-            node.arguments(), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=30,
-            env=clean_environment(node.folder),
-        )  # fmt: skip
+    with holding(node.election_port):
+        result = run(node.folder, *node.arguments()[1:])
     assert result.returncode == 1 and result.stdout == ""
     (line,) = [line for line in result.stderr.splitlines() if line.startswith("coracle serve: ")]
     assert f"{node.election} (udp) is taken by another process" in line
@@ -237,13 +230,10 @@ def test_an_election_address_of_another_host(make_peers, make_cluster):
     node = cluster.lowest
     for peers in ([], ["--peers", "192.0.2.1:9,192.0.2.2:9"]):
         command = [
-            *node.arguments()[:2], "--election", "192.0.2.1:9", *peers, "--http", f"0.0.0.0:{node.port}",
+            "serve", "--election", "192.0.2.1:9", *peers, "--http", f"0.0.0.0:{node.port}",
             "--advertise", "192.0.2.1", "--data-dir", str(node.data_dir), *cluster.options,
         ]  # fmt: skip
-        result = subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=30,
-            env=clean_environment(node.folder),
-        )  # fmt: skip
+        result = run(node.folder, *command)
         assert result.returncode == 1
         assert "192.0.2.1:9 is not an address of this host" in result.stderr
         assert ("nodes on several hosts need --peers" in result.stderr) == (peers == [])

@@ -5,7 +5,6 @@ that was not synced is lost, mounted again and used again.
     CORACLE_TORTURE_SEED=7   (1)"""
 
 import contextlib
-import http.client
 import os
 import random
 import signal
@@ -14,6 +13,7 @@ import time
 import mounts
 import pytest
 import strace
+from client import NETWORK_ERRORS
 from documents import put_until_accepted, wait_same
 from load import Load
 from torture import OPTIONS, torture
@@ -62,7 +62,7 @@ def write_for(seconds, nodes):
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         number += 1
-        with contextlib.suppress(OSError, http.client.HTTPException):
+        with contextlib.suppress(*NETWORK_ERRORS):
             answer = nodes[number % len(nodes)].put(f"{number}", "{}", timeout_s=0.3)
             if answer.status == 201:
                 written[f"{number}"] = answer.header("etag")
@@ -77,8 +77,7 @@ def cluster_on(make_cluster, disks):
     try:
         for number, node in enumerate(cluster.nodes):
             node.data_dir = disks[number % len(disks)].point / node.name
-        cluster.start()
-        cluster.wait_formed()
+        cluster.start().wait_formed()
         yield cluster
         make_cluster.end(cluster)
     finally:
@@ -126,8 +125,7 @@ def test_the_power_at_the_founding(make_cluster, tmp_path, measured):
                 cluster.start()
                 written = write_for(dice.uniform(0, 1.0), cluster.nodes)
                 cut([disk], cluster.nodes)
-                cluster.start()
-                cluster.wait_formed()
+                cluster.start().wait_formed()
                 put_until_accepted(cluster.nodes, "barrier", "{}")
                 found = {i: etag for (_, i), (_, etag) in wait_same(cluster.nodes).items()}
                 lost = {i for i, etag in written.items() if found.get(i) != etag}

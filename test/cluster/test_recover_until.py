@@ -2,31 +2,19 @@
 
 import json
 import re
-import subprocess
 import tarfile
 from pathlib import Path
 
 import pytest
-from client import DEADLINE_S, wait_until
 from documents import documents, wait_same
-from node import BINARY, clean_environment
+from lines import NDJSON
+from process import run
 
 OLD_DATA = Path(__file__).parent / "old_data"
-NDJSON = "application/x-ndjson"
 
 
 def coracle(node, *arguments, status=0):
-    done = subprocess.run(
-        [BINARY, *map(str, arguments)],
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        timeout=DEADLINE_S,
-        env=clean_environment(node.folder),
-        check=False,
-    )
-    assert done.returncode == status, done
-    return done
+    return run(node.folder, *arguments, status=status)
 
 
 def drop_revision(node):
@@ -85,10 +73,9 @@ def test_in_place(make_cluster):
     assert re.search(rf"no revision {until + 100} yet: the newest here is \d+", beyond.stderr), beyond
     assert "--yes" in coracle(node, "recover", node.data_dir, "--until", until, status=1).stderr
     coracle(node, "recover", node.data_dir, "--until", until, "--yes")
-    node.start()
-    wait_until("it leads", lambda: node.get("/readyz").status == 200)
+    node.start().wait_ready()
     assert documents(node) == kept
-    newest = int(node.put("b", "{}").header("etag").strip('"'))
+    newest = node.put("b", "{}").revision
     assert newest > until + 1  # no revision of the old cluster comes again
 
 

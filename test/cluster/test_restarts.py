@@ -7,7 +7,7 @@ import time
 import pytest
 from client import wait_until
 from documents import Writer, wait_same
-from node import free_port
+from process import free_port
 
 pytestmark = pytest.mark.elections
 

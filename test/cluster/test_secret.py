@@ -1,12 +1,12 @@
 """The cluster's secret is replaced while clients write."""
 
+import functools
 import os
 import re
 import signal
-import threading
-from concurrent.futures import ThreadPoolExecutor
 
 import kernel
+from background import Background
 from client import wait_until
 from documents import Writer, wait_same
 
@@ -38,7 +38,7 @@ def test_the_secret_is_replaced_without_a_pause(trio):
             if count == 1:
                 followers[0].kill()
                 followers[0].start()
-                wait_until("its stream is open", lambda: followers[0].get("/readyz").status == 200)
+                followers[0].wait_ready()
 
     with Writer([leader]) as writer:
         path.write_text(old + new + old)
@@ -68,7 +68,7 @@ def test_streams_end_with_their_secret(trio):
     outsider.options = [str(kept) if word == str(path) else word for word in outsider.options]
     trio.nodes.append(outsider.start())
     outsider.wait_logged("following ")
-    stopping, by_a_proxy = threading.Event(), {"Via": "1.1 proxy", "Content-Type": "application/json"}
+    by_a_proxy = {"Via": "1.1 proxy", "Content-Type": "application/json"}
 
     def streams():
         """The leader's ends of them, for the two followers."""
@@ -79,26 +79,18 @@ def test_streams_end_with_their_secret(trio):
         for node in (leader, *followers):
             reload(node)
 
-    def write(node):
-        statuses = set()
-        with node.connect() as connection:
-            while not stopping.is_set():
-                statuses.add(connection.request("PUT", "/v1/collections/items/a", b"{}", by_a_proxy).status)
-        return statuses
+    def write(connection):
+        assert connection.request("PUT", "/v1/collections/items/a", b"{}", by_a_proxy).status == 200
 
     assert leader.put("a", "{}").status == 201
-    with ThreadPoolExecutor() as pool:
-        writers = [pool.submit(write, node) for node in 2 * followers]
-        try:
-            wait_until("each has a stream for the log, one for writes and a spare", lambda: len(streams()) == 6)
-            former = streams()
-            replace(old + new)
-            replace(new + old)
-            wait_until("all streams are new", lambda: len(streams()) == 6 and not streams() & former)
-            replace(new)
-        finally:
-            stopping.set()
-        assert [writer.result() for writer in writers] == [{200}] * 4
+    with Background([functools.partial(write, node.connect()) for node in 2 * followers]):
+        wait_until("each has a stream for the log, one for writes and a spare", lambda: len(streams()) == 6)
+        former = streams()
+        replace(old + new)
+        replace(new + old)
+        wait_until("all streams are new", lambda: len(streams()) == 6 and not streams() & former)
+        replace(new)
+
     assert leader.put("later", "{}").status == 201
     wait_until("it has no stream", lambda: not kernel.ports_connected_to(leader.pid, outsider.port))
     assert outsider.get("/v1/collections/items/later?consistency=stale").status == 404

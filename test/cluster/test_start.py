@@ -2,12 +2,12 @@
 
 import os
 import signal
-import socket
 import time
 
 import pytest
 from client import request_bytes, wait_until
 from documents import wait_same
+from process import holding
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
@@ -41,8 +41,7 @@ def test_a_signal_before_the_handshake_ends_with_0(make_cluster):
     """Goal: the same for a node that waits for a leader, and for one that has only just started."""
     cluster = make_cluster(1)
     (node,) = cluster.nodes
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
-        holder.bind(("127.0.0.1", cluster.election_port))
+    with holding(cluster.election_port):
         for wait_s in (0.2, 0.8):
             node.start()
             node.wait_logged("step 4: sent ACCEPT")

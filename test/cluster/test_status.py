@@ -10,8 +10,8 @@ import time
 import mounts
 import pytest
 from client import wait_until
-from fake_node import VIEW, FakeNode, check, each_look, member, ok, problem, run
-from node import free_port
+from fake_node import VIEW, check, each_look, member, ok, problem
+from process import free_port, run
 from terminal import Terminal
 
 ENTER, LEAVE = "\x1b[?1049h", "\x1b[?1049l"
@@ -132,11 +132,10 @@ def ready(node, *members, **more):
 
 
 @pytest.fixture
-def a():
-    node = FakeNode("a")
+def a(fake_node):
+    node = fake_node("a")
     ready(node)
-    yield node
-    node.close()
+    return node
 
 
 def test_the_leader_sees_it_and_this_host_does_not(a, tmp_path):
@@ -154,7 +153,7 @@ def test_the_leader_sees_it_and_this_host_does_not(a, tmp_path):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="being the name server takes root")
-def test_a_slow_name_server(a, tmp_path):
+def test_a_slow_name_server(a, tmp_path, fake_node):
     """Goal: a node is not taken for dead because its name takes longer than a node may. Method: the test is the name
     server, and says after two seconds that the name is 127.0.0.1."""
 
@@ -169,7 +168,7 @@ def test_a_slow_name_server(a, tmp_path):
             reply = query[:2] + b"\x81\x80" + counts + question + answer
             threading.Timer(2, server.sendto, (reply, client)).start()
 
-    b = FakeNode("b")
+    b = fake_node("b")
     there = member("b", http=f"http://b.test:{b.address.rpartition(':')[2]}")
     for node in (a, b):
         ready(node, there)
@@ -186,7 +185,6 @@ def test_a_slow_name_server(a, tmp_path):
             assert time.monotonic() - began >= 2
     finally:
         mounts.command("umount", "/etc/resolv.conf")
-        b.close()
     assert (code, rows["b"]["HERE"]) == (0, "yes") and verdict.startswith("healthy"), (verdict, rows)
 
 

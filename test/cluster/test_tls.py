@@ -1,6 +1,8 @@
 """The HTTP port speaks TLS. CORACLE_RENEWALS=100 python3 -B -m pytest test/cluster/test_tls.py replaces the certificate
 so many times, and then once without telling the nodes, which takes a minute."""
 
+import contextlib
+import functools
 import json
 import os
 import re
@@ -8,13 +10,14 @@ import resource
 import shutil
 import signal
 import ssl
-import threading
 from http.client import HTTPSConnection
+from pathlib import Path
 
 import pytest
-
+from background import Background
 from certificates import Authority, write
 from client import DEADLINE_S, JSON, LOOPBACK, document_path, wait_until
+from process import is_sanitized
 
 RENEWALS = int(os.environ.get("CORACLE_RENEWALS", 3))
 TLS_HELLO = bytes.fromhex("1603010200010001fc0303")
@@ -33,8 +36,7 @@ def context(authority):
 @pytest.fixture
 def sealed_trio(make_cluster, authority, patience):
     """Three nodes with one certificate."""
-    certificate, key = authority.certify(LOOPBACK)
-    cluster = make_cluster(3, [*patience, "--tls-cert", certificate, "--tls-key", key]).start()
+    cluster = make_cluster(3, [*patience, *authority.options(LOOPBACK)]).start()
     cluster.wait_formed()
     return cluster
 
@@ -68,40 +70,6 @@ def test_both_on_one_port(sealed_trio, context):
     assert received.startswith(b"HTTP/1.1 200")
 
 
-class Clients:
-    """Threads that read and write by TLS all the time, each with a new connection for every second request."""
-
-    def __init__(self, nodes, context):
-        self.failed, self.answered, self.over = [], 0, threading.Event()
-        self.threads = [threading.Thread(target=self.run, args=(node, context)) for node in nodes]
-
-    def run(self, node, context):
-        count = 0
-        while not self.over.is_set():
-            try:
-                connection = connect(node, context)
-                item = document_path("items", f"{node.name}{count}")
-                for method, path, body in (("PUT", item, "{}"), ("GET", "/v1/collections", None)):
-                    status, text = ask(connection, method, path, body)
-                    if status not in (200, 201, 307):
-                        self.failed.append((status, text))
-                connection.close()
-                count += 1
-                self.answered += 1
-            except OSError as error:
-                self.failed.append(error)
-
-    def __enter__(self):
-        for thread in self.threads:
-            thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.over.set()
-        for thread in self.threads:
-            thread.join()
-
-
 @pytest.mark.limit_s(900)
 def test_renewed_under_load(sealed_trio, authority, context):
     """Goal: a new certificate is shown without a restart, and no request fails. Method: the files are replaced one
@@ -125,12 +93,19 @@ def test_renewed_under_load(sealed_trio, authority, context):
             node.send_signal(signal.SIGHUP)
         wait_until("the new certificate is shown", lambda: is_shown(certificate), 40 if tells else 150)
 
-    with Clients(sealed_trio.nodes, context) as clients:
+    def write_and_read(node):
+        with contextlib.closing(connect(node, context)) as connection:
+            assert ask(connection, "PUT", document_path("items", node.name), "{}")[0] in (200, 201, 307)
+            assert ask(connection, "GET", "/v1/collections")[0] == 200
+        answered.append(node)
+
+    answered = []
+    with Background([functools.partial(write_and_read, node) for node in sealed_trio.nodes]) as clients:
         for _ in range(RENEWALS):
             renew(True)
+            clients.wait_for(3, lambda: len(answered))
         if RENEWALS > 3:
             renew(False)
-    assert not clients.failed and clients.answered > RENEWALS
     assert len(sealed_trio.leaders_of_terms()) == 1
 
 
@@ -142,18 +117,16 @@ def test_what_is_no_good_changes_nothing(make_cluster, authority, context):
     early, early_key = authority.certify(LOOPBACK, begins_in_s=3600, name="early")
     node = make_cluster(1, ["--tls-cert", certificate, "--tls-key", key]).start().nodes[0]
     node.wait_logged("HTTP open")
-    good = [open(path, "rb").read() for path in (certificate, key)]
-
-    def renew(text, key_text):
-        for path, content in ((certificate, text), (key, key_text)):
-            with open(path, "wb") as file:
-                file.write(content)
-        node.send_signal(signal.SIGHUP)
 
     def read(path):
-        with open(path, "rb") as file:
-            return file.read()
+        return Path(path).read_bytes()
 
+    def renew(text, key_text):
+        Path(certificate).write_bytes(text)
+        Path(key).write_bytes(key_text)
+        node.send_signal(signal.SIGHUP)
+
+    good = [read(certificate), read(key)]
     for text, key_text, why in (
         (good[0], read(other_key), "is not that of the certificate"),
         (read(expired), read(expired_key), "has expired on .*: renew it"),
@@ -175,12 +148,10 @@ def test_what_is_no_good_changes_nothing(make_cluster, authority, context):
 
 def test_a_renewal_needs_little_memory(make_cluster, authority):
     """Goal: a node that is near its limit on memory survives a look at its certificate."""
-    certificate, key = authority.certify(LOOPBACK)
-    node = make_cluster(1, ["--tls-cert", certificate, "--tls-key", key]).start().nodes[0]
+    node = make_cluster(1, authority.options(LOOPBACK)).start().nodes[0]
     node.wait_logged("HTTP open")
-    with open(f"/proc/{node.pid}/status", encoding="utf-8") as status:
-        limit = (int(re.search(r"VmData:\s+(\d+)", status.read())[1]) << 10) + (20 << 20)
-    if limit > 1 << 36:
+    limit = node.memory_bytes("VmData") + (20 << 20)
+    if is_sanitized():
         pytest.skip("sanitizers map terabytes")
     resource.prlimit(node.pid, resource.RLIMIT_DATA, (limit, limit))
     node.send_signal(signal.SIGHUP)
@@ -197,15 +168,13 @@ def test_a_start_without_a_good_pair(make_cluster, authority):
         (["--tls-cert", certificate + "x", "--tls-key", key], "No such file"),
         (["--tls-key", key], "--tls-key is the key of a certificate: pass --tls-cert too"),
     ):
-        node = make_cluster(1, options).nodes[0].start()
-        node.expected_down = True
-        assert node.exit_status() != 0
+        node = make_cluster(1, options).nodes[0]
+        assert node.start_to_fail() != 0
         assert re.search(why, node.log()), node.log()
 
 
 def start_with_openssl_cnf(make_cluster, authority, text):
-    certificate, key = authority.certify(LOOPBACK)
-    node = make_cluster(1, ["--tls-cert", certificate, "--tls-key", key]).nodes[0]
+    node = make_cluster(1, authority.options(LOOPBACK)).nodes[0]
     node.environment["OPENSSL_CONF"] = write(authority.folder + "/openssl.cnf", b"openssl_conf = init\n[init]\n" + text)
     return node.start()
 

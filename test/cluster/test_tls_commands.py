@@ -5,8 +5,9 @@ import json
 
 import pytest
 from certificates import Authority
-from fake_node import VIEW, FakeNode, check, member, ok, problem, run
-from node import LOOPBACK
+from client import LOOPBACK
+from fake_node import VIEW, check, member, ok, problem
+from process import run
 
 RESIZE = "/v1/cluster/size"
 
@@ -17,19 +18,17 @@ def authority(tmp_path_factory):
 
 
 @pytest.fixture
-def a(authority):
+def a(authority, fake_node):
     """A node with a certificate, that leads."""
-    node = FakeNode("a", authority.certify(LOOPBACK))
+    node = fake_node("a", authority.certify(LOOPBACK))
     node.replies["GET", VIEW] = ok(node.view([node.member()], size=1))
-    yield node
-    node.close()
+    return node
 
 
 @pytest.mark.limit_s(60)
 def test_a_closed_node(make_cluster, authority, tmp_path):
     """With the cluster's secret, and with a token: documents go both ways, and what is told fits the next command."""
-    certificate, key = authority.certify(LOOPBACK)
-    cluster = make_cluster(1, ["--tls-cert", certificate, "--tls-key", key]).start()
+    cluster = make_cluster(1, authority.options(LOOPBACK)).start()
     node, _ = cluster.wait_formed()
     secret = {"CORACLE_SECRET_FILE": str(cluster.folder / "secret")}
     way = {"CORACLE_NODE": f"https://{node.address}", "CORACLE_CA": authority.file}
@@ -54,7 +53,7 @@ def test_a_closed_node(make_cluster, authority, tmp_path):
     ))  # fmt: skip
 
 
-def test_what_is_sent_by_tls_stays_there(a, authority, tmp_path):
+def test_what_is_sent_by_tls_stays_there(a, authority, tmp_path, fake_node):
     """A node may send a request on to one without TLS. It goes there if that is on this host."""
     way = ["--node", a.url, "--ca", authority.file]
     a.replies["PUT", RESIZE] = 307, "", {"Location": f"http://db2.example:8001{RESIZE}"}
@@ -62,12 +61,11 @@ def test_what_is_sent_by_tls_stays_there(a, authority, tmp_path):
         f"coracle resize: {a.url} sent the request on to db2.example:8001, which has no TLS: what you send could be "
         "read on the way. Give that node a certificate, too, or name it yourself with --node db2.example:8001\n"
     ))  # fmt: skip
-    b = FakeNode("b")
+    b = fake_node("b")
     a.replies["PUT", RESIZE] = 307, "", {"Location": f"{b.url}{RESIZE}"}
     b.replies["PUT", RESIZE] = ok(b.view([b.member()], size=1))
     assert run(tmp_path, "resize", "1", *way).returncode == 0
     assert b.asked == [f'PUT {RESIZE} {{"size":1}}']
-    b.close()
 
     a.replies["GET", VIEW] = ok(a.view([a.member(), member("b")], size=2, writes_taken=True))
     a.replies["GET", "/readyz"] = ok({"status": "ok"})
@@ -75,10 +73,10 @@ def test_what_is_sent_by_tls_stays_there(a, authority, tmp_path):
     assert "\nNode b cannot be reached from here: the node has no TLS, unlike the others, so" in done.stdout
 
 
-def test_a_token_is_not_shown_for_nothing(tmp_path):
+def test_a_token_is_not_shown_for_nothing(tmp_path, fake_node):
     """Goal: a token does not cross the network in the clear where it is refused for that. Method: 0.0.0.0 leads to this
     host, and is no loopback address."""
-    node = FakeNode("a")
+    node = fake_node("a")
     address = node.address.replace(LOOPBACK, "0.0.0.0")
     for path in ("/openapi.json", VIEW):
         node.replies["GET", path] = node.replies["HEAD", path] = problem(403, "https_required", "Send it to https://…")
@@ -94,4 +92,3 @@ def test_a_token_is_not_shown_for_nothing(tmp_path):
     node.replies["GET", VIEW] = ok(node.view([node.member()], size=1))
     assert run(tmp_path, "members", "--node", address, CORACLE_TOKEN="abc").returncode == 0
     assert node.credentials[-2:] == [None, "Bearer abc"]
-    node.close()

@@ -3,18 +3,16 @@ secret. The commands are typed as a user would, at a cluster that refuses reques
 
 import json
 import re
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from client import wait_until
-from fake_node import VIEW, FakeNode, ok, problem, run
-from node import BINARY, LIBC, clean_environment
+from fake_node import VIEW, ok, problem
 from peers import PeerCluster
+from process import LIBC, run
 from terminal import Terminal
 
 TOKEN = re.compile(r"cor_[A-Za-z0-9_-]{36}\n")
-LIMIT_S = 60
 PR_CAPBSET_DROP, CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH = 24, 1, 2
 
 
@@ -25,19 +23,13 @@ class Shell:
         self.home, self.cluster = home, cluster
         self.secret = str(cluster.folder / "secret")
 
-    def __call__(self, *words, node=None, stdin="", stdout=subprocess.PIPE, preexec_fn=None, **environment):
+    def __call__(self, *words, node=None, stdin="", **settings):
         """With the secret, unless the environment says otherwise."""
-        node = node or self.cluster.nodes[0]
-        given = {"CORACLE_NODE": node.address, "CORACLE_SECRET_FILE": self.secret} | environment
-        return subprocess.run(
-            [BINARY, *words], input=stdin, stdout=stdout, stderr=subprocess.PIPE, text=True, timeout=LIMIT_S,
-            cwd=self.home, env=clean_environment(self.home) | given, preexec_fn=preexec_fn, check=False,
-        )  # fmt: skip
+        given = {"CORACLE_NODE": (node or self.cluster.nodes[0]).address, "CORACLE_SECRET_FILE": self.secret}
+        return run(self.home, *words, input=stdin, cwd=self.home, **(given | settings))
 
     def done(self, *words, **options):
-        ran = self(*words, **options)
-        assert ran.returncode == 0, ran
-        return ran.stdout
+        return self(*words, status=0, **options).stdout
 
     def refused(self, *words, **options):
         """Returns the one line that says why."""
@@ -173,8 +165,8 @@ def test_set_changes_only_what_is_named(shell, shop):
     shell.done("token", "remove", "blog")
 
 
-def test_set_at_a_node_without_patch(tmp_path):
-    node, shop = FakeNode("a"), {"name": "shop", "may": "write", "collections": ["shop-*"]}
+def test_set_at_a_node_without_patch(tmp_path, fake_node):
+    node, shop = fake_node("a"), {"name": "shop", "may": "write", "collections": ["shop-*"]}
     node.replies["GET", VIEW] = ok(node.view([node.member()]))
     node.replies["GET", "/v1/tokens?wait_ms=3000"] = ok({"tokens": [{"name": "anyone", "may": "nothing"}, shop]})
     node.replies["PATCH", "/v1/tokens/shop"] = problem(405, "method_not_allowed", "No.")
@@ -188,7 +180,6 @@ def test_set_at_a_node_without_patch(tmp_path):
         done = run(tmp_path, "token", "set", "shop", *words.split(), "--node", node.address)
         assert done.returncode == 0 and ("forgets its collections" in done.stderr) == ("nothing" in words)
         assert node.asked[-1] == f"PUT /v1/tokens/shop {sent}"
-    node.close()
 
 
 def test_a_token_in_the_wrong_place_is_not_printed(shell, shop):
@@ -220,8 +211,8 @@ def test_a_token_that_is_written_to_a_file_can_be_used(shell, shop):
     shell.done("token", "remove", "saved")
 
 
-def test_a_token_follows_redirects_only_within_the_cluster(tmp_path):
-    a, b, size = FakeNode("a"), FakeNode("b"), "/v1/cluster/size"
+def test_a_token_follows_redirects_only_within_the_cluster(tmp_path, fake_node):
+    a, b, size = fake_node("a"), fake_node("b"), "/v1/cluster/size"
     a.replies["GET", VIEW] = ok(a.view([a.member()], size=1))
     a.replies["PUT", size] = 307, "", {"Location": b.url + size}
     b.replies["PUT", size] = ok(b.view([b.member()], size=1))
@@ -230,8 +221,6 @@ def test_a_token_follows_redirects_only_within_the_cluster(tmp_path):
     a.replies["GET", VIEW] = ok(a.view([a.member(), b.member("learner")], size=1))
     assert run(tmp_path, "resize", "1", "--node", a.address, CORACLE_TOKEN="t" * 40).returncode == 0
     assert b.credentials == ["Bearer " + "t" * 40]
-    a.close()
-    b.close()
 
 
 def test_bad_lines(shell):
@@ -259,9 +248,9 @@ def test_bad_lines(shell):
         assert why in ran.stderr and ran.stderr.count("\n") == 1, ran
 
 
-def test_one_that_is_alone(tmp_path):
+def test_one_that_is_alone(tmp_path, fake_node):
     """It could still join the cluster of other hosts, until the first token is in its log."""
-    node = FakeNode("a")
+    node = fake_node("a")
     node.replies["GET", VIEW] = ok(node.view([node.member()], data_bytes=0))
     node.replies["GET", "/v1/tokens?wait_ms=3000"] = ok({"tokens": [{"name": "anyone", "may": "manage"}]})
     node.replies["PATCH", "/v1/tokens/anyone"] = ok({"name": "anyone", "may": "nothing"})
@@ -276,7 +265,6 @@ def test_one_that_is_alone(tmp_path):
     assert {asked.split()[0] for asked in node.asked} == {"GET"}
     assert run(tmp_path, *words, "--yes").returncode == 0
     assert node.asked[-1] == 'PATCH /v1/tokens/anyone {"may":"nothing"}'
-    node.close()
 
 
 def test_three_fresh_hosts_at_once(make_cluster, tmp_path):

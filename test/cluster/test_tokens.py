@@ -19,7 +19,7 @@ from pathlib import Path
 
 import client
 import pytest
-from client import DEADLINE_S, Answer, wait_until
+from client import DEADLINE_S, NETWORK_ERRORS, Answer, wait_until
 from cluster import Maker
 
 TOKENS = int(os.environ.get("CORACLE_TOKENS", "50"))  # that are used at a follower as soon as they are made
@@ -565,7 +565,7 @@ class Visitor(threading.Thread):
             for route in self.routes:
                 try:
                     answer = user.ask("GET", "/") if route == "the page" else user.ask_route(route, "items")
-                except (OSError, http.client.HTTPException):
+                except NETWORK_ERRORS:
                     user = Client(self.node)
                     time.sleep(0.005)
                     continue

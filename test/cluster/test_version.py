@@ -5,8 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from fake_node import run
-from node import BINARY
+from process import BINARY, run
 
 SOURCE = Path(__file__).resolve().parents[2]
 # The protocol version of each release. A line that is here never changes: a new protocol version needs a new number.

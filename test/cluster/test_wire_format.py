@@ -5,6 +5,7 @@ import struct
 
 import sealing
 from client import LOOPBACK
+from process import holding
 
 MEMORY_STORAGE = 4  # a flag of a node's card
 IP4 = 4
@@ -16,9 +17,7 @@ def test_what_a_node_sends_is_read(make_cluster, storage):
     cluster = make_cluster(1, storage)
     (node,) = cluster.nodes
     flags = MEMORY_STORAGE if cluster.forgets else 0
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as holder:
-        holder.bind((LOOPBACK, cluster.election_port))
-        holder.settimeout(30)
+    with holding(cluster.election_port) as holder:
         node.start()
         seen, nonces = [], set()
         while len(seen) < 5:

@@ -72,6 +72,11 @@ class Authority:
                                 serialization.NoEncryption())
         return write(path + ".pem", certificate), write(path + ".key", pem, 0o600)
 
+    def options(self, *hosts, **how):
+        """The options of a node that has a new certificate."""
+        certificate, key = self.certify(*hosts, **how)
+        return ["--tls-cert", certificate, "--tls-key", key]
+
 
 if __name__ == "__main__":
     Authority(sys.argv[1]).certify(*sys.argv[2:])

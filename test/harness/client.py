@@ -7,11 +7,14 @@ import os
 import socket
 import time
 from pathlib import Path
-from urllib.parse import quote
+from urllib.parse import quote, urlsplit
 
 DEADLINE_S = 60.0  # for what must happen at all; far above what it takes, so that a slow machine passes
 LOOPBACK = "127.0.0.1"
 PIPELINE_DEPTH = 50  # requests that Connection.pipeline() has under way at most
+
+REDIRECTS_MAX = 3
+NETWORK_ERRORS = (OSError, http.client.HTTPException)
 
 JSON = {"Content-Type": "application/json"}
 
@@ -36,6 +39,17 @@ class Answer:
         if self.header("content-type") != "application/problem+json" or not self.body:
             return None
         return self.json()["code"]
+
+    @property
+    def revision(self):
+        """The number in the ETag; 0 if there is none."""
+        return int((self.header("etag") or "0").strip('"'))
+
+    @property
+    def redirect(self):
+        """The host and the port in the Location."""
+        location = urlsplit(self.header("location"))
+        return location.hostname, location.port
 
     @property
     def closes(self):
@@ -71,6 +85,17 @@ def request(port, method, path, body=None, headers=None, timeout_s=DEADLINE_S, h
         return Answer(response.status, {k.lower(): v for k, v in response.getheaders()}, response.read())
     finally:
         connection.close()
+
+
+def request_following(node, method, path, body, headers, timeout_s):
+    """Follows a 307 to the leader, up to REDIRECTS_MAX times."""
+    host, port = node.host, node.port
+    for _ in range(1 + REDIRECTS_MAX):
+        answer = request(port, method, path, body, headers, timeout_s, host)
+        if answer.status != 307:
+            break
+        host, port = answer.redirect
+    return answer
 
 
 def request_bytes(method, path, body=None, headers=None):
@@ -179,7 +204,7 @@ def wait_until(what, look, deadline_s=DEADLINE_S, every_s=0.02):
             last = look()
             if last:
                 return last
-        except (OSError, http.client.HTTPException, ValueError, KeyError, AssertionError) as error:
+        except (*NETWORK_ERRORS, ValueError, KeyError, AssertionError) as error:
             last = error
         if time.monotonic() > end:
             raise AssertionError(f"{what}: not within {deadline_s:.0f} s; the last look gave {last!r}")

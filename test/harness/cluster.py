@@ -9,11 +9,19 @@ import time
 from pathlib import Path
 
 from client import DEADLINE_S, wait_until
-from node import Node, free_port
-from sealing import write_secret
+from node import Node
+from process import free_port
 
 STEADY = ["--election-timeout-ms", "10000"]  # nobody is taken for dead because the machine is busy
 SANITIZER = re.compile(r"ERROR: (Address|Leak)Sanitizer|WARNING: ThreadSanitizer|runtime error:|Assertion .* failed")
+
+
+def write_secret(path):
+    """Makes a secret file as nodes want it; the secret."""
+    secret = os.urandom(32)
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
+        file.write(secret.hex() + "\n")
+    return secret
 
 
 class Cluster:
@@ -126,6 +134,10 @@ class Cluster:
                 terms = re.findall(r": leading term (\d+)", node.log(start))
                 found += [(int(term), node.name, start) for term in terms]
         return found
+
+    def check_one_leader_per_term(self):
+        terms = [term for term, _, _ in self.leaders_of_terms()]
+        assert len(terms) == len(set(terms)), self.leaders_of_terms()
 
     def shut_down(self):
         """SIGTERM to all that run; (node, exit status, the sanitizers' words) of those that did not end

@@ -1,14 +1,13 @@
 """Documents on nodes: reading all of them, comparing nodes, and a writer that remembers what was
 acknowledged."""
 
-import http.client
 import itertools
-import threading
 import time
-from urllib.parse import quote, urlsplit
+from urllib.parse import quote
 
 import client
-from client import DEADLINE_S, document_path, wait_until
+from background import Background
+from client import DEADLINE_S, NETWORK_ERRORS, document_path, wait_until
 
 LIST_LIMIT = 1000  # the most that one listing gives
 
@@ -76,62 +75,40 @@ def put_until_accepted(nodes, document_id, body, deadline_s=DEADLINE_S):
     return answer, time.monotonic() - begin
 
 
-class Writer:
+class Writer(Background):
     """Writes documents one after another from a thread, each under an id of its own, through the leader: it
     follows redirects and goes round the nodes while there is none. `acknowledged` maps ids to (bytes, ETag)
     of the writes that were answered 201; a write with any other outcome may or may not have happened."""
 
     def __init__(self, nodes, collection="written"):
+        super().__init__([self._write])
         self.places = [(n.host, n.port) for n in nodes]  # a test may put others here while it runs
-        self.turn = 0
+        self.place, self.turns, self.numbers = self.places[0], itertools.count(1), itertools.count()
         self.collection = collection
         self.acknowledged = {}
         self.unexpected = []  # answers that a client must never get
-        self.stopping = threading.Event()
-        self.thread = threading.Thread(target=self._run, daemon=True)
 
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.stopping.set()
-        self.thread.join(DEADLINE_S)
-        assert not self.thread.is_alive(), "the writer hangs"
-
-    def _another(self):
-        self.turn += 1
-        return self.places[self.turn % len(self.places)]
-
-    def _run(self):
-        host, port = self._another()
-        for number in itertools.count():
-            if self.stopping.is_set():
-                return
-            document_id = f"w{number:06}"
-            body = b'{"id":"%s","number":%d}' % (document_id.encode(), number)
-            path = document_path(self.collection, document_id)
-            try:
-                answer = client.request(port, "PUT", path, body, timeout_s=2, host=host)
-            except (OSError, http.client.HTTPException):
-                host, port = self._another()
-                time.sleep(0.01)
-                continue
-            if answer.status == 201:
-                self.acknowledged[document_id] = (body, answer.header("etag"))
-            elif answer.status == 307:
-                leader = urlsplit(answer.header("location"))
-                host, port = leader.hostname, leader.port
-            elif answer.status in (503, 504):
-                host, port = self._another()
-                time.sleep(0.01)
-            else:
-                self.unexpected.append(answer)
+    def _write(self):
+        number, (host, port) = next(self.numbers), self.place
+        document_id = f"w{number:06}"
+        body = b'{"id":"%s","number":%d}' % (document_id.encode(), number)
+        try:
+            answer = client.request(port, "PUT", document_path(self.collection, document_id), body, None, 2, host)
+        except NETWORK_ERRORS:
+            answer = None
+        if answer is None or answer.status in (503, 504):
+            self.place = self.places[next(self.turns) % len(self.places)]
+            time.sleep(0.01)
+        elif answer.status == 201:
+            self.acknowledged[document_id] = (body, answer.header("etag"))
+        elif answer.status == 307:
+            self.place = answer.redirect
+        else:
+            self.unexpected.append(answer)
 
     def wait_more(self, count=20):
         """Waits until so many further writes have been acknowledged."""
-        goal = len(self.acknowledged) + count
-        wait_until(f"{count} more writes", lambda: len(self.acknowledged) >= goal)
+        self.wait_for(count, lambda: len(self.acknowledged))
 
     def check_kept(self, found):
         """Every acknowledged write is in `found`, which documents() gave, with the bytes and the ETag

@@ -1,4 +1,4 @@
-"""Nodes that answer what a test wants, for the commands that people type; and how those are run.
+"""Nodes that answer what a test wants, for the commands that people type.
 
     node = FakeNode("a")
     node.replies["GET", VIEW] = ok(node.view([node.member(), member("b")]))
@@ -6,26 +6,12 @@
 
 import json
 import ssl
-import subprocess
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from node import BINARY, clean_environment, free_port
+from process import free_port
 
-LIMIT_S = 60  # for a command that hangs
 VIEW = "/v1/cluster"
-
-
-def run(folder, *arguments, **environment):
-    return subprocess.run(
-        [BINARY, *arguments],
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        timeout=LIMIT_S,
-        env=clean_environment(folder) | environment,
-        check=False,
-    )
 
 
 class FakeNode:

@@ -2,31 +2,27 @@
 (test/sim/linearize.h; the format is in test/sim/coracle_linearize.c).
 
     history = History(tmp_path / "history.jsonl")
-    with clients(history, nodes, 6):
+    with Clients(history, nodes, 6, seed=1):
         ...                      # trouble
     history.check()
 
 The order of the lines is the order of events: a request is written down before it is sent, an answer after it
 came, both under one lock. Times are of one monotonic clock, and for the reader only."""
 
-import contextlib
-import http.client
 import json
 import random
 import subprocess
 import threading
 import time
 from pathlib import Path
-from urllib.parse import urlsplit
 
-import client
-from client import DEADLINE_S, document_path, wait_until
-from node import BINARY
+from background import Background
+from client import NETWORK_ERRORS, document_path, request_following
+from process import BINARY
 
 CHECKER = str(Path(BINARY).with_name("coracle-linearize"))
 CHECK_LIMIT_S = 120
 ANSWER_LIMIT_S = 3.0  # a client waits no longer; what it asked for has an unknown outcome
-REDIRECTS_MAX = 3  # a client then takes the write as refused
 UNKNOWN, REFUSED = {"outcome": "unknown"}, {"outcome": "refused"}
 
 
@@ -75,23 +71,18 @@ class History:
         return result.stdout.strip()
 
 
-def revision_of(answer):
-    etag = answer.header("etag")
-    return int(etag.strip('"')) if etag else 0
-
-
 def current_of(answer):
     """The document that a 409 or 412 shows."""
     current = answer.json()["current"]
-    return {"value": current["n"], "revision": revision_of(answer)} if current else {"absent": True}
+    return {"value": current["n"], "revision": answer.revision} if current else {"absent": True}
 
 
 def result_of(method, answer):
     """What an answer says, in the words of the checker."""
     if answer.status == 200 and method == "get":
-        return {"outcome": "ok", "value": answer.json()["n"], "revision": revision_of(answer)}
+        return {"outcome": "ok", "value": answer.json()["n"], "revision": answer.revision}
     if answer.status in (200, 201):
-        return {"outcome": "ok", "revision": revision_of(answer)}
+        return {"outcome": "ok", "revision": answer.revision}
     if answer.status == 204:
         return {"outcome": "ok"}
     if answer.status == 404:
@@ -100,14 +91,14 @@ def result_of(method, answer):
         return {"outcome": "conflict", **current_of(answer)}
     if answer.status == 412:
         return {"outcome": "precondition_failed", **current_of(answer)}
-    if answer.status == 503:
+    if answer.status in (307, 503):
         return REFUSED
     assert answer.status == 504, answer
     return UNKNOWN
 
 
 class Client:
-    """A thread that reads and writes a few documents through any node, one request after another."""
+    """Reads and writes a few documents through any node, one request after another."""
 
     def __init__(self, history, nodes, number, documents, seed):
         self.history = history
@@ -116,18 +107,8 @@ class Client:
         self.documents = documents
         self.dice = random.Random(seed)
         self.revisions = dict.fromkeys(documents, 1)  # as last seen, for conditions
-        self.stopping = threading.Event()
-        self.failure = None
-        self.thread = threading.Thread(target=self._run, daemon=True)
 
-    def _run(self):
-        try:
-            while not self.stopping.is_set():
-                self._ask_once()
-        except Exception as error:  # for the test's thread to raise
-            self.failure = error
-
-    def _ask_once(self):
+    def step(self):
         method = self.dice.choices(("get", "put", "create", "delete"), (50, 34, 8, 8))[0]
         document = self.dice.choice(self.documents)
         details, headers = {}, {}
@@ -146,7 +127,7 @@ class Client:
         self.history.answer(op, **result)
         self.revisions[document] = result.get("revision") or self.revisions[document]
         if result["outcome"] == "refused":
-            self.stopping.wait(0.01)
+            time.sleep(0.01)
 
     def _send(self, method, document, value, headers):
         collection, document_id = document.split("/")
@@ -155,42 +136,22 @@ class Client:
             body = json.dumps({"id": document_id, "n": value})
         if method == "create":
             verb, path = "POST", f"/v1/collections/{collection}"
-        node = self.dice.choice(self.nodes)
-        host, port = node.host, node.port
-        for _ in range(1 + REDIRECTS_MAX):
-            try:
-                answer = client.request(port, verb, path, body, headers, ANSWER_LIMIT_S, host)
-            except ConnectionRefusedError:
-                return REFUSED  # nobody there to be asked
-            except (OSError, http.client.HTTPException):
-                return UNKNOWN
-            if answer.status != 307:
-                return result_of(method, answer)
-            leader = urlsplit(answer.header("location"))
-            host, port = leader.hostname, leader.port
-        return REFUSED
+        try:
+            answer = request_following(self.dice.choice(self.nodes), verb, path, body, headers, ANSWER_LIMIT_S)
+        except ConnectionRefusedError:
+            return REFUSED  # nobody there to be asked
+        except NETWORK_ERRORS:
+            return UNKNOWN
+        return result_of(method, answer)
 
 
-@contextlib.contextmanager
-def clients(history, nodes, count, documents=4, seed=1):
-    """So many clients at work on so many documents, until the block ends."""
-    names = [f"history/{i}" for i in range(documents)]
-    working = [Client(history, nodes, n, names, seed * 1000 + n) for n in range(count)]
-    for one in working:
-        one.thread.start()
-    try:
-        yield
-    finally:
-        for one in working:
-            one.stopping.set()
-        for one in working:
-            one.thread.join(DEADLINE_S)
-    assert not any(one.thread.is_alive() for one in working), "a client hangs"
-    failures = [one.failure for one in working if one.failure]
-    assert not failures, failures
+class Clients(Background):
+    """So many clients at work on four documents, until the block ends."""
 
+    def __init__(self, history, nodes, count, seed):
+        names = [f"history/{i}" for i in range(4)]
+        super().__init__([Client(history, nodes, n, names, seed * 1000 + n).step for n in range(count)])
+        self.history = history
 
-def wait_more(history, count=50):
-    """Waits until so many further requests were answered with ok."""
-    goal = history.outcomes.get("ok", 0) + count
-    wait_until(f"{count} more operations", lambda: history.outcomes.get("ok", 0) >= goal)
+    def wait_more(self):
+        self.wait_for(50, lambda: self.history.outcomes.get("ok", 0))

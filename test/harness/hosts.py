@@ -130,7 +130,7 @@ class Network:
             for number in range(1, size + 1):
                 self.hosts.append(Host(self, number))
         except BaseException:
-            self.close()
+            self.__exit__()
             raise
 
     def partition(self, *sides, protocols=("",)):
@@ -152,7 +152,13 @@ class Network:
             host.lose_above(None)
             host.close_ports()
 
-    def close(self):
+    def cut_off(self, host):
+        self.partition([host], [other for other in self.hosts if other is not host])
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
         for host in self.hosts:  # now: with their namespaces they would go a moment later
             subprocess.run(["ip", "link", "del", host.outer], capture_output=True, check=False)
         names = [line.split()[0] for line in command("ip", "netns", "list").splitlines() if line]

@@ -11,18 +11,17 @@ it under an id that nobody chose; a PATCH appends the key to a list that all cli
 document of its own is at the revision that it was answered with; a transaction takes one from an account,
 gives it to another, and leaves a receipt."""
 
-import http.client
+import contextlib
 import itertools
 import json
 import random
 import threading
-from urllib.parse import urlsplit
+import time
 
-import client
-from client import DEADLINE_S, document_path, wait_until
+from background import Background
+from client import NETWORK_ERRORS, document_path, request_following, wait_until
 
 ANSWER_LIMIT_S = 3.0
-REDIRECTS_MAX = 3
 HASTY, HASTE_S = 0.1, (0.0002, 0.003)  # of the requests; they are given up so soon, and sent again
 RETRY_S = 0.02  # before the same is sent again
 RETRIES_MAX = 1000  # of one request; then something is wrong with the cluster
@@ -30,11 +29,6 @@ LISTS, LIST_KEYS_MAX = 4, 100  # appended to at a time, and until another takes 
 ACCOUNTS, BALANCE = 5, 1000
 KINDS = (("post", 20), ("put", 15), ("append", 30), ("transfer", 25), ("sum", 10))  # and their share
 JSON_PATCH = {"Content-Type": "application/json-patch+json"}
-FAILURES = (OSError, http.client.HTTPException)
-
-
-class Wrong(AssertionError):
-    """A node said what cannot be."""
 
 
 class Outcomes:
@@ -66,22 +60,17 @@ class Outcomes:
 
 
 class KeyedClient:
-    """A thread that does one write after another."""
+    """Does one write after another."""
 
     def __init__(self, work, number, seed):
         self.work = work
         self.name = f"c{number}"
         self.dice = random.Random(seed)
         self.numbers = itertools.count()
-        self.failure = None
-        self.thread = threading.Thread(target=self._run, daemon=True)
+        self.is_writing = False
 
-    def _run(self):
-        try:
-            while not self.work.stopping.is_set():
-                getattr(self, self.dice.choices(*zip(*KINDS))[0])()
-        except Exception as error:  # for the test's thread to raise
-            self.failure = error
+    def step(self):
+        getattr(self, self.dice.choices(*zip(*KINDS))[0])()
 
     def new_key(self):
         return f"{self.name}-{next(self.numbers)}"
@@ -123,20 +112,21 @@ class KeyedClient:
         found = self._read("/v1/collections/accounts" + query)
         balances = [account["n"] for account in found.json()]
         if len(balances) == ACCOUNTS and sum(balances) != ACCOUNTS * BALANCE:
-            raise Wrong(f"accounts have {balances} at {found.headers}")
+            raise AssertionError(f"accounts have {balances} at {found.headers}")
         self.work.outcomes.sums += 1
 
     # ---- how
 
     def _write(self, kind, key, method, path, body, headers=None):
         sent = (method, path, json.dumps(body), {"Idempotency-Key": f'"{key}"', **(headers or {})})
-        with self.work.in_flight():
-            answer, tries = self._until_answered(*sent)
+        self.is_writing = True
+        answer, tries = self._until_answered(*sent)
+        self.is_writing = False
         refusals = (409, 412) if kind == "transfer" else ()
         if answer.status not in (200, 201, *refusals):
-            raise Wrong(f"{method} {path} {body} with the key {key}, try {tries}: {answer}")
+            raise AssertionError(f"{method} {path} {body} with the key {key}, try {tries}: {answer}")
         if tries == 1 and answer.header("idempotency-replayed") and not self.work.followers_repeat:
-            raise Wrong(f"{key} was sent once, and is answered as a retry: {answer}")
+            raise AssertionError(f"{key} was sent once, and is answered as a retry: {answer}")
         self.work.outcomes.note(kind, key, sent, answer, tries)
 
     def _read(self, path):
@@ -150,8 +140,8 @@ class KeyedClient:
             if answer is not None and answer.status not in (307, 500, 503, 504) and not self._waits(answer):
                 return answer, number
             if not is_hasty:
-                self.work.pausing.wait(RETRY_S)
-        raise Wrong(f"{method} {path} {headers}: no answer in {RETRIES_MAX} tries")
+                time.sleep(RETRY_S)
+        raise AssertionError(f"{method} {path} {headers}: no answer in {RETRIES_MAX} tries")
 
     def _waits(self, answer):
         """The first time is still under way at that node."""
@@ -161,50 +151,27 @@ class KeyedClient:
         return False
 
     def _once(self, method, path, body, headers, limit_s):
-        node = self.dice.choice(self.work.nodes)
-        host, port = node.host, node.port
-        for _ in range(1 + REDIRECTS_MAX):
-            try:
-                answer = client.request(port, method, path, body, headers, limit_s, host)
-            except FAILURES:
-                return None
-            if answer.status != 307:
-                return answer
-            leader = urlsplit(answer.header("location"))
-            host, port = leader.hostname, leader.port
-        return answer
+        with contextlib.suppress(*NETWORK_ERRORS):
+            return request_following(self.dice.choice(self.work.nodes), method, path, body, headers, limit_s)
+        return None
 
 
-class KeyedWork:
+class KeyedWork(Background):
     """So many clients at work, until the block ends: then each has had its answer."""
 
     def __init__(self, nodes, clients=6, seed=1):
         self.nodes = nodes
         self.followers_repeat = "forward" in nodes[0].options  # what they have sent to a leader that is lost
         self.outcomes = Outcomes()
-        self.stopping = threading.Event()
-        self.pausing = threading.Event()  # never set: for waiting
-        self.lock = threading.Lock()
-        self.under_way = 0
-        self.appended = 0
         self.lists_made = 0
         self.clients = [KeyedClient(self, n, seed * 1000 + n) for n in range(clients)]
+        super().__init__([one.step for one in self.clients])
 
     def __enter__(self):
         for number in range(ACCOUNTS):
             self._make("accounts", f"account{number}", {"n": BALANCE})
         self._make_lists()
-        for one in self.clients:
-            one.thread.start()
-        return self
-
-    def __exit__(self, kind, *_):
-        self.stopping.set()
-        for one in self.clients:
-            one.thread.join(DEADLINE_S)
-        if kind is None:
-            self.check_clients()
-            assert not any(one.thread.is_alive() for one in self.clients), "a client hangs"
+        return super().__enter__()
 
     def _make(self, collection, document_id, body):
         def put():
@@ -226,8 +193,9 @@ class KeyedWork:
     def list_for(self, dice):
         return f"list{self.lists_made - 1 - dice.randrange(LISTS)}"
 
-    def in_flight(self):
-        return Counted(self)
+    @property
+    def under_way(self):
+        return sum(one.is_writing for one in self.clients)
 
     def replay(self, leader, dice, count, of_one_version=True):
         """Sends so many of all that were answered once more: they do nothing, and are answered as before. (A
@@ -242,18 +210,8 @@ class KeyedWork:
             assert (answer.status, answer.header("etag")) == (before[key].status, etag), told
             assert answer.header("idempotency-replayed") == "true", told
 
-    def check_clients(self):
-        failures = [one.failure for one in self.clients if one.failure]
-        assert not failures, failures
-
     def wait_more(self, count=30):
-        goal = self.outcomes.count() + count
-
-        def enough():
-            return self.outcomes.count() >= goal or any(one.failure for one in self.clients)
-
-        wait_until(f"{count} more writes answered", enough)
-        self.check_clients()
+        self.wait_for(count, self.outcomes.count)
 
     def check(self, found):
         """Everything is there that was answered, once, and nothing else. `found` is {(collection, id):
@@ -289,21 +247,6 @@ class KeyedWork:
             f"{counts} took effect, {len(o.refused)} refused, {o.retried} retried of which {o.replayed} were "
             f"replayed, {o.in_flight} found the first in flight; {o.sums} sums of accounts"
         )
-
-
-class Counted:
-    """A write that is under way."""
-
-    def __init__(self, work):
-        self.work = work
-
-    def __enter__(self):
-        with self.work.lock:
-            self.work.under_way += 1
-
-    def __exit__(self, *_):
-        with self.work.lock:
-            self.work.under_way -= 1
 
 
 def difference(found, expected):

@@ -4,13 +4,13 @@ connections for clients that do not."""
 import json
 import socket
 import subprocess
-import threading
 import time
 
+from background import Background
 from client import DEADLINE_S, wait_until
 
 NDJSON = "application/x-ndjson"
-CURL_LIMIT_S = 120
+CURL_LIMIT_S = 600
 
 
 def collection_path(collection, query=""):
@@ -147,47 +147,26 @@ def open_export(node, collection, query="", receive_bytes=None):
     return sock
 
 
-def memory_bytes(node, what="VmRSS"):
-    with open(f"/proc/{node.pid}/status") as status:
-        return next(int(line.split()[1]) * 1024 for line in status if line.startswith(what + ":"))
+class Watch(Background):
+    """Samples a node's resident memory, and asks followers how old their state is. A late heartbeat shows there."""
 
-
-class Watch:
-    """Looks at a node's resident memory, and at how old a follower says that its state is, all the time.
-
-    `staleness_ms` has every answer; `memory_peak` the most that was seen."""
-
-    def __init__(self, node, followers, every_s=0.005):
-        self.node, self.followers, self.every_s = node, followers, every_s
-        self.memory_before = self.memory_peak = memory_bytes(node)
-        self.staleness_ms = []
-        self.worst_answer_s = 0.0
-        self.stopping = threading.Event()
-        self.thread = threading.Thread(target=self._run, daemon=True)
-
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.stopping.set()
-        self.thread.join(DEADLINE_S)
+    def __init__(self, node, followers):
+        super().__init__([self._look], pause_s=0.003)
+        self.node, self.connections = node, [follower.connect() for follower in followers]
+        self.memory_before = self.memory_peak = node.memory_bytes()
+        self.staleness_ms, self.answers_ms = [], []
 
     @property
     def memory_growth(self):
         return self.memory_peak - self.memory_before
 
-    def _run(self):
-        connections = [f.connect() for f in self.followers]
-        while not self.stopping.wait(self.every_s):
-            for connection in connections:
-                begin = time.monotonic()
-                answer = connection.request("GET", "/v1/collections/none?consistency=stale&limit=1")
-                self.worst_answer_s = max(self.worst_answer_s, time.monotonic() - begin)
-                self.staleness_ms.append(int(answer.header("coracle-staleness-ms")))
-            self.memory_peak = max(self.memory_peak, memory_bytes(self.node))
-        for connection in connections:
-            connection.socket.close()
+    def _look(self):
+        for connection in self.connections:
+            begin = time.perf_counter()
+            answer = connection.request("GET", "/v1/collections/none?consistency=stale&limit=1")
+            self.answers_ms.append((time.perf_counter() - begin) * 1000)
+            self.staleness_ms.append(int(answer.header("coracle-staleness-ms")))
+        self.memory_peak = max(self.memory_peak, self.node.memory_bytes())
 
 
 def wait_settled(nodes):

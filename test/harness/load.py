@@ -13,23 +13,17 @@ unknown outcome would have made of it. A client that does not know how a write e
 it does anything else with it; that the read does not show the write does not mean that it never will. Each
 body is made of a number of its own, over and over, so that a part of one in another is seen."""
 
-import http.client
+import itertools
 import random
 import threading
-from urllib.parse import urlsplit
 
-from client import DEADLINE_S, Connection, document_path, wait_until
+from background import Background
+from client import NETWORK_ERRORS, REDIRECTS_MAX, Connection, document_path
 
 COLLECTION = "torture"
 ANSWER_LIMIT_S = 3.0
-REDIRECTS_MAX = 3
 SIZES = (((60, 600), 70), ((1_000, 20_000), 26), ((100_000, 500_000), 4))  # of bodies in bytes, and their share
 METHODS = (("PUT", 45), ("PUT if", 20), ("POST", 12), ("DELETE", 6), ("DELETE if", 6), ("GET", 11))
-FAILURES = (OSError, http.client.HTTPException)
-
-
-class Wrong(AssertionError):
-    """A node said, or has, what cannot be."""
 
 
 def drawn(dice, weighted):
@@ -70,8 +64,7 @@ class Document:
     def observe(self, revision, body):
         """It was seen so by someone who must see what was acknowledged."""
         fault = self.fault(revision, body)
-        if fault:
-            raise Wrong(fault)
+        assert not fault, fault
         if body != self.body and body in self.unknown:
             self.unknown.remove(body)
         self.settle(revision, body)
@@ -87,7 +80,7 @@ class Document:
 
 
 class Client:
-    """A thread with documents of its own."""
+    """A client with documents of its own."""
 
     def __init__(self, load, number, nodes, documents, seed):
         self.load = load
@@ -96,31 +89,19 @@ class Client:
         self.documents = [Document(f"{number}-{i:03}") for i in range(documents)]
         self.connections = {}  # by (host, port)
         self.acknowledged = 0
-        self.idle = threading.Event()
-        self.failure = None
-        self.thread = threading.Thread(target=self._run, daemon=True)
+        self.busy = threading.Lock()  # held during a request
 
-    def _run(self):
-        try:
-            while not self.load.stopping.is_set():
-                if not self.load.running.is_set():
-                    self.idle.set()
-                    self.load.running.wait(0.1)
-                    continue
-                self.idle.clear()
+    def step(self):
+        self.load.running.wait(0.1)
+        with self.busy:
+            if self.load.running.is_set():
                 self._act(self.dice.choice(self.documents))
-        except Exception as error:  # for the test's thread to raise
-            self.failure = error
-        finally:
-            self.idle.set()
-            for connection in self.connections.values():
-                connection.socket.close()
 
     def _act(self, document):
         method = "GET" if document.doubtful else drawn(self.dice, METHODS)
         body = None
         if method in ("PUT", "PUT if", "POST"):
-            body = make_body(document.id, self.load.new_number(), self.dice.randint(*drawn(self.dice, SIZES)))
+            body = make_body(document.id, next(self.load.numbers), self.dice.randint(*drawn(self.dice, SIZES)))
         headers = {}
         if method.endswith(" if"):
             headers = self._condition(method, document)
@@ -143,10 +124,10 @@ class Client:
 
     def _learn(self, document, method, body, answer):
         """What a definite answer says."""
-        revision = int((answer.header("etag") or '"0"').strip('"'))
+        revision = answer.revision
         if answer.status in (200, 201) and method != "GET":
             if answer.body != body or revision <= document.revision:
-                raise Wrong(f"{method} {document.id}: {answer}")
+                raise AssertionError(f"{method} {document.id}: {answer}")
             document.settle(revision, body)
             self.acknowledged += 1
         elif answer.status == 204:
@@ -157,9 +138,9 @@ class Client:
         elif answer.status in (409, 412):
             # Nobody else writes it and nothing is sent twice; its bytes are looked at by the next GET.
             if revision != (document.revision if document.body is not None else 0) and not document.unknown:
-                raise Wrong(f"{method} {document.id} at revision {document.revision}: {answer}")
+                raise AssertionError(f"{method} {document.id} at revision {document.revision}: {answer}")
         else:
-            raise Wrong(f"{method} {document.id}: {answer}")
+            raise AssertionError(f"{method} {document.id}: {answer}")
 
     def _send(self, document, method, body, headers):
         """The answer; None when there is none and the outcome is unknown."""
@@ -171,19 +152,18 @@ class Client:
             answer = self._ask(place, method, path, body, headers)
             if answer is None or answer.status != 307:
                 return answer
-            leader = urlsplit(answer.header("location"))
-            place = (leader.hostname, leader.port)
+            place = answer.redirect
         return REFUSED
 
     def _ask(self, place, method, path, body, headers):
         try:
             if place not in self.connections:
                 self.connections[place] = Connection(place[1], ANSWER_LIMIT_S, place[0])
-        except FAILURES:
+        except NETWORK_ERRORS:
             return REFUSED  # nobody there to be asked
         try:
             return self.connections[place].request(method, path, body, headers)
-        except FAILURES:
+        except NETWORK_ERRORS:
             self.connections.pop(place).socket.close()
             return None
 
@@ -197,63 +177,31 @@ class Refused:
 REFUSED = Refused()
 
 
-class Load:
+class Load(Background):
     """So many clients, each with so many documents. Any thread may read the counts."""
 
     def __init__(self, nodes, clients=4, documents=25, seed=1):
-        self.numbers = 0
-        self.lock = threading.Lock()
+        self.numbers = itertools.count(1)
         self.refused = {}  # how often, by the problem's code
         self.running = threading.Event()
-        self.stopping = threading.Event()
+        self.running.set()
         self.clients = [Client(self, n, nodes, documents, seed * 1000 + n) for n in range(clients)]
-
-    def new_number(self):
-        with self.lock:
-            self.numbers += 1
-            return self.numbers
+        super().__init__([client.step for client in self.clients])
 
     @property
     def acknowledged(self):
         return sum(c.acknowledged for c in self.clients)
 
-    def __enter__(self):
-        self.running.set()
-        for client in self.clients:
-            client.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.stopping.set()
-        for client in self.clients:
-            client.thread.join(DEADLINE_S)
-        assert not any(c.thread.is_alive() for c in self.clients), "a client hangs"
-
-    def raise_failures(self):
-        for client in self.clients:
-            if client.failure:
-                raise client.failure
-
-    def wait_more(self, count=20, deadline_s=DEADLINE_S):
+    def wait_more(self, count=20):
         """Waits until so many further writes were acknowledged."""
-        goal = self.acknowledged + count
-
-        def look():
-            if any(c.failure for c in self.clients):
-                return True
-            return self.acknowledged >= goal
-
-        wait_until(f"{count} more writes", look, deadline_s)
-        self.raise_failures()
+        self.wait_for(count, lambda: self.acknowledged)
 
     def pause(self):
-        """When it returns, nothing that was asked for is without an answer for ANSWER_LIMIT_S already."""
+        """Returns when each client has had its answer, or has given up after ANSWER_LIMIT_S."""
         self.running.clear()
         for client in self.clients:
-            client.idle.clear()
-        for client in self.clients:
-            assert client.idle.wait(DEADLINE_S), "a client hangs"
-        self.raise_failures()
+            with client.busy:
+                self.raise_failures()
 
     def resume(self):
         self.running.set()
@@ -273,8 +221,7 @@ class Load:
         """Call it when the load is paused and a later write has been acknowledged, so that nothing of unknown
         outcome can take effect any more: from then on each document is known to be as it was found."""
         faults = self.faults(found)
-        if faults:
-            raise Wrong(f"{len(faults)} wrong after {self.acknowledged} acknowledged writes: " + "\n".join(faults[:5]))
+        assert not faults, f"{len(faults)} wrong after {self.acknowledged} acknowledged writes: {faults[:5]}"
         for client in self.clients:
             for document in client.documents:
                 body, etag = found.get((COLLECTION, document.id), (None, '"0"'))

@@ -9,14 +9,13 @@ Each counts as the holder only for the time that it may be sure of: from the ans
 first sent the request. All of them read one clock, so that their times compare. Some hold the lock to the end of
 their time and say nothing then, as one that has died: the next gets it when it has expired."""
 
-import http.client
 import itertools
 import random
-import threading
 import time
 
 import client
-from client import DEADLINE_S, document_path, wait_until
+from background import Background
+from client import DEADLINE_S, NETWORK_ERRORS, document_path
 
 LOCK = document_path("locks", "report")
 LASTS_S = 1
@@ -25,11 +24,6 @@ RETRY_S = (0.005, 0.03)  # before the same request is sent again
 TAKEN_S = (0.02, 0.1)  # before the next attempt, where another has it
 WORK_S = (0, 0.02)
 RENEWS, DIES = 0.3, 0.1  # of the holders
-FAILURES = (OSError, http.client.HTTPException)
-
-
-class Wrong(AssertionError):
-    """A node said what cannot be."""
 
 
 class Turn:
@@ -44,25 +38,19 @@ class Turn:
 
 
 class LockClient:
-    """A thread that takes the lock, works, and releases it, again and again."""
+    """Takes the lock, works, and releases it, again and again."""
 
     def __init__(self, work, number, seed):
         self.work = work
         self.name = f"c{number}"
         self.dice = random.Random(seed)
         self.numbers = itertools.count()
-        self.failure = None
-        self.thread = threading.Thread(target=self._run, daemon=True)
 
-    def _run(self):
-        try:
-            while not self.work.stopping.is_set():
-                turn, etag = self._take()
-                if turn is not None:
-                    self._hold(turn, etag)
-                    self.work.turns.append(turn)
-        except Exception as error:  # for the test's thread to raise
-            self.failure = error
+    def step(self):
+        turn, etag = self._take()
+        if turn is not None:
+            self._hold(turn, etag)
+            self.work.turns.append(turn)
 
     def _pause(self, between):
         time.sleep(self.dice.uniform(*between))
@@ -76,7 +64,7 @@ class LockClient:
             self._pause(TAKEN_S)
             return None, None
         if answer.status != 201:
-            raise Wrong(f"{self.name} takes the lock: {answer}")
+            raise AssertionError(f"{self.name} takes the lock: {answer}")
         etag = answer.header("etag")
         return Turn(self.name, int(etag.strip('"')), now, begin + LASTS_S), etag
 
@@ -93,7 +81,7 @@ class LockClient:
         turn.end = min(turn.end, time.monotonic())
         answer = self._send("DELETE", LOCK, None, time.monotonic() + DEADLINE_S, {"If-Match": etag})
         if answer is None or answer.status not in (204, 404, 412):
-            raise Wrong(f"{turn} releases the lock: {answer}")
+            raise AssertionError(f"{turn} releases the lock: {answer}")
 
     def _renew(self, turn, etag):
         """Its new ETag, or None when the time was up before the answer came."""
@@ -102,7 +90,7 @@ class LockClient:
         if time.monotonic() >= turn.sure_until:
             return None
         if answer is None or answer.status != 200:
-            raise Wrong(f"{turn} renews the lock before its time is up: {answer}")
+            raise AssertionError(f"{turn} renews the lock before its time is up: {answer}")
         turn.end = turn.sure_until = begin + LASTS_S
         self.work.renewed += 1
         return answer.header("etag")
@@ -116,43 +104,23 @@ class LockClient:
                 answer = client.request(node.port, method, path, body, headers, min(left_s, ANSWER_LIMIT_S), node.host)
                 if answer.status < 500 and answer.code != "idempotency_key_in_flight":
                     return answer
-            except FAILURES:
+            except NETWORK_ERRORS:
                 pass
             self._pause(RETRY_S)
         return None
 
 
-class LockWork:
+class LockWork(Background):
     """So many clients at work, until the block ends."""
 
     def __init__(self, nodes, clients, seed):
         self.nodes = nodes
         self.turns = []
         self.renewed = self.died = 0
-        self.stopping = threading.Event()
-        self.clients = [LockClient(self, number, seed * 1000 + number) for number in range(clients)]
-
-    def __enter__(self):
-        for one in self.clients:
-            one.thread.start()
-        return self
-
-    def __exit__(self, kind, *_):
-        self.stopping.set()
-        for one in self.clients:
-            one.thread.join(DEADLINE_S)
-        if kind is None:
-            self.check_clients()
-            assert not any(one.thread.is_alive() for one in self.clients), "a client hangs"
-
-    def check_clients(self):
-        failures = [one.failure for one in self.clients if one.failure]
-        assert not failures, failures
+        super().__init__([LockClient(self, number, seed * 1000 + number).step for number in range(clients)])
 
     def wait_turns(self, count):
-        goal = len(self.turns) + count
-        wait_until(f"{count} more turns", lambda: len(self.turns) >= goal or any(c.failure for c in self.clients))
-        self.check_clients()
+        self.wait_for(count, lambda: len(self.turns))
 
     def check(self):
         """Never two holders, and each token is greater than the last."""

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 from client import DEADLINE_S, LOOPBACK
-from node import BINARY, clean_environment, die_with_parent
+from process import BINARY, clean_environment, die_with_parent
 
 PORTS = (8000, 8001, 8002, 8003)  # that the pages use
 OWN_NETWORK = ["sh", "-c", 'ip link set lo up && exec "$@"', "sh"]

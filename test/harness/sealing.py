@@ -5,24 +5,13 @@ import hashlib
 import os
 import struct
 
-from nacl.bindings import (
-    crypto_aead_xchacha20poly1305_ietf_decrypt,
-    crypto_aead_xchacha20poly1305_ietf_encrypt,
-)
+from nacl.bindings import crypto_aead_xchacha20poly1305_ietf_decrypt, crypto_aead_xchacha20poly1305_ietf_encrypt
 
 CLEAR_BYTES = 8  # magic, version, scheme, reserved
 NONCE_BYTES, TAG_BYTES = 24, 16
 SEALED_OFFSET = CLEAR_BYTES + NONCE_BYTES + TAG_BYTES
 
 ACCEPT = 1
-
-
-def write_secret(path, secret=None):
-    """Makes a secret file as nodes want it; the secret."""
-    secret = secret or os.urandom(32)
-    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
-        file.write(secret.hex() + "\n")
-    return secret
 
 
 def derive(key, purpose, data=b"", size=32):

@@ -11,7 +11,7 @@ import termios
 import time
 
 from client import wait_until
-from node import BINARY, clean_environment
+from process import BINARY, clean_environment
 
 WATCH_LIMIT_S = 30
 

@@ -7,6 +7,7 @@ import time
 
 from documents import put_until_accepted, wait_same
 from load import Load
+from process import kill_together
 
 LOAD_S = (0.05, 1.0)  # of writing before the blow, drawn anew for each round
 RESTART_GAP_S = (0.0, 0.3)  # between the starts of two nodes
@@ -14,11 +15,7 @@ OPTIONS = ["--compact-bytes", "4000000"]  # so that there are many snapshots
 
 
 def kill(victims, _):
-    """All at the same instant, as far as one process can."""
-    for node in victims:
-        node.terminate(9)
-    for node in victims:
-        node.process.wait()
+    kill_together(victims)
 
 
 def terminate(victims, _):

@@ -120,14 +120,10 @@ def write_until_snapshot(node: Node) -> None:
     wait_until("a snapshot", attempt)
 
 
-def tls_options(folder: Path) -> list[str]:
-    certificate, key = Authority(folder).certify(LOOPBACK)
-    return ["--tls-cert", certificate, "--tls-key", key]
-
-
 def make(name: str, folder: Path) -> None:
     is_closed = name == "closed"
-    cluster = Cluster(folder, 3 if is_closed else 1, OPTIONS[name] + (tls_options(folder) if is_closed else []))
+    tls = Authority(folder).options(LOOPBACK) if is_closed else []
+    cluster = Cluster(folder, 3 if is_closed else 1, OPTIONS[name] + tls)
     node, _ = cluster.start().wait_formed()
     keyed = fill(node, "first")
     if name in ("indexes", "closed"):
