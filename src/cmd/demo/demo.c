@@ -40,6 +40,7 @@ bool demo_cluster_start(struct demo_cluster *cluster, struct demo_node *node) {
   char expect[24];
   const char *argv[] = {cluster->program,
                         "serve",
+                        "--log-format=json",
                         "--election",
                         cluster->election,
                         "--http",
@@ -100,7 +101,7 @@ static void collect(struct demo_cluster *cluster) {
     const bool has_ended = node->process.running && process_reap(&node->process);
     /* The output is read after reaping: then the last lines of a dead node are all there. */
     for (size_t n; (n = process_read(&node->process, data, sizeof data)) > 0;)
-      demo_log_feed(&cluster->log, i, node->name, data, n, clock_now_ms());
+      demo_log_feed(&cluster->log, i, data, n, clock_now_ms());
     if (has_ended) node_ended(cluster, node);
   }
 }

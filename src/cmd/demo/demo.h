@@ -9,6 +9,7 @@
 
 #include "base/address.h"
 #include "base/error.h"
+#include "base/event.h"
 #include "client/http_client.h"
 
 #include <sys/types.h>
@@ -82,19 +83,18 @@ enum {
 
 struct demo_line {
   size_t node;          /* index of the node that wrote it */
-  int step;             /* 1 to DEMO_STEPS, or 0 */
-  bool alarming;        /* logged as a warning or an error */
+  enum event_kind event; /* EVENT_NONE for an ordinary log line */
+  bool is_warning;       /* logged as a warning or an error */
   uint64_t received_ms; /* monotonic */
   char time[25];        /* "2026-11-23T06:10:39.123Z", or empty */
-  char *text;           /* owned: the text behind the node's name */
+  char *text;           /* the log message; owned */
 };
 
-/* The log cuts lines out of the nodes' output, and puts them in order. All zero is an empty log.
+/* Splits the nodes' output into lines and sorts them. A zeroed struct is an empty log.
  *
- * A node's line is "2026-11-23T06:10:39.123Z INFO  a: step 4: sent ACCEPT to 127.0.0.1:8000". The lines that
- * a user of the demo wants to see (news) wait here for a moment, because pipes have no order between them.
- * They come out by their time, and within a millisecond by their step, so that a cause stands before its
- * effect. */
+ * The lines that the demo shows (`news`) are held back for a moment, because the pipes of different nodes
+ * deliver in any order. They are sorted by time, and within a millisecond by step, so that a cause is shown
+ * before its effect. */
 struct demo_log {
   struct demo_line *news[DEMO_NEWS_MAX];        /* owned; in the order in which they are to be shown */
   size_t news_n;                                /* entries in use */
@@ -107,9 +107,8 @@ struct demo_log {
 
 void demo_log_close(struct demo_log *);
 
-/* Takes in bytes that a node wrote. `name` is the node's. */
-void demo_log_feed(struct demo_log *, size_t node, const char *name, const char *data, size_t n,
-                   uint64_t now_ms);
+/* Takes in bytes that a node wrote. */
+void demo_log_feed(struct demo_log *, size_t node, const char *data, size_t n, uint64_t now_ms);
 
 /* The next line to be shown, NULL when none has waited long enough. Owned by the caller: demo_line_free(). */
 struct demo_line *demo_log_next(struct demo_log *, uint64_t now_ms);

@@ -1,9 +1,12 @@
+/* The demo's terminal output. The nodes write JSON logs. This file selects their lines by event kind and by
+ * level, sorts them, and prints them between the demo's own text. */
 #include "cmd/demo/demo.h"
 
 #include "base/memory.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <jansson.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
@@ -32,51 +35,51 @@ void demo_log_close(struct demo_log *log) {
   *log = (struct demo_log){0};
 }
 
-static bool starts_with(struct slice s, const char *prefix) {
-  size_t n = strlen(prefix);
-  return s.n >= n && memcmp(s.at, prefix, n) == 0;
+/* Returns a string field of a JSON log record, or "" if there is no such field. */
+static const char *string_field(const json_t *record, const char *name) {
+  const char *value = json_string_value(json_object_get(record, name));
+  return value != NULL ? value : "";
 }
 
-/* Takes the next word and the spaces after it off the front of `s`. */
-static struct slice take_word(struct slice *s) {
-  size_t n = 0, spaces = 0;
-  while (n < s->n && s->at[n] != ' ') n++;
-  while (n + spaces < s->n && s->at[n + spaces] == ' ') spaces++;
-  const struct slice word = {s->at, n};
-  *s = (struct slice){s->at + n + spaces, s->n - n - spaces};
-  return word;
-}
-
-static struct demo_line *parse(struct slice text, size_t node, const char *name, uint64_t now_ms) {
+/* Decodes one line of a node's output. Output that is not a log record, such as a sanitizer's report, is
+ * kept as it is and treated as a warning. */
+static struct demo_line *decode_line(struct slice output) {
   struct demo_line *line = memory_zalloc(sizeof *line);
-  struct slice rest = text, word = take_word(&rest);
-  line->node = node;
-  line->received_ms = now_ms;
-  /* Other output than log lines (a sanitizer's report, a loader's complaint) has no time, and is alarming. */
-  line->alarming = true;
-  if (word.n == sizeof line->time - 1 && word.at[10] == 'T' && word.at[word.n - 1] == 'Z') {
-    const size_t name_n = strlen(name);
-    memcpy(line->time, word.at, word.n);
-    word = take_word(&rest);
-    line->alarming = !slice_is_caseless(word, "INFO") && !slice_is_caseless(word, "DEBUG");
-    text = rest;
-    if (starts_with(text, name) && text.n >= name_n + 2 && memcmp(text.at + name_n, ": ", 2) == 0)
-      text = (struct slice){text.at + name_n + 2, text.n - name_n - 2};
+  json_t *record = json_loadb(output.at, output.n, 0, NULL);
+  const char *time = string_field(record, "time"), *level = string_field(record, "level");
+  if (strlen(time) == sizeof line->time - 1) {
+    memcpy(line->time, time, sizeof line->time);
+    output = slice_of(string_field(record, "msg"));
   }
-  if (starts_with(text, "step ") && text.n > 6 && text.at[6] == ':') {
-    const int step = text.at[5] - '0';
-    if (step >= 1 && step <= DEMO_STEPS) line->step = step;
-  }
-  line->text = memory_strndup(text.at, text.n);
+  line->is_warning = strcmp(level, "info") != 0 && strcmp(level, "debug") != 0;
+  for (enum event_kind kind = 0; kind < EVENT_KINDS_COUNT; kind++)
+    if (strcmp(string_field(record, "event"), event_name(kind)) == 0) line->event = kind;
+  line->text = memory_strndup(output.at, output.n);
+  /* Control characters are replaced, because a terminal would interpret them. */
+  for (size_t i = 0; i < output.n; i++)
+    if ((unsigned char)line->text[i] < ' ' || line->text[i] == 127) line->text[i] = ' ';
+  json_decref(record);
   return line;
 }
 
-/* Whether `line` is to be shown before one that was received before it. */
-static bool overtakes(const struct demo_line *line, const struct demo_line *other) {
-  /* A node's own lines are in order, and a line without a time stays where it was received. */
+/* Returns the election step that the line belongs to, from 1 to DEMO_STEPS, or 0 for any other line. */
+static int step_of(const struct demo_line *line) {
+  return line->event <= EVENT_STEP_8 ? (int)line->event : 0;
+}
+
+/* The demo shows warnings, the eight steps, and changes of the leader or the members. */
+static bool is_shown(const struct demo_line *line) {
+  const enum event_kind event = line->event;
+  return line->is_warning || step_of(line) > 0 || event == EVENT_MEMBERS || event == EVENT_LEADING ||
+         event == EVENT_STEPPED_DOWN || event == EVENT_FOLLOWING || event == EVENT_FOLLOWER_LOST;
+}
+
+/* Returns true if `line` must be shown before `other`, although it was received later. */
+static bool happened_before(const struct demo_line *line, const struct demo_line *other) {
+  /* Lines of one node keep their order, and so do lines without a timestamp. */
   if (line->node == other->node || line->time[0] == '\0' || other->time[0] == '\0') return false;
-  int by_time = strcmp(line->time, other->time);
-  return by_time < 0 || (by_time == 0 && line->step > 0 && line->step < other->step);
+  const int by_time = strcmp(line->time, other->time);
+  return by_time < 0 || (by_time == 0 && step_of(line) > 0 && step_of(line) < step_of(other));
 }
 
 static struct demo_line *take_at(struct demo_log *log, size_t i) {
@@ -86,24 +89,20 @@ static struct demo_line *take_at(struct demo_log *log, size_t i) {
   return line;
 }
 
-/* Takes in a whole line. It goes to the node's last lines, and to the news if it is about the members or the
- * leader. */
-static void take_line(struct demo_log *log, size_t node, const char *name, uint64_t now_ms) {
-  static const char *const news[] = {"membership: ", "leading term ", "no longer leading", "following ",
-                                     "lost "};
-  const struct slice text = slice_of_bytes(&log->partial[node]);
-  if (text.n == 0) return;
+/* Adds a complete line to the node's last lines, and queues it for display if the demo shows such lines. */
+static void add_line(struct demo_log *log, size_t node, uint64_t now_ms) {
+  if (log->partial[node].n == 0) return;
+  struct demo_line *line = decode_line(slice_of_bytes(&log->partial[node]));
+  line->node = node;
+  line->received_ms = now_ms;
+  log->partial[node].n = 0;
+
   char **slot = &log->tails[node][log->tails_next[node]];
   free(*slot);
-  *slot = memory_strndup(text.at, text.n);
+  if (asprintf(slot, "%s%s%s", line->time, line->time[0] != '\0' ? " " : "", line->text) < 0)
+    memory_exhausted();
   log->tails_next[node] = (log->tails_next[node] + 1) % DEMO_TAIL_LINES;
-
-  struct demo_line *line = parse(text, node, name, now_ms);
-  log->partial[node].n = 0;
-  bool is_news = line->step > 0 || line->alarming;
-  for (size_t i = 0; i < sizeof news / sizeof news[0]; i++)
-    is_news = is_news || starts_with(slice_of(line->text), news[i]);
-  if (!is_news) {
+  if (!is_shown(line)) {
     demo_line_free(line);
     return;
   }
@@ -112,25 +111,21 @@ static void take_line(struct demo_log *log, size_t node, const char *name, uint6
     log->dropped++;
   }
   size_t i = log->news_n;
-  while (i > 0 && overtakes(line, log->news[i - 1])) i--;
+  while (i > 0 && happened_before(line, log->news[i - 1])) i--;
   memmove(&log->news[i + 1], &log->news[i], (log->news_n - i) * sizeof log->news[0]);
   log->news[i] = line;
   log->news_n++;
 }
 
-void demo_log_feed(struct demo_log *log, size_t node, const char *name, const char *data, size_t n,
-                   uint64_t now_ms) {
+void demo_log_feed(struct demo_log *log, size_t node, const char *data, size_t n, uint64_t now_ms) {
   assert(node < DEMO_NODES_MAX);
   for (size_t i = 0; i < n; i++) {
     bool ends = data[i] == '\n';
     if (ends || log->partial[node].n == DEMO_LINE_BYTES_MAX) {
-      if (!log->cutting[node]) take_line(log, node, name, now_ms);
+      if (!log->cutting[node]) add_line(log, node, now_ms);
       log->cutting[node] = !ends;
     }
-    if (ends || log->cutting[node]) continue;
-    /* A control character could do anything to a terminal. */
-    char c = (unsigned char)data[i] < ' ' || data[i] == 127 ? ' ' : data[i];
-    bytes_append(&log->partial[node], &c, 1);
+    if (!ends && !log->cutting[node]) bytes_append(&log->partial[node], &data[i], 1);
   }
 }
 
@@ -151,13 +146,13 @@ struct demo_line *demo_log_next(struct demo_log *log, uint64_t now_ms) {
 
 struct demo_line *demo_log_take_step(struct demo_log *log, int step) {
   for (size_t i = 0; i < log->news_n; i++)
-    if (log->news[i]->step == step) return take_at(log, i);
+    if (step_of(log->news[i]) == step) return take_at(log, i);
   return NULL;
 }
 
 const char *demo_log_tail(const struct demo_log *log, size_t node, size_t i) {
   if (i >= DEMO_TAIL_LINES) return NULL;
-  size_t empty = 0; /* before the ring has gone round, its free slots are the oldest */
+  size_t empty = 0; /* until the ring is full, its oldest slots are empty */
   while (empty < DEMO_TAIL_LINES &&
          log->tails[node][(log->tails_next[node] + empty) % DEMO_TAIL_LINES] == NULL)
     empty++;
@@ -183,7 +178,7 @@ static void write_all(struct narrator *narrator, const struct bytes *text) {
                            {.fd = narrator->stop_fd, .events = POLLIN}};
     while (poll(fds, 2, narrator->hurried ? 0 : -1) < 0)
       if (errno != EINTR) return;
-    if (fds[0].revents == 0) return; /* the user wants to stop, and the reader does not read */
+    if (fds[0].revents == 0) return; /* the user asked to stop while the output is blocked */
     /* A pipe that polls writable takes this many bytes without blocking (pipe(7)). */
     const size_t n = text->n - at < PIPE_BUF ? text->n - at : PIPE_BUF;
     const ssize_t written = write(narrator->fd, text->data + at, n);
@@ -201,7 +196,7 @@ static void append_coloured(struct bytes *out, const struct narrator *narrator, 
 
 void narrator_print(struct narrator *narrator, enum narrator_style style, const char *format, ...) {
   static const struct {
-    const char *prefix, *colour; /* of each line */
+    const char *prefix, *colour; /* applied to each line of the text */
   } styles[] = {
       [NARRATOR_TEXT] = {"  ", NULL},      [NARRATOR_HEADING] = {"== ", BLUE},
       [NARRATOR_STEP] = {"  -- ", BOLD},   [NARRATOR_CHECK] = {"  ok: ", GREEN},
@@ -232,7 +227,7 @@ void narrator_print(struct narrator *narrator, enum narrator_style style, const 
 
 void narrator_node_line(struct narrator *narrator, const char *name, const struct demo_line *line) {
   struct bytes out = {0};
-  /* Of "2026-11-23T06:10:39.123Z" the time of day is enough. */
+  /* Only the time of day of "2026-11-23T06:10:39.123Z" is printed. */
   const struct slice time =
       line->time[0] != '\0' ? (struct slice){line->time + 11, 12} : slice_of("            ");
   bytes_append_string(&out, "     ");
@@ -240,7 +235,7 @@ void narrator_node_line(struct narrator *narrator, const char *name, const struc
   bytes_append_string(&out, "  ");
   append_coloured(&out, narrator, BOLD, slice_of(name));
   bytes_append_string(&out, ": ");
-  if (line->alarming)
+  if (line->is_warning)
     append_coloured(&out, narrator, RED, slice_of(line->text));
   else
     bytes_append_string(&out, line->text);
@@ -252,18 +247,18 @@ void narrator_node_line(struct narrator *narrator, const char *name, const struc
 void narrator_exchange(struct narrator *narrator, const struct http_client_call *call,
                        const struct http_client_reply *reply) {
   struct bytes curl = {0}, out = {0};
-  const bool is_obvious = strcmp(call->method, call->json != NULL ? "POST" : "GET") == 0;
+  const bool is_default_method = strcmp(call->method, call->json != NULL ? "POST" : "GET") == 0;
   const bool is_quoted = strpbrk(call->url, "?&") != NULL; /* a shell interprets these characters */
-  /* The demo's own bodies and URLs have no single quote in them. */
+  /* No escaping is needed, because the demo's bodies and URLs contain no single quotes. */
   bytes_append_string(&curl, "curl");
-  if (!is_obvious) bytes_printf(&curl, " -X %s", call->method);
+  if (!is_default_method) bytes_printf(&curl, " -X %s", call->method);
   if (call->json != NULL) bytes_printf(&curl, " --json '%s'", call->json);
   bytes_printf(&curl, is_quoted ? " '%s'" : " %s", call->url);
   bytes_append_string(&out, "  $ ");
   append_coloured(&out, narrator, BOLD, slice_of_bytes(&curl));
 
   if (reply->status == 0)
-    bytes_printf(&out, "\n     no answer: %s\n", reply->error);
+    bytes_printf(&out, "\n     no response: %s\n", reply->error);
   else
     bytes_printf(&out, "\n     %d %s", reply->status, reply->reason);
   if (reply->location[0] != '\0') bytes_printf(&out, "   Location: %s", reply->location);

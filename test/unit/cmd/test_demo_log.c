@@ -27,112 +27,96 @@ static int close_log(void **state) {
 }
 
 static void feed(size_t node, const char *bytes, uint64_t now_ms) {
-  const char *names[] = {"a", "b", "c"};
-  demo_log_feed(&demo_log, node, names[node], bytes, strlen(bytes), now_ms);
+  demo_log_feed(&demo_log, node, bytes, strlen(bytes), now_ms);
 }
 
-static void assert_next(uint64_t now_ms, const char *text) {
-  struct demo_line *line = demo_log_next(&demo_log, now_ms);
+/* Feeds a JSON log record whose timestamp ends in `ms`. */
+static void feed_record(size_t node, int ms, const char *level, const char *event, const char *text) {
+  char line[200];
+  snprintf(line, sizeof line,
+           "{\"time\":\"2026-11-23T06:10:39.%03dZ\",\"level\":\"%s\",\"event\":\"%s\",\"msg\":\"%s\"}\n", ms,
+           level, event, text);
+  feed(node, line, 0);
+}
+
+static void assert_line(struct demo_line *line, const char *text) {
   assert_non_null(line);
   assert_string_equal(line->text, text);
   demo_line_free(line);
+}
+
+static void assert_next(const char *text) {
+  assert_line(demo_log_next(&demo_log, DEMO_NEWS_HOLD_MS), text);
 }
 
 static void assert_none(uint64_t now_ms) {
   assert_null(demo_log_next(&demo_log, now_ms));
 }
 
-static void a_line_is_taken_apart(void **state) {
+static void a_record_is_decoded_from_pieces(void **state) {
   (void)state;
-  feed(1, "2026-11-23T06:10:39.123Z INFO  b: step 4: sent ACCEPT to 127.0.0.1:8000\n", 0);
+  feed(1, "{\"time\":\"2026-11-23T06:10:39.123Z\",\"level\":\"info\",\"eve", 0);
+  feed(1, "nt\":\"step_4\",\"msg\":\"any words\"}\n", 0);
   struct demo_line *line = demo_log_next(&demo_log, DEMO_NEWS_HOLD_MS);
-  assert_non_null(line);
-  assert_int_equal(line->node, 1);
-  assert_int_equal(line->step, 4);
-  assert_false(line->alarming);
-  assert_string_equal(line->time, "2026-11-23T06:10:39.123Z");
-  assert_string_equal(line->text, "step 4: sent ACCEPT to 127.0.0.1:8000");
-  demo_line_free(line);
+  assert_true(line != NULL && line->node == 1 && line->event == EVENT_STEP_4 && !line->is_warning);
+  assert_line(line, "any words");
+  assert_string_equal(demo_log_tail(&demo_log, 1, 0), "2026-11-23T06:10:39.123Z any words");
 }
 
-static void a_line_in_pieces_is_one_line(void **state) {
+static void lines_are_chosen_by_event_and_level(void **state) {
   (void)state;
-  const char *whole = "2026-11-23T06:10:39.123Z INFO  a: step 1: trying\n";
-  for (const char *at = whole; *at != '\0'; at++) demo_log_feed(&demo_log, 0, "a", at, 1, 0);
-  assert_next(DEMO_NEWS_HOLD_MS, "step 1: trying");
-  assert_none(DEMO_NEWS_HOLD_MS);
-}
-
-static void only_news_is_shown(void **state) {
-  (void)state;
-  feed(0, "2026-11-23T06:10:39.101Z INFO  a: listening on 127.0.0.1:8001\n", 0);
-  feed(0, "2026-11-23T06:10:39.102Z DEBUG a: heartbeat\n", 0);
-  feed(0, "2026-11-23T06:10:39.103Z INFO  a: membership: b is a learner\n", 0);
-  feed(0, "2026-11-23T06:10:39.103Z INFO  a: leading term 7\n", 0);
-  feed(0, "2026-11-23T06:10:39.104Z WARN  a: the disk is slow\n", 0);
-  feed(0, "2026-11-23T06:10:39.105Z ERROR a: the disk is gone\n", 0);
-  feed(0, "a program's own words\n", 0);
-  feed(0, "2026-11-23T06:10:39.106Z INFO  a: step 9: there is none\n", 0);
-  feed(0, "\n", 0);
-  assert_next(DEMO_NEWS_HOLD_MS, "membership: b is a learner");
-  assert_next(DEMO_NEWS_HOLD_MS, "leading term 7");
-  assert_next(DEMO_NEWS_HOLD_MS, "the disk is slow");
-  assert_next(DEMO_NEWS_HOLD_MS, "the disk is gone");
-  assert_next(DEMO_NEWS_HOLD_MS, "a program's own words");
+  feed_record(0, 101, "info", "", "step 1: the text decides nothing");
+  feed_record(0, 102, "debug", "voted", "voted");
+  feed_record(0, 103, "info", "members", "members");
+  feed_record(0, 104, "warn", "", "the disk is slow");
+  feed_record(0, 105, "error", "", "\\u001b[2Jgone\\r");
+  feed(0, "a program's own\033 words\n\n", 0);
+  feed_record(0, 106, "info", "step_9", "there is none");
+  assert_next("members");
+  assert_next("the disk is slow");
+  assert_next(" [2Jgone ");
+  assert_next("a program's own  words");
   assert_none(DEMO_NEWS_HOLD_MS);
 }
 
 static void lines_come_out_by_time_and_step(void **state) {
   (void)state;
-  feed(0, "2026-11-23T06:10:39.125Z INFO  a: step 5: answered b\n", 10);
-  feed(1, "2026-11-23T06:10:39.124Z INFO  b: step 3: taken\n", 10);
-  feed(1, "2026-11-23T06:10:39.125Z INFO  b: step 4: sent\n", 10);
-  feed(2, "2026-11-23T06:10:39.123Z INFO  c: step 3: taken too\n", 12);
-  assert_none(10 + DEMO_NEWS_HOLD_MS - 1);
-  assert_int_equal(demo_log_wait_ms(&demo_log, 10), DEMO_NEWS_HOLD_MS);
-  /* The last one in is the first one out: the lines that it stands before have waited long enough for it. */
-  assert_next(10 + DEMO_NEWS_HOLD_MS, "step 3: taken too");
-  assert_next(10 + DEMO_NEWS_HOLD_MS, "step 3: taken");
-  assert_next(10 + DEMO_NEWS_HOLD_MS, "step 4: sent");
-  assert_next(10 + DEMO_NEWS_HOLD_MS, "step 5: answered b");
-  assert_none(10 + DEMO_NEWS_HOLD_MS);
-  assert_int_equal(demo_log_wait_ms(&demo_log, 10), -1);
+  feed_record(0, 125, "info", "step_5", "answered b");
+  feed_record(1, 124, "info", "step_3", "taken");
+  feed_record(1, 125, "info", "step_4", "sent");
+  feed_record(2, 123, "info", "step_3", "taken too");
+  demo_log.news[0]->received_ms = 2; /* a line that came late is shown with the lines that it precedes */
+  assert_none(DEMO_NEWS_HOLD_MS - 1);
+  assert_int_equal(demo_log_wait_ms(&demo_log, 0), DEMO_NEWS_HOLD_MS);
+  assert_next("taken too");
+  assert_next("taken");
+  assert_next("sent");
+  assert_next("answered b");
+  assert_int_equal(demo_log_wait_ms(&demo_log, 0), -1);
 }
 
 static void a_node_keeps_its_order(void **state) {
   (void)state;
-  feed(0, "2026-11-23T06:10:39.125Z INFO  a: step 3: taken\n", 0);
-  feed(0, "2026-11-23T06:10:39.125Z INFO  a: step 2: won\n", 0);
-  feed(0, "2026-11-23T06:10:39.125Z INFO  a: leading term 2\n", 0);
-  feed(1, "2026-11-23T06:10:39.125Z INFO  b: following a in term 2\n", 0);
-  assert_next(DEMO_NEWS_HOLD_MS, "step 3: taken");
-  assert_next(DEMO_NEWS_HOLD_MS, "step 2: won");
-  assert_next(DEMO_NEWS_HOLD_MS, "leading term 2");
-  assert_next(DEMO_NEWS_HOLD_MS, "following a in term 2");
+  feed_record(0, 125, "info", "step_3", "taken");
+  feed_record(0, 125, "info", "step_2", "won");
+  feed_record(0, 125, "info", "leading", "leading");
+  feed_record(1, 125, "info", "following", "following");
+  assert_next("taken");
+  assert_next("won");
+  assert_next("leading");
+  assert_next("following");
 }
 
 static void lines_of_one_step_are_taken_at_once(void **state) {
   (void)state;
-  feed(0, "2026-11-23T06:10:39.124Z INFO  a: step 1: trying\n", 0);
-  feed(0, "2026-11-23T06:10:39.125Z INFO  a: step 2: won\n", 0);
-  feed(1, "2026-11-23T06:10:39.126Z INFO  b: step 1: trying too\n", 0);
-  struct demo_line *line = demo_log_take_step(&demo_log, 1);
-  assert_non_null(line);
-  assert_string_equal(line->text, "step 1: trying");
-  demo_line_free(line);
-  line = demo_log_take_step(&demo_log, 1);
-  assert_non_null(line);
-  assert_string_equal(line->text, "step 1: trying too");
-  demo_line_free(line);
+  feed_record(0, 124, "info", "step_1", "trying");
+  feed_record(0, 125, "info", "step_2", "won");
+  feed_record(1, 126, "info", "step_1", "trying too");
+  assert_line(demo_log_take_step(&demo_log, 1), "trying");
+  assert_line(demo_log_take_step(&demo_log, 1), "trying too");
   assert_null(demo_log_take_step(&demo_log, 1));
   assert_null(demo_log_take_step(&demo_log, 0));
-  assert_next(DEMO_NEWS_HOLD_MS, "step 2: won");
-}
-
-static void a_terminal_is_safe(void **state) {
-  (void)state;
-  feed(0, "2026-11-23T06:10:39.125Z WARN  a: \033[2Jgone\r\n", 0);
-  assert_next(DEMO_NEWS_HOLD_MS, " [2Jgone ");
+  assert_next("won");
 }
 
 static void a_long_line_is_cut(void **state) {
@@ -143,19 +127,16 @@ static void a_long_line_is_cut(void **state) {
   assert_non_null(line);
   assert_int_equal(strlen(line->text), DEMO_LINE_BYTES_MAX);
   demo_line_free(line);
-  assert_next(DEMO_NEWS_HOLD_MS, "short");
+  assert_next("short");
   assert_none(DEMO_NEWS_HOLD_MS);
 }
 
 static void news_are_bounded(void **state) {
   (void)state;
-  char text[80];
-  for (int i = 0; i < DEMO_NEWS_MAX + 5; i++) {
-    snprintf(text, sizeof text, "2026-11-23T06:10:39.125Z INFO  a: step 1: %d\n", i);
-    feed(0, text, 0);
-  }
+  for (int i = 0; i < DEMO_NEWS_MAX + 5; i++)
+    feed_record(0, 125, "info", "step_1", i == 5 ? "sixth" : "other");
   assert_int_equal(demo_log.dropped, 5);
-  assert_next(DEMO_NEWS_HOLD_MS, "step 1: 5");
+  assert_next("sixth");
 }
 
 static void the_last_lines_are_remembered(void **state) {
@@ -179,11 +160,14 @@ static void the_last_lines_are_remembered(void **state) {
 UNIT(demo_log) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_log, close_log)
   const struct CMUnitTest tests[] = {
-      TEST(a_line_is_taken_apart),  TEST(a_line_in_pieces_is_one_line),
-      TEST(only_news_is_shown),     TEST(lines_come_out_by_time_and_step),
-      TEST(a_node_keeps_its_order), TEST(lines_of_one_step_are_taken_at_once),
-      TEST(a_terminal_is_safe),     TEST(a_long_line_is_cut),
-      TEST(news_are_bounded),       TEST(the_last_lines_are_remembered),
+      TEST(a_record_is_decoded_from_pieces),
+      TEST(lines_are_chosen_by_event_and_level),
+      TEST(lines_come_out_by_time_and_step),
+      TEST(a_node_keeps_its_order),
+      TEST(lines_of_one_step_are_taken_at_once),
+      TEST(a_long_line_is_cut),
+      TEST(news_are_bounded),
+      TEST(the_last_lines_are_remembered),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,6 +14,8 @@
 
 enum { FORM_MS = 3000 };
 
+static json_t *names_seen; /* the names of all events that the tests have read, as keys */
+
 static json_t *events_of(struct world *w, int node, json_int_t after) {
   char target[64];
   snprintf(target, sizeof target, "/v1/cluster/events?after=%lld", (long long)after);
@@ -21,6 +23,9 @@ static json_t *events_of(struct world *w, int node, json_int_t after) {
   WORLD_CHECK(w, answer.status == 200);
   json_t *root = json_loadb((const char *)answer.body.data, answer.body.n, 0, NULL);
   json_t *events = json_incref(json_object_get(root, "events"));
+  for (size_t i = 0; i < json_array_size(events); i++)
+    json_object_set(names_seen, json_string_value(json_object_get(json_array_get(events, i), "name")),
+                    json_true());
   json_decref(root);
   answer_close(&answer);
   return events;
@@ -53,7 +58,7 @@ static void the_eight_steps(void **state) {
   for (int step = 1, before = -1; step <= 8; step++) {
     char name[16];
     snprintf(name, sizeof name, "step_%d", step);
-    const int at = find(follower, name, 0, 0);
+    const int at = find(follower, name, step >= 5 && step <= 7 ? (char)('a' + leader) : 0, 0);
     if (step == 2) continue; /* the founder's */
     WORLD_CHECK(w, at > before);
     before = at;
@@ -122,11 +127,73 @@ static void no_majority_for_long(void **state) {
   world_free(w);
 }
 
+static void wait_for_event(struct world *w, int node, enum event_kind kind) {
+  WORLD_UNTIL(w, world_has_event(w, node, kind), FORM_MS);
+  json_decref(events_of(w, node, 0));
+}
+
+/* Provokes the kinds that the tests above do not, and compares all that were seen with the released names. */
+static void every_kind_is_produced(void **state) {
+  (void)state;
+  static const char *const released[] = {
+      "step_1",   "step_2",  "step_3",    "step_4",       "step_5",     "step_6",
+      "step_7",   "step_8",  "pre_vote",  "candidate",    "voted",      "refused_vote",
+      "got_vote", "leading", "following", "stepped_down", "hands_over", "leaderless",
+      "members",  "lost",    "back",      "afresh",       "stopping"};
+  struct world *w = world_new(&(struct world_options){.seed = 4, .nodes = 3, .durable = true});
+  world_start_all(w);
+  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  world_run(w, 1000);
+  const int first = world_leader(w);
+  world_limit_memory(w, first, 5);
+  wait_for_event(w, first, EVENT_STEPPED_DOWN);
+  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  world_run(w, 1000);
+  const int second = world_leader(w);
+  world_kill(w, first);
+  wait_for_event(w, second, EVENT_FOLLOWER_LOST);
+  world_terminate(w, second);
+  wait_for_event(w, second, EVENT_STOPPING);
+  world_free(w);
+
+  /* Two nodes found a cluster each, and the first abandons its own. */
+  w = world_new(&(struct world_options){.seed = 29, .nodes = 2, .durable = true, .untold = true});
+  for (int node = 0; node < 2; node++) {
+    world_start(w, node);
+    wait_for_event(w, node, EVENT_LEADING);
+    world_run(w, 100);
+    if (node == 0) world_kill(w, 0);
+    world_run(w, 10);
+  }
+  world_start(w, 0);
+  wait_for_event(w, 0, EVENT_LEFT_CLUSTER);
+  world_free(w);
+
+  /* Two followers campaign at once in some seed, and each denies its vote to the other. */
+  for (uint64_t seed = 1; seed <= 200 && json_object_get(names_seen, "refused_vote") == NULL; seed++) {
+    w = world_new(&(struct world_options){.seed = seed, .nodes = 5, .durable = true, .peers = true});
+    world_start_all(w);
+    WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+    const int leader = world_leader(w);
+    world_kill(w, leader);
+    world_run(w, 1000);
+    for (int i = 1; i < 5; i++) json_decref(events_of(w, (leader + i) % 5, 0));
+    world_free(w);
+  }
+  assert_int_equal(sizeof released / sizeof *released, EVENT_KINDS_COUNT - 1);
+  for (size_t i = 0; i < EVENT_KINDS_COUNT - 1; i++)
+    if (json_object_get(names_seen, released[i]) == NULL) fail_msg("no event is named %s", released[i]);
+}
+
 UNIT(events) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(the_eight_steps),
       cmocka_unit_test(the_leader_dies),
       cmocka_unit_test(no_majority_for_long),
+      cmocka_unit_test(every_kind_is_produced),
   };
-  return cmocka_run_group_tests(tests, NULL, NULL);
+  names_seen = json_object();
+  const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+  json_decref(names_seen);
+  return failed;
 }
