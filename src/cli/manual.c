@@ -72,50 +72,68 @@ static void append_title(struct bytes *out, const char *name) {
 
 static const char ABOUT[] = "Coracle is a replicated store of JSON documents.\n"
                             "Each node is one process, \\fBcoracle serve\\fR.\n"
-                            "Clients talk plain HTTP to any of them.\n"
-                            "Writes go on while more than half of the nodes that vote are there.\n";
+                            "Clients send HTTP requests to any node.\n"
+                            "The cluster accepts writes while more than half of its voting nodes are up.\n";
 
 static const char REST[] =
     ".SH EXIT STATUS\n"
-    ".TP\n0\nThe command did its work; a node ended because it was told to.\n"
-    ".TP\n1\nIt could not; a line on standard error says why.\n"
-    ".TP\n2\nThe command line, a variable of the environment or the secret file was refused.\n"
-    ".TP\n3\nA node ended because its documents are not the leader\\(aqs.\n"
+    ".TP\n"
+    "0\n"
+    "Success. For a node: it was stopped by SIGTERM or SIGINT.\n"
+    ".TP\n"
+    "1\n"
+    "Failure. A message on standard error gives the reason.\n"
+    ".TP\n"
+    "2\n"
+    "An option, an environment variable or the secret file is invalid.\n"
+    ".TP\n"
+    "3\n"
+    "A node stopped because its documents differ from the leader\\(aqs.\n"
     ".PP\n"
-    "Commands that differ say so on their own pages.\n"
+    "Commands with other exit statuses list them on their own pages.\n"
     ".SH ENVIRONMENT\n"
-    "Each option can be given as a variable too:\n"
+    "Each option can also be set by an environment variable:\n"
     "\\fB\\-\\-data\\-dir\\fR is \\fBCORACLE_DATA_DIR\\fR.\n"
-    "An empty variable counts as none.\n"
-    ".TP\n\\fBCORACLE_TOKEN\\fR\n"
-    "The token with which commands ask a cluster.\n"
-    "Without it they prove that they can read the cluster\\(aqs secret, where the cluster wants that.\n"
-    ".TP\n\\fBCORACLE_TOKEN_FILE\\fR\n"
-    "A file with the token in its first line, which not all users may read.\n"
-    ".TP\n\\fBXDG_DATA_HOME\\fR, \\fBXDG_CONFIG_HOME\\fR, \\fBHOME\\fR\n"
-    "Where a node keeps its data and its secret when no option says so.\n"
-    ".TP\n\\fBNOTIFY_SOCKET\\fR, \\fBWATCHDOG_USEC\\fR\n"
-    "Set by \\fBsystemd\\fR(1), which a node tells how it does.\n"
+    "An empty variable counts as unset.\n"
+    ".TP\n"
+    "\\fBCORACLE_TOKEN\\fR\n"
+    "The access token that commands send to the cluster.\n"
+    "Without a token, commands authenticate with the cluster secret if they can read it.\n"
+    ".TP\n"
+    "\\fBCORACLE_TOKEN_FILE\\fR\n"
+    "A file whose first line is the token.\n"
+    "It must not be readable by all users.\n"
+    ".TP\n"
+    "\\fBXDG_DATA_HOME\\fR, \\fBXDG_CONFIG_HOME\\fR, \\fBHOME\\fR\n"
+    "The default locations of a node\\(aqs data directory and secret file.\n"
+    ".TP\n"
+    "\\fBNOTIFY_SOCKET\\fR, \\fBWATCHDOG_USEC\\fR\n"
+    "Set by \\fBsystemd\\fR(1), to which a node reports its state.\n"
     ".SH FILES\n"
-    ".TP\n\\fI\\(ti/.local/share/coracle/\\fR\n"
-    "The data of nodes that a user has started, a folder each.\n"
-    ".TP\n\\fI\\(ti/.config/coracle/secret\\fR\n"
-    "The secret of their cluster.\n"
-    ".TP\n\\fI/etc/coracle/coracle.env\\fR, \\fI/etc/coracle/NAME.env\\fR\n"
-    "The variables for \\fBcoracle.service\\fR and for \\fBcoracle@NAME.service\\fR.\n"
-    ".TP\n\\fI/etc/coracle/secret\\fR\n"
-    "The secret of these services.\n"
-    ".TP\n\\fI/var/lib/coracle/main/\\fR, \\fI/var/lib/coracle/NAME/\\fR\n"
-    "Their data.\n"
+    ".TP\n"
+    "\\fI\\(ti/.local/share/coracle/\\fR\n"
+    "The data directories of nodes that a user has started.\n"
+    ".TP\n"
+    "\\fI\\(ti/.config/coracle/secret\\fR\n"
+    "The cluster secret of these nodes.\n"
+    ".TP\n"
+    "\\fI/etc/coracle/coracle.env\\fR, \\fI/etc/coracle/NAME.env\\fR\n"
+    "The environment variables for \\fBcoracle.service\\fR and for \\fBcoracle@NAME.service\\fR.\n"
+    ".TP\n"
+    "\\fI/etc/coracle/secret\\fR\n"
+    "The cluster secret of these services.\n"
+    ".TP\n"
+    "\\fI/var/lib/coracle/main/\\fR, \\fI/var/lib/coracle/NAME/\\fR\n"
+    "The data directories of these services.\n"
     ".SH EXAMPLES\n"
-    "A cluster of three on this host, each node in a terminal of its own,\n"
-    "and a document in it:\n"
-    ".PP\n.in +4n\n.nf\n"
+    "Start three nodes on this host, each in its own terminal,\n"
+    "and store a document:\n"
+    ".PP\n"
+    ".in +4n\n"
+    ".nf\n"
     "coracle serve\n"
-    "coracle serve\n"
-    "coracle serve\n"
-    "curl \\-L \\-\\-json \\(aq{\"name\": \"oar\"}\\(aq http://127.0.0.1:8001/v1/collections/items\n"
-    ".fi\n.in\n";
+    "coracle serve\ncoracle serve\ncurl \\-L \\-\\-json \\(aq{\"name\": \"oar\"}\\(aq "
+    "http://127.0.0.1:8001/v1/collections/items\n.fi\n.in\n";
 
 void manual_program_page(const struct manual_command *commands, size_t n, struct bytes *out) {
   append_title(out, NULL);
@@ -169,7 +187,8 @@ void manual_page(const struct option_command *command, struct bytes *out) {
     append_prose(out, command->actions[i].help);
   }
   if (command->options_n > 0)
-    bytes_append_string(out, ".SH OPTIONS\nThe command line wins over the environment.\n");
+    bytes_append_string(out, ".SH OPTIONS\n"
+                             "Options on the command line override environment variables.\n");
   for (size_t i = 0; i < command->options_n; i++) {
     const struct option *option = &command->options[i];
     const char *value = value_name(option);
@@ -211,7 +230,7 @@ void manual_words(const struct option_command *command, struct bytes *out) {
     append_word(out, slice_of_bytes(&word), value_name(option), option->help);
     bytes_close(&word);
   }
-  append_word(out, slice_of("--help"), NULL, "What the command does, and its options");
+  append_word(out, slice_of("--help"), NULL, "Describe the command and its options");
   for (size_t i = 0; i < command->actions_n; i++)
     append_word(out, slice_of(command->actions[i].name), NULL, command->actions[i].help);
   if (argument == NULL || command->actions_n > 0) return; /* behind an action stands a name */

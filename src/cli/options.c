@@ -99,7 +99,7 @@ static void append_allowed(struct bytes *out, const struct option *option) {
                  option->names != 0 ? "a.example:8000, " : "");
     break;
   case OPTION_HOST:
-    bytes_printf(out, "%s, with a port or without, such as %s192.0.2.1, [2001:db8::1] or 192.0.2.1:8001",
+    bytes_printf(out, "%s, with an optional port, such as %s192.0.2.1, [2001:db8::1] or 192.0.2.1:8001",
                  host_kinds(option), option->names != 0 ? "a.example, " : "");
     break;
   case OPTION_ADDRESSES:
@@ -122,8 +122,8 @@ static bool store_address(const struct option *option, const char *text, struct 
   struct address address;
   const char *fault = NULL;
   if (strchr(text, '%') != NULL) {
-    bytes_append_string(why,
-                        " has a scope (%...), which means nothing to other nodes: give an address without");
+    bytes_append_string(
+        why, " has an IPv6 scope (%...), which other nodes cannot use: give an address without a scope");
     return false;
   }
   if (address_parse(text, &address) != 0) {
@@ -158,7 +158,7 @@ static bool store_addresses(const struct option *option, const char *text, struc
       bytes_append_string(&what, ": ");
       options_show(one, &what);
       if (is_parsed)
-        bytes_append_string(&what, " is there twice");
+        bytes_append_string(&what, " is listed twice");
       else if (why->n == 0)
         bytes_printf(&what, " is not %s with a port from %" PRIu64 " to %" PRIu64, host_kinds(option),
                      option->min, option->max);
@@ -277,7 +277,7 @@ static void unknown_option(const struct option_command *command, struct slice na
   if (nearest != NULL)
     bytes_printf(error, "; did you mean --%s?", nearest);
   else
-    bytes_printf(error, "; 'coracle %s --help' lists them", command->name);
+    bytes_printf(error, "; 'coracle %s --help' lists the options", command->name);
 }
 
 /* Takes the first word of a command that has actions. */
@@ -383,8 +383,7 @@ enum options_outcome options_parse(const struct option_command *command, int arg
   }
   if (command->argument != NULL && command->argument[0] != '[' &&
       *(const char *const *)((const char *)values + command->argument_offset) == NULL) {
-    bytes_printf(error, "%s is missing; 'coracle %s --help' tells what it is", command->argument,
-                 command->name);
+    bytes_printf(error, "%s is missing; see 'coracle %s --help'", command->argument, command->name);
     return OPTIONS_BAD;
   }
 
@@ -486,7 +485,7 @@ void options_find_misspelled(const struct option_command *command, const char *c
     if (meant != NULL && strcmp(given, right) != 0 && !tells_of_service(given, *at + n)) {
       bytes_append_string(out, "the variable ");
       options_show(given, out);
-      bytes_printf(out, " sets nothing: did you mean %s?", right);
+      bytes_printf(out, " is not a known setting: did you mean %s?", right);
       bytes_append(out, "", 1);
     }
     free(given);
@@ -581,5 +580,5 @@ void options_help(const struct option_command *command, struct bytes *out) {
     append_wrapped(out, bytes_text(&text), HELP_INDENT);
     bytes_close(&text);
   }
-  bytes_append_string(out, "\n  --help\n      This text.\n");
+  bytes_append_string(out, "\n  --help\n      Print this text.\n");
 }

@@ -100,11 +100,11 @@ char *client_problem(const char *node, const struct http_client_reply *reply,
   char status[HTTP_CLIENT_TEXT_MAX];
   struct bytes text = {0};
   if (detail == NULL) detail = json_string_value(json_object_get(problem, "title"));
-  snprintf(status, sizeof status, "%s answered with status %d %s", node, reply->status, reply->reason);
+  snprintf(status, sizeof status, "%s responded with status %d %s", node, reply->status, reply->reason);
   /* A user without a token needs advice on getting one, not the node's text about HTTP headers. */
   const bool has_token = credentials->authorization[0] != '\0';
   if (needs_tls)
-    bytes_printf(&text, "%s is reached by https from other hosts: name it --node https://%s", node, node);
+    bytes_printf(&text, "%s requires HTTPS from other hosts: use --node https://%s", node, node);
   else if (has_token || !lacks_right)
     printable_append(&text, detail != NULL ? detail : status);
   if (has_token && lacks_right) bytes_append_string(&text, " ");
@@ -181,7 +181,8 @@ static bool request(struct client *client, const char *method, const char *path,
     struct http_url next;
     char node[HTTP_NODE_MAX];
     if (redirects == REDIRECTS_MAX) {
-      client_fail(client, "%s sent the request on, as %d others had before", client->current, redirects);
+      client_fail(client, "too many redirects: %s redirected the request after %d earlier redirects",
+                  client->current, redirects);
       break;
     }
     if (reply->location[0] == '/') {
@@ -189,24 +190,24 @@ static bool request(struct client *client, const char *method, const char *path,
       continue;
     }
     if (http_url_parse(reply->location, &next) != 0) {
-      client_fail(client, "%s sent the request on to %s, which is no http:// or https:// URL",
+      client_fail(client, "%s redirected the request to %s, which is not an http:// or https:// URL",
                   client->current, reply->location);
       break;
     }
     http_node_of(&next, node);
     if (!http_node_may_lead_to(client->current, node)) {
-      client_fail(
-          client,
-          "%s sent the request on to %s, which has no TLS: what you send could be read on the way. Give "
-          "that node a certificate, too, or name it yourself with --node %s",
-          client->current, node, node);
+      client_fail(client,
+                  "%s redirected the request to %s, which does not use TLS, so the redirect was not "
+                  "followed. Give that node a certificate too, or connect to it directly with --node %s",
+                  client->current, node, node);
       break;
     }
     if (!may_send_credentials(client, &next)) {
-      client_fail(client,
-                  "%s sent the request on to %s, which it does not name as a node of its cluster, so your "
-                  "credentials were not sent there. If you trust it, name it yourself with --node %s",
-                  client->current, node, node);
+      client_fail(
+          client,
+          "%s redirected the request to %s, which is not a member of its cluster, so your credentials were "
+          "not sent there. If you trust that address, connect to it directly with --node %s",
+          client->current, node, node);
       break;
     }
     memcpy(client->current, node, sizeof client->current);
@@ -239,7 +240,8 @@ bool client_request_view(struct client *client, const char *method, const char *
   *view = (struct cluster_view){0};
   if (!client_request(client, method, path, json)) return false;
   return cluster_view_parse(view, slice_of_bytes(&client->reply.body)) == 0 ||
-         client_fail(client, "%s does not answer as a node does", client->current);
+         client_fail(client, "the server at %s does not respond like a Coracle node; check --node",
+                     client->current);
 }
 
 static bool find_leader(struct client *client, struct cluster_view *view) {
@@ -287,7 +289,7 @@ const struct cluster_member *client_find_member(struct client *client, const str
   if (member != NULL) return member;
   for (size_t i = 0; i < view->members_n; i++)
     bytes_printf(&names, "%s%s", i > 0 ? ", " : "", view->members[i].name);
-  client_fail(client, "the cluster has no member %s; it has %s", name, bytes_text(&names));
+  client_fail(client, "the cluster has no member %s; its members are %s", name, bytes_text(&names));
   bytes_close(&names);
   return NULL;
 }
@@ -297,7 +299,7 @@ const struct cluster_member *client_find_member(struct client *client, const str
 bool client_confirm(struct client *client, const char *warning) {
   char answer[16];
   if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return true;
-  fprintf(stderr, "%sGo on? [y/N] ", warning);
+  fprintf(stderr, "%sContinue? [y/N] ", warning);
   if (fgets(answer, sizeof answer, stdin) != NULL && (answer[0] == 'y' || answer[0] == 'Y')) return true;
   return client_fail(client, "nothing was changed");
 }
@@ -317,5 +319,5 @@ void client_print_json(struct slice body) {
 
 bool client_flush(struct client *client) {
   if (fflush(stdout) == 0 && !ferror(stdout)) return true;
-  return client_fail(client, "cannot write the answer: %s", strerror(errno));
+  return client_fail(client, "cannot write to standard output: %s", strerror(errno));
 }

@@ -37,24 +37,24 @@ struct client_options {
       .allowed = "a name or an IP address, and a port, such as 127.0.0.1:8001, [::1]:8001 or "               \
                  "https://a.example:8001",                                                                   \
       .refuse = client_validate_node,                                                                        \
-      .help = "The HTTP address of any node of the cluster. With https:// in front the command speaks TLS.", \
+      .help = "The HTTP address of any node of the cluster. Prefix it with https:// to use TLS.",            \
   },                                                                                                         \
       CLIENT_OPTION_CA(type, client.ca), {                                                                   \
     .name = "secret-file", .kind = OPTION_PATH, .offset = offsetof(type, client.secret_file),                \
-    .value = "PATH", .initial_help = "/etc/coracle/secret, or the user's own",                               \
-    .help = "The file with the cluster's secret, by which a command on a node's host may do everything. "    \
-            "CORACLE_TOKEN and CORACLE_TOKEN_FILE come before it: a token, or the file that has one.",       \
+    .value = "PATH", .initial_help = "/etc/coracle/secret, or ~/.config/coracle/secret",                     \
+    .help = "The file with the cluster secret, which gives a command all rights. A token in CORACLE_TOKEN, " \
+            "or in the file that CORACLE_TOKEN_FILE names, takes precedence.",                               \
   }
 #define CLIENT_OPTION_CA(type, member)                                                                       \
   {                                                                                                          \
     .name = "ca", .kind = OPTION_PATH, .offset = offsetof(type, member), .value = "FILE",                    \
-    .initial_help = TRANSPORT_CA ", or those that the system trusts",                                        \
-    .help = "The authorities that the certificates of nodes are from, in PEM.",                              \
+    .initial_help = TRANSPORT_CA ", or the system's trusted certificates",                                   \
+    .help = "The CA certificates, in PEM, with which the nodes' certificates are verified.",                 \
   }
 #define CLIENT_OPTION_OUTPUT(type)                                                                           \
   {                                                                                                          \
     .name = "output", .kind = OPTION_CHOICE, .offset = offsetof(type, output), .choices = "text|json",       \
-    .initial = "text", .help = "For people, or the node's answer as one JSON object.",                       \
+    .initial = "text", .help = "The output format: text for people, or one JSON object for programs.",       \
   }
 
 /* Validates the value of --node; see `refuse` in struct option. */

@@ -290,7 +290,7 @@ void cluster_text_members(const struct cluster_view *view, struct bytes *out) {
   static const char *const head[] = {"NAME", "ID", "ROLE", "HTTP", "CONTACT", "LOG"};
   struct table table = {.columns = sizeof head / sizeof *head, .right = "000001"};
   if (view->members_n == 0) {
-    bytes_append_string(out, "The node is in no cluster yet.\n");
+    bytes_append_string(out, "The node has not joined a cluster yet.\n");
     return;
   }
   for (size_t i = 0; i < table.columns; i++) table_cell(&table, "%s", head[i]);
@@ -309,9 +309,10 @@ void cluster_text_members(const struct cluster_view *view, struct bytes *out) {
   if (!cluster_view_is_leaders(view)) {
     const struct cluster_member *self = cluster_view_member(view, view->self);
     const struct cluster_member *leader = cluster_view_member(view, view->leader);
-    bytes_printf(out, "as %s sees it", self != NULL ? self->name : view->self);
+    bytes_printf(out, "this is the view of the node %s", self != NULL ? self->name : view->self);
     if (leader != NULL)
-      bytes_printf(out, ": the leader %s, which knows more, cannot be asked from here", leader->name);
+      bytes_printf(out, "; the leader %s, which has the current view, is not reachable from this host",
+                   leader->name);
     bytes_append_string(out, "\n");
   }
   for (size_t i = 0; i < view->members_n; i++) {
@@ -336,16 +337,16 @@ void cluster_text_changes(const struct cluster_view *before, const struct cluste
     const struct cluster_member *member = &before->members[i];
     /* With its id, since a new node may have the same name. */
     if (cluster_view_member(after, member->id) == NULL)
-      bytes_printf(out, "%s (%s) is out of the cluster\n", member->name, member->id);
+      bytes_printf(out, "%s (%s) was removed from the cluster\n", member->name, member->id);
   }
   for (size_t i = 0; i < after->members_n; i++) {
     const struct cluster_member *member = &after->members[i];
     const struct cluster_member *earlier = cluster_view_member(before, member->id);
     if (earlier == NULL) bytes_printf(out, "%s has joined\n", member->name);
     if (member->votes && (earlier == NULL || !earlier->votes))
-      bytes_printf(out, "%s votes now\n", member->name);
+      bytes_printf(out, "%s is now a voter\n", member->name);
     if (!member->votes && earlier != NULL && earlier->votes)
-      bytes_printf(out, "%s has no vote now\n", member->name);
+      bytes_printf(out, "%s is now a learner\n", member->name);
   }
 }
 
@@ -366,13 +367,13 @@ void cluster_text_awaited(const struct cluster_view *view, struct bytes *out) {
   if (!view->size.known || view->voters_n == view->size.n) return;
   if (view->voters_n > view->size.n) {
     const uint64_t surplus = view->voters_n - view->size.n;
-    bytes_printf(out, "awaited: %" PRIu64 " voter%s less\n", surplus, surplus == 1 ? "" : "s");
+    bytes_printf(out, "waiting for %" PRIu64 " voter%s to be demoted\n", surplus, surplus == 1 ? "" : "s");
     return;
   }
-  /* "awaited: 3 more voters (d, e); start 1 more node" */
+  /* "waiting for 3 more voters (d, e); start 1 more node" */
   const uint64_t missing = view->size.n - view->voters_n, learners = view->members_n - view->voters_n;
   size_t candidates = 0;
-  bytes_printf(out, "awaited: %" PRIu64 " more voter%s", missing, missing == 1 ? "" : "s");
+  bytes_printf(out, "waiting for %" PRIu64 " more voter%s", missing, missing == 1 ? "" : "s");
   for (size_t i = 0; i < view->members_n; i++)
     if (is_candidate(&view->members[i]))
       bytes_printf(out, "%s%s", candidates++ == 0 ? " (" : ", ", view->members[i].name);
@@ -385,6 +386,6 @@ void cluster_text_awaited(const struct cluster_view *view, struct bytes *out) {
     const struct cluster_member *member = &view->members[i];
     if (member->votes || is_candidate(member)) continue;
     const bool waits = member->waits_for[0] != '\0';
-    bytes_printf(out, "%s: %s\n", member->name, waits ? member->waits_for : "it is silent");
+    bytes_printf(out, "%s: %s\n", member->name, waits ? member->waits_for : "out of contact with the leader");
   }
 }

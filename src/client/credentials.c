@@ -38,11 +38,12 @@ static bool read_token(const char *path, char token[HTTP_TOKEN_BYTES_MAX + 1], s
   const bool is_open_to_all =
       !is_input && (about.st_mode & S_IROTH) != 0 && !secret_is_mounted(path, fileno(file));
   if (is_open_to_all)
-    bytes_append_string(why, "can be read by all users of this host: 'chmod 600' it");
+    bytes_append_string(why, "is readable by all users of this host: restrict it with 'chmod 600'");
   else if (fgets(line, sizeof line, file) == NULL && ferror(file))
     bytes_printf(why, "cannot be read: %s", strerror(errno));
   else if (!copy_token(line, token))
-    bytes_append_string(why, "has no token in its first line: letters, digits and -._~+/= only");
+    bytes_append_string(why,
+                        "has no valid token in its first line: a token has only letters, digits and -._~+/=");
   if (!is_input) fclose(file);
   explicit_bzero(line, sizeof line);
   return why->n == 0;
@@ -59,8 +60,8 @@ bool credentials_read_token(const char *path, char token[HTTP_TOKEN_BYTES_MAX + 
   struct bytes fault = {0};
   if (read_token(path, token, &fault)) return true;
   if (may_be_token(path)) {
-    bytes_append_string(
-        why, "... names no file, and may be the token itself: write that to a file, and name the file");
+    bytes_append_string(why, "... is not a file, and may be the token itself: write the token to a file, and "
+                             "give that file's path");
   } else {
     options_show(path, why);
     bytes_printf(why, " %.*s", (int)fault.n, (const char *)fault.data);
@@ -77,7 +78,8 @@ static bool take_token(struct credentials *credentials) {
   const bool is_given = given != NULL && *given != '\0';
   if (!is_given && (path == NULL || *path == '\0')) return false;
   if (is_given && !copy_token(given, token)) {
-    bytes_append_string(&why, "CORACLE_TOKEN is no token: one has letters, digits and -._~+/= only");
+    bytes_append_string(&why,
+                        "CORACLE_TOKEN is not a valid token: a token has only letters, digits and -._~+/=");
   } else if (!is_given) {
     struct bytes fault = {0};
     if (!credentials_read_token(path, token, &fault))
@@ -86,8 +88,8 @@ static bool take_token(struct credentials *credentials) {
   }
   snprintf(credentials->fault, sizeof credentials->fault, "%.*s", (int)why.n, (const char *)why.data);
   snprintf(credentials->authorization, sizeof credentials->authorization, "Bearer %s", token);
-  snprintf(credentials->advice, sizeof credentials->advice, "It came with the token of CORACLE_TOKEN%s.",
-           is_given ? "" : "_FILE");
+  snprintf(credentials->advice, sizeof credentials->advice,
+           "The request used the token from CORACLE_TOKEN%s.", is_given ? "" : "_FILE");
   explicit_bzero(token, sizeof token);
   bytes_close(&why);
   return true;
@@ -104,7 +106,7 @@ static void take_secret(struct credentials *credentials, const char *path, bool 
     struct bytes shown = {0};
     options_show(path, &shown);
     snprintf(credentials->advice, sizeof credentials->advice,
-             "this needs a token or the cluster's secret, and you may not read %.*s: type sudo, or set "
+             "this command needs a token or the cluster secret, and you may not read %.*s: use sudo, or set "
              "CORACLE_TOKEN",
              (int)shown.n, (const char *)shown.data);
     bytes_close(&shown);
@@ -121,7 +123,7 @@ static void take_secret(struct credentials *credentials, const char *path, bool 
     http_proof_key(secret, credentials->keys[credentials->keys_n++]);
   else if (error != CORACLE_ENOTFOUND || is_wanted)
     snprintf(credentials->advice, sizeof credentials->advice,
-             "this needs a token (set CORACLE_TOKEN) or the cluster's secret: %s", why);
+             "this command needs a token (set CORACLE_TOKEN) or the cluster secret: %s", why);
   explicit_bzero(secret, sizeof secret);
 }
 
@@ -138,13 +140,12 @@ void credentials_open(struct credentials *credentials, const char *secret_file) 
   }
   options_hide_tokens(credentials->advice);
   if (credentials->advice[0] != '\0') return;
-  snprintf(
-      credentials->advice, sizeof credentials->advice, "%s",
-      credentials->keys_n > 0
-          ? "this needs a token or the cluster's secret, and the secret found here is another one: set "
-            "CORACLE_TOKEN, or name the right file with --secret-file"
-          : "this needs a token: set CORACLE_TOKEN, or type this on a host of the cluster, which has its "
-            "secret");
+  snprintf(credentials->advice, sizeof credentials->advice, "%s",
+           credentials->keys_n > 0
+               ? "this command needs a token or the cluster secret, and the secret on this host does not "
+                 "match the cluster's: set CORACLE_TOKEN, or give the right file with --secret-file"
+               : "this command needs a token: set CORACLE_TOKEN, or run the command on a host that has the "
+                 "cluster secret");
 }
 
 /* ---- Requests ---- */

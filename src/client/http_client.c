@@ -137,12 +137,12 @@ void http_client_start(struct http_client *client, const struct http_client_call
   client->deadline_ms = clock_now_ms() + (uint64_t)call->timeout_ms;
   client->body_n = call->json != NULL ? strlen(call->json) : 0;
   if (http_url_parse(call->url, &client->url) != 0) {
-    fail(client, "not a URL that begins with http:// or https:// and has a host: %s", call->url);
+    fail(client, "invalid URL (it needs http:// or https:// and a host): %s", call->url);
     return;
   }
   http_node_of(&client->url, client->node);
   if (sends_stream && !stream->rewind(stream->context)) {
-    fail(client, "what was to be sent to %s cannot be read again", client->node);
+    fail(client, "cannot resend the request to %s: its input can be read only once", client->node);
     return;
   }
 
@@ -184,7 +184,7 @@ static void send_more(struct http_client *client) {
     char piece[STREAMED_BYTES];
     const ssize_t n = stream->read(stream->context, piece, sizeof piece);
     if (n < 0) {
-      fail(client, "what was to be sent to %s cannot be read", client->node);
+      fail(client, "cannot read the input for the request to %s", client->node);
       return;
     }
     head->n = client->sent_n = 0;
@@ -260,10 +260,10 @@ static void take_whole(struct http_client *client, struct http_response *respons
 /* Ends the request because of an answer that cannot be used. */
 static void refuse_answer(struct http_client *client, bool is_too_large) {
   if (is_too_large)
-    fail(client, "the answer of %s is larger than %d MiB, or has too many headers", client->node,
+    fail(client, "the response from %s is larger than %d MiB, or has too many headers", client->node,
          HTTP_CLIENT_BODY_BYTES_MAX >> 20);
   else
-    fail(client, "%s does not answer in HTTP/1.1, or does not say where its answer ends", client->node);
+    fail(client, "the response from %s is not HTTP/1.1, or does not state its length", client->node);
 }
 
 /* Hands a piece of the body to the stream. The body of a refusal is gathered instead, since it says why. */
@@ -273,7 +273,7 @@ static void take_piece(struct http_client *client, struct slice piece) {
     bytes_append_slice(&client->reply->body, piece);
     if (client->reply->body.n > HTTP_CLIENT_BODY_BYTES_MAX) refuse_answer(client, true);
   } else if (!stream->write(stream->context, piece)) {
-    fail(client, "what %s answers cannot be written", client->node);
+    fail(client, "cannot save the response from %s", client->node);
   }
 }
 
@@ -333,7 +333,8 @@ static void lose(struct http_client *client) {
     return;
   }
   fail(client, "%s %s%s%s", client->node,
-       client->answered ? "ended the connection within its answer" : "ended the connection without an answer",
+       client->answered ? "closed the connection in the middle of its response"
+                        : "closed the connection without a response",
        error != 0 ? ": " : "", error != 0 ? strerror(error) : "");
 }
 
@@ -370,7 +371,8 @@ static void step(struct http_client *client) {
   if (client->stage == EXCHANGING && has_to_send(client)) send_more(client);
   if (client->stage == EXCHANGING) receive_more(client);
   if (client->stage == EXCHANGING && clock_now_ms() >= client->deadline_ms)
-    fail(client, "no whole answer from %s: timed out after %ld ms", client->node, client->call->timeout_ms);
+    fail(client, "no complete response from %s: timed out after %ld ms", client->node,
+         client->call->timeout_ms);
 }
 
 bool http_client_turn(struct http_client *client, const int *watched, size_t watched_n, int wait_ms) {

@@ -166,29 +166,29 @@ static enum transport_state fail_tls(struct transport *transport) {
   case TLS_DISTRUSTS_AUTHORITY:
     if (transport->ca != NULL)
       fail(transport,
-           "the certificate of %s is from none of the authorities in %s (%s): name the right file with --ca",
-           node, transport->ca, why);
+           "the certificate of %s is not signed by any CA in %s (%s): give the right file with --ca", node,
+           transport->ca, why);
     else
       fail(transport,
-           "the certificate of %s is from an authority that this host does not know (%s): name the "
-           "authority's "
-           "own certificate with --ca FILE, or put it into " TRANSPORT_CA,
+           "the certificate of %s is signed by a CA that this host does not trust (%s): give the CA's "
+           "certificate with --ca FILE, or save it as " TRANSPORT_CA,
            node, why);
     break;
   case TLS_DISTRUSTS_NAME:
-    fail(
-        transport,
-        "the certificate of %s is not for %s: name the node as its certificate does, --node https://NAME:%s, "
-        "or give it one for this name",
-        node, transport->url.host, transport->url.port);
+    fail(transport,
+         "the certificate of %s is not valid for %s: use a name from the certificate (--node "
+         "https://NAME:%s), or give the node a certificate for this name",
+         node, transport->url.host, transport->url.port);
     break;
   case TLS_DISTRUSTS_TIME:
-    fail(transport, "the certificate of %s is out of its time (%s): renew it there, if the clocks are right",
+    fail(transport,
+         "the certificate of %s has expired or is not yet valid (%s): check the clocks, or renew the "
+         "certificate",
          node, why);
     break;
   case TLS_DISTRUSTS_NOTHING:
     transport->says_remedy = false;
-    fail(transport, "TLS with %s has failed: %s", node, why);
+    fail(transport, "the TLS connection to %s failed: %s", node, why);
     break;
   }
   return TRANSPORT_HAS_FAILED;
@@ -204,7 +204,7 @@ enum transport_state transport_receive(struct transport *transport, struct slice
   if (n < 0 && (errno == EAGAIN || errno == EINTR)) return TRANSPORT_IS_OPEN;
   transport->error = n < 0 ? errno : 0;
   if (n <= 0 && transport->tls != NULL && tls_state(transport->tls) == TLS_SHAKES_HANDS) {
-    fail(transport, "%s ended the connection before TLS was set up%s%s", transport->node,
+    fail(transport, "%s closed the connection before TLS was set up%s%s", transport->node,
          transport->error != 0 ? ": " : "", transport->error != 0 ? strerror(transport->error) : "");
     return TRANSPORT_HAS_FAILED;
   }
@@ -219,7 +219,7 @@ enum transport_state transport_receive(struct transport *transport, struct slice
   transport->is_answered = true;
   if (is_first && sealed[0] != TLS_FIRST_BYTE && sealed[0] != ALERT) {
     transport->says_remedy = true;
-    fail(transport, "%s speaks no TLS: name it without https://", transport->url.authority);
+    fail(transport, "%s does not use TLS: give its address without https://", transport->url.authority);
     return TRANSPORT_HAS_FAILED;
   }
   const enum tls_state state = tls_receive(transport->tls, sealed, (size_t)n, in, &transport->out);

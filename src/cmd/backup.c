@@ -90,8 +90,8 @@ const char *backup_text_fault(int fd, uint64_t size) {
   const char *first_end = memchr(bytes, '\n', (size_t)begin_n);
   const size_t first_n = first_end != NULL ? (size_t)(first_end - bytes) : (size_t)begin_n;
   if (!read_first((struct slice){bytes, first_n}, &ignored))
-    return "is no backup: its first line is not that of one. An export of one collection is imported by a "
-           "POST to that, see docs/import-export.md";
+    return "is not a backup: its first line is not a backup header. To load an export of one collection, use "
+           "'coracle import'; see docs/import-export.md";
 
   const ssize_t end_n =
       pread(fd, bytes, sizeof bytes, (off_t)(size > sizeof bytes ? size - sizeof bytes : 0));
@@ -100,8 +100,9 @@ const char *backup_text_fault(int fd, uint64_t size) {
   const char *before = n > 0 ? memrchr(bytes, '\n', n) : NULL;
   const char *last = before != NULL ? before + 1 : bytes;
   if (is_last((struct slice){last, n - (size_t)(last - bytes)})) return NULL;
-  return "is not whole: its last line is missing, so documents may be, too. Restore another backup; if there "
-         "is none, 'coracle restore - <FILE' stores what this one has, and says how much that is";
+  return "is truncated: its last line is missing, so documents may be missing too. Restore another backup; "
+         "if there is none, 'coracle restore - <FILE' restores the documents that this file has, and reports "
+         "how many";
 }
 
 bool backup_file_has_tokens(const char *name) {
@@ -147,12 +148,13 @@ static bool open_file(struct client *client, struct file *file, const char *name
   struct stat there;
   *file = (struct file){.fd = -1, .overwrites = overwrites, .name = name};
   if (lstat(name, &there) != 0) {
-    if (errno != ENOENT) return client_fail_file(client, name, "cannot be looked at", errno);
+    if (errno != ENOENT) return client_fail_file(client, name, "cannot be accessed", errno);
   } else if (!S_ISREG(there.st_mode)) {
-    return client_fail_file(client, name,
-                            "is there and no plain file; name another, or write to standard output", 0);
+    return client_fail_file(
+        client, name, "exists and is not a regular file; choose another name, or write to standard output",
+        0);
   } else if (!overwrites) {
-    return client_fail_file(client, name, "exists; name another file, or overwrite it with --overwrite", 0);
+    return client_fail_file(client, name, "already exists; choose another name, or pass --overwrite", 0);
   }
 
   catch_interrupt_once(remove_and_end);
@@ -226,7 +228,8 @@ static bool find_whether_partial(struct client *client, struct backup_text *text
 static bool were_credentials_taken(struct client *client, const struct backup_text *text) {
   if (!text->is_partial || text->is_of_token || !credentials_exist(&client->credentials)) return true;
   if (client_request(client, "GET", "/v1/tokens", NULL))
-    return client_fail(client, "%s sent only some collections, though you may read all; try again",
+    return client_fail(client,
+                       "the backup from %s has only some collections, although you may read all; try again",
                        client->current);
   return client->reply.status == 403; /* the token is good, and limited */
 }
@@ -241,8 +244,8 @@ static bool may_read(struct client *client, const char *file, const char *collec
   bytes_close(&text);
   if (client->reply.status != 401 && client->reply.status != 403) return is_readable;
   return client_fail(client,
-                     "%s has the collection %s, which you may not read, so the file stays as it is. Name "
-                     "another file, or use a token for all collections",
+                     "%s contains the collection %s, which you may not read, so the file was not "
+                     "overwritten. Choose another file name, or use a token for all collections",
                      file, collection);
 }
 
@@ -261,8 +264,8 @@ static bool gather_collections(struct client *client, const char *name, bool ask
     is_fine = !asks || may_read(client, name, collection);
   }
   if (is_fine && (file == NULL || !feof(file)))
-    is_fine =
-        client_fail(client, "cannot check that no collection of %s would be lost: %s", name, strerror(errno));
+    is_fine = client_fail(client, "cannot check whether overwriting %s would lose a collection: %s", name,
+                          strerror(errno));
   if (file != NULL) fclose(file);
   free(line);
   return is_fine;
@@ -295,24 +298,22 @@ static const struct option OPTIONS[] = {
         .name = "overwrite",
         .kind = OPTION_FLAG,
         .offset = offsetof(struct backup_options, overwrite),
-        .help = "Replace FILE if it exists, once the new backup is whole. A FILE with collections that you "
-                "may not read is never replaced.",
+        .help = "Replace FILE if it exists, once the new backup is complete. A FILE with collections that "
+                "you may not read is never replaced.",
     },
     {
         .name = "tokens",
         .kind = OPTION_FLAG,
         .offset = offsetof(struct backup_options, tokens),
-        .help =
-            "Save the cluster's tokens too, as hashes: after a restore clients go on with those that they "
-            "have. This needs the right to manage.",
+        .help = "Also save the cluster's tokens, as hashes, so that clients can keep their tokens after a "
+                "restore. This needs the right 'manage'.",
     },
 };
 
 static const struct option_command COMMAND = {
     .name = "backup",
-    .summary =
-        "Saves all documents of a cluster, as they are at one moment, to FILE, or without one to standard "
-        "output. FILE has its name only when the backup is whole. 'coracle restore' puts it back.",
+    .summary = "Saves a consistent snapshot of all documents of a cluster to FILE, or by default to standard "
+               "output. FILE appears only when the backup is complete. 'coracle restore' restores it.",
     OPTION_TABLE(OPTIONS),
     .argument = "[FILE]",
     .argument_offset = offsetof(struct backup_options, file),
@@ -368,7 +369,7 @@ static bool fetch(struct client *client, struct sink *sink) {
   if (client->reply.status == 400) /* the one parameter that there can be */
     return client_fail_too_old(client, "--tokens; leave it out");
   if (is_answered && !sink->text.is_whole)
-    return client_fail(client, "%s did not send a whole backup; try again", client->current);
+    return client_fail(client, "the backup from %s is incomplete; try again", client->current);
   return is_answered;
 }
 
@@ -394,7 +395,8 @@ static bool save(struct client *client, const void *values) {
   if (text->is_partial)
     fputs("coracle backup: this backup is partial: it has only the collections that you may read\n", stderr);
   if (loses_tokens)
-    fputs("coracle backup: the file had the cluster's tokens, and now has none; --tokens saves them\n",
+    fputs("coracle backup: the overwritten file contained the cluster's tokens, but the new backup does not; "
+          "pass --tokens to save them\n",
           stderr);
   FILE *out = to_output ? stderr : stdout;
   if (options->output == CLIENT_JSON)

@@ -8,21 +8,21 @@
 
 #define COMMANDS(X)                                                                                          \
   X(serve, "run one node")                                                                                   \
-  X(demo, "start three nodes on this host and show what they do")                                            \
-  X(status, "show how a cluster does")                                                                       \
-  X(doctor, "look for what keeps this host's node from working")                                             \
-  X(members, "show who is in a cluster")                                                                     \
-  X(remove, "take a member that is gone out of its cluster")                                                 \
-  X(resize, "set how many members vote")                                                                     \
-  X(lead, "hand leadership on to another node")                                                              \
-  X(token, "say who may do what in a cluster")                                                               \
+  X(demo, "start a three-node cluster on this host and demonstrate it")                                      \
+  X(status, "show a cluster's health")                                                                       \
+  X(doctor, "check this host for problems that would stop a node")                                           \
+  X(members, "list the members of a cluster")                                                                \
+  X(remove, "remove a member from its cluster")                                                              \
+  X(resize, "set the number of voting members")                                                              \
+  X(lead, "transfer leadership to another node")                                                             \
+  X(token, "manage access tokens and their rights")                                                          \
   X(backup, "save all documents of a cluster to a file")                                                     \
-  X(restore, "put the documents of a backup into a cluster")                                                 \
-  X(import, "store the documents of a file: CSV, JSON or NDJSON")                                            \
-  X(csv, "make documents of a table that a spreadsheet has saved")                                           \
-  X(secret, "make a cluster secret")                                                                         \
-  X(inspect, "tell what is in a data directory, and whether it is sound")                                    \
-  X(recover, "make the survivor of a lost majority a cluster of its own")
+  X(restore, "restore the documents of a backup into a cluster")                                             \
+  X(import, "import documents from a CSV, JSON or NDJSON file")                                              \
+  X(csv, "convert a CSV file to JSON documents")                                                             \
+  X(secret, "generate a cluster secret")                                                                     \
+  X(inspect, "show the contents of a data directory and check it for damage")                                \
+  X(recover, "start a new cluster from one node after the majority is lost")
 
 #define COMMAND_DECLARATION(name, summary) int name##_command(int argc, char **argv);
 COMMANDS(COMMAND_DECLARATION)

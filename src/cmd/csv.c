@@ -43,20 +43,19 @@ int csv_command(int argc, char **argv) {
           .kind = OPTION_TEXT,
           .offset = offsetof(struct csv_command_options, csv.id),
           .value = "COLUMN",
-          .initial_help = "the one named id; without one each document gets a new id",
+          .initial_help = "the column named id; without it each document gets a new id",
           .min = 1,
           .max = 1024,
-          .help = "The column whose cells are the documents' ids, such as an article number. With it a "
-                  "second import finds the same documents.",
+          .help = "The column that holds the document ids, such as an article number. With stable ids, "
+                  "importing the file again creates no duplicates.",
       },
       TABLE_OPTIONS(struct csv_command_options),
   };
   static const struct option_command command = {
       .name = "csv",
-      .summary =
-          "Prints the rows of a table as JSON documents, a line each, fit for an import. The table is a CSV "
-          "file as spreadsheets and databases save it; with - it comes from standard input. Where it can be "
-          "read in two ways, nothing is printed, and a message says which option decides.",
+      .summary = "Converts the rows of a CSV file to JSON documents, one per line, ready for import. If FILE "
+                 "is -, it reads standard input. If the file is ambiguous, nothing is printed, and a message "
+                 "names the option that resolves the ambiguity.",
       OPTION_TABLE(table),
       .argument = "FILE",
       .argument_offset = offsetof(struct csv_command_options, file),
@@ -68,7 +67,8 @@ int csv_command(int argc, char **argv) {
   int status = options_read(&command, argc, argv, &values);
   if (status != OPTIONS_GO_ON) return status;
   if (strcmp(values.file, "-") == 0 && isatty(STDIN_FILENO))
-    return print_error(values.file, "this is the terminal; name a file, or pipe one in");
+    return print_error(values.file,
+                       "a terminal is not accepted as input; give a file name, or pipe a file in");
   if (!read_all(values.file, &file)) {
     status = print_error(values.file, strerror(errno));
     bytes_close(&file);

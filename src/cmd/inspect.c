@@ -1,4 +1,4 @@
-/* `coracle inspect`: prints what a data directory holds, for people or as JSON. */
+/* `coracle inspect`: prints the contents of a data directory, as text or as JSON. */
 #include "cmd/inspect.h"
 
 #include "api/access.h"
@@ -16,39 +16,39 @@ struct inspection {
   const struct inspect_options *options;
   const struct files *files;
   const struct directory_report *report;
-  bool in_use; /* by a process */
+  bool in_use; /* a process is using the directory */
 };
 
-/* ---- Words for both kinds of output ---- */
+/* ---- Shared by text and JSON output ---- */
 
-/* Appends what a start would do: one sentence without a full stop. */
-static void put_next_start(const struct directory_report *report, struct bytes *out) {
+/* Appends what a node would do at its next start, without a final full stop. */
+static void append_next_start(const struct directory_report *report, struct bytes *out) {
   const struct disk_found *found = &report->start;
   if (report->start_error != 0) {
-    bytes_printf(out, "would refuse: %s", report->start_fault.text);
+    bytes_printf(out, "would fail: %s", report->start_fault.text);
     return;
   }
   if (found->made) {
-    bytes_append_string(out, "would make a new node");
+    bytes_append_string(out, "would create a new node");
     return;
   }
-  bytes_printf(out, "would go on at entry %" PRIu64, found->last_index);
+  bytes_printf(out, "would resume at entry %" PRIu64, found->last_index);
   if (found->snapshot.index > 0)
-    bytes_printf(out, ", with the snapshot of %" PRIu64 " and %" PRIu64 " entries after it",
+    bytes_printf(out, ", with the snapshot at entry %" PRIu64 " and %" PRIu64 " entries after it",
                  found->snapshot.index, found->last_index - found->snapshot.index);
   if (found->commit_index > 0)
-    bytes_printf(out, "; %" PRIu64 " and all before are known to be committed", found->commit_index);
+    bytes_printf(out, "; entries up to %" PRIu64 " are known to be committed", found->commit_index);
   if (found->acknowledged.index > 0)
     bytes_printf(out,
                  "; this is an old copy, and the node had acknowledged entry %" PRIu64 " of term %" PRIu64
-                 ": it leads nobody until it has that again",
+                 ": it cannot lead until it has that entry again",
                  found->acknowledged.index, found->acknowledged.term);
   if (*found->cut != '\0') bytes_printf(out, "; %s", found->cut);
 }
 
-/* Appends the member's name; hexadecimal digits of its data where that is not known. */
-static void put_name(const struct inspection *inspection, const struct coracle_raft_member *member,
-                     struct bytes *out) {
+/* Appends the member's name, or its raw data in hexadecimal if the name cannot be decoded. */
+static void append_member_name(const struct inspection *inspection, const struct coracle_raft_member *member,
+                               struct bytes *out) {
   const struct inspect_options *options = inspection->options;
   if (options->name_member != NULL && options->name_member(member, out)) return;
   for (size_t i = 0; i < member->data_bytes; i++) bytes_printf(out, "%02x", member->data[i]);
@@ -74,7 +74,7 @@ static const char *operation_name(const struct command *command) {
     return "clock";
   case COMMAND_ONCE:
   case COMMAND_LASTING:
-    break; /* are no operations of their own */
+    break; /* these only wrap another operation */
   }
   return "?";
 }
@@ -101,9 +101,10 @@ static bool has_revision(const struct command *command) {
   return command->condition == COMMAND_IF_REVISION || command->condition == COMMAND_IF_BASE;
 }
 
-/* ---- For people ---- */
+/* ---- Text output ---- */
 
-/* Output may go to a terminal: control characters, which names of files may have, are shown as '?'. */
+/* Prints text with '?' for each control character, because file names may contain them and the output may go
+ * to a terminal. */
 static void print(struct slice text, FILE *out) {
   for (size_t i = 0; i < text.n; i++) {
     const unsigned char c = (unsigned char)text.at[i];
@@ -117,7 +118,7 @@ static void print_members(const struct inspection *inspection,
   for (uint32_t i = 0; i < configuration->members_n; i++) {
     const struct coracle_raft_member *member = &configuration->members[i];
     name.n = 0;
-    put_name(inspection, member, &name);
+    append_member_name(inspection, member, &name);
     fputs(i == 0 ? " " : ", ", out);
     print(slice_of_bytes(&name), out);
     fprintf(out, " (%016" PRIx64 "%s)", member->id, member->voter ? "" : ", learner");
@@ -164,11 +165,11 @@ static void print_segment(const struct scanned_segment *segment, FILE *out) {
             segment->last_index, segment->first_term, segment->last_term);
   if (segment->truncates_n > 0) fprintf(out, ", %" PRIu64 " truncations", segment->truncates_n);
   if (segment->left_over)
-    fputs("; left over from another generation, not in force\n", out);
+    fputs("; unused, left over from another generation of this directory\n", out);
   else if (segment->damaged)
     fputs("; DAMAGED\n", out);
   else if (segment->scan.ending == SEGMENT_TORN)
-    fprintf(out, "; torn: %" PRIu64 " bytes at offset %" PRIu64 " were never acknowledged\n",
+    fprintf(out, "; torn write: %" PRIu64 " bytes at offset %" PRIu64 " were never acknowledged\n",
             segment->scan.torn_bytes, segment->scan.end);
   else
     fputs("; clean\n", out);
@@ -180,7 +181,7 @@ static void print_snapshot(const struct inspection *inspection, const struct sca
   if (at->header_good)
     fprintf(out, ", index %" PRIu64 ", term %" PRIu64 ", image of %" PRIu64 " bytes, tag %016" PRIx64,
             at->snapshot.index, at->snapshot.term, at->snapshot.bytes, at->snapshot.tag);
-  if (at->left_over) fputs("; left over from another generation, not in force", out);
+  if (at->left_over) fputs("; unused, left over from another generation of this directory", out);
   if (at->damaged) fputs("; DAMAGED", out);
   fputs("\n", out);
   if (at->image_good)
@@ -189,15 +190,15 @@ static void print_snapshot(const struct inspection *inspection, const struct sca
             " indexes, revision %" PRIu64 ", state hash %016" PRIx64 "%016" PRIx64 "\n",
             at->documents, at->document_bytes, at->keys, at->indexes, at->revision, at->state_hash.high,
             at->state_hash.low);
-  if (at->spoilt > 0)
-    fprintf(out, "    %" PRIu64 " of the documents, %s first, hold bytes that nobody wrote\n", at->spoilt,
-            at->first_spoilt);
+  if (at->corrupt > 0)
+    fprintf(out, "    %" PRIu64 " documents are corrupt (not valid JSON); the first is %s\n", at->corrupt,
+            at->first_corrupt);
   if (at->expiring > 0) fprintf(out, "    %" PRIu64 " of the documents expire\n", at->expiring);
   if (!at->header_good) return;
   fprintf(out, "    members as of entry %" PRIu64 ":", at->snapshot.configuration_index);
   print_members(inspection, &at->snapshot.configuration, out);
   if (at->snapshot.configuration.members_n == 0)
-    fputs(" lost; a node that starts here gets them from others", out);
+    fputs(" the list is lost; the node will get it from the other nodes when it starts", out);
   fputs("\n", out);
 }
 
@@ -206,7 +207,7 @@ static void inspect_text(const struct inspection *inspection, FILE *out) {
   struct bytes start = {0};
   fprintf(out, "data          %s\n", inspection->options->path);
   if (inspection->in_use)
-    fputs("in use        by a running process: what it is writing just now may look like damage\n", out);
+    fputs("in use        by a running process: a write in progress may look like damage\n", out);
   print_identity(report, out);
   fputs(report->segments_n > 0 ? "\nlog\n" : "\nlog: none yet\n", out);
   for (size_t i = 0; i < report->segments_n; i++) print_segment(&report->segments[i], out);
@@ -216,7 +217,7 @@ static void inspect_text(const struct inspection *inspection, FILE *out) {
   for (size_t i = 0; i < report->others_n; i++) {
     fputs("  ", out);
     print(slice_of(report->others[i].name), out);
-    fprintf(out, "  %" PRIu64 " bytes, %s\n", report->others[i].bytes, report->others[i].what);
+    fprintf(out, "  %" PRIu64 " bytes, %s\n", report->others[i].bytes, report->others[i].description);
   }
   if (report->damage_n > 0) fputs("\nDAMAGE\n", out);
   for (size_t i = 0; i < report->damage_n; i++) {
@@ -226,11 +227,11 @@ static void inspect_text(const struct inspection *inspection, FILE *out) {
   }
   fprintf(out, "\ndisk usage    %" PRIu64 " bytes in %" PRIu64 " files\nnext start    ", report->bytes,
           report->files_n);
-  put_next_start(report, &start);
+  append_next_start(report, &start);
   print(slice_of_bytes(&start), out);
   if (report->start_error == 0 && report->start.last_index > 0)
-    fprintf(out, "\nrevisions     %" PRIu64 " to %" PRIu64 " are there for 'coracle recover --until'",
-            state_first(&report->start), report->start.last_index);
+    fprintf(out, "\nrevisions     %" PRIu64 " to %" PRIu64 " are available to 'coracle recover --until'",
+            state_first_revision(&report->start), report->start.last_index);
   if (report->rights.anyone != NULL) {
     start.n = 0;
     state_rights_text(&report->rights, &start);
@@ -276,7 +277,7 @@ static void print_command(const struct log_record *record, FILE *out) {
     print_target(&command, out);
   }
   if (command.type == COMMAND_DROP)
-    fprintf(out, ", all of it ('coracle recover --until %" PRIu64 "' goes back to before)",
+    fprintf(out, ", the whole collection ('coracle recover --until %" PRIu64 "' restores the state before)",
             record->index - 1);
   if (command.type == COMMAND_CLOCK)
     fprintf(out, "%" PRIu64 " ms", command.clock_ms);
@@ -290,12 +291,13 @@ static void print_command(const struct log_record *record, FILE *out) {
 static void print_record(const struct inspection *inspection, const struct log_record *record, FILE *out) {
   struct coracle_raft_configuration configuration;
   if (record->type == LOG_TRUNCATE) {
-    fprintf(out, "%" PRIu64 "  and all after it: truncated\n", record->index);
+    fprintf(out, "%" PRIu64 "  and all later entries: truncated\n", record->index);
     return;
   }
   fprintf(out, "%" PRIu64 "  term %" PRIu64 "  ", record->index, record->term);
   if (record->type == LOG_SNAPSHOT) {
-    fprintf(out, "snapshot; %s\n", record->keep ? "the log goes on" : "the log begins anew after it");
+    fprintf(out, "snapshot; %s\n",
+            record->keep ? "the log continues" : "the log restarts after the snapshot");
     return;
   }
   switch (record->entry_type) {
@@ -318,9 +320,9 @@ static void print_record(const struct inspection *inspection, const struct log_r
   fputs("\n", out);
 }
 
-/* ---- For programs ----
+/* ---- JSON output ----
  *
- * Ids are text, in hexadecimal: they do not fit the numbers of JSON. */
+ * Ids are hexadecimal strings, because 64 bits do not fit a JSON number. */
 
 static json_t *number(uint64_t n) {
   return json_integer((json_int_t)n);
@@ -330,7 +332,7 @@ static json_t *number_or_null(bool is_known, uint64_t n) {
   return is_known ? number(n) : json_null();
 }
 
-/* Names of files and members may be any bytes, or none. */
+/* Makes a JSON string of any bytes. If they are not valid UTF-8, non-ASCII bytes become '?'. */
 static json_t *text(const char *at, size_t n) {
   json_t *value = n > 0 ? json_stringn(at, n) : json_string("");
   if (value != NULL) return value;
@@ -345,7 +347,7 @@ static json_t *string(const char *s) {
   return text(s, strlen(s));
 }
 
-/* Closes the bytes. */
+/* Makes a JSON string of the buffer, and frees the buffer. */
 static json_t *take_text(struct bytes *bytes) {
   json_t *value = text((const char *)bytes->data, bytes->n);
   bytes_close(bytes);
@@ -409,7 +411,7 @@ static json_t *members(const struct inspection *inspection,
     const struct coracle_raft_member *member = &configuration->members[i];
     struct bytes name = {0};
     json_t *object = json_object();
-    put_name(inspection, member, &name);
+    append_member_name(inspection, member, &name);
     set(object, "node", hex_id(member->id));
     set(object, "name", take_text(&name));
     set(object, "voter", json_boolean(member->voter));
@@ -433,7 +435,7 @@ static json_t *snapshot_object(const struct inspection *inspection, const struct
   set(object, "keys", number_or_null(has_image, at->keys));
   set(object, "indexes", number_or_null(has_image, at->indexes));
   set(object, "expiring", number_or_null(has_image, at->expiring));
-  set(object, "spoilt_documents", number_or_null(has_image, at->spoilt));
+  set(object, "spoilt_documents", number_or_null(has_image, at->corrupt));
   set(object, "revision", number_or_null(has_image, at->revision));
   set(object, "state_hash",
       has_image ? json_sprintf("%016" PRIx64 "%016" PRIx64, at->state_hash.high, at->state_hash.low)
@@ -451,12 +453,12 @@ static json_t *next_start(const struct directory_report *report) {
   const bool starts = report->start_error == 0;
   struct bytes sentence = {0};
   json_t *object = json_object();
-  put_next_start(report, &sentence);
+  append_next_start(report, &sentence);
   set(object, "refused", json_boolean(!starts));
   set(object, "new", json_boolean(starts && start->made));
   set(object, "cuts_torn_frame", json_boolean(*start->cut != '\0'));
   set(object, "last_index", number_or_null(starts, start->last_index));
-  set(object, "first_revision", number_or_null(starts && start->last_index > 0, state_first(start)));
+  set(object, "first_revision", number_or_null(starts && start->last_index > 0, state_first_revision(start)));
   set(object, "commit_index", number_or_null(start->commit_index > 0, start->commit_index));
   set(object, "acknowledged_index", number_or_null(acknowledged->index > 0, acknowledged->index));
   set(object, "acknowledged_term", number_or_null(acknowledged->index > 0, acknowledged->term));
@@ -496,7 +498,7 @@ static void inspect_json(const struct inspection *inspection, FILE *out) {
     json_t *other = json_object();
     set(other, "file", string(report->others[i].name));
     set(other, "bytes", number(report->others[i].bytes));
-    set(other, "what", string(report->others[i].what));
+    set(other, "what", string(report->others[i].description));
     append(others, other);
   }
   for (size_t i = 0; i < report->damage_n; i++) append(damage, string(report->damage[i]));
@@ -588,28 +590,28 @@ static void dump_record(const struct inspection *inspection, const struct log_re
 
 /* ---- The command ---- */
 
-struct walk {
+struct log_printer {
   const struct inspection *inspection;
   FILE *out;
 };
 
 static int visit_record(void *argument, const struct log_record *record, uint64_t offset) {
-  const struct walk *walk = argument;
-  const struct inspect_options *options = walk->inspection->options;
+  const struct log_printer *log_printer = argument;
+  const struct inspect_options *options = log_printer->inspection->options;
   (void)offset;
   if (record->index < options->from || record->index > options->to) return 0;
   if (options->json)
-    dump_record(walk->inspection, record, walk->out);
+    dump_record(log_printer->inspection, record, log_printer->out);
   else
-    print_record(walk->inspection, record, walk->out);
+    print_record(log_printer->inspection, record, log_printer->out);
   return 0;
 }
 
-/* Prints the log as it stands in its segments, record by record, with entries that were truncated again, or
- * that a snapshot has made needless. The report tells of damage. */
+/* Prints every record in the log's segments, including entries that were truncated later or that a snapshot
+ * covers. Read errors are ignored here, because the report already lists them. */
 static void inspect_log(const struct inspection *inspection, FILE *out) {
-  struct walk walk = {inspection, out};
-  const struct segment_visitor visitor = {.record = visit_record, .argument = &walk};
+  struct log_printer log_printer = {inspection, out};
+  const struct segment_visitor visitor = {.record = visit_record, .argument = &log_printer};
   for (size_t i = 0; i < inspection->report->segments_n; i++) {
     const struct scanned_segment *segment = &inspection->report->segments[i];
     struct segment_scan scan;
@@ -626,7 +628,7 @@ enum inspect_status inspect_files(const struct files *files, const struct inspec
   struct disk_fault fault;
   if (directory_scan(files, key, options->read_rights, &report, &fault) != 0) {
     fprintf(err, "coracle inspect: %s\n", fault.text);
-    return INSPECT_IMPOSSIBLE;
+    return INSPECT_FAILED;
   }
   const struct inspection inspection = {options, files, report, in_use};
   if (options->log)
@@ -643,39 +645,40 @@ enum inspect_status inspect_files(const struct files *files, const struct inspec
   const bool sound = report->damage_n == 0;
   directory_report_free(report);
   if (fflush(out) != 0 || ferror(out)) {
-    fprintf(err, "coracle inspect: cannot write what was found: %s\n", strerror(errno));
-    return INSPECT_IMPOSSIBLE;
+    fprintf(err, "coracle inspect: cannot write the report: %s\n", strerror(errno));
+    return INSPECT_FAILED;
   }
   return sound ? INSPECT_SOUND : INSPECT_DAMAGED;
 }
 
 static enum inspect_status inspect(const struct inspect_options *options) {
   uint8_t key[STORE_HASH_KEY_BYTES];
-  char why[8 * 1024];
-  bool in_use, came_in_use;
+  char message[8 * 1024];
+  bool in_use, is_now_in_use;
   struct files files;
   if (sodium_init() < 0) {
-    fputs("coracle inspect: cannot start libsodium\n", stderr);
-    return INSPECT_IMPOSSIBLE;
+    fputs("coracle inspect: cannot initialize libsodium\n", stderr);
+    return INSPECT_FAILED;
   }
   randombytes_buf(key, sizeof key);
-  if (data_dir_look(options->path, &in_use, why, sizeof why) != 0) {
-    fprintf(stderr, "coracle inspect: %s\n", why);
-    return INSPECT_IMPOSSIBLE;
+  if (data_dir_look(options->path, &in_use, message, sizeof message) != 0) {
+    fprintf(stderr, "coracle inspect: %s\n", message);
+    return INSPECT_FAILED;
   }
   int error = files_open(options->path, &files);
   if (error != 0) {
     fprintf(stderr, "coracle inspect: cannot open %s: %s\n", options->path, strerror(-error));
-    return INSPECT_IMPOSSIBLE;
+    return INSPECT_FAILED;
   }
   const enum inspect_status status = inspect_files(&files, options, in_use, key, stdout, stderr);
   files_close(&files);
-  if (!in_use && data_dir_look(options->path, &came_in_use, why, sizeof why) == 0 && came_in_use)
-    fputs("coracle inspect: meanwhile a process has begun to use it: look again\n", stderr);
+  if (!in_use && data_dir_look(options->path, &is_now_in_use, message, sizeof message) == 0 && is_now_in_use)
+    fputs("coracle inspect: a process started using the directory during the inspection; run the command "
+          "again\n",
+          stderr);
   return status;
 }
 
-/* Appends the name of a member: join/ knows how it is encoded. */
 bool inspect_member_name(const struct coracle_raft_member *member, struct bytes *name) {
   struct join_member info;
   if (join_member_decode(member, &info) != 0) return false;
@@ -693,10 +696,10 @@ struct store_rights inspect_rights(const struct store *store) {
   return rights;
 }
 
-static bool check_inspect(const void *values, struct bytes *why) {
+static bool check_inspect(const void *values, struct bytes *message) {
   const struct inspect_options *options = values;
   if (options->from <= options->to) return true;
-  bytes_printf(why, "--from %" PRIu64 " is after --to %" PRIu64, options->from, options->to);
+  bytes_printf(message, "--from %" PRIu64 " is after --to %" PRIu64, options->from, options->to);
   return false;
 }
 
@@ -706,13 +709,13 @@ int inspect_command(int argc, char **argv) {
           .name = "json",
           .kind = OPTION_FLAG,
           .offset = offsetof(struct inspect_options, json),
-          .help = "One JSON object; with --log one for each entry, on a line.",
+          .help = "Print one JSON object; with --log, one line of JSON per entry.",
       },
       {
           .name = "log",
           .kind = OPTION_FLAG,
           .offset = offsetof(struct inspect_options, log),
-          .help = "Prints the log instead, an entry a line.",
+          .help = "Print the log instead of the report, one entry per line.",
       },
       {
           .name = "from",
@@ -728,16 +731,16 @@ int inspect_command(int argc, char **argv) {
           .kind = OPTION_NUMBER,
           .offset = offsetof(struct inspect_options, to),
           .value = "INDEX",
-          .initial_help = "the last one",
+          .initial_help = "the last entry",
           .max = UINT64_MAX,
           .help = "The last entry that --log prints.",
       },
   };
   static const struct option_command command = {
       .name = "inspect",
-      .summary = "Tells what is in a node's data directory, all damage that can be found in it, and what a "
-                 "start would do. It changes nothing, and may be used while a node runs. Exit status: 0 "
-                 "sound, 1 damaged, 2 it could not be looked at.",
+      .summary = "Shows the contents of a node's data directory, any damage in it, and what the node would "
+                 "do at its next start. It changes nothing, and may be used while the node runs. Exit "
+                 "status: 0 no damage, 1 damaged, 2 the directory could not be read.",
       OPTION_TABLE(table),
       .argument = "DATA",
       .argument_offset = offsetof(struct inspect_options, path),

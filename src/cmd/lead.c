@@ -24,15 +24,16 @@ struct lead_options {
 static bool find_target(struct client *client, const struct cluster_view *view, const char *name,
                         const struct cluster_member **next) {
   if (view->leader[0] == '\0')
-    return client_fail(client, "there is no leader that could hand on; 'coracle status' tells why");
+    return client_fail(
+        client, "the cluster has no leader, so leadership cannot be transferred; see 'coracle status'");
   if (name == NULL) return true;
   *next = client_find_member(client, view, name);
   if (*next == NULL) return false;
   if (!(*next)->votes)
-    return client_fail(client, "%s is a learner: only a node with a vote can lead. %s", (*next)->name,
+    return client_fail(client, "%s is a learner: only a voter can lead. %s", (*next)->name,
                        (*next)->waits_for);
   return (*next)->contact != CLUSTER_CONTACT_SILENT ||
-         client_fail(client, "%s is out of contact with the leader; start it, or take another",
+         client_fail(client, "%s is out of contact with the leader; start it, or choose another node",
                      (*next)->name);
 }
 
@@ -71,7 +72,8 @@ static bool wait_for_new_leader(struct client *client, const char *before, struc
     const bool has_view = client_find_leader(client, view);
     if (has_view && view->leader[0] != '\0' && strcmp(view->leader, before) != 0) return true;
     if (clock_now_ms() >= until_ms)
-      return client_fail(client, "no other node leads after %d s", NEW_LEADER_TIMEOUT_MS / 1000);
+      return client_fail(client, "no new leader was elected within %d s; see 'coracle status'",
+                         NEW_LEADER_TIMEOUT_MS / 1000);
     cluster_view_close(view);
     clock_pause_ms(POLL_INTERVAL_MS);
   }
@@ -88,9 +90,9 @@ static void print_leader(const struct lead_options *options, const struct cluste
     fputs("\n", stdout);
     json_decref(object);
   } else if (is_new) {
-    printf("%s leads now, after %" PRIu64 " ms\n", name, took_ms);
+    printf("%s is now the leader, after %" PRIu64 " ms\n", name, took_ms);
   } else {
-    printf("%s leads already\n", name);
+    printf("%s is already the leader\n", name);
   }
 }
 
@@ -122,9 +124,9 @@ int lead_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "lead",
-      .summary = "Hands leadership on to the member of that name or id, or without one to the follower whose "
-                 "log is the most complete, and waits until it leads. Writes pause for some milliseconds "
-                 "meanwhile. A leader that is stopped does the same by itself.",
+      .summary = "Transfers leadership to the member with the given name or id, or by default to the most "
+                 "up-to-date follower, and waits until that member leads. Writes pause for a few "
+                 "milliseconds. A leader that is shut down transfers leadership by itself.",
       OPTION_TABLE(table),
       .argument = "[NAME]",
       .argument_offset = offsetof(struct lead_options, name),

@@ -30,7 +30,9 @@ static void print_usage(FILE *out) {
         out);
   for (size_t i = 0; i < SUBCOMMANDS_N; i++)
     fprintf(out, "  %-8s  %s\n", subcommands[i].name, subcommands[i].help);
-  fputs("\n'coracle COMMAND --help' tells the options of a command.\n", out);
+  fputs("\n"
+        "'coracle COMMAND --help' lists the options of a command.\n",
+        out);
 }
 
 /* Prints that there is no such subcommand, and which one may have been meant. */

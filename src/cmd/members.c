@@ -45,10 +45,9 @@ int members_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "members",
-      .summary = "Shows who is in a cluster: each member's name, id, role and HTTP address, whether the "
-                 "leader hears it, and the last entry of the log that it has. Below: how many members are to "
-                 "vote, how many do, and how many of those may fail before writes stop. How they do is told "
-                 "by 'coracle status'.",
+      .summary = "Lists the members of a cluster: name, id, role, HTTP address, contact with the leader, and "
+                 "last log entry. A summary follows: the configured number of voters, the actual number, and "
+                 "how many may fail before writes stop. For the cluster's health, see 'coracle status'.",
       OPTION_TABLE(table),
   };
   return client_run(&command, argc, argv, &(struct membership_options){0}, list_members);
@@ -66,14 +65,15 @@ static const struct option CHANGE_OPTIONS[] = {
         .value = "MS",
         .initial = "30000",
         .max = 3600000,
-        .help = "How long to wait until as many members vote as the size says, in milliseconds; two seconds "
-                "at the most while there is no node that could get a vote. Ctrl-C ends the waiting alone.",
+        .help = "How long to wait until the number of voters equals the cluster's size, in milliseconds. The "
+                "wait is at most two seconds if no node could become a voter. Ctrl-C stops the waiting, but "
+                "not the change.",
     },
     {
         .name = "yes",
         .kind = OPTION_FLAG,
         .offset = offsetof(struct membership_options, yes),
-        .help = "Do not ask. Without a terminal nothing is asked either.",
+        .help = "Do not ask for confirmation. Without a terminal the command never asks.",
     },
 };
 
@@ -144,7 +144,8 @@ static bool change_members(struct client *client, const struct membership_option
     else if (is_done)
       cluster_text_summary(&change.view, &text);
     else if (cluster_text_is_under_way(&change.view))
-      bytes_append_string(&text, "The cluster goes on with it by itself; see 'coracle members'.\n");
+      bytes_append_string(&text,
+                          "The change continues in the background; check it with 'coracle members'.\n");
     client_print(&text);
   }
   bytes_close(&text);
@@ -158,7 +159,7 @@ static bool precheck_removal(struct client *client, const struct membership_opti
   const struct cluster_member *member = client_find_member(client, view, options->argument);
   if (member == NULL) return !cluster_view_is_leaders(view); /* a follower may not know a new member yet */
   if (member->leads)
-    return client_fail(client, "%s leads the cluster. Have another node lead first, with 'coracle lead'",
+    return client_fail(client, "%s is the leader. Transfer leadership first, with 'coracle lead'",
                        member->name);
   if (member->contact == CLUSTER_CONTACT_SILENT) return true;
   const uint64_t may_fail = cluster_view_may_fail(view, member), remaining = view->voters_n - member->votes;
@@ -174,13 +175,14 @@ static bool precheck_removal(struct client *client, const struct membership_opti
                member->contact == CLUSTER_CONTACT_UP ? "is running" : "may be running", remaining,
                remaining == 1 ? " is" : "s are");
   if (reachable <= remaining / 2)
-    bytes_append_string(text, "too few of them answer for a majority");
+    bytes_append_string(text, "too few of them are reachable for a majority");
   else if (may_fail == 0)
     bytes_append_string(text, "none may fail");
   else
     bytes_printf(text, "%" PRIu64 " may fail", may_fail);
-  if (has_replacement) bytes_append_string(text, " until another node has its vote");
-  bytes_append_string(text, ".\nIt stays out until it is started with an empty data directory. To restart or "
+  if (has_replacement) bytes_append_string(text, " until a learner is promoted");
+  bytes_append_string(text, ".\n"
+                            "A removed node can rejoin only with an empty data directory. To restart or "
                             "upgrade a node, just stop it.\n");
   return true;
 }
@@ -198,9 +200,9 @@ static bool remove_member(struct client *client, const void *values) {
 int remove_command(int argc, char **argv) {
   static const struct option_command command = {
       .name = "remove",
-      .summary = "Takes a member that is gone for good out of the cluster, by its name or id, so that it "
-                 "counts for no majority any more. A node that waits for its place then gets its vote. "
-                 "Asks first if the member is running. Refused where the cluster would lose its majority.",
+      .summary = "Removes a member, given by name or id, from the cluster, so that it no longer counts "
+                 "towards the majority. A waiting learner is then promoted to voter. Asks for confirmation "
+                 "if the member is running. Fails if the cluster would lose its majority.",
       OPTION_TABLE(CHANGE_OPTIONS),
       .argument = "NAME_OR_ID",
       .argument_offset = offsetof(struct membership_options, argument),
@@ -229,10 +231,9 @@ static bool precheck_resize(struct client *client, const struct membership_optio
   if (!read_size(options->argument, &size) || size >= working) return true;
   const uint64_t demoted = working - size, may_fail = (size - 1) / 2;
   bytes_printf(text,
-               "This takes the vote%s of %" PRIu64 " node%s that work%s. %" PRIu64
-               " may fail now, and %" PRIu64 " with a size of %" PRIu64 ".\n",
-               demoted == 1 ? "" : "s", demoted, demoted == 1 ? "" : "s", demoted == 1 ? "s" : "",
-               view->may_fail, may_fail, size);
+               "This demotes %" PRIu64 " working voter%s. %" PRIu64 " may fail now, and %" PRIu64
+               " with a size of %" PRIu64 ".\n",
+               demoted, demoted == 1 ? "" : "s", view->may_fail, may_fail, size);
   return true;
 }
 
@@ -248,11 +249,10 @@ static bool resize(struct client *client, const void *values) {
 int resize_command(int argc, char **argv) {
   static const struct option_command command = {
       .name = "resize",
-      .summary =
-          "Sets how many members vote, from 1 to 16. Writes go on while more than half of the voters "
-          "are there: of 3 one may fail, of 4 also one, of 5 two. Nodes beyond that number have all "
-          "documents too, and wait for a vote. Asks first if nodes that work lose theirs. Refused where "
-          "the cluster would lose its majority.",
+      .summary = "Sets the number of voting members, from 1 to 16. The cluster accepts writes while more "
+                 "than half of the voters are up: with 3 or 4 voters one may fail, with 5 two. Further nodes "
+                 "are learners, which have all documents but no vote. Asks for confirmation if working "
+                 "voters would be demoted. Fails if the cluster would lose its majority.",
       OPTION_TABLE(CHANGE_OPTIONS),
       .argument = "N",
       .argument_offset = offsetof(struct membership_options, argument),

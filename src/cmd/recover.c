@@ -1,5 +1,5 @@
-/* `coracle recover`: finds out what a data directory holds, tells what will be lost, asks, and puts a new
- * cluster of one voter in its place, or into another directory. */
+/* `coracle recover`: reads a data directory, shows what will be lost, asks for confirmation, and creates a
+ * new single-voter cluster in the same or another directory. */
 #include "cmd/recover.h"
 
 #include "base/memory.h"
@@ -20,31 +20,33 @@
 #include <time.h>
 #include <unistd.h>
 
-/* ---- The data that there is ---- */
+/* ---- Reading the old data ---- */
 
-/* Refuses where there is nothing to recover, or not that revision. The members say whether the node has
- * anything of its cluster's at all. */
-static int refuse(const struct disk_found *found, const struct recovery_wish *wish,
-                  const struct coracle_raft_configuration *configuration, struct disk_fault *fault) {
+/* Fails if there is nothing to recover, or if the requested revision is not available. An empty configuration
+ * without a snapshot means that the node never received data from its cluster. */
+static int check_recoverable(const struct disk_found *found, const struct recovery_request *request,
+                             const struct coracle_raft_configuration *configuration,
+                             struct disk_fault *fault) {
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, found->id);
   const bool is_alone = self != NULL && self->voter && coracle_raft_configuration_voters(configuration) == 1;
-  const uint64_t until = wish->until, first = state_first(found);
+  const uint64_t until = request->until, first = state_first_revision(found);
   if (cluster_id_is_none(found->cluster)) {
-    disk_fault_set(fault, "this node belongs to no cluster, and has nothing to recover: start it as it is");
+    disk_fault_set(fault,
+                   "this node belongs to no cluster, so there is nothing to recover: start it normally");
   } else if (configuration->members_n == 0 && found->snapshot.index == 0) {
-    disk_fault_set(fault, "this node has got nothing yet of the cluster that it joined: there is nothing to "
-                          "recover here");
-  } else if (is_alone && until == UINT64_MAX && !wish->apart) {
-    disk_fault_set(fault, "this node is the only voter of its cluster already: start it as it is");
+    disk_fault_set(fault, "this node has not yet received any data from the cluster that it joined, so there "
+                          "is nothing to recover");
+  } else if (is_alone && until == UINT64_MAX && !request->uses_new_directory) {
+    disk_fault_set(
+        fault, "this node is already the only voter of its cluster and needs no recovery: start it normally");
   } else if (until != UINT64_MAX && until > found->last_index) {
-    disk_fault_set(fault, "there is no revision %" PRIu64 " yet: the newest here is %" PRIu64, until,
-                   found->last_index);
+    disk_fault_set(fault, "there is no revision %" PRIu64 " yet: the newest in this directory is %" PRIu64,
+                   until, found->last_index);
   } else if (until < first) {
     disk_fault_set(fault,
                    "revision %" PRIu64
-                   " is no longer here, since a snapshot has taken the place of the log: what can be had is "
-                   "%" PRIu64 " to %" PRIu64
-                   ". Each node takes snapshots at its own time, so another one may reach further back",
+                   " has been compacted into a snapshot; this directory has revisions %" PRIu64 " to %" PRIu64
+                   ". Each node compacts at its own time, so another node may have older revisions",
                    until, first, found->last_index);
   } else {
     return 0;
@@ -52,57 +54,57 @@ static int refuse(const struct disk_found *found, const struct recovery_wish *wi
   return CORACLE_ENOTFOUND;
 }
 
-struct gathered {
+struct loaded_data {
   struct disk *disk;
   struct store *store;
-  struct store_view *view; /* as of the revision that is wanted */
+  struct store_view *view; /* the documents at the requested revision */
 };
 
-static void release(struct gathered *gathered) {
-  store_view_free(gathered->view);
-  store_free(gathered->store);
-  disk_free(gathered->disk);
+static void release(struct loaded_data *loaded_data) {
+  store_view_free(loaded_data->view);
+  store_free(loaded_data->store);
+  disk_free(loaded_data->disk);
 }
 
-/* Builds the documents of the revision that is wanted. The store then goes on to the newest revision, to tell
- * the differences. */
-static int build(const struct disk_found *found, const struct recovery_wish *wish,
+/* Builds the documents at the requested revision. Then replays the rest of the log, to find the changes that
+ * the recovery will undo. */
+static int build(const struct disk_found *found, const struct recovery_request *request,
                  const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
-                 struct gathered *gathered, struct disk_fault *fault) {
-  int error = state_build(found, recovery->until, key, &gathered->store, fault);
+                 struct loaded_data *loaded_data, struct disk_fault *fault) {
+  int error = state_build(found, recovery->until, key, &loaded_data->store, fault);
   if (error != 0) return error;
-  gathered->view = store_view_take(gathered->store);
-  const struct store_numbers *numbers = store_view_numbers(gathered->view);
-  recovery->documents = store_view_total(gathered->view);
+  loaded_data->view = store_view_take(loaded_data->store);
+  const struct store_numbers *numbers = store_view_numbers(loaded_data->view);
+  recovery->documents = store_view_total(loaded_data->view);
   recovery->document_bytes = numbers->bytes;
   recovery->keys = numbers->keys;
   recovery->revision = numbers->revision;
-  recovery->spoilt = state_spoilt(gathered->view, key, recovery->first_spoilt);
-  recovery->rights = state_rights(gathered->store, wish->read_rights);
+  recovery->corrupt = state_count_corrupt(loaded_data->view, key, recovery->first_corrupt);
+  recovery->rights = state_rights(loaded_data->store, request->read_rights);
   if (recovery->until == recovery->last_index) return 0;
-  const struct state_hash tokens = store_tokens_hash(gathered->store);
-  error = state_go_on(found, gathered->store, recovery->until, recovery->last_index, fault);
+  const struct state_hash tokens = store_tokens_hash(loaded_data->store);
+  error = state_replay(found, loaded_data->store, recovery->until, recovery->last_index, fault);
   if (error != 0) return error;
-  recovery->rights_go_back = !state_hash_equal(tokens, store_tokens_hash(gathered->store));
-  struct store_view *newest = store_view_take(gathered->store);
-  differences_find(gathered->view, newest, &recovery->differences);
+  recovery->reverts_rights = !state_hash_equal(tokens, store_tokens_hash(loaded_data->store));
+  struct store_view *newest = store_view_take(loaded_data->store);
+  differences_find(loaded_data->view, newest, &recovery->differences);
   store_view_free(newest);
   return 0;
 }
 
-/* Reads the directory and puts together what it holds. The caller releases *gathered if all is well. */
-static int gather_once(const struct files *files, const struct recovery_wish *wish,
-                       const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
-                       struct recovery *recovery, struct gathered *gathered, struct disk_fault *fault) {
+/* Reads the directory and builds the requested revision. On success the caller releases *loaded_data. */
+static int load_once(const struct files *files, const struct recovery_request *request,
+                     const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
+                     struct recovery *recovery, struct loaded_data *loaded_data, struct disk_fault *fault) {
   struct disk_found found;
-  *gathered = (struct gathered){0};
-  int error = disk_read(files, options, &gathered->disk, &found, fault);
+  *loaded_data = (struct loaded_data){0};
+  int error = disk_read(files, options, &loaded_data->disk, &found, fault);
   if (error != 0) return error;
   *recovery = (struct recovery){.id = found.id,
                                 .term = found.raft.term,
                                 .last_index = found.last_index,
                                 .snapshot_index = found.snapshot.index,
-                                .until = wish->until == UINT64_MAX ? found.last_index : wish->until,
+                                .until = request->until == UINT64_MAX ? found.last_index : request->until,
                                 .configuration = found.snapshot.configuration};
   memcpy(recovery->cluster, found.cluster, sizeof recovery->cluster);
   memcpy(recovery->cut, found.cut, sizeof recovery->cut);
@@ -112,34 +114,34 @@ static int gather_once(const struct files *files, const struct recovery_wish *wi
         coracle_raft_configuration_decode(entry->data, entry->bytes, &recovery->configuration) == 0)
       break;
   }
-  error = refuse(&found, wish, &recovery->configuration, fault);
-  if (error == 0) error = build(&found, wish, key, recovery, gathered, fault);
+  error = check_recoverable(&found, request, &recovery->configuration, fault);
+  if (error == 0) error = build(&found, request, key, recovery, loaded_data, fault);
   disk_found_close(&found);
-  if (error != 0) release(gathered);
+  if (error != 0) release(loaded_data);
   return error;
 }
 
-/* A running node removes segments and snapshots that it needs no more, while others may be reading them. So
- * if something is missing there, all is read again. */
-static int gather(const struct files *files, const struct recovery_wish *wish,
-                  const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
-                  struct recovery *recovery, struct gathered *gathered, struct disk_fault *fault) {
+/* Like load_once(), but retries if a node is running, because that node may delete segments and snapshots
+ * while they are read. */
+static int load(const struct files *files, const struct recovery_request *request,
+                const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
+                struct recovery *recovery, struct loaded_data *loaded_data, struct disk_fault *fault) {
   enum { TRIES = 5 };
   int error = CORACLE_EIO;
-  for (int i = 0; i < (wish->in_use ? TRIES : 1); i++) {
-    error = gather_once(files, wish, options, key, recovery, gathered, fault);
+  for (int i = 0; i < (request->in_use ? TRIES : 1); i++) {
+    error = load_once(files, request, options, key, recovery, loaded_data, fault);
     if (error != CORACLE_EIO && error != CORACLE_EDAMAGED) break;
   }
   return error;
 }
 
-int recovery_look(const struct files *files, const struct recovery_wish *wish,
+int recovery_plan(const struct files *files, const struct recovery_request *request,
                   const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
                   struct disk_fault *fault) {
   const struct disk_options options = {.fresh_id = 1};
-  struct gathered gathered;
-  const int error = gather(files, wish, &options, key, recovery, &gathered, fault);
-  if (error == 0) release(&gathered);
+  struct loaded_data loaded_data;
+  const int error = load(files, request, &options, key, recovery, &loaded_data, fault);
+  if (error == 0) release(&loaded_data);
   return error;
 }
 
@@ -157,9 +159,9 @@ static size_t read_image(void *argument, uint8_t *out, size_t n) {
   return got;
 }
 
-/* Describes the snapshot as if the node had led the next term alone, had appended the configuration with
- * which it does, and had then taken a snapshot. Its revisions go on after all that the old cluster had:
- * clients may remember those that were left out, and they must not mean anything else. */
+/* Describes the snapshot that the node would have taken after leading the next term alone and appending a
+ * configuration with itself as the only voter. Revisions continue after the old cluster's last one, because
+ * clients may remember rolled-back revisions, which must not be reused. */
 static struct coracle_raft_snapshot snapshot_of(const struct recovery *recovery, uint64_t id,
                                                 const struct image *image) {
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
@@ -168,9 +170,9 @@ static struct coracle_raft_snapshot snapshot_of(const struct recovery *recovery,
                                            .bytes = image_encoder_bytes(image->encoder),
                                            .tag = image_encoder_tag(image->encoder),
                                            .configuration_index = recovery->last_index + 1};
-  /* The node corrects name and addresses in the member's data when it leads. If it is in no configuration (a
-   * learner that was brought up to date with an earlier snapshot) it takes the data of another member; where
-   * the list of members is lost there is none, and all is zero. */
+  /* Any member data will do, because the node corrects its name and addresses when it leads. A learner that
+   * is missing from the configuration copies another member's data; if the member list is lost, the data is
+   * all zeros. */
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
   struct coracle_raft_member *member = &snapshot.configuration.members[0];
   snapshot.configuration.members_n = 1;
@@ -180,12 +182,13 @@ static struct coracle_raft_snapshot snapshot_of(const struct recovery *recovery,
   return snapshot;
 }
 
-/* Makes the new cluster in a directory of its own, as a node does that joins a cluster and gets an image from
- * its leader. */
-static int make_apart(const struct files *into, const struct disk_options *options,
-                      const struct coracle_raft_snapshot *snapshot, const struct recovery_identity *identity,
-                      struct image *image, struct disk_fault *fault) {
-  enum { PIECE_BYTES = 256 * 1024 }; /* of the image, written at a time */
+/* Writes the new cluster to an empty directory, the way a joining node installs a snapshot from its leader.
+ */
+static int create_in_new_directory(const struct files *into, const struct disk_options *options,
+                                   const struct coracle_raft_snapshot *snapshot,
+                                   const struct recovery_identity *identity, struct image *image,
+                                   struct disk_fault *fault) {
+  enum { PIECE_BYTES = 256 * 1024 }; /* bytes of the snapshot per write */
   struct coracle_raft_persist persist = {
       .vote_changed = true, .term = snapshot->term, .voted_for = identity->id};
   struct disk_found found;
@@ -216,19 +219,19 @@ static int make_apart(const struct files *into, const struct disk_options *optio
   return error;
 }
 
-int recovery_carry_out(const struct files *files, const struct recovery_wish *wish,
-                       const struct recovery_identity *identity, const uint8_t key[STORE_HASH_KEY_BYTES],
-                       struct disk_fault *fault) {
+int recovery_execute(const struct files *files, const struct recovery_request *request,
+                     const struct recovery_identity *identity, const uint8_t key[STORE_HASH_KEY_BYTES],
+                     struct disk_fault *fault) {
   const struct disk_options options = {
       .fresh_id = identity->id, .salt_seed = identity->salt_seed, .start_min = identity->start_min};
   struct recovery recovery;
-  struct gathered gathered;
-  int error = gather(files, wish, &options, key, &recovery, &gathered, fault);
+  struct loaded_data loaded_data;
+  int error = load(files, request, &options, key, &recovery, &loaded_data, fault);
   if (error != 0) return error;
-  struct image image = {.encoder = image_encoder_new(gathered.view)};
+  struct image image = {.encoder = image_encoder_new(loaded_data.view)};
   const struct coracle_raft_snapshot snapshot = snapshot_of(&recovery, identity->id, &image);
-  if (wish->apart) {
-    error = make_apart(wish->into, &options, &snapshot, identity, &image, fault);
+  if (request->uses_new_directory) {
+    error = create_in_new_directory(request->into, &options, &snapshot, identity, &image, fault);
   } else {
     struct disk_replacement replacement = {.id = identity->id,
                                            .term = snapshot.term,
@@ -237,17 +240,17 @@ int recovery_carry_out(const struct files *files, const struct recovery_wish *wi
                                            .read_image = read_image,
                                            .image = &image};
     memcpy(replacement.cluster, identity->cluster, sizeof replacement.cluster);
-    error = disk_mend(gathered.disk, fault);
-    if (error == 0) error = disk_replace(gathered.disk, &replacement, fault);
+    error = disk_mend(loaded_data.disk, fault);
+    if (error == 0) error = disk_replace(loaded_data.disk, &replacement, fault);
   }
   image_encoder_free(image.encoder);
-  release(&gathered);
+  release(&loaded_data);
   if (error != 0) return error;
 
-  /* The first start on the new files removes leftovers, and verifies all of it. */
+  /* Open the result once, as a starting node would: that removes leftovers and verifies the files. */
   struct disk *disk;
   struct disk_found found;
-  error = disk_open(wish->apart ? wish->into : files, &options, &disk, &found, fault);
+  error = disk_open(request->uses_new_directory ? request->into : files, &options, &disk, &found, fault);
   if (error != 0) return error;
   assert(found.id == identity->id && found.image != NULL && found.entries_n == 0);
   disk_found_close(&found);
@@ -255,10 +258,10 @@ int recovery_carry_out(const struct files *files, const struct recovery_wish *wi
   return 0;
 }
 
-/* ---- The text before the question ---- */
+/* ---- The description for the user ---- */
 
-static void put_found(const struct recover_options *options, const struct recovery *recovery,
-                      struct bytes *out) {
+static void append_contents(const struct recover_options *options, const struct recovery *recovery,
+                            struct bytes *out) {
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
   char cluster[CLUSTER_ID_TEXT_BYTES];
@@ -276,7 +279,7 @@ static void put_found(const struct recover_options *options, const struct recove
   if (recovery->until < recovery->last_index)
     bytes_printf(out, "and as of revision %" PRIu64 "\n", recovery->until);
   bytes_printf(out,
-               "  documents  %" PRIu64 " of %" PRIu64 " bytes, the newest of revision %" PRIu64
+               "  documents  %" PRIu64 " of %" PRIu64 " bytes, last changed at revision %" PRIu64
                "\n  keys       %" PRIu64 " idempotency keys\n",
                recovery->documents, recovery->document_bytes, recovery->revision, recovery->keys);
   if (recovery->rights.anyone != NULL) {
@@ -284,36 +287,34 @@ static void put_found(const struct recover_options *options, const struct recove
     state_rights_text(&recovery->rights, out);
     bytes_append_string(out, "\n");
   }
-  if (recovery->spoilt > 0)
+  if (recovery->corrupt > 0)
     bytes_printf(out,
-                 "  %" PRIu64
-                 " of the documents, %s first, hold bytes that nobody wrote, by a fault that version "
-                 "0.1.0 had: write them again, or take them from another node.\n",
-                 recovery->spoilt, recovery->first_spoilt);
+                 "  %" PRIu64 " documents are corrupt (not valid JSON), because of a bug in version 0.1.0; "
+                              "the first is %s. Write them again, or recover from another node.\n",
+                 recovery->corrupt, recovery->first_corrupt);
   if (*recovery->cut != '\0') bytes_printf(out, "  %s\n", recovery->cut);
   if (configuration->members_n == 0)
-    bytes_append_string(out, "  The list of members is lost. That does not matter here.\n");
+    bytes_append_string(out, "  The list of members is lost. Recovery does not need it.\n");
   else if (self == NULL)
-    bytes_append_string(out,
-                        "  This node is none of the members: it was removed, or was still being added. What "
-                        "it has may be old.\n");
+    bytes_append_string(out, "  This node is not a member: it was removed, or was still being added. Its "
+                             "data may be out of date.\n");
   else if (!self->voter)
-    bytes_append_string(out,
-                        "  This node is a learner: it may still have been getting what the voters have.\n");
+    bytes_append_string(out, "  This node is a learner: it may not have caught up with the voters.\n");
 }
 
-static void put_differences(const struct recovery *recovery, struct bytes *out) {
+static void append_differences(const struct recovery *recovery, struct bytes *out) {
   const struct differences *differences = &recovery->differences;
   if (recovery->until == recovery->last_index) return;
-  if (recovery->rights_go_back)
-    bytes_append_string(out,
-                        "\nTokens, and what anyone may do, were changed since. They will be as they were "
-                        "then: a token that was\nremoved is good again. 'coracle token list' shows all.\n");
+  if (recovery->reverts_rights)
+    bytes_append_string(out, "\n"
+                             "Tokens or anonymous rights have changed since that revision. They will be "
+                             "reverted too, so a revoked\n"
+                             "token becomes valid again. Check them with 'coracle token list'.\n");
   if (differences->n == 0) {
     bytes_printf(out, "\nNo document has changed since revision %" PRIu64 ".\n", recovery->until);
     return;
   }
-  bytes_printf(out, "\nSince revision %" PRIu64 " there were\n", recovery->until);
+  bytes_printf(out, "\nDocuments changed since revision %" PRIu64 ":\n", recovery->until);
   for (size_t i = 0; i < differences->n; i++) {
     const struct difference *difference = &differences->all[i];
     bytes_printf(out, "  %-24s %" PRIu64 " deleted, %" PRIu64 " changed, %" PRIu64 " created\n",
@@ -321,48 +322,50 @@ static void put_differences(const struct recovery *recovery, struct bytes *out) 
   }
   if (differences->others_n > 0)
     bytes_printf(out, "  and more in %" PRIu64 " other collections\n", differences->others_n);
-  bytes_append_string(out, "What was deleted or changed will be as it was then, and what was created since "
-                           "will not be there.\n");
+  bytes_append_string(out, "Deleted and changed documents will be restored to that revision; documents "
+                           "created since will be absent.\n");
 }
 
-static void put_consequences(const struct recovery *recovery, struct bytes *out) {
-  bytes_append_string(out, "\nThis makes it the only voter of a new cluster that has what is listed above.");
+static void append_consequences(const struct recovery *recovery, struct bytes *out) {
+  bytes_append_string(out,
+                      "\n"
+                      "This node will become the only voter of a new cluster, with the data listed above.");
   if (coracle_raft_configuration_voters(&recovery->configuration) != 1)
     bytes_append_string(
-        out,
-        " Do it only when a\n"
-        "majority of the voters is lost for good, and on one node only: the one whose log goes furthest.\n"
-        "  - What the lost nodes had acknowledged and this one never got is lost. Nobody can tell what it "
-        "is.\n"
-        "  - Writes at the end of its log, of which no client was told that they succeeded, may be kept.\n"
-        "  - Other nodes of the old cluster are strangers to the new one, and never mix with it: empty their "
-        "data\n"
-        "    directories, and start them as new nodes.\n");
+        out, " Do this only if a\n"
+             "majority of the voters is permanently lost, and on one node only: the one with the most "
+             "up-to-date log.\n"
+             "  - Acknowledged writes that never reached this node are lost, and cannot be identified.\n"
+             "  - Writes at the end of the log that were never acknowledged to a client may be kept.\n"
+             "  - Other nodes of the old cluster cannot join the new one as they are: empty their data\n    "
+             "directories, and start them as new nodes.\n");
   else
     bytes_append_string(out, "\n");
   if (recovery->until < recovery->last_index)
-    bytes_printf(out, "  - All that was written after revision %" PRIu64 " is removed from this directory.\n",
+    bytes_printf(out, "  - All writes after revision %" PRIu64 " will be removed from this directory.\n",
                  recovery->until);
   bytes_append_string(
       out,
-      "  - There is no way back, but for a copy of this directory made before. With --into DIR it stays\n"
-      "    as it is, and the new cluster is made in DIR.\n");
+      "  - This cannot be undone, except from a copy of this directory. With --into DIR the directory stays\n"
+      "    unchanged, and the new cluster is created in DIR.\n");
 }
 
 void recovery_text(const struct recover_options *options, const struct recovery *recovery,
                    struct bytes *out) {
-  put_found(options, recovery, out);
-  put_differences(recovery, out);
+  append_contents(options, recovery, out);
+  append_differences(recovery, out);
   if (options->into == NULL)
-    put_consequences(recovery, out);
+    append_consequences(recovery, out);
   else
-    bytes_printf(out, "\n%s stays as it is. What is listed above goes to %s.\n", options->path,
-                 options->into);
+    bytes_printf(out,
+                 "\n"
+                 "%s stays unchanged. The data listed above will be written to %s.\n",
+                 options->path, options->into);
 }
 
 /* ---- The command ---- */
 
-enum { WHY_BYTES_MAX = 8 * 1024 };
+enum { MESSAGE_BYTES_MAX = 8 * 1024 };
 
 static void print(struct bytes *text) {
   fwrite(text->data, 1, text->n, stdout);
@@ -370,17 +373,16 @@ static void print(struct bytes *text) {
   text->n = 0;
 }
 
-static bool may_go_on(const struct recover_options *options) {
+static bool confirm(const struct recover_options *options) {
   char answer[16];
   if (options->yes || options->into != NULL) return true; /* nothing that exists is changed */
   if (!isatty(STDIN_FILENO)) {
-    fputs(
-        "coracle recover: nobody can be asked, since standard input is no terminal: pass --yes. Nothing was "
-        "changed\n",
-        stderr);
+    fputs("coracle recover: cannot ask for confirmation, because standard input is not a terminal: pass "
+          "--yes. Nothing was changed\n",
+          stderr);
     return false;
   }
-  fputs("\nType yes to go on: ", stdout);
+  fputs("\nType yes to continue: ", stdout);
   fflush(stdout);
   if (fgets(answer, sizeof answer, stdin) == NULL) {
     fputs("\n", stdout);
@@ -397,7 +399,7 @@ static struct recovery_identity new_identity(void) {
   do randombytes_buf(&identity.id, sizeof identity.id);
   while (identity.id == 0);
   randombytes_buf(identity.cluster, sizeof identity.cluster);
-  /* With the time in its id the cluster awaits others, as a new one does. */
+  /* The timestamp in the id marks the cluster as newly founded, so it waits for other nodes to join. */
   cluster_id_stamp(identity.cluster, (uint64_t)time(NULL) * 1000);
   randombytes_buf(&identity.salt_seed, sizeof identity.salt_seed);
   clock_gettime(CLOCK_REALTIME, &now);
@@ -405,21 +407,21 @@ static struct recovery_identity new_identity(void) {
   return identity;
 }
 
-/* Makes the new cluster in options->into, which holds a part of it at most where this fails. */
-static int make_into(const struct files *files, struct recovery_wish *wish,
-                     const struct recover_options *options, const struct recovery_identity *identity,
-                     const uint8_t key[STORE_HASH_KEY_BYTES], struct disk_fault *fault) {
-  char why[WHY_BYTES_MAX];
+/* Creates the new cluster in options->into. After a failure that directory may be incomplete. */
+static int execute_into(const struct files *files, struct recovery_request *request,
+                        const struct recover_options *options, const struct recovery_identity *identity,
+                        const uint8_t key[STORE_HASH_KEY_BYTES], struct disk_fault *fault) {
+  char message[MESSAGE_BYTES_MAX];
   struct files into;
-  const int lock = data_dir_open(options->into, why, sizeof why);
+  const int lock = data_dir_open(options->into, message, sizeof message);
   if (lock < 0) {
-    disk_fault_set(fault, "%s", why);
+    disk_fault_set(fault, "%s", message);
     return lock;
   }
   int error = files_open(options->into, &into);
   if (error == 0) {
-    wish->into = &into;
-    error = recovery_carry_out(files, wish, identity, key, fault);
+    request->into = &into;
+    error = recovery_execute(files, request, identity, key, fault);
     files_close(&into);
   } else {
     disk_fault_set(fault, "cannot open %s: %s", options->into, strerror(-error));
@@ -432,35 +434,39 @@ static int make_into(const struct files *files, struct recovery_wish *wish,
   return error;
 }
 
-/* Tells, asks, and does it. Returns the exit status. */
-static int recover_from(const struct files *files, const struct recover_options *options) {
-  struct recovery_wish wish = {
-      .until = options->until, .apart = options->into != NULL, .read_rights = options->read_rights};
+/* Describes the recovery, asks for confirmation, and performs it. Returns the exit status. */
+static int plan_and_execute(const struct files *files, const struct recover_options *options) {
+  struct recovery_request request = {.until = options->until,
+                                     .uses_new_directory = options->into != NULL,
+                                     .read_rights = options->read_rights};
   uint8_t key[STORE_HASH_KEY_BYTES];
-  char cluster[CLUSTER_ID_TEXT_BYTES], why[WHY_BYTES_MAX];
+  char cluster[CLUSTER_ID_TEXT_BYTES], message[MESSAGE_BYTES_MAX];
   struct disk_fault fault = {0};
   struct bytes text = {0};
   struct recovery recovery;
   int status = 1;
   randombytes_buf(key, sizeof key);
-  if (wish.apart && data_dir_look(options->path, &wish.in_use, why, sizeof why) != 0) wish.in_use = false;
-  int error = recovery_look(files, &wish, key, &recovery, &fault);
+  if (request.uses_new_directory &&
+      data_dir_look(options->path, &request.in_use, message, sizeof message) != 0)
+    request.in_use = false;
+  int error = recovery_plan(files, &request, key, &recovery, &fault);
   if (error != 0) goto done;
   recovery_text(options, &recovery, &text);
   print(&text);
-  if (!may_go_on(options)) goto done; /* it has said why */
+  if (!confirm(options)) goto done; /* confirm() has printed the reason */
 
   const struct recovery_identity identity = new_identity();
-  error = wish.apart ? make_into(files, &wish, options, &identity, key, &fault)
-                     : recovery_carry_out(files, &wish, &identity, key, &fault);
+  error = request.uses_new_directory ? execute_into(files, &request, options, &identity, key, &fault)
+                                     : recovery_execute(files, &request, &identity, key, &fault);
   if (error != 0) goto done;
   bytes_printf(&text, "\nNode %016" PRIx64 " is the only voter of cluster %s.\n", identity.id,
                cluster_id_text(identity.cluster, cluster));
   if (options->into == NULL)
-    bytes_printf(&text, "Start it: coracle serve --data-dir %s, with the options it had.\n", options->path);
+    bytes_printf(&text, "Start the node with its previous options: coracle serve --data-dir %s\n",
+                 options->path);
   else
     bytes_printf(&text,
-                 "Start it beside the other cluster, with addresses of its own:\n"
+                 "To run it next to the old cluster, start it with different addresses:\n"
                  "  coracle serve --data-dir %s --election 127.0.0.1:9000 --http 127.0.0.1:9001\n",
                  options->into);
   print(&text);
@@ -471,58 +477,60 @@ done:
   return status;
 }
 
-static int found_entry(void *argument, const char *name) {
+static int is_foreign_entry(void *argument, const char *name) {
   (void)argument;
   return !files_is_system_name(name);
 }
 
 /* Tells whether the directory is missing or empty: the new node's files must not be mixed with others. */
-static bool can_be_made(const char *path) {
+static bool is_empty_or_missing(const char *path) {
   struct files files;
   int error = files_open(path, &files);
   if (error == -ENOENT) return true;
   if (error == 0) {
-    error = files.list(files.context, "", found_entry, NULL);
+    error = files.list(files.context, "", is_foreign_entry, NULL);
     files_close(&files);
   }
   if (error == 0) return true;
   if (error > 0)
-    fprintf(stderr, "coracle recover: --into %s is not empty: name a directory that is not there yet\n",
-            path);
+    fprintf(stderr, "coracle recover: --into %s is not empty: give an empty or new directory\n", path);
   else
     fprintf(stderr, "coracle recover: cannot use --into %s: %s\n", path, strerror(-error));
   return false;
 }
 
-/* A directory that a running node uses may be read, but not changed. */
-static int recover_in(const struct files *files, const struct recover_options *options) {
-  char why[WHY_BYTES_MAX];
+/* Locks the directory and recovers it. With --into it is only read, so it needs no lock and its node may run.
+ */
+static int lock_and_recover(const struct files *files, const struct recover_options *options) {
+  char message[MESSAGE_BYTES_MAX];
   bool has_meta = false;
   for (int i = 0; i < 2 && !has_meta; i++) {
     const int file = files->open(files->context, meta_name(i), FILES_READ);
     if (file >= 0) files->close(files->context, file);
     has_meta = file != -ENOENT;
   }
-  if (!has_meta) { /* no node ever was here, so not even a lock is made */
-    fprintf(stderr, "coracle recover: %s holds no node's data: there is no meta-1, and no meta-2\n",
+  if (!has_meta) { /* check this first, so that no lock file is created in an unrelated directory */
+    fprintf(stderr, "coracle recover: %s is not a data directory: it has neither meta-1 nor meta-2\n",
             options->path);
     return 1;
   }
-  if (options->into != NULL) return can_be_made(options->into) ? recover_from(files, options) : 1;
-  const int lock = data_dir_open(options->path, why, sizeof why);
+  if (options->into != NULL) return is_empty_or_missing(options->into) ? plan_and_execute(files, options) : 1;
+  const int lock = data_dir_open(options->path, message, sizeof message);
   if (lock < 0) {
-    fprintf(stderr, "coracle recover: %s%s\n", why,
-            lock == CORACLE_EBUSY ? ": stop it, or pass --into DIR, which leaves all here as it is" : "");
+    fprintf(stderr, "coracle recover: %s%s\n", message,
+            lock == CORACLE_EBUSY
+                ? ": stop the node, or pass --into DIR, which leaves this directory unchanged"
+                : "");
     return 1;
   }
-  const int status = recover_from(files, options);
+  const int status = plan_and_execute(files, options);
   data_dir_close(lock);
   return status;
 }
 
-/* Lets root make files that belong to the owner of the data directory, whose node is to read them. Root's
- * rights stay, which setfsuid(2) would take away without the secure bit. A directory for --into that is not
- * there yet gets the owner of the old one. */
+/* If the command runs as root, makes the owner of the data directory own the new files, so that the node can
+ * read them. The secure bit keeps root's capabilities, which setfsuid(2) would drop. A new --into directory
+ * gets the owner of the old one. */
 static void make_files_as_owner(const struct recover_options *options) {
   struct stat about;
   const int bits = prctl(PR_GET_SECUREBITS);
@@ -536,7 +544,7 @@ static void make_files_as_owner(const struct recover_options *options) {
 static int recover(const struct recover_options *options) {
   struct files files;
   if (sodium_init() < 0) {
-    fputs("coracle recover: cannot start libsodium\n", stderr);
+    fputs("coracle recover: cannot initialize libsodium\n", stderr);
     return 1;
   }
   const int error = files_open(options->path, &files);
@@ -545,7 +553,7 @@ static int recover(const struct recover_options *options) {
     return 1;
   }
   make_files_as_owner(options);
-  const int status = recover_in(&files, options);
+  const int status = lock_and_recover(&files, options);
   files_close(&files);
   return status;
 }
@@ -560,31 +568,32 @@ int recover_command(int argc, char **argv) {
           .initial_help = "the newest",
           .min = 1,
           .max = UINT64_MAX,
-          .help = "The documents as they were at this revision: before somebody dropped a collection, for "
-                  "instance. 'coracle inspect DATA --log' shows what each revision did.",
+          .help = "Recover the documents as of this revision, for example from before a collection was "
+                  "dropped. 'coracle inspect DATA --log' shows what each revision changed.",
       },
       {
           .name = "into",
           .kind = OPTION_PATH,
           .offset = offsetof(struct recover_options, into),
           .value = "DIR",
-          .initial_help = "the new cluster takes the place of what is in DATA",
-          .help = "Makes the new cluster in this directory, which must be empty or missing. DATA is only "
-                  "read then, and its node may run.",
+          .initial_help = "the new cluster replaces the contents of DATA",
+          .help = "Create the new cluster in this directory, which must be empty or missing. DATA is then "
+                  "only read, and its node may keep running.",
       },
       {
           .name = "yes",
           .kind = OPTION_FLAG,
           .offset = offsetof(struct recover_options, yes),
-          .help = "Do not ask.",
+          .help = "Do not ask for confirmation.",
       },
   };
   static const struct option_command command = {
       .name = "recover",
-      .summary = "For a node whose cluster has lost its majority for good: makes it the only voter of a new "
-                 "cluster, with all documents that it has, or those that it had. The node must not be "
-                 "running, unless --into is given. Tells what there is and what will be lost, and asks "
-                 "before it changes anything. Exit status: 0 done, 1 not done.",
+      .summary =
+          "Makes a node the only voter of a new cluster, after its cluster has permanently lost its "
+          "majority. The new cluster has the node's documents, as they are now or at an earlier revision. "
+          "The node must be stopped, unless --into is given. The command shows what will be kept and lost, "
+          "and asks before it changes anything. Exit status: 0 recovered, 1 not recovered.",
       OPTION_TABLE(table),
       .argument = "DATA",
       .argument_offset = offsetof(struct recover_options, path),

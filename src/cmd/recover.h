@@ -1,15 +1,13 @@
-/* `coracle recover` makes a node that has lost the majority of its cluster the only voter of a new cluster,
- * with all that it has.
+/* `coracle recover` makes a node whose cluster has lost its majority the only voter of a new cluster.
  *
- * The new cluster's state is as if the node had led the next term alone: every entry of its log counts as
- * committed, the last of them is a configuration of this one member, and all of it is in one snapshot.
- * Documents keep their revisions, and idempotency keys are remembered. Cluster and node get new ids: other
- * nodes may know the old ones, and may count on promises made under them. disk_replace() puts all of it in
- * place at one stroke.
+ * The new cluster looks as if the node had led the next term alone: every log entry counts as committed, a
+ * final entry makes this node the only member, and one snapshot holds the result. Documents keep their
+ * revisions, and idempotency keys are kept. The cluster and the node get new ids, because other nodes may
+ * still rely on votes and acknowledgements given under the old ones. disk_replace() swaps the directory's
+ * contents atomically.
  *
- * It can also restore the documents as of an earlier revision, when somebody has dropped a collection that
- * was needed; and it can make the new cluster in another directory, so that the old one, and its cluster, are
- * not touched. */
+ * The command can also go back to an earlier revision, for example to undo a dropped collection. And it can
+ * create the new cluster in another directory, which leaves the old directory and its cluster untouched. */
 #ifndef CORACLE_CMD_RECOVER_H
 #define CORACLE_CMD_RECOVER_H
 
@@ -17,35 +15,36 @@
 
 struct recover_options {
   const char *path;
-  uint64_t until;   /* the documents as of this revision; UINT64_MAX: the newest */
-  const char *into; /* the directory to be made for the new cluster; NULL: it takes the place of the old */
-  bool yes;         /* do not ask */
-  bool (*name_member)(const struct coracle_raft_member *, struct bytes *name); /* as above */
-  rights_reader *read_rights;                                                  /* likewise */
+  uint64_t until;   /* the revision to recover; UINT64_MAX means the newest */
+  const char *into; /* the directory for the new cluster; NULL replaces the contents of `path` */
+  bool yes;         /* do not ask for confirmation */
+  bool (*name_member)(const struct coracle_raft_member *,
+                      struct bytes *name); /* see struct inspect_options */
+  rights_reader *read_rights;              /* may be NULL */
 };
 
-/* The data that a node can continue with. */
+/* What a recovery would keep and lose, to be shown before the user confirms. */
 struct recovery {
   uint64_t id;
   uint8_t cluster[CLUSTER_ID_BYTES];
   uint64_t term;
   uint64_t last_index, snapshot_index;
-  uint64_t until; /* the revision it goes back to; last_index: it does not */
+  uint64_t until; /* the revision to recover; equals last_index if nothing is rolled back */
   uint64_t documents, document_bytes, keys, revision;
-  uint64_t spoilt; /* of the documents: state_spoilt() */
-  char first_spoilt[STATE_NAME_BYTES_MAX];
+  uint64_t corrupt; /* the number of documents that are not valid JSON */
+  char first_corrupt[STATE_NAME_BYTES_MAX];
   struct store_rights rights;
-  bool rights_go_back;                             /* they were changed after `until` */
-  struct differences differences;                  /* between `until` and last_index */
-  struct coracle_raft_configuration configuration; /* the latest in its log */
+  bool reverts_rights;            /* tokens or rights were changed after `until` */
+  struct differences differences; /* the changes to documents between `until` and last_index */
+  struct coracle_raft_configuration configuration; /* the latest membership in the node's log */
   char cut[sizeof((struct disk_found *)0)->cut];
 };
 
-struct recovery_wish {
-  uint64_t until; /* as in struct recover_options */
-  bool in_use;    /* a node is writing there: what seems damaged is looked at again */
-  bool apart;     /* the new cluster is made elsewhere: this directory is only read, and may be in use */
-  const struct files *into;   /* apart, to carry it out: an empty directory */
+struct recovery_request {
+  uint64_t until;             /* the revision to recover; UINT64_MAX means the newest */
+  bool in_use;                /* a running node is using the directory, so a failed read is retried */
+  bool uses_new_directory;    /* the new cluster is created elsewhere, and the old directory is only read */
+  const struct files *into;   /* the empty new directory; only recovery_execute() needs it */
   rights_reader *read_rights; /* may be NULL */
 };
 
@@ -57,17 +56,18 @@ struct recovery_identity {
   uint64_t salt_seed;
 };
 
-/* Finds out what there is, and changes nothing. CORACLE_ENOTFOUND: there is nothing to recover, or not that
- * revision, and the fault says why; else as disk_read(). `key`: random bytes. */
-MUST_CHECK int recovery_look(const struct files *, const struct recovery_wish *,
+/* Reads the directory and describes the recovery, without changing anything. Fails with CORACLE_ENOTFOUND if
+ * there is nothing to recover or the revision is not available, and otherwise like disk_read(). `key` is a
+ * random hash key. */
+MUST_CHECK int recovery_plan(const struct files *, const struct recovery_request *,
                              const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *, struct disk_fault *);
-/* Finds it out again and does it; then opens the directory, as a start would. After a crash at any moment the
- * directory holds its old content, or the new one; one that is made holds nothing, a part, or all. Errors as
- * recovery_look(), and CORACLE_EFULL: nothing has changed. */
-MUST_CHECK int recovery_carry_out(const struct files *, const struct recovery_wish *,
-                                  const struct recovery_identity *, const uint8_t key[STORE_HASH_KEY_BYTES],
-                                  struct disk_fault *);
-/* Appends the text that stands before the question whether to go on. */
+/* Reads the directory again, performs the recovery, and verifies the result by opening it. After a crash at
+ * any point, the directory has either its old or its new contents; a new directory may be incomplete. Fails
+ * like recovery_plan(), or with CORACLE_EFULL, in which case nothing has changed. */
+MUST_CHECK int recovery_execute(const struct files *, const struct recovery_request *,
+                                const struct recovery_identity *, const uint8_t key[STORE_HASH_KEY_BYTES],
+                                struct disk_fault *);
+/* Appends the description of the recovery that the user is asked to confirm. */
 void recovery_text(const struct recover_options *, const struct recovery *, struct bytes *out);
 
 #endif

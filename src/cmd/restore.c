@@ -37,8 +37,8 @@ static const struct option OPTIONS[] = {
         .offset = offsetof(struct restore_options, existing),
         .choices = "fail|replace",
         .initial = "fail",
-        .help = "Whether a cluster that has documents is left as it is, or gets those of the backup in the "
-                "place of its own with the same ids. It keeps all others.",
+        .help = "What to do if the cluster already has documents: fail, or replace those with the same ids "
+                "as in the backup and keep the others.",
     },
     {
         .name = "without-tokens",
@@ -50,14 +50,15 @@ static const struct option OPTIONS[] = {
         .name = "yes",
         .kind = OPTION_FLAG,
         .offset = offsetof(struct restore_options, yes),
-        .help = "Replace documents without asking. Only at a terminal is there a question.",
+        .help =
+            "Replace documents without asking for confirmation. Without a terminal the command never asks.",
     },
 };
 
 static const struct option_command COMMAND = {
     .name = "restore",
-    .summary = "Puts all documents of a backup into a cluster that has none, from FILE, or with - from "
-               "standard input. A file that was cut off is refused before anything is stored.",
+    .summary = "Restores all documents of a backup into an empty cluster. It reads FILE, or standard input "
+               "if FILE is -. A truncated file is rejected before anything is stored.",
     OPTION_TABLE(OPTIONS),
     .argument = "FILE",
     .argument_offset = offsetof(struct restore_options, file),
@@ -100,11 +101,11 @@ static bool open_source(struct client *client, const char *file, struct source *
   *source = (struct source){.fd = STDIN_FILENO};
   if (strcmp(file, "-") == 0)
     return !isatty(STDIN_FILENO) ||
-           client_fail(client, "standard input is the terminal; name a file, or pipe a backup in");
+           client_fail(client, "standard input is a terminal; give a file name, or pipe a backup in");
   source->fd = open(file, O_RDONLY | O_CLOEXEC);
   if (source->fd < 0 || fstat(source->fd, &status) != 0)
     return client_fail_file(client, file, "cannot be read", errno);
-  if (S_ISDIR(status.st_mode)) return client_fail_file(client, file, "is a folder, and no backup", 0);
+  if (S_ISDIR(status.st_mode)) return client_fail_file(client, file, "is a directory, not a backup file", 0);
   if (!S_ISREG(status.st_mode)) return true; /* a pipe */
   source->is_file = true;
   const char *fault = backup_text_fault(source->fd, (uint64_t)status.st_size);
@@ -117,10 +118,12 @@ static bool open_source(struct client *client, const char *file, struct source *
 static bool is_wanted(const struct restore_options *options, struct client *client) {
   struct bytes text = {0};
   if (options->existing != EXISTING_REPLACE || options->yes || strcmp(options->file, "-") == 0) return true;
-  bytes_printf(&text, "Documents of the cluster at %s are overwritten where the backup has the same ids.\n",
-               client->current);
+  bytes_printf(
+      &text, "Documents in the cluster at %s will be overwritten by those with the same ids in the backup.\n",
+      client->current);
   if (!options->without_tokens && backup_file_has_tokens(options->file))
-    bytes_append_string(&text, "So are tokens and their rights, unless you give --without-tokens.\n");
+    bytes_append_string(
+        &text, "Tokens and their rights will be overwritten too, unless you pass --without-tokens.\n");
   const bool is_wanted = client_confirm(client, bytes_text(&text));
   bytes_close(&text);
   return is_wanted;
@@ -151,17 +154,17 @@ static bool restore_all(struct client *client, struct source *source, const stru
     const int status = client->reply.status;
     const bool is_interrupted = status == 0 || status == 503 || status == 504;
     if (!is_interrupted) break;
-    fprintf(stderr, "coracle restore: %s\nIt is sent again.\n", client->error);
+    fprintf(stderr, "coracle restore: %s\nSending the backup again.\n", client->error);
     clock_pause_ms(NEXT_LEADER_MS);
     if (client_find_leader(client, NULL)) is_stored = send_backup(client, source, options);
   }
   if (is_stored) return true;
   if (source->error != 0)
-    return client_fail(client, "cannot read the backup: %s; what came before may be stored",
+    return client_fail(client, "cannot read the backup: %s; some documents may already be stored",
                        strerror(source->error));
   if (client->reply.status == 405) return client_fail_too_old(client, "this command");
   if (options->without_tokens && client_has_code(&client->reply, "invalid_parameter"))
-    return client_fail(client, "the leader is too old for --without-tokens; this does the same: grep -v "
+    return client_fail(client, "the leader is too old for --without-tokens; use this instead: grep -v "
                                "'^{\"token\"' FILE | coracle restore -");
   client_print_error(client);
   if (client->reply.status == 0 && source->text.bytes > 0)
@@ -176,8 +179,8 @@ static void append_tokens(json_t *outcomes, struct bytes *out) {
   } kinds[] = {
       {"added", "Tokens added"},
       {"replaced", "Tokens replaced by those of the backup"},
-      {"renewed", "Tokens left as they are, since they are newer than the backup"},
-      {"expired", "Tokens left out, since they have expired"},
+      {"renewed", "Tokens kept, because they are newer than the backup"},
+      {"expired", "Tokens skipped, because they have expired"},
   };
   for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
     const size_t begin = out->n;
@@ -206,11 +209,12 @@ static void print_summary(const struct client *client, enum client_output output
   const json_int_t replaced = json_integer_value(json_object_get(answer, "replaced"));
   const json_int_t documents = json_integer_value(json_object_get(answer, "documents"));
   bytes_printf(&line, "%s documents are restored", GROUPED((uint64_t)documents));
-  if (replaced > 0) bytes_printf(&line, "; %s of them took the place of others", GROUPED((uint64_t)replaced));
+  if (replaced > 0)
+    bytes_printf(&line, "; %s of them replaced existing documents", GROUPED((uint64_t)replaced));
   bytes_append_string(&line, ".");
   json_t *outcomes = json_object_get(answer, "token_outcomes");
   if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* an older leader names none */
-    bytes_append_string(&line, " So are tokens and rights: 'coracle token list' shows them.");
+    bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
   bytes_append_string(&line, "\n");
   append_tokens(outcomes, &line);
   client_print(&line);

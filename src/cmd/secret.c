@@ -12,8 +12,9 @@ int secret_command(int argc, char **argv) {
   static const char usage[] = "usage: coracle secret generate [PATH]\n";
   static const struct option_command command = {
       .name = "secret",
-      .summary = "Makes a new cluster secret: in a file, with mode 0600, that must not exist yet; without "
-                 "PATH on standard output. Give each node of a cluster the same one with --secret-file.",
+      .summary =
+          "Generates a cluster secret. It is written to PATH, a new file with mode 0600, or by default to "
+          "standard output. Give all nodes of a cluster the same secret with --secret-file.",
       .argument = "generate [PATH]",
   };
   uint8_t secret[SECRET_FILE_BYTES];
@@ -34,7 +35,7 @@ int secret_command(int argc, char **argv) {
   }
 
   if (sodium_init() < 0) {
-    fprintf(stderr, "coracle secret: cannot start libsodium\n");
+    fprintf(stderr, "coracle secret: cannot initialize libsodium\n");
     return 1;
   }
   randombytes_buf(secret, sizeof secret);

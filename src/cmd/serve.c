@@ -15,13 +15,14 @@
 /* Refuses an address that other hosts cannot use, though a process may bind it. */
 static const char *refuse_odd(const void *field) {
   if (address_is_link_local6(field))
-    return "is a link-local address, which means nothing on another host: give another one";
-  if (address_is_mapped4(field)) return "is an IPv4 address spelled as IPv6: write the IPv4 address";
+    return "is a link-local address, which other hosts cannot use: give another address";
+  if (address_is_mapped4(field)) return "is an IPv4-mapped IPv6 address: write it as a plain IPv4 address";
   return NULL;
 }
 
 static const char *refuse_unreachable(const void *field) {
-  if (address_is_wildcard(field)) return "is a wildcard, which nobody can be sent to: give one address";
+  if (address_is_wildcard(field))
+    return "is a wildcard address, which others cannot connect to: give a specific address";
   return refuse_odd(field);
 }
 
@@ -36,12 +37,14 @@ static const char *refuse_peers(const void *field) {
     const struct address *peer = &peers->at[i];
     if (address_is_name(peer)) continue;
     if (first == NULL) first = peer;
-    if (address_is_wildcard(peer)) return "has a wildcard in it, which nobody can be sent to";
-    if (refuse_odd(peer) != NULL) return "has a link-local or IPv4-mapped IPv6 address in it: give others";
-    if (peer->family != first->family) return "has IPv4 and IPv6 addresses: give one kind";
-    if (address_is_loopback(peer) && any_name) return "has a loopback address beside names: give names only";
+    if (address_is_wildcard(peer)) return "contains a wildcard address, which other nodes cannot connect to";
+    if (refuse_odd(peer) != NULL)
+      return "contains a link-local or IPv4-mapped IPv6 address, which other nodes cannot use";
+    if (peer->family != first->family) return "mixes IPv4 and IPv6 addresses: use only one kind";
+    if (address_is_loopback(peer) && any_name)
+      return "mixes a loopback address with host names: use only names";
     if (address_is_loopback(peer) != address_is_loopback(first))
-      return "has loopback addresses beside others, which they cannot reach";
+      return "mixes loopback addresses with addresses of other hosts, which cannot reach them";
   }
   return NULL;
 }
@@ -64,8 +67,8 @@ static const struct option serve_table[] = {
         .max = UINT16_MAX,
         .refuse = refuse_unreachable,
         .help =
-            "The UDP address that every node of the cluster tries to bind: whoever has it may ask to lead. "
-            "The same on all nodes, unless --peers is given: then this node's own, as it is in that list.",
+            "The UDP address for elections. Without --peers it is the same on all nodes, and the node that "
+            "binds it may stand for election. With --peers it is this node's own entry in that list.",
     },
     {
         .name = "peers",
@@ -77,20 +80,20 @@ static const struct option serve_table[] = {
         .min = 1,
         .max = UINT16_MAX,
         .refuse = refuse_peers,
-        .help =
-            "The election addresses of all nodes, this one's --election among them: each node has its own "
-            "then, and they may run on different hosts. The same on all nodes, and spelled the same. A name "
-            "is looked up again and again, so its host may come later, and come back with another address.",
+        .help = "The election addresses of all nodes, including this node's --election. With it, nodes may "
+                "run on different hosts. The list must be the same on all nodes, and spelled the same. Names "
+                "are resolved repeatedly, so a host may appear later or change its address.",
     },
     {
         .name = "expect",
         .kind = OPTION_NUMBER,
         .offset = FIELD(settings.expect),
         .value = "N",
-        .initial_help = "as many as --peers has addresses, or 1",
+        .initial_help = "the number of addresses in --peers, or 1",
         .min = 1,
         .max = CORACLE_RAFT_MEMBERS_MAX,
-        .help = "A new cluster takes no writes before so many voters are in. The same on all nodes.",
+        .help = "A new cluster accepts no writes until this many voters have joined. Must be the same on all "
+                "nodes.",
     },
     {
         .name = "http",
@@ -102,7 +105,7 @@ static const struct option serve_table[] = {
         .max = UINT16_MAX,
         .refuse = refuse_odd,
         .help = "The TCP address for clients and for the leader's replication stream. Port 0: any free port. "
-                "A wildcard (0.0.0.0, or [::] for both kinds) needs --advertise.",
+                "A wildcard (0.0.0.0, or [::] for IPv4 and IPv6) needs --advertise.",
     },
     {
         .name = "advertise",
@@ -110,21 +113,20 @@ static const struct option serve_table[] = {
         .offset = FIELD(advertise),
         .names = FIELD(settings.names),
         .value = "HOST[:PORT]",
-        .initial_help = "that of --http",
+        .initial_help = "the address of --http",
         .max = UINT16_MAX,
         .refuse = refuse_unreachable,
-        .help = "Where clients and other nodes reach this node's HTTP port.",
+        .help = "The address at which clients and other nodes reach this node's HTTP port.",
     },
     {
         .name = "name",
         .kind = OPTION_NAME,
         .offset = FIELD(name),
         .value = "NAME",
-        .initial_help = "HOSTNAME-PORT, of the HTTP port",
+        .initial_help = "HOSTNAME-PORT, with the HTTP port",
         .min = 1,
         .max = NODE_NAME_BYTES_MAX,
-        .help =
-            "What this node is called in answers and in the log. No two nodes of a cluster have the same.",
+        .help = "The node's name in responses and in the log. It must be unique in the cluster.",
     },
     {
         .name = "data-dir",
@@ -132,8 +134,9 @@ static const struct option serve_table[] = {
         .offset = FIELD(data_dir),
         .value = "PATH",
         .initial_help = "$XDG_DATA_HOME/coracle/NAME, or ~/.local/share/coracle/NAME",
-        .help = "The node's folder, made if it is missing. One process at a time can use it. Without this "
-                "and --name a node finds its data again under another hostname and on another free port.",
+        .help = "The node's data directory, created if it is missing. Only one process can use it at a time. "
+                "Without this option and --name, a node finds its data again even if its hostname or port "
+                "has changed.",
     },
     {
         .name = "storage",
@@ -141,28 +144,29 @@ static const struct option serve_table[] = {
         .offset = FIELD(storage),
         .choices = "disk|memory", /* as enum serve_storage counts */
         .initial = "disk",
-        .help = "Where the node keeps what it has acknowledged. With memory it begins anew at every start, "
-                "as another member, and what a majority of the nodes forgets at once is lost.",
+        .help = "Where the node stores its data. With memory, the node starts empty and as a new member "
+                "every time, and data is lost if a majority of the nodes stops at once.",
     },
     {
         .name = "secret-file",
         .kind = OPTION_PATH,
         .offset = FIELD(secret_file),
         .value = "PATH",
-        .initial_help = "$XDG_CONFIG_HOME/coracle/secret, or ~/.config/coracle/secret, made if it is missing",
-        .help = "The file with the cluster's secret, which seals elections, joining and the log between "
-                "nodes: the same on all of them, mode 0600. 'coracle secret generate PATH' makes one.",
+        .initial_help =
+            "$XDG_CONFIG_HOME/coracle/secret, or ~/.config/coracle/secret, created if it is missing",
+        .help =
+            "The file with the cluster secret, which encrypts and authenticates the traffic between nodes. "
+            "It must be the same on all nodes, with mode 0600. 'coracle secret generate PATH' creates one.",
     },
     {
         .name = "tls-cert",
         .kind = OPTION_PATH,
         .offset = FIELD(tls_cert),
         .value = "PATH",
-        .initial_help = "none, and the HTTP port speaks no TLS",
-        .help =
-            "A certificate in PEM, with those of the authorities between it and a root. The HTTP port then "
-            "speaks HTTPS, too, and other hosts have to. The file is read again every minute and at SIGHUP, "
-            "so a renewed certificate needs no restart.",
+        .initial_help = "none, and the HTTP port does not use TLS",
+        .help = "The node's certificate in PEM, followed by any intermediate certificates. The HTTP port "
+                "then also accepts HTTPS, and requires it from other hosts. The file is reloaded every "
+                "minute and on SIGHUP, so a renewed certificate needs no restart.",
     },
     {
         .name = "tls-key",
@@ -170,7 +174,8 @@ static const struct option serve_table[] = {
         .offset = FIELD(tls_key),
         .value = "PATH",
         .initial_help = "the key is in the file of --tls-cert",
-        .help = "The private key of --tls-cert in PEM, without a passphrase, which others cannot read.",
+        .help = "The private key of --tls-cert in PEM, without a passphrase. Other users must not be able to "
+                "read it.",
     },
     {
         .name = "heartbeat-ms",
@@ -180,7 +185,7 @@ static const struct option serve_table[] = {
         .initial = "50",
         .min = 1,
         .max = 10000,
-        .help = "How often the leader tells the others that it lives, in milliseconds.",
+        .help = "The interval between the leader's heartbeats, in milliseconds.",
     },
     {
         .name = "election-timeout-ms",
@@ -190,8 +195,9 @@ static const struct option serve_table[] = {
         .initial = "500",
         .min = 10,
         .max = 600000,
-        .help = "How long a silent leader is waited for, in milliseconds; above --heartbeat-ms. Each wait is "
-                "drawn anew from this to twice this.",
+        .help = "How long a follower waits for a heartbeat before it starts an election, in milliseconds. "
+                "Must be greater than --heartbeat-ms. Each wait is a random time between this value and "
+                "twice this value.",
     },
     {
         .name = "max-document-bytes",
@@ -201,7 +207,7 @@ static const struct option serve_table[] = {
         .initial = "1048576",
         .min = 1024,
         .max = 4000000, /* with its collection, id and conditions it must fit CORACLE_RAFT_ENTRY_BYTES_MAX */
-        .help = "The largest document that is taken. The same on all nodes.",
+        .help = "The maximum size of a document. Must be the same on all nodes.",
     },
     {
         .name = "max-data-bytes",
@@ -210,8 +216,8 @@ static const struct option serve_table[] = {
         .value = "BYTES",
         .initial_help = "0, which means three quarters of the memory that the process may use",
         .max = 1ull << 50,
-        .help = "How large all documents together may get, with their collections and ids, before the leader "
-                "takes only what makes them smaller.",
+        .help = "The maximum total size of all documents, including their collection names and ids. At this "
+                "limit the leader accepts only writes that reduce the size.",
     },
     {
         .name = "compact-bytes",
@@ -221,8 +227,8 @@ static const struct option serve_table[] = {
         .initial = "67108864",
         .min = 4096,
         .max = 1ull << 40,
-        .help = "A snapshot takes the place of the log when the log has this many bytes, and more than the "
-                "snapshot would have.",
+        .help = "The log is compacted into a snapshot when it exceeds both this size and the size of that "
+                "snapshot.",
     },
     {
         .name = "max-connections",
@@ -232,9 +238,9 @@ static const struct option serve_table[] = {
         .initial = "4096",
         .min = 1,
         .max = 100000,
-        .help = "How many connections of clients the HTTP port holds at a time, if the limit of open files "
-                "allows so many. One beyond them takes the place of the one that has been idle for longest; "
-                "if none is idle, it is refused.",
+        .help = "The maximum number of client connections, if the limit on open files allows that many. At "
+                "the maximum, a new connection replaces the one that has been idle longest; if none is idle, "
+                "it is rejected.",
     },
     {
         .name = "follower-writes",
@@ -242,9 +248,10 @@ static const struct option serve_table[] = {
         .offset = FIELD(settings.follower_writes),
         .choices = "redirect|reject|forward|auto", /* as enum api_follower_writes counts */
         .initial = "auto",
-        .help = "What a follower does with a write: answers 307 with the leader's address, answers 403, or "
-                "sends it on to the leader. With auto it sends on what could not follow a 307: writes of web "
-                "pages, through proxies and published ports, and by HTTP/1.0.",
+        .help = "How a follower handles a write: redirect responds 307 with the leader's address, reject "
+                "responds 403, and forward passes the write to the leader. auto forwards writes that could "
+                "not follow a redirect (those with a token, from web pages, through proxies or published "
+                "container ports, or in HTTP/1.0) and redirects the others.",
     },
     {
         .name = "cors-origin",
@@ -254,9 +261,9 @@ static const struct option serve_table[] = {
         .initial_help = "none",
         .min = 1,
         .max = 4000,
-        .allowed = "origins such as https://app.example or http://localhost:3000, or * for every page",
+        .allowed = "origins such as https://app.example or http://localhost:3000, or * for any origin",
         .refuse = refuse_origins,
-        .help = "The web pages that may use this node from a browser, by where they come from. The same on "
+        .help = "The origins of web pages that may call this node from a browser (CORS). Must be the same on "
                 "all nodes.",
     },
     {
@@ -265,7 +272,7 @@ static const struct option serve_table[] = {
         .offset = FIELD(log_level),
         .choices = "error|warn|info|debug", /* as enum node_log_level counts */
         .initial = "info",
-        .help = "How much is written to stderr.",
+        .help = "The least severe level that is logged to stderr.",
     },
     {
         .name = "log-format",
@@ -273,14 +280,14 @@ static const struct option serve_table[] = {
         .offset = FIELD(log_format),
         .choices = "text|logfmt|json", /* as enum log_format counts */
         .initial = "text",
-        .help = "How a line on stderr is written: for people, as KEY=VALUE pairs, or as a JSON object.",
+        .help = "The format of log lines: text for people, KEY=VALUE pairs, or JSON objects.",
     },
 };
 
 static bool check_times(const void *values, struct bytes *why) {
   const struct node_settings *settings = &((const struct serve_options *)values)->settings;
   if (settings->heartbeat_ms < settings->election_timeout_ms) return true;
-  bytes_printf(why, "--heartbeat-ms %" PRIu64 " is not below --election-timeout-ms %" PRIu64,
+  bytes_printf(why, "--heartbeat-ms %" PRIu64 " must be less than --election-timeout-ms %" PRIu64,
                settings->heartbeat_ms, settings->election_timeout_ms);
   return false;
 }
@@ -295,17 +302,18 @@ static bool check_serve(const void *values, struct bytes *why) {
   const bool is_reachable = reached->family != ADDRESS_NONE && !address_is_loopback(reached);
   const char *fault = NULL;
   if (is_remote && options->secret_file == NULL)
-    fault = "--election is not a loopback address, so hosts are to share a secret: pass --secret-file, the "
-            "same file on each (see 'coracle secret generate')";
+    fault = "--election is not a loopback address, so the nodes need a shared secret: pass --secret-file, "
+            "with the same file on each host (see 'coracle secret generate')";
   else if (settings->peers.n > 0 && !address_list_has(&settings->peers, &settings->election))
-    fault = "--peers lacks this node's own --election";
+    fault = "--peers must include this node's own --election address";
   else if (http->family != ADDRESS_NONE && address_is_wildcard(http) && advertised->family == ADDRESS_NONE)
-    fault = "--http is a wildcard, which nobody can be sent to: pass --advertise HOST too";
+    fault = "--http is a wildcard address, which clients and other nodes cannot connect to: pass --advertise "
+            "HOST too";
   else if (is_remote && settings->peers.n > 1 && !is_reachable)
-    fault = "--http is a loopback address, which the other hosts of --peers cannot reach: give another, or "
-            "pass --advertise";
+    fault = "--http is a loopback address, which the other hosts of --peers cannot reach: give another "
+            "address, or pass --advertise";
   if (options->tls_key != NULL && options->tls_cert == NULL)
-    fault = "--tls-key is the key of a certificate: pass --tls-cert too";
+    fault = "--tls-key needs a certificate: pass --tls-cert too";
   if (fault != NULL) {
     bytes_append_string(why, fault);
     return false;
@@ -317,9 +325,9 @@ static void report(int argc, char **argv, const char *why);
 
 static const struct option_command command = {
     .name = "serve",
-    .summary = "Runs one node until SIGTERM or SIGINT. Nodes with the same election address are one cluster: "
-               "started three times on one host, without options, they are three nodes that agree. Nodes on "
-               "several hosts are one cluster by the same --peers and the same --secret-file.",
+    .summary = "Runs one node until SIGTERM or SIGINT. Nodes with the same election address form one "
+               "cluster, so running this three times on one host, without options, gives a three-node "
+               "cluster. Nodes on several hosts need the same --peers and the same --secret-file.",
     OPTION_TABLE(serve_table),
     .check = check_serve,
     .report = report,

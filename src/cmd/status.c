@@ -229,27 +229,19 @@ static void watch(struct observation *seen, enum client_output output, struct sc
 int status_command(int argc, char **argv) {
   static const struct option table[] = {
       CLIENT_OPTIONS(struct status_options),
-      {
-          .name = "output",
-          .kind = OPTION_CHOICE,
-          .offset = offsetof(struct status_options, output),
-          .choices = "text|json",
-          .initial = "text",
-          .help = "For people, or one JSON object for programs.",
-      },
+      CLIENT_OPTION_OUTPUT(struct status_options),
       {
           .name = "watch",
           .kind = OPTION_FLAG,
           .offset = offsetof(struct status_options, watch),
-          .help = "Looks again every second, until Ctrl-C or the key q.",
+          .help = "Refresh every second, until Ctrl-C or the key q.",
       },
   };
   static const struct option_command command = {
       .name = "status",
-      .summary =
-          "Shows how a cluster does: first whether it takes writes, then each node as it answers from here "
-          "and as the leader hears it, and at the end what is to be done. The exit status is 0 when writes "
-          "are taken and 1 when not. Who belongs to the cluster is told by 'coracle members'.",
+      .summary = "Shows a cluster's health: whether it accepts writes, the state of each node as seen from "
+                 "this host and by the leader, and any problems with their fixes. The exit status is 0 if "
+                 "the cluster accepts writes, otherwise 1. For ids and addresses, see 'coracle members'.",
       .options = table,
       .options_n = sizeof table / sizeof *table,
   };
@@ -269,7 +261,7 @@ int status_command(int argc, char **argv) {
     fprintf(stderr, "coracle status: %s\n%s", seen.survey.nodes[0].fault,
             seen.survey.nodes[0].is_refused || seen.survey.nodes[0].says_remedy
                 ? ""
-                : "If other nodes of the cluster run, name one: --node HOST:PORT\n");
+                : "If other nodes of the cluster are running, try one of them with --node HOST:PORT\n");
     status = 1;
     goto done;
   }
@@ -285,7 +277,7 @@ int status_command(int argc, char **argv) {
   }
   status = seen.health.verdict == HEALTH_NO_WRITES ? 1 : 0;
   if (fflush(stdout) != 0 || ferror(stdout)) {
-    fprintf(stderr, "coracle status: cannot write the answer\n");
+    fprintf(stderr, "coracle status: cannot write to standard output\n");
     status = 1;
   }
 

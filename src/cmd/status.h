@@ -4,10 +4,10 @@
 
 #include "client/survey.h"
 
-/* Appends the verdict, the nodes as a table, and the remedies: whole lines, each with its newline. */
+/* Appends the verdict, a table of the nodes, and the findings. Each line ends with a newline. */
 void status_text(const struct survey *, const struct health *, struct bytes *out);
 
-/* Appends the same for programs: one JSON object in one line, of printable ASCII. */
+/* Appends the same information as one line of JSON, in printable ASCII. */
 void status_json(const struct survey *, const struct health *, struct bytes *out);
 
 #endif

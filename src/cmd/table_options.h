@@ -15,20 +15,19 @@
       .initial_help = "none",                                                                                \
       .min = 1,                                                                                              \
       .max = 64 * 1024,                                                                                      \
-      .help = "Columns that stay text though they have numbers. Numbers like 01067 make a column text by "   \
-              "themselves. #3 is the third column.",                                                         \
+      .help = "Columns to keep as text although they contain numbers. A column with leading zeros, like "    \
+              "01067, stays text anyway. #3 means the third column.",                                        \
   },                                                                                                         \
       {                                                                                                      \
           .name = "numbers",                                                                                 \
           .kind = OPTION_TEXT,                                                                               \
           .offset = offsetof(type, csv.numbers),                                                             \
           .value = "COLUMN,...",                                                                             \
-          .initial_help = "those that have nothing else",                                                    \
+          .initial_help = "the columns that contain only numbers",                                           \
           .min = 1,                                                                                          \
           .max = 64 * 1024,                                                                                  \
-          .help =                                                                                            \
-              "Columns of numbers that have a sign beside them, as in $9.50 or 12%, or now and then a word " \
-              "instead, such as n/a. The signs and the words are left out.",                                 \
+          .help = "Columns to read as numbers although they contain symbols, as in $9.50 or 12%, or "        \
+                  "occasional words, such as n/a. The symbols and words are dropped.",                       \
       },                                                                                                     \
       {                                                                                                      \
           .name = "missing",                                                                                 \
@@ -38,19 +37,18 @@
           .initial_help = "none",                                                                            \
           .min = 1,                                                                                          \
           .max = 256,                                                                                        \
-          .help = "Words that mean \"no value\" in columns of numbers or booleans, such as N/A. These "      \
-                  "cells are "                                                                               \
-                  "left out.",                                                                               \
+          .help = "Words that mean \"no value\" in columns of numbers or booleans, such as N/A. Such cells " \
+                  "are omitted from the documents.",                                                         \
       },                                                                                                     \
       {                                                                                                      \
           .name = "last",                                                                                    \
           .kind = OPTION_NUMBER,                                                                             \
           .offset = offsetof(type, csv.last),                                                                \
           .value = "LINE",                                                                                   \
-          .initial_help = "the last one of the file",                                                        \
+          .initial_help = "the last line of the file",                                                       \
           .min = 1,                                                                                          \
           .max = UINT32_MAX,                                                                                 \
-          .help = "The last line of the table. What stands below it, such as a total, is left out.",         \
+          .help = "The last line of the table. Lines below it, such as totals, are ignored.",                \
       },                                                                                                     \
       {                                                                                                      \
           .name = "decimal",                                                                                 \
@@ -58,8 +56,7 @@
           .offset = offsetof(type, csv.decimal),                                                             \
           .choices = CSV_DECIMALS,                                                                           \
           .initial = "auto",                                                                                 \
-          .help =                                                                                            \
-              "What stands before the decimals of numbers: 1.234,50 has a comma there, 1,234.50 a point.",   \
+          .help = "The decimal separator: a comma as in 1.234,50, or a point as in 1,234.50.",               \
       },                                                                                                     \
       {                                                                                                      \
           .name = "separator",                                                                               \
@@ -67,7 +64,7 @@
           .offset = offsetof(type, csv.separator),                                                           \
           .choices = CSV_SEPARATORS,                                                                         \
           .initial = "auto",                                                                                 \
-          .help = "What stands between two columns.",                                                        \
+          .help = "The character that separates columns.",                                                   \
       },                                                                                                     \
       {                                                                                                      \
           .name = "quotes",                                                                                  \
@@ -75,17 +72,16 @@
           .offset = offsetof(type, csv.quotes),                                                              \
           .choices = CSV_QUOTES,                                                                             \
           .initial = "auto",                                                                                 \
-          .help = "With double, a text may stand in quotes. With none, quotes are part of the text, and "    \
-                  "each line "                                                                               \
-                  "is a row. auto is double, but asks where quotes may hide rows.",                          \
+          .help = "With double, a cell may be enclosed in double quotes. With none, quotes are ordinary "    \
+                  "characters, and each line is a row. auto means double, but asks if stray quotes might "   \
+                  "swallow rows.",                                                                           \
       },                                                                                                     \
       {                                                                                                      \
           .name = "exported",                                                                                \
           .kind = OPTION_FLAG,                                                                               \
           .offset = offsetof(type, csv.exported),                                                            \
-          .help = "Coracle has exported the table. Each cell gets the type that it had, and loses the "      \
-                  "apostrophe "                                                                              \
-                  "that guards it in a spreadsheet.",                                                        \
+          .help = "The file is a CSV export from Coracle. Each cell gets its original type back, and the "   \
+                  "apostrophe that protected it in spreadsheets is removed.",                                \
       },                                                                                                     \
       {                                                                                                      \
           .name = "short",                                                                                   \
@@ -94,22 +90,22 @@
           .choices = CSV_SHORTS,                                                                             \
           .initial = "refuse",                                                                               \
           .help =                                                                                            \
-              "Whether a row may have fewer cells than there are columns. Its last columns are empty then.", \
+              "Whether a row may have fewer cells than there are columns. Its last columns are then empty.", \
       },                                                                                                     \
       {                                                                                                      \
           .name = "header",                                                                                  \
           .kind = OPTION_NUMBER,                                                                             \
           .offset = offsetof(type, csv.header),                                                              \
           .value = "LINE",                                                                                   \
-          .initial_help = "the first line that is no title",                                                 \
+          .initial_help = "the first line that is not a title",                                              \
           .min = 1,                                                                                          \
           .max = UINT32_MAX,                                                                                 \
-          .help = "The line with the names of the columns. What stands above it is left out.",               \
+          .help = "The line with the column names. Lines above it are ignored.",                             \
       },                                                                                                     \
   {                                                                                                          \
     .name = "encoding", .kind = OPTION_TEXT, .offset = offsetof(type, csv.encoding), .value = "NAME",        \
-    .initial_help = "found out, or asked for", .min = 1, .max = 64,                                          \
-    .help = "How the file has its letters, as iconv(1) calls it, such as windows-1252.",                     \
+    .initial_help = "detected, or asked for", .min = 1, .max = 64,                                           \
+    .help = "The file's character encoding, named as in iconv(1), such as windows-1252.",                    \
   }
 
 #endif

@@ -57,11 +57,10 @@ static const char *refuse_collections(const void *field) {
   size_t collections_n = 0;
   if (!is_limited(*(const char *const *)field)) return NULL;
   for (const char *at = *(const char *const *)field;; at++) {
-    if (++collections_n > COLLECTIONS_MAX)
-      return "has more than 64 names; take beginnings of names, such as 'carts-*'";
+    if (++collections_n > COLLECTIONS_MAX) return "has more than 64 names; use prefixes, such as 'carts-*'";
     const size_t n = strspn(at, NAME_CHARACTERS);
     at += n + (n > 0 && at[n] == '*');
-    if (n == 0 || (*at != ',' && *at != '\0')) return "is no list of collections, such as 'items,carts-*'";
+    if (n == 0 || (*at != ',' && *at != '\0')) return "is not a list of collections, such as 'items,carts-*'";
     if (*at == '\0') return NULL;
   }
 }
@@ -82,7 +81,7 @@ static const char *refuse_span(const void *field) {
   uint64_t seconds;
   return read_span(*(const char *const *)field, &seconds)
              ? NULL
-             : "is neither never nor a time, such as 90d, 12h or 3600 (seconds)";
+             : "is not a duration such as 90d, 12h or 3600 (seconds), or 'never'";
 }
 
 static bool check(const void *values, struct bytes *why) {
@@ -91,33 +90,34 @@ static bool check(const void *values, struct bytes *why) {
   const bool sets_rights = action == ADD || action == SET, makes_token = action == ADD || action == RENEW;
   const char *fault = NULL;
   if (action == LIST && options->name != NULL)
-    fault = "the list has all names; leave the name out";
+    fault = "'coracle token list' takes no name";
   else if (action != LIST && options->name == NULL)
-    fault = "the name is missing; 'coracle token --help' has examples";
+    fault = "the token's name is missing; 'coracle token --help' has examples";
   else if (options->name != NULL && options->name[strspn(options->name, NAME_CHARACTERS)] != '\0')
-    fault = "a name has letters, digits, '-', '_' and '.' only";
+    fault = "a token's name may contain only letters, digits, '-', '_' and '.'";
   else if (action == ADD && strlen(options->name) == TOKEN_BYTES && strncmp(options->name, "cor_", 4) == 0)
-    fault = "that is a token, and its name would be shown in lists and logs; choose a name, and give the "
-            "token with --from FILE";
+    fault = "the name looks like a token, and names are shown in lists and logs; choose another name, and "
+            "pass the token with --from FILE";
   else if (action == ADD && options->may == NOT_GIVEN)
-    fault = "say what it may do: --may read, or watch, write, manage, nothing";
+    fault = "a new token needs a right: pass --may with nothing, watch, read, write or manage";
   else if (action == SET && options->may == NOT_GIVEN && options->collections == NULL &&
            options->expires_in == NULL)
-    fault = "say what to change: --may, --collections or --expires-in";
+    fault = "nothing to change: pass --may, --collections or --expires-in";
   else if (!sets_rights && (options->may != NOT_GIVEN || options->collections != NULL))
-    fault = "--may and --collections are for add and set";
+    fault = "--may and --collections apply only to 'token add' and 'token set'";
   else if (is_limited(options->collections) && options->may != READ && options->may != WRITE &&
            options->may != NOT_GIVEN)
-    fault = "--collections goes with --may read and --may write";
+    fault = "--collections applies only to --may read and --may write";
   else if (!sets_rights && !makes_token && options->expires_in != NULL)
-    fault = "--expires-in is for add, set and renew";
+    fault = "--expires-in applies only to 'token add', 'token set' and 'token renew'";
   else if (!makes_token && options->from != NULL)
-    fault = "--from is for add and renew";
+    fault = "--from applies only to 'token add' and 'token renew'";
   else if (options->done && options->undo)
-    fault = "--done ends the former token, and --undo the new one; take one of them";
+    fault = "--done revokes the old token and --undo the new one; pass only one of them";
   else if ((options->done || options->undo) &&
            (action != RENEW || options->from != NULL || options->expires_in != NULL))
-    fault = "--done and --undo end a renewal: coracle token renew NAME --done";
+    fault = "--done and --undo apply only to 'token renew', without --from or --expires-in: coracle token "
+            "renew NAME --done";
   if (fault != NULL) bytes_append_string(why, fault);
   return fault == NULL;
 }
@@ -130,53 +130,54 @@ static const struct option OPTIONS[] = {
         .kind = OPTION_CHOICE,
         .offset = FIELD(may),
         .choices = "nothing|watch|read|write|manage",
-        .help = "What is allowed with the token; each includes those before it. To watch is to see metrics "
-                "and how the cluster does. To manage is to change its members and its tokens.",
+        .help = "The token's right; each right includes those before it. watch allows reading metrics and "
+                "the cluster's state. manage allows changing members and tokens.",
     },
     {
         .name = "collections",
         .kind = OPTION_TEXT,
         .offset = FIELD(collections),
         .value = "NAME,...",
-        .initial_help = "all for a new token, else as before",
+        .initial_help = "all for a new token, otherwise unchanged",
         .min = 1,
         .max = 16 * 1024,
-        .allowed = "names, or beginnings of names with a * behind them: 'items,carts-*'; or '*' for all",
+        .allowed = "names, or prefixes followed by *: 'items,carts-*'; or '*' for all",
         .refuse = refuse_collections,
-        .help = "The only collections that can be read or written with the token, and seen.",
+        .help = "Limits the token to these collections. It cannot see any others.",
     },
     {
         .name = "expires-in",
         .kind = OPTION_TEXT,
         .offset = FIELD(expires_in),
         .value = "TIME",
-        .initial_help = "never for a new token, else as before",
+        .initial_help = "never for a new token, otherwise unchanged",
         .min = 1,
         .max = 20,
         .allowed = "days, hours or seconds, such as 90d, 12h or 3600; or never",
         .refuse = refuse_span,
-        .help = "When the token ends by itself. Of two tokens of a name both do.",
+        .help = "The time until the token expires. During a renewal it applies to both the old and the new "
+                "token.",
     },
     {
         .name = "from",
         .kind = OPTION_PATH,
         .offset = FIELD(from),
         .value = "FILE",
-        .initial_help = "the node makes one",
-        .help = "Takes a token that was made elsewhere, from the first line of the file; with - from "
-                "standard input. It has at least 32 letters, digits and -._~+/=.",
+        .initial_help = "the node generates a token",
+        .help = "Use an existing token, read from the first line of FILE (- is standard input). It must have "
+                "at least 32 characters: letters, digits and -._~+/=.",
     },
     {
         .name = "done",
         .kind = OPTION_FLAG,
         .offset = FIELD(done),
-        .help = "Ends the former token of a name that was renewed.",
+        .help = "Finish a renewal: revoke the old token.",
     },
     {
         .name = "undo",
         .kind = OPTION_FLAG,
         .offset = FIELD(undo),
-        .help = "Ends the new token of a name that was renewed, and leaves the former one.",
+        .help = "Cancel a renewal: revoke the new token and keep the old one.",
     },
     CLIENT_OPTIONS(struct token_options),
     CLIENT_OPTION_OUTPUT(struct token_options),
@@ -184,29 +185,31 @@ static const struct option OPTIONS[] = {
         .name = "yes",
         .kind = OPTION_FLAG,
         .offset = FIELD(yes),
-        .help = "Do not ask.",
+        .help = "Do not ask for confirmation.",
     },
 };
 
 static const struct option_action ACTIONS[] = {
-    [LIST] = {"list", "", "Shows all names, and what they may do. No token is shown."},
-    [ADD] = {"add", "NAME --may RIGHT",
-             "Makes a token, and prints it, this once: 'coracle token add shop --may read >shop.token'."},
-    [SET] = {"set", "NAME",
-             "Changes what --may, --collections and --expires-in name; all else stays, the token too. "
-             "'coracle token set anyone --may nothing' "
-             "closes the cluster to all requests without a token."},
+    [LIST] = {"list", "", "Lists the names and rights of all tokens. The tokens themselves are not shown."},
+    [ADD] =
+        {"add", "NAME --may RIGHT",
+         "Creates a token and prints it, only this once: 'coracle token add shop --may read >shop.token'."},
+    [SET] =
+        {"set", "NAME",
+         "Changes a token's --may, --collections or --expires-in. The token itself stays the same. 'coracle "
+         "token set anyone --may nothing' makes the cluster reject all requests without a token."},
     [RENEW] = {"renew", "NAME",
-               "Makes a second token for the name. Both are good until 'coracle token renew NAME --done' "
-               "ends the former one."},
-    [REMOVE] = {"remove", "NAME", "Ends the name and its tokens, and what clients are doing with them."},
+               "Creates a second token for the name. Both are valid until 'coracle token renew NAME --done' "
+               "revokes the old one."},
+    [REMOVE] = {"remove", "NAME",
+                "Revokes all tokens of the name, and aborts the requests that are using them."},
 };
 
 static const struct option_command COMMAND = {
     .name = "token",
-    .summary = "Says who may do what in a cluster. Whoever comes without a token is 'anyone', and may do "
-               "everything until that is changed. Clients send a token as 'Authorization: Bearer TOKEN'; "
-               "commands take it from CORACLE_TOKEN or CORACLE_TOKEN_FILE.",
+    .summary = "Manages access tokens and their rights. Requests without a token have the rights of the name "
+               "'anyone', which by default may do everything. Clients send a token as 'Authorization: Bearer "
+               "TOKEN'; commands read it from CORACLE_TOKEN or CORACLE_TOKEN_FILE.",
     OPTION_TABLE(OPTIONS),
     .actions = ACTIONS,
     .actions_n = sizeof ACTIONS / sizeof *ACTIONS,
@@ -323,15 +326,15 @@ static bool keeps_limits(struct client *client, const struct token_options *opti
 /* Warns of a change that is hard to undo, and asks. False: client->error says why it is not made. */
 static bool is_wanted(struct client *client, const struct token_options *options,
                       const struct cluster_view *view, const json_t *tokens) {
-  static const char alone[] = "This node is alone in its cluster. With its first token it stays a cluster of "
-                              "its own, which cannot join that of other hosts afterwards.\n",
-                    closes[] = "No token may read or write yet, so all clients will be refused.\n";
+  static const char alone[] = "This node is the only member of its cluster. Once it has a token, it can no "
+                              "longer join a cluster on other hosts.\n",
+                    closes[] = "No token may read or write yet, so all clients will be rejected.\n";
   const bool has_terminal = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
   struct bytes text = {0};
   if (options->yes) return true;
   const bool is_first = (options->action == ADD || options->action == SET) && can_join_others(view, tokens);
   if (is_first && !has_terminal)
-    return client_fail(client, "%.*s If that is right, pass --yes", (int)sizeof alone - 2, alone);
+    return client_fail(client, "%.*s To continue, pass --yes", (int)sizeof alone - 2, alone);
   if (is_first) bytes_append_string(&text, alone);
   if (options->action == SET && strcmp(options->name, ANYONE) == 0 && options->may < READ &&
       !has_reader(tokens))
@@ -392,8 +395,8 @@ static bool send_change(struct client *client, const struct token_options *optio
     is_done = client_request(client, "PUT", bytes_text(&path), json);
     if (is_done && options->may == NOTHING && json_object_get(entry, "collections") != NULL)
       fprintf(stderr,
-              "The node is of an older version, and forgets its collections: name them when you give %s a "
-              "right again.\n",
+              "The node runs an older version, which drops the token's list of collections: pass "
+              "--collections when you give %s a right again.\n",
               options->name);
   }
   bytes_close(&path);
@@ -407,15 +410,14 @@ static void explain(const struct token_options *options, const json_t *entry, co
   const char *name = options->name, *may = text_of(entry, "may");
   struct bytes text = {0};
   if (options->action == REMOVE) {
-    bytes_printf(&text, "%s and its tokens have ended.\n", name);
+    bytes_printf(&text, "The name %s is removed, and its tokens are revoked.\n", name);
   } else if (options->done) {
-    bytes_printf(&text, "The former token of %s has ended.\n", name);
+    bytes_printf(&text, "The old token of %s is revoked.\n", name);
   } else if (options->undo) {
-    bytes_printf(&text, "The new token of %s has ended; the former one is good.\n", name);
+    bytes_printf(&text, "The new token of %s is revoked; the old one stays valid.\n", name);
   } else if (options->action == SET && strcmp(name, ANYONE) == 0 && options->may == NOTHING) {
-    bytes_append_string(&text,
-                        "Requests without a token are refused from now on. Commands on the hosts of the "
-                        "cluster go on to work, since they can read its secret.\n");
+    bytes_append_string(&text, "Requests without a token are rejected from now on. Commands on the cluster's "
+                               "hosts still work, because they can read the cluster secret.\n");
   } else {
     bytes_printf(&text, "%s may ", name);
     printable_append(&text, strcmp(may, rights[NOTHING]) == 0 ? "do nothing" : may);
@@ -428,13 +430,14 @@ static void explain(const struct token_options *options, const json_t *entry, co
     append_span(entry, strcmp(name, ANYONE) != 0 ? ", and does not expire" : "", &text);
     bytes_append_string(&text, ".\n");
   }
-  if (json_object_get(entry, "token") != NULL) bytes_append_string(&text, "The token is shown this once.\n");
+  if (json_object_get(entry, "token") != NULL)
+    bytes_append_string(&text, "The token is shown only this once.\n");
   if (options->action == RENEW && !options->done && !options->undo)
-    bytes_printf(&text, "The former token is good until 'coracle token renew %s --done'.\n", name);
+    bytes_printf(&text, "The old token stays valid until 'coracle token renew %s --done'.\n", name);
   if (options->action == ADD && strcmp(anyone, rights[NOTHING]) != 0) {
     bytes_append_string(&text, "Requests without a token may still ");
     printable_append(&text, anyone);
-    bytes_append_string(&text, ": 'coracle token set anyone --may nothing' ends that.\n");
+    bytes_append_string(&text, ". To reject them, run 'coracle token set anyone --may nothing'.\n");
   }
   fwrite(text.data, 1, text.n, stderr);
   bytes_close(&text);
@@ -444,13 +447,13 @@ static void explain(const struct token_options *options, const json_t *entry, co
 static void tell_unseen(const struct token_options *options) {
   if (options->action == ADD && options->from == NULL)
     fprintf(stderr,
-            "Nobody has seen the token if it was made: if 'coracle token list' has %s, remove it, and add it "
-            "again.\n",
+            "The token may have been created, but was not shown. If 'coracle token list' has %s, remove it "
+            "and add it again.\n",
             options->name);
   if (options->action == RENEW && !options->done && !options->undo && options->from == NULL)
     fprintf(stderr,
-            "Nobody has seen the new token if it was made: 'coracle token renew %s --undo' ends it, and then "
-            "renew again.\n",
+            "The new token may have been created, but was not shown. Revoke it with 'coracle token renew %s "
+            "--undo', then renew again.\n",
             options->name);
 }
 
@@ -459,7 +462,7 @@ static bool read_from(struct client *client, const char *from, char token[HTTP_T
   struct bytes why = {0};
   if (from == NULL) return true;
   if (credentials_read_token(from, token, &why) && strlen(token) < HTTP_TOKEN_BYTES_MIN)
-    bytes_printf(&why, "%s has a token of less than %d characters, which can be guessed", from,
+    bytes_printf(&why, "%s has a token shorter than %d characters, which is too easy to guess", from,
                  HTTP_TOKEN_BYTES_MIN);
   if (why.n > 0) client_fail(client, "--from %.*s", (int)why.n, (const char *)why.data);
   const bool is_read = why.n == 0;
@@ -475,7 +478,8 @@ static void protect_output(void) {
       (about.st_mode & S_IRWXO) == 0)
     return;
   if (fchmod(STDOUT_FILENO, about.st_mode & (S_IRWXU | S_IRWXG)) != 0)
-    fputs("All users of this host can read the file with the token: 'chmod 600' it.\n", stderr);
+    fputs("The file with the token is readable by all users of this host: restrict it with 'chmod 600'.\n",
+          stderr);
 }
 
 static bool change(struct client *client, const struct token_options *options) {

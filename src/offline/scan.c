@@ -1,4 +1,4 @@
-/* Reads every file of a data directory by itself, and then all of it as a start would. */
+/* Checks each file of a data directory separately, and then reads the directory as a starting node would. */
 #include "offline/offline.h"
 
 #include "base/memory.h"
@@ -7,8 +7,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* A report under way. */
-struct look {
+/* The state of a scan in progress. */
+struct scanner {
   const struct files *files;
   const uint8_t *key;
   struct directory_report *report;
@@ -44,48 +44,50 @@ static int compare_names(const void *a, const void *b) {
   return strcmp(a, b);
 }
 
-/* Lists the names in order. A folder that is missing has none: a start makes it. */
-static int list(const struct look *look, const char *folder, struct names *names, struct disk_fault *fault) {
+/* Lists the files in a folder, sorted by name. A missing subfolder counts as empty, because a starting node
+ * creates it. */
+static int list(const struct scanner *scanner, const char *folder, struct names *names,
+                struct disk_fault *fault) {
   *names = (struct names){.folder = folder};
-  int error = look->files->list(look->files->context, folder, add_name, names);
+  int error = scanner->files->list(scanner->files->context, folder, add_name, names);
   if (names->n > 0) qsort(names->at, names->n, sizeof names->at[0], compare_names);
   if (error == 0 || (error == -ENOENT && *folder != '\0')) return 0;
   disk_fault_set(fault, "cannot list %s: %s", *folder == '\0' ? "the directory" : folder, strerror(-error));
   return CORACLE_EIO;
 }
 
-/* Adds the file to the totals, and returns its size; 0 where it cannot be opened, which later checks report
- * if they need the file. */
-static uint64_t count_file(const struct look *look, const char *name) {
-  const struct files *files = look->files;
+/* Adds the file to the report's totals and returns its size. Returns 0 if the file cannot be opened; the
+ * checks that need the file report that. */
+static uint64_t count_file(const struct scanner *scanner, const char *name) {
+  const struct files *files = scanner->files;
   const int file = files->open(files->context, name, FILES_READ);
   if (file < 0) return 0;
   const int64_t size = files->size(files->context, file);
   files->close(files->context, file);
-  look->report->files_n++;
+  scanner->report->files_n++;
   if (size < 0) return 0;
-  look->report->bytes += (uint64_t)size;
+  scanner->report->bytes += (uint64_t)size;
   return (uint64_t)size;
 }
 
-static void add_other(const struct look *look, const char *name, const char *what) {
-  struct directory_report *report = look->report;
+static void add_other(const struct scanner *scanner, const char *name, const char *description) {
+  struct directory_report *report = scanner->report;
   report->others = memory_realloc(report->others, (report->others_n + 1) * sizeof report->others[0]);
   struct scanned_other *other = &report->others[report->others_n++];
-  *other = (struct scanned_other){.bytes = count_file(look, name), .what = what};
+  *other = (struct scanned_other){.bytes = count_file(scanner, name), .description = description};
   strcpy(other->name, name);
 }
 
 /* ---- Meta ---- */
 
-static void look_at_metas(const struct look *look) {
-  struct directory_report *report = look->report;
+static void scan_metas(const struct scanner *scanner) {
+  struct directory_report *report = scanner->report;
   struct disk_fault fault;
   bool readable = true;
-  int harmless_n; /* told one by one below */
+  int harmless_n; /* unused: each damaged copy is reported below */
   for (int i = 0; i < 2; i++) {
-    int error = meta_look(look->files, i, &report->metas[i], &fault);
-    if (report->metas[i].exists) count_file(look, meta_name(i));
+    int error = meta_look(scanner->files, i, &report->metas[i], &fault);
+    if (report->metas[i].exists) count_file(scanner, meta_name(i));
     if (error == 0) continue;
     readable = false;
     add_damage(report, fault.text);
@@ -97,11 +99,10 @@ static void look_at_metas(const struct look *look) {
   for (int i = 0; i < 2; i++) {
     for (int copy = 0; copy < 2 && report->meta_known; copy++) {
       if (report->metas[i].good[copy]) continue;
-      disk_fault_set(
-          &fault,
-          "%s is damaged at offset %d. It does no harm: the same stands in its other copy, and the "
-          "next start writes both",
-          meta_name(i), copy * META_BLOCK_BYTES);
+      disk_fault_set(&fault,
+                     "%s is damaged at offset %d. This is harmless: the other copy of the record is intact, "
+                     "and the next start rewrites both",
+                     meta_name(i), copy * META_BLOCK_BYTES);
       add_damage(report, fault.text);
     }
   }
@@ -115,13 +116,13 @@ static bool is_left_over(const struct directory_report *report, const struct sta
 
 /* ---- The log ---- */
 
-struct segment_look {
-  const struct look *look;
+struct segment_scanner {
+  const struct scanner *scanner;
   struct scanned_segment *segment;
 };
 
-static int look_at_record(void *argument, const struct log_record *record, uint64_t offset) {
-  const struct segment_look *at = argument;
+static int scan_record(void *argument, const struct log_record *record, uint64_t offset) {
+  const struct segment_scanner *at = argument;
   struct scanned_segment *segment = at->segment;
   if (record->type == LOG_TRUNCATE) segment->truncates_n++;
   if (record->type != LOG_ENTRY) return 0;
@@ -131,27 +132,27 @@ static int look_at_record(void *argument, const struct log_record *record, uint6
   }
   segment->last_index = record->index;
   segment->last_term = record->term;
-  const char *refused = state_refuses(record->entry_type, record->data.at, record->data.n);
-  if (refused == NULL) return 0;
+  const char *error = state_entry_error(record->entry_type, record->data.at, record->data.n);
+  if (error == NULL) return 0;
   struct disk_fault fault;
   disk_fault_set(&fault, "%s: entry %" PRIu64 ", in the frame at offset %" PRIu64 ", %s", segment->name,
-                 record->index, offset, refused);
+                 record->index, offset, error);
   segment->damaged = true;
-  add_damage(at->look->report, fault.text);
+  add_damage(at->scanner->report, fault.text);
   return 0;
 }
 
-static void look_at_segment(const struct look *look, const char *name) {
-  struct directory_report *report = look->report;
+static void scan_segment(const struct scanner *scanner, const char *name) {
+  struct directory_report *report = scanner->report;
   struct disk_fault fault;
   report->segments = memory_realloc(report->segments, (report->segments_n + 1) * sizeof report->segments[0]);
   struct scanned_segment *segment = &report->segments[report->segments_n++];
   *segment = (struct scanned_segment){0};
   strcpy(segment->name, name);
-  struct segment_look at = {look, segment};
-  count_file(look, name);
-  const struct segment_visitor visitor = {.record = look_at_record, .argument = &at};
-  int error = segment_read(look->files, name, &visitor, &segment->scan, &fault);
+  struct segment_scanner at = {scanner, segment};
+  count_file(scanner, name);
+  const struct segment_visitor visitor = {.record = scan_record, .argument = &at};
+  int error = segment_read(scanner->files, name, &visitor, &segment->scan, &fault);
   segment->left_over = segment->scan.header_good && is_left_over(report, &segment->scan.header.stamp);
   if (error == 0 && segment->scan.ending != SEGMENT_DAMAGED) return;
   segment->damaged = true;
@@ -160,22 +161,22 @@ static void look_at_segment(const struct look *look, const char *name) {
 
 /* ---- Snapshots ---- */
 
-static void look_at_snapshot(const struct look *look, const char *name) {
-  struct directory_report *report = look->report;
+static void scan_snapshot(const struct scanner *scanner, const char *name) {
+  struct directory_report *report = scanner->report;
   struct disk_fault fault;
   struct snapshot_reader *reader;
   struct store *store;
   report->snapshots =
       memory_realloc(report->snapshots, (report->snapshots_n + 1) * sizeof report->snapshots[0]);
   struct scanned_snapshot *snapshot = &report->snapshots[report->snapshots_n++];
-  *snapshot = (struct scanned_snapshot){.file_bytes = count_file(look, name)};
+  *snapshot = (struct scanned_snapshot){.file_bytes = count_file(scanner, name)};
   strcpy(snapshot->name, name);
-  int error = snapshot_reader_open(look->files, name, &reader, &fault);
+  int error = snapshot_reader_open(scanner->files, name, &reader, &fault);
   if (error == 0) {
     snapshot->header_good = true;
     snapshot->snapshot = *snapshot_reader_of(reader);
     snapshot->left_over = is_left_over(report, snapshot_reader_stamp(reader));
-    error = state_read_image(reader, name, look->key, &store, &fault);
+    error = state_read_image(reader, name, scanner->key, &store, &fault);
     snapshot_reader_free(reader);
   }
   if (error == 0) {
@@ -188,7 +189,7 @@ static void look_at_snapshot(const struct look *look, const char *name) {
     snapshot->revision = store_revision(store);
     snapshot->state_hash = store_state_hash(store);
     struct store_view *view = store_view_take(store);
-    snapshot->spoilt = state_spoilt(view, look->key, snapshot->first_spoilt);
+    snapshot->corrupt = state_count_corrupt(view, scanner->key, snapshot->first_corrupt);
     store_view_free(view);
     store_free(store);
   }
@@ -196,65 +197,68 @@ static void look_at_snapshot(const struct look *look, const char *name) {
   if (error != 0 && !snapshot->left_over) add_damage(report, fault.text);
 }
 
-/* Looks at each file in log/ or snapshot/. Those whose names are 16 hexadecimal digits are the node's. */
-static void look_at_folder(const struct look *look, const char *folder,
-                           void (*look_at)(const struct look *, const char *name), const char *other,
-                           const char *what) {
+/* Scans each file in log/ or snapshot/ whose name is 16 hexadecimal digits. All others are listed as other
+ * files; `description` describes the one named `other`. */
+static void scan_folder(const struct scanner *scanner, const char *folder,
+                        void (*scan_file)(const struct scanner *, const char *name), const char *other,
+                        const char *description) {
   struct names names;
   struct disk_fault fault;
-  if (list(look, folder, &names, &fault) != 0) add_damage(look->report, fault.text);
+  if (list(scanner, folder, &names, &fault) != 0) add_damage(scanner->report, fault.text);
   for (size_t i = 0; i < names.n; i++) {
     const char *name = names.at[i], *last = strrchr(name, '/') + 1;
     if (strlen(last) == 16 && strspn(last, "0123456789abcdef") == 16)
-      look_at(look, name);
+      scan_file(scanner, name);
     else
-      add_other(look, name, strcmp(last, other) == 0 ? what : "none of Coracle's");
+      add_other(scanner, name, strcmp(last, other) == 0 ? description : "not a Coracle file");
   }
   free(names.at);
 }
 
-/* ---- The whole ---- */
+/* ---- The directory ---- */
 
 int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_BYTES],
-                   rights_reader *read_rights, struct directory_report **made, struct disk_fault *fault) {
+                   rights_reader *read_rights, struct directory_report **result, struct disk_fault *fault) {
   struct directory_report *report = memory_zalloc(sizeof *report);
-  const struct look look = {files, key, report};
+  const struct scanner scanner = {files, key, report};
   const struct disk_options options = {.fresh_id = 1};
   struct names root;
   struct disk *disk;
   struct store *store;
-  const int error = list(&look, "", &root, fault);
+  const int error = list(&scanner, "", &root, fault);
   if (error != 0) {
     free(root.at);
     directory_report_free(report);
     return error;
   }
-  look_at_metas(&look);
-  look_at_folder(&look, "log", look_at_segment, "spare", "the next segment, made in advance");
-  look_at_folder(&look, "snapshot", look_at_snapshot, "incoming", "an image on its way, not in force");
+  scan_metas(&scanner);
+  scan_folder(&scanner, "log", scan_segment, "spare", "the next log segment, preallocated");
+  scan_folder(&scanner, "snapshot", scan_snapshot, "incoming", "an incomplete snapshot, not in use");
   for (size_t i = 0; i < root.n; i++) {
     const char *name = root.at[i];
     if (strcmp(name, meta_name(0)) == 0 || strcmp(name, meta_name(1)) == 0 || strcmp(name, "log") == 0 ||
         strcmp(name, "snapshot") == 0)
       continue;
     if (strcmp(name, "lock") == 0 || strcmp(name, "commit") == 0 || strcmp(name, "acknowledged") == 0)
-      count_file(&look, name); /* their content is part of the next start */
+      count_file(&scanner, name); /* disk_read() below checks their content */
     else if (strcmp(name, "meta-new") == 0)
-      add_other(&look, name, "left over from a first start that was cut short");
+      add_other(&scanner, name, "left over from an interrupted first start");
     else if (strcmp(name, "acknowledged-new") == 0)
-      add_other(&look, name, "left over from a write that was cut short");
+      add_other(&scanner, name, "left over from an interrupted write");
     else
-      add_other(&look, name, "none of Coracle's");
+      add_other(&scanner, name, "not a Coracle file");
   }
   free(root.at);
 
-  /* A start reads and judges all of this before it changes anything. Then the node must be able to use it. */
+  /* disk_read() makes the same checks as a starting node, without changing a file. The node must also be able
+   * to apply the log. */
   report->start_error = disk_read(files, &options, &disk, &report->start, &report->start_fault);
   if (report->start_error == 0) {
     disk_free(disk);
     if (report->start.commit_is_damaged)
-      add_damage(report,
-                 "commit is damaged. It does no harm: a start ignores the file, and you may delete it");
+      add_damage(
+          report,
+          "the file 'commit' is damaged. This is harmless: a start ignores the file, and you may delete it");
     report->start_error = state_build(&report->start, UINT64_MAX, key, &store, &report->start_fault);
     if (report->start_error == 0) {
       report->rights = state_rights(store, read_rights);
@@ -262,7 +266,7 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
     }
   }
   if (report->start_error != 0) add_damage(report, report->start_fault.text);
-  *made = report;
+  *result = report;
   return 0;
 }
 

@@ -20,39 +20,38 @@ int state_read_image(struct snapshot_reader *reader, const char *name,
   do {
     error = snapshot_reader_next(reader, &block, fault);
     if (error == 0 && block.n > 0 && image_decoder_feed(decoder, block.at, block.n) != 0) {
-      disk_fault_set(fault, "%s is whole, but what it holds is no image of this version", name);
+      disk_fault_set(fault, "%s has valid checksums, but this version cannot read its snapshot format", name);
       error = CORACLE_EDAMAGED;
     }
   } while (error == 0 && block.n > 0);
   if (error == 0 && image_decoder_finish(decoder, store) != 0) {
-    disk_fault_set(fault, "%s is whole, but its documents are not those that its state hash was made of",
-                   name);
+    disk_fault_set(fault, "%s has valid checksums, but its documents do not match its state hash", name);
     error = CORACLE_EDAMAGED;
   }
   image_decoder_free(decoder);
   return error;
 }
 
-uint64_t state_spoilt(const struct store_view *view, const uint8_t key[STORE_HASH_KEY_BYTES],
-                      char first[STATE_NAME_BYTES_MAX]) {
+uint64_t state_count_corrupt(const struct store_view *view, const uint8_t key[STORE_HASH_KEY_BYTES],
+                             char first[STATE_NAME_BYTES_MAX]) {
   struct store_record *const *records;
   const struct store_record *last = NULL;
-  uint64_t spoilt = 0;
+  uint64_t corrupt = 0;
   first[0] = '\0';
   for (size_t n; (n = store_view_records(view, last, &records)) > 0; last = records[n - 1]) {
     for (size_t i = 0; i < n; i++) {
       struct json_error error;
-      if (json_check(store_record_body(records[i]), key, &error) || spoilt++ > 0) continue;
+      if (json_check(store_record_body(records[i]), key, &error) || corrupt++ > 0) continue;
       const struct slice collection = store_record_collection(records[i]), id = store_record_id(records[i]);
       snprintf(first, STATE_NAME_BYTES_MAX, "%.*s/%.*s", (int)collection.n, collection.at, (int)id.n, id.at);
     }
   }
-  return spoilt;
+  return corrupt;
 }
 
 /* ---- Entries ---- */
 
-const char *state_refuses(uint8_t entry_type, const void *data, size_t n) {
+const char *state_entry_error(uint8_t entry_type, const void *data, size_t n) {
   struct coracle_raft_configuration configuration;
   struct command command;
   struct command_once once;
@@ -71,14 +70,14 @@ const char *state_refuses(uint8_t entry_type, const void *data, size_t n) {
   }
 }
 
-int state_go_on(const struct disk_found *found, struct store *store, uint64_t after, uint64_t until,
-                struct disk_fault *fault) {
+int state_replay(const struct disk_found *found, struct store *store, uint64_t after, uint64_t until,
+                 struct disk_fault *fault) {
   enum { DROPPED_AT_ONCE = 4096 }; /* documents: nobody waits in between */
   for (size_t i = 0; i < found->entries_n; i++) {
     const struct coracle_raft_entry *entry = found->entries[i];
     struct store_result result;
     if (entry->index <= after || entry->index > until) continue;
-    const char *refused = state_refuses(entry->type, entry->data, entry->bytes);
+    const char *refused = state_entry_error(entry->type, entry->data, entry->bytes);
     if (refused == NULL && entry->type == CORACLE_RAFT_COMMAND) {
       if (store_apply(store, entry->index, entry->data, entry->bytes, &result) == 0) {
         store_result_close(&result);
@@ -88,8 +87,8 @@ int state_go_on(const struct disk_found *found, struct store *store, uint64_t af
       }
     }
     if (refused == NULL) continue;
-    disk_fault_set(fault, "entry %" PRIu64 " of the log %s: a newer one may have written it", entry->index,
-                   refused);
+    disk_fault_set(fault, "entry %" PRIu64 " of the log %s: a newer version may have written it",
+                   entry->index, refused);
     return CORACLE_ELIMIT;
   }
   return 0;
@@ -97,7 +96,7 @@ int state_go_on(const struct disk_found *found, struct store *store, uint64_t af
 
 /* The log may reach further back than the snapshot. That is of use only if it reaches to its very
  * beginning. */
-uint64_t state_first(const struct disk_found *found) {
+uint64_t state_first_revision(const struct disk_found *found) {
   const bool has_whole_log = found->entries_n > 0 && found->entries[0]->index == 1;
   return found->image == NULL || has_whole_log ? 1 : found->snapshot.index;
 }
@@ -107,7 +106,7 @@ int state_build(const struct disk_found *found, uint64_t until, const uint8_t ke
   uint64_t after = 0; /* this entry the store has all */
   struct store *store;
   int error = 0;
-  assert(until >= state_first(found));
+  assert(until >= state_first_revision(found));
   if (found->image != NULL && until >= found->snapshot.index) {
     char name[FILES_NAME_BYTES_MAX];
     after = found->snapshot.index;
@@ -117,7 +116,7 @@ int state_build(const struct disk_found *found, uint64_t until, const uint8_t ke
   } else {
     store = store_new(key);
   }
-  error = state_go_on(found, store, after, until, fault);
+  error = state_replay(found, store, after, until, fault);
   if (error == 0)
     *built = store;
   else
@@ -134,7 +133,7 @@ struct store_rights state_rights(const struct store *store, rights_reader *reade
 
 void state_rights_text(const struct store_rights *rights, struct bytes *out) {
   const bool is_closed = strcmp(rights->anyone, "nothing") == 0;
-  bytes_printf(out, "%" PRIu64 "; anyone may %s", rights->tokens_n,
+  bytes_printf(out, "%" PRIu64 "; requests without a token may %s", rights->tokens_n,
                is_closed ? "do nothing, so the cluster is closed" : rights->anyone);
 }
 

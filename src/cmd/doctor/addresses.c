@@ -125,24 +125,26 @@ void check_names(struct examination *e) {
     if (!is_name(place)) continue;
     const bool is_own = e->peers_n > 0 && place != e->http && is_own_name(e, place);
     if (place->error != 0 && is_own)
-      findings_add(&e->findings, VERDICT_LOOK, "name", "Put it into /etc/hosts if clients run here too.",
-                   "%s %s: this host does not know its own name %s, and the node does not need it: %s",
+      findings_add(&e->findings, VERDICT_LOOK, "name",
+                   "Add the name to /etc/hosts if clients run on this host too.",
+                   "%s %s: this host cannot resolve its own name %s, which the node does not need: %s",
                    place->option, place->text, place->host, gai_strerror(place->error));
     else if (place->error != 0)
       findings_add(&e->findings, VERDICT_WRONG, "name",
                    "Put the name into DNS or /etc/hosts, or give the IP address.",
-                   "%s %s: nobody knows the name %s: %s", place->option, place->text, place->host,
+                   "%s %s: cannot resolve the name %s: %s", place->option, place->text, place->host,
                    gai_strerror(place->error));
     else if (is_loopback(place) && is_own)
       /* As on Debian. A node with --peers binds all addresses, and finds its own by the way to the others. */
       findings_add(&e->findings, VERDICT_OK, "name", NULL,
-                   "%s %s: %s is this host itself (%s); the others look the name up for themselves",
+                   "%s %s: %s is this host itself (%s); other hosts resolve the name themselves",
                    place->option, place->text, place->host, place_ip(place, ip));
     else if (is_loopback(place) && is_across_hosts(e) && place != e->http)
-      findings_add(&e->findings, VERDICT_LOOK, "name",
-                   "If it is the name of another host, give it that host's address in /etc/hosts.",
-                   "%s %s: %s is %s here, so the node would look for it on this host", place->option,
-                   place->text, place->host, place_ip(place, ip));
+      findings_add(
+          &e->findings, VERDICT_LOOK, "name",
+          "If the name belongs to another host, give it that host's address in /etc/hosts.",
+          "%s %s: %s resolves to the loopback address %s, so the node would look for that peer on this host",
+          place->option, place->text, place->host, place_ip(place, ip));
     else
       findings_add(&e->findings, VERDICT_OK, "name", NULL, "%s %s: %s is %s", place->option, place->text,
                    place->host, place_ip(place, ip));
@@ -170,16 +172,17 @@ void check_addresses(struct examination *e) {
   bool has_own = e->peers_n == 0;
   for (size_t i = 0; i < e->peers_n; i++) has_own = has_own || is_same(&e->peers[i], e->election);
   if (!has_own)
-    findings_add(&e->findings, VERDICT_WRONG, "addresses",
-                 "Give the same --peers to all nodes, and to each as --election the one that is its own, "
-                 "written alike.",
-                 "--peers lacks this node's own --election %s", e->election->text);
+    findings_add(
+        &e->findings, VERDICT_WRONG, "addresses",
+        "Give all nodes the same --peers, and each node its own entry as --election, spelled the same.",
+        "--peers does not include this node's own --election %s", e->election->text);
   if (is_wildcard(e->election))
-    findings_add(&e->findings, VERDICT_WRONG, "addresses", "Give one address of this host.",
-                 "--election %s is a wildcard, which nobody can be sent to", e->election->text);
+    findings_add(&e->findings, VERDICT_WRONG, "addresses", "Give a specific address of this host.",
+                 "--election %s is a wildcard address, which others cannot connect to", e->election->text);
   if (is_wildcard(reached))
     findings_add(&e->findings, VERDICT_WRONG, "addresses", "Pass --advertise with an address of this host.",
-                 "%s %s is a wildcard, which nobody can be sent to", reached->option, reached->text);
+                 "%s %s is a wildcard address, which others cannot connect to", reached->option,
+                 reached->text);
   else if (is_remote(e) && e->peers_n > 1 && !is_name(reached) && is_loopback(reached))
     findings_add(&e->findings, VERDICT_WRONG, "addresses",
                  "Pass --http or --advertise with an address that the other hosts reach.",
@@ -188,16 +191,16 @@ void check_addresses(struct examination *e) {
   else if (is_remote(e) && e->peers_n > 1 && is_name(e->http) && is_loopback(e->http))
     findings_add(&e->findings, VERDICT_WRONG, "addresses",
                  "Pass --http 0.0.0.0 with that port, and the name as --advertise.",
-                 "--http %s is %s on this host, which others cannot reach", e->http->text,
+                 "--http %s resolves to %s on this host, which other hosts cannot reach", e->http->text,
                  place_ip(e->http, ip));
   if (is_wildcard(e->http) && !is_ip6_alone(e->http) && is_ip6_alone(reached))
     findings_add(&e->findings, VERDICT_LOOK, "addresses",
-                 "Pass --http [::] with that port, unless a proxy stands between.",
-                 "--http %s takes IPv4 alone, and %s %s is IPv6 alone", e->http->text, reached->option,
-                 reached->text);
+                 "Pass --http [::] with that port, unless a proxy is in front of the node.",
+                 "--http %s accepts only IPv4, but %s %s has only an IPv6 address", e->http->text,
+                 reached->option, reached->text);
   if (e->peers_n > 0 && e->findings.counts[VERDICT_WRONG] == wrong)
     findings_add(&e->findings, VERDICT_OK, "addresses", NULL,
-                 "--peers has %zu addresses, this node's among them", e->peers_n);
+                 "--peers has %zu addresses, including this node's", e->peers_n);
 }
 
 /* ---- The process that has a port ---- */
@@ -342,10 +345,11 @@ static bool check_address(struct examination *e, const char *check, const struct
   if (place->found == NULL) return false; /* check_names() has reported it */
   if (error == 0) return true;
   findings_add(&e->findings, VERDICT_WRONG, check,
-               error == EADDRNOTAVAIL ? "Give an address that 'ip address' shows, or a name for one."
-               : error == EACCES ? "Take a port from 1024 on, or let the service have CAP_NET_BIND_SERVICE."
+               error == EADDRNOTAVAIL
+                   ? "Give an address that 'ip address' shows, or a name that resolves to one."
+               : error == EACCES ? "Use a port of 1024 or higher, or give the service CAP_NET_BIND_SERVICE."
                                  : "Give another address.",
-               "%s %s cannot be had on this host: %s", place->option, place->text, strerror(error));
+               "%s %s cannot be bound on this host: %s", place->option, place->text, strerror(error));
   return false;
 }
 
@@ -379,10 +383,12 @@ void check_election_port(struct examination *e) {
     findings_add(&e->findings, VERDICT_OK, "election port", NULL, "UDP %s is held by a node: %s",
                  e->election->text, describe_holder(&holder, text));
   else
-    findings_add(&e->findings, holder.pid != 0 ? VERDICT_WRONG : VERDICT_LOOK, "election port",
-                 holder.pid != 0 ? "End that program, or give all nodes another address."
-                                 : "If that is a Coracle node, all is well; as root this command can tell.",
-                 "UDP %s is taken by %s", e->election->text, describe_holder(&holder, text));
+    findings_add(
+        &e->findings, holder.pid != 0 ? VERDICT_WRONG : VERDICT_LOOK, "election port",
+        holder.pid != 0
+            ? "Stop that program, or give all nodes another election address."
+            : "This is fine if that process is a Coracle node; run this command as root to find out.",
+        "UDP %s is taken by %s", e->election->text, describe_holder(&holder, text));
 }
 
 static void judge_http_holder(struct examination *e, const struct holder *holder) {
@@ -395,18 +401,18 @@ static void judge_http_holder(struct examination *e, const struct holder *holder
                  self != NULL ? self->name : node->view.self, node->version, e->http->text);
   else if (node->is_refused)
     findings_add(&e->findings, VERDICT_LOOK, "HTTP port", NULL,
-                 "a node has TCP %s, and tells nothing of its cluster: %s", e->http->text, node->fault);
+                 "a node listens on TCP %s, but refuses to describe its cluster: %s", e->http->text,
+                 node->fault);
   else if (strcmp(holder->program, "coracle") == 0)
-    findings_add(&e->findings, VERDICT_LOOK, "HTTP port",
-                 "It may be starting: its log says what it waits for.",
-                 "%s has TCP %s and does not answer: %s", text, e->http->text, node->fault);
+    findings_add(&e->findings, VERDICT_LOOK, "HTTP port", "The node may still be starting: check its log.",
+                 "%s listens on TCP %s but does not respond: %s", text, e->http->text, node->fault);
   else if (e->http_is_given)
-    findings_add(&e->findings, VERDICT_WRONG, "HTTP port", "End that program, or give another --http.",
+    findings_add(&e->findings, VERDICT_WRONG, "HTTP port", "Stop that program, or give another --http.",
                  "TCP %s is taken by %s, and no Coracle node answers there: %s", e->http->text, text,
                  node->fault);
   else
     findings_add(&e->findings, VERDICT_OK, "HTTP port", NULL,
-                 "TCP %s is taken by %s; a node takes the next free port", e->http->text, text);
+                 "TCP %s is taken by %s; a node will use the next free port", e->http->text, text);
 }
 
 /* Names the node at that place as commands on this host do: with a certificate it wants TLS where the request
@@ -451,10 +457,11 @@ void check_http_port(struct examination *e) {
   if (own->fault != NULL || there == NULL) return;
   if (there->fault != NULL)
     findings_add(&e->findings, VERDICT_LOOK, "HTTP port",
-                 there->says_remedy ? NULL
-                                    : "Try it from another host: 'coracle status --node' with that address.",
-                 "--advertise %s leads nowhere from this host: %s", advertise->text, there->fault);
+                 there->says_remedy
+                     ? NULL
+                     : "Test the address from another host with 'coracle status --node ADDRESS'.",
+                 "--advertise %s is not reachable from this host: %s", advertise->text, there->fault);
   else if (strcmp(there->view.self, own->view.self) != 0)
-    findings_add(&e->findings, VERDICT_WRONG, "HTTP port", "Give each node an --advertise of its own.",
+    findings_add(&e->findings, VERDICT_WRONG, "HTTP port", "Give each node its own --advertise address.",
                  "another node answers at --advertise %s", advertise->text);
 }

@@ -13,31 +13,35 @@ static void judge(struct examination *e, const struct tls_identity *identity) {
   const struct tls_flaw *flaw = tls_identity_flaw(identity, now);
   char date[TLS_DATE_BYTES];
   if (until <= now)
-    findings_add(&e->findings, VERDICT_WRONG, check, "Renew it: the node takes the new one within a minute.",
-                 "%s has expired on %s, so clients refuse the node", e->tls_cert, tls_date(until, date));
+    findings_add(&e->findings, VERDICT_WRONG, check,
+                 "Renew the certificate: the node reloads it within a minute.",
+                 "%s expired on %s, so clients will reject the node", e->tls_cert, tls_date(until, date));
   else if (from > now)
-    findings_add(&e->findings, VERDICT_WRONG, check, "Look at the clock of this host.",
-                 "%s is good from %s on, so clients refuse the node", e->tls_cert, tls_date(from, date));
+    findings_add(&e->findings, VERDICT_WRONG, check, "Check the clock of this host.",
+                 "%s is not valid before %s, so clients will reject the node", e->tls_cert,
+                 tls_date(from, date));
   else if (flaw != NULL)
     findings_add(&e->findings, VERDICT_WRONG, check, flaw->remedy, "%s %s", e->tls_cert, flaw->what);
   else if (until - now < (until - from) / 10)
-    findings_add(&e->findings, VERDICT_LOOK, check, "Renew it: the node takes the new one within a minute.",
-                 "%s expires on %s", e->tls_cert, tls_date(until, date));
+    findings_add(&e->findings, VERDICT_LOOK, check,
+                 "Renew the certificate: the node reloads it within a minute.", "%s expires on %s",
+                 e->tls_cert, tls_date(until, date));
   else
-    findings_add(&e->findings, VERDICT_OK, check, NULL, "%s is good until %s, and its key fits", e->tls_cert,
-                 tls_date(until, date));
+    findings_add(&e->findings, VERDICT_OK, check, NULL, "%s is valid until %s, and matches its key",
+                 e->tls_cert, tls_date(until, date));
   if (place_is_for_others(reached) && !tls_identity_is_for(identity, reached->host))
     findings_add(&e->findings, VERDICT_WRONG, check,
-                 "Get one with that name, or pass --advertise with the certificate's.",
-                 "%s is not for %s, by which others reach this node (%s), so clients refuse it", e->tls_cert,
-                 reached->host, reached->option);
+                 "Get a certificate for that name, or pass --advertise with a name from the certificate.",
+                 "%s is not valid for %s, the name by which others reach this node (%s), so clients will "
+                 "reject the node",
+                 e->tls_cert, reached->host, reached->option);
 }
 
 void check_certificate(struct examination *e) {
   char why[TLS_WHY_BYTES];
   if (e->tls_cert == NULL && e->tls_key != NULL)
     findings_add(&e->findings, VERDICT_WRONG, "certificate", "Pass --tls-cert, too.",
-                 "--tls-key %s is the key of a certificate, and none is given", e->tls_key);
+                 "--tls-key %s is given without a certificate", e->tls_key);
   if (e->tls_cert == NULL) return;
   struct tls_identity *identity = tls_identity_read(e->tls_cert, e->tls_key, why);
   if (identity != NULL)

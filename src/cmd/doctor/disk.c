@@ -34,22 +34,23 @@ static void check_room(struct examination *e, const char *folder) {
   struct statvfs room;
   if (statvfs(folder, &room) != 0) return;
   if (room.f_blocks == 0) { /* ramfs, and some of FUSE */
-    findings_add(&e->findings, VERDICT_LOOK, "disk room", NULL, "%s does not say how much room it has",
-                 folder);
+    findings_add(&e->findings, VERDICT_LOOK, "disk room", NULL,
+                 "the file system of %s does not report its free space", folder);
     return;
   }
   const uint64_t mib = (uint64_t)room.f_bavail * room.f_frsize / MIB;
   const bool has_no_inodes = room.f_files > 0 && room.f_favail == 0;
   if (mib < ROOM_LEAST_MIB || has_no_inodes)
     findings_add(&e->findings, VERDICT_WRONG, "disk room",
-                 "Make room: a node needs some 16 MiB for each piece of its log, and twice its documents for "
-                 "snapshots.",
+                 "Free some disk space: a node needs about 16 MiB per log segment, and twice the size of its "
+                 "documents for snapshots.",
                  "%s is full: it has %" PRIu64 " MiB left%s", folder, mib,
-                 has_no_inodes ? " and no room for another file (inodes)" : "");
+                 has_no_inodes ? " and no free inodes" : "");
   else
     findings_add(&e->findings, mib < ROOM_GOOD_MIB ? VERDICT_LOOK : VERDICT_OK, "disk room",
-                 mib < ROOM_GOOD_MIB ? "Enough for small data; snapshots take twice the documents' size."
-                                     : NULL,
+                 mib < ROOM_GOOD_MIB
+                     ? "This is enough for a small data set; snapshots need twice the size of the documents."
+                     : NULL,
                  "%s has %" PRIu64 " MiB left", folder, mib);
 }
 
@@ -100,23 +101,24 @@ static bool check_kind(struct examination *e, const char *folder) {
   const uint32_t magic = (uint32_t)about.f_type;
   for (size_t i = 0; i < sizeof networks / sizeof *networks; i++)
     if (networks[i].magic == magic)
-      findings_add(
-          &e->findings, VERDICT_LOOK, "file system", "Take a disk of this host: the nodes keep copies.",
-          "%s is on %s: its server may say that it is full, or gone, only when a node syncs what it has "
-          "written, and the node ends then",
-          folder, networks[i].name);
+      findings_add(&e->findings, VERDICT_LOOK, "file system",
+                   "Use a local disk: the cluster replicates the data itself.",
+                   "%s is on %s: a network file system may report a full disk or a lost server only at "
+                   "fsync, which stops the node",
+                   folder, networks[i].name);
   if (magic == FUSE_SUPER_MAGIC)
-    findings_add(&e->findings, VERDICT_LOOK, "file system", "Take a disk of this host if you do not know it.",
-                 "%s is on a FUSE file system: whether that keeps what was synced, this command cannot tell",
-                 folder);
+    findings_add(&e->findings, VERDICT_LOOK, "file system",
+                 "Use a local disk, unless you know that this file system honors fsync.",
+                 "%s is on a FUSE file system, which may not make synced data durable", folder);
   if (magic == OVERLAYFS_SUPER_MAGIC)
-    findings_add(
-        &e->findings, VERDICT_LOOK, "file system", "In a container, mount a volume there.",
-        "%s is on an overlay file system, as containers have: what is there may go with the container",
-        folder);
+    findings_add(&e->findings, VERDICT_LOOK, "file system", "In a container, mount a volume there.",
+                 "%s is on an overlay file system, as in a container: the data may be lost when the "
+                 "container is removed",
+                 folder);
   if (magic != TMPFS_MAGIC && magic != RAMFS_MAGIC) return true;
-  findings_add(&e->findings, VERDICT_LOOK, "file system", "Take a folder on a disk if the data is to stay.",
-               "%s is in memory: a reboot loses what is there", folder);
+  findings_add(&e->findings, VERDICT_LOOK, "file system",
+               "Use a directory on a disk if the data must survive a reboot.",
+               "%s is in memory: its data is lost at a reboot", folder);
   return false;
 }
 
@@ -143,18 +145,18 @@ static void check_syncs(struct examination *e, const char *folder, bool is_on_di
   bytes_close(&path);
 
   if (error != 0) {
-    findings_add(&e->findings, VERDICT_WRONG, "disk syncs", "Look at the disk, and at its room.",
+    findings_add(&e->findings, VERDICT_WRONG, "disk syncs", "Check the disk and its free space.",
                  "cannot write a small file in %s: %s", folder, strerror(error));
     return;
   }
   if (!is_on_disk) return;
   const bool is_slow = took.median_us >= SYNC_SLOW_US;
   const double median_ms = (double)took.median_us / 1000, longest_ms = (double)took.longest_us / 1000;
-  findings_add(
-      &e->findings, is_slow ? VERDICT_LOOK : VERDICT_OK, "disk syncs",
-      is_slow ? "A disk with a cache that survives power cuts makes them faster." : NULL,
-      "%.1f ms each, %.1f ms the longest of %zu: a write takes at least so long, and many at once share one",
-      median_ms, longest_ms, took.n);
+  findings_add(&e->findings, is_slow ? VERDICT_LOOK : VERDICT_OK, "disk syncs",
+               is_slow ? "A disk with a power-safe write cache syncs faster." : NULL,
+               "fsync takes %.1f ms (median), at most %.1f ms in %zu tries: each write waits for one fsync, "
+               "which concurrent writes share",
+               median_ms, longest_ms, took.n);
 }
 
 /* ---- The data directory ---- */
@@ -232,7 +234,7 @@ static bool check_files(struct examination *e, const char *path) {
            (unsigned long)getegid(), path);
   findings_add(&e->findings, VERDICT_WRONG, "data directory", remedy,
                "%s may not open %s/%s, which belongs to %s%s", user, path, refused.name, owner,
-               refused.n > 1 ? ", nor some others" : "");
+               refused.n > 1 ? "; other files are affected too" : "");
   return false;
 }
 
@@ -256,7 +258,7 @@ static void check_folder(struct examination *e, const char *path, const char *ex
   const bool is_found = stat(existing, &about) == 0;
   user_name(uid, user);
   if (error == EROFS) {
-    snprintf(remedy, sizeof remedy, "Mount it for writing, or give another --data-dir.");
+    snprintf(remedy, sizeof remedy, "Mount the file system read-write, or give another --data-dir.");
   } else if (!is_found || (about.st_uid != 0 && about.st_uid != uid)) {
     snprintf(remedy, sizeof remedy, "Run this command as the user who runs the node, or as root.");
   } else if (exists) {
@@ -267,7 +269,7 @@ static void check_folder(struct examination *e, const char *path, const char *ex
 
   if (is_found && !S_ISDIR(about.st_mode))
     findings_add(&e->findings, VERDICT_WRONG, "data directory", "Give another --data-dir.",
-                 "%s is not a folder", existing);
+                 "%s is not a directory", existing);
   else if (error != 0)
     findings_add(&e->findings, VERDICT_WRONG, "data directory", remedy, "%s cannot write in %s: %s", user,
                  existing, strerror(error));
@@ -277,23 +279,23 @@ static void check_folder(struct examination *e, const char *path, const char *ex
     findings_add(&e->findings, VERDICT_WRONG, "data directory", remedy, "%s", why);
   else if (in_use && !runs)
     findings_add(&e->findings, VERDICT_LOOK, "data directory",
-                 "If that is not the node that you mean, give each its own --data-dir.",
+                 "If another node uses this directory, give each node its own --data-dir.",
                  "%s is in use by a process, and no node answers at %s", path, e->http->text);
   else if (!in_use && has_data(path))
     findings_add(&e->findings, VERDICT_LOOK, "data directory",
-                 "If the node does not start: 'coracle inspect' with that folder.",
-                 "%s can be written; whether the data in it is sound was not looked at", path);
+                 "If the node does not start, run 'coracle inspect' on this directory.",
+                 "%s can be written; its data was not checked for damage", path);
   else
     findings_add(&e->findings, VERDICT_OK, "data directory", NULL, "%s %s", path,
                  in_use   ? "is in use by a node"
                  : exists ? "can be written"
-                          : "does not exist yet, and can be made");
+                          : "does not exist yet, and can be created");
 }
 
 void check_data(struct examination *e) {
   if (e->data_path == NULL) {
     findings_add(&e->findings, VERDICT_WRONG, "data directory", "Pass --data-dir, or set HOME.",
-                 "the environment does not say where data is kept");
+                 "cannot locate the data directory: neither XDG_DATA_HOME nor HOME is set");
     return;
   }
   char *folder = existing_folder(e->data_path); /* missing folders would be made there */

@@ -88,11 +88,12 @@ static void check_host(struct examination *e) {
   if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
     const uint64_t max = service_files_max(e, limit.rlim_max);
     if (max >= FILES_WANTED)
-      findings_add(&e->findings, VERDICT_OK, "open files", NULL, "a process may have %" PRIu64, max);
+      findings_add(&e->findings, VERDICT_OK, "open files", NULL, "a process may open %" PRIu64 " files", max);
     else
       findings_add(&e->findings, VERDICT_LOOK, "open files",
-                   "ulimit -n, or LimitNOFILE= in the systemd unit: 4400 is enough for 4096 connections.",
-                   "a process may have only %" PRIu64 ", so a node holds fewer connections than it could",
+                   "Raise the limit with ulimit -n, or LimitNOFILE= in the systemd unit: 4400 is enough for "
+                   "4096 connections.",
+                   "a process may open only %" PRIu64 " files, which limits the node's client connections",
                    max);
   }
 
@@ -106,8 +107,11 @@ static void check_host(struct examination *e) {
   if (now >= CLOCK_LEAST_S)
     findings_add(&e->findings, VERDICT_OK, "clock", NULL, "%s UTC", text);
   else
-    findings_add(&e->findings, VERDICT_LOOK, "clock", "Set it, or start the node when NTP has.",
-                 "it says %s UTC: a data directory that is put back from a copy may not be heard", text);
+    findings_add(&e->findings, VERDICT_LOOK, "clock",
+                 "Set the clock, or start the node after NTP has set it.",
+                 "the clock says %s UTC, which is in the past: other nodes may ignore a node whose data "
+                 "directory was restored from a copy",
+                 text);
 }
 
 /* Checks that each member answers here, is heard by the leader, and hears it. */
@@ -121,14 +125,16 @@ static void check_reach(struct examination *e, const struct cluster_view *view) 
     const struct survey_node *node = survey_find(&e->survey, member->id);
     if (node == NULL) continue;
     if (strcmp(node->view.leader, view->leader) != 0)
-      findings_add(&e->findings, VERDICT_LOOK, "reach", "Its log says what it has heard of the others.",
-                   "%s answers here, and does not follow %s", member->name, leader->name);
+      findings_add(&e->findings, VERDICT_LOOK, "reach",
+                   "Check that node's log for its connections to the other nodes.",
+                   "%s is reachable from this host, but does not follow the leader %s", member->name,
+                   leader->name);
     else if (member->contact != CLUSTER_CONTACT_SILENT)
       bytes_printf(&names, "%s%s", n++ > 0 ? ", " : "", member->name);
   }
   if (n > 0)
     findings_add(&e->findings, VERDICT_OK, "reach", NULL,
-                 "%.*s answer%s here, and %s in touch with the leader %s", (int)names.n,
+                 "%.*s respond%s to this host, and %s in contact with the leader %s", (int)names.n,
                  (const char *)names.data, n == 1 ? "s" : "", n == 1 ? "is" : "are", leader->name);
   bytes_close(&names);
 }
@@ -147,8 +153,8 @@ static void check_cluster(struct examination *e) {
   for (size_t i = 0; i < view->members_n; i++) {
     const struct survey_node *node = survey_find(&e->survey, view->members[i].id);
     if (node == NULL || !node->view.size.known || node->view.size.n == view->size.n) continue;
-    findings_add(&e->findings, VERDICT_LOOK, "size", "Look again in a moment: it may be behind.",
-                 "%s says that %d members are to vote, and the leader %d", view->members[i].name,
+    findings_add(&e->findings, VERDICT_LOOK, "size", "Check again in a moment: the node may be catching up.",
+                 "%s reports a cluster size of %d voters, but the leader reports %d", view->members[i].name,
                  (int)node->view.size.n, (int)view->size.n);
   }
   for (size_t at = 0; at < health.notes.n;) {
@@ -181,7 +187,7 @@ static const char *refuse_host(const void *field) {
   const char *text = *(const char *const *)field;
   return place_read(&place, "", text, strlen(text), false)
              ? NULL
-             : "is not a name or an IP address, with a port or without";
+             : "is not a name or an IP address with an optional port";
 }
 
 /* Takes the next address of a list with commas; false at its end. */
@@ -198,7 +204,7 @@ static const char *refuse_peers(const void *field) {
   size_t n = 0;
   for (const char *at = *(const char *const *)field; next_peer(&at, &peer); n++)
     if (!place_read(&place, "", peer.at, peer.n, true))
-      return "has something in it that is no name or IP address with a port: write HOST:PORT,HOST:PORT";
+      return "contains an entry that is not a name or IP address with a port: write HOST:PORT,HOST:PORT";
   return n <= PEERS_MAX ? NULL : "has more than 16 addresses";
 }
 
@@ -220,9 +226,9 @@ static const struct option OPTIONS[] = {
      .initial_help = "none, and all nodes run on one host",
      .min = 1,
      .max = (PEERS_MAX + 1) * HTTP_URL_AUTHORITY_MAX,
-     .allowed = "up to 16 such addresses, with commas between them",
+     .allowed = "up to 16 addresses, separated by commas",
      .refuse = refuse_peers,
-     .help = "The election addresses of all nodes. Nothing is sent there."},
+     .help = "The election addresses of all nodes. This command sends nothing to them."},
     {.name = "http",
      .kind = OPTION_TEXT,
      .offset = FIELD(http),
@@ -232,17 +238,17 @@ static const struct option OPTIONS[] = {
      .max = HTTP_URL_AUTHORITY_MAX - 1,
      .allowed = ADDRESS,
      .refuse = refuse_address,
-     .help = "The node's TCP address. If a node runs there, its cluster is looked at too."},
+     .help = "The node's TCP address. If a node runs there, its cluster is checked too."},
     {.name = "advertise",
      .kind = OPTION_TEXT,
      .offset = FIELD(advertise),
      .value = "HOST[:PORT]",
-     .initial_help = "that of --http",
+     .initial_help = "the address of --http",
      .min = 1,
      .max = HTTP_URL_AUTHORITY_MAX - 1,
-     .allowed = "a name or an IP address, with a port or without",
+     .allowed = "a name or an IP address, with an optional port",
      .refuse = refuse_host,
-     .help = "Where clients and other nodes reach the HTTP port."},
+     .help = "The address at which clients and other nodes reach the HTTP port."},
     {.name = "secret-file",
      .kind = OPTION_PATH,
      .offset = FIELD(secret_file),
@@ -253,7 +259,7 @@ static const struct option OPTIONS[] = {
      .kind = OPTION_PATH,
      .offset = FIELD(tls_cert),
      .value = "PATH",
-     .initial_help = "none, and the node speaks no TLS",
+     .initial_help = "none, and the node does not use TLS",
      .help = "The certificate that the node shows to clients."},
     {.name = "tls-key",
      .kind = OPTION_PATH,
@@ -267,17 +273,16 @@ static const struct option OPTIONS[] = {
      .offset = FIELD(data_dir),
      .value = "PATH",
      .initial_help = "$XDG_DATA_HOME/coracle, or ~/.local/share/coracle",
-     .help = "The node's folder. A small file is written there and removed again."},
+     .help = "The node's data directory. A small test file is written there and removed again."},
     CLIENT_OPTION_OUTPUT(struct doctor_options),
 };
 
 static const struct option_command COMMAND = {
     .name = "doctor",
-    .summary =
-        "Looks for what keeps a node from working, and tells the remedy: names, ports, the secret, "
-        "the certificate, the data directory, the disk, and the cluster if it runs. Give it the options "
-        "or the environment of 'coracle serve', and run it as the same user or as root, before the node "
-        "is started or beside it. The exit status is 0 when nothing is wrong.",
+    .summary = "Checks for problems that would stop a node, and suggests fixes. It checks names, ports, the "
+               "secret, the certificate, the data directory, the disk, and the cluster if it is running. "
+               "Give it the options or environment of 'coracle serve', and run it as the node's user or as "
+               "root; the node may be running or not. The exit status is 0 if nothing is wrong.",
     OPTION_TABLE(OPTIONS),
 };
 
@@ -295,7 +300,7 @@ static void check_variables(struct examination *e) {
   serve_check_environment(&refusal, &warnings);
   if (refusal.n > 0)
     findings_add(&e->findings, VERDICT_WRONG, "settings",
-                 "A node does not start with that; see 'man coracle-serve'.", "%s",
+                 "A node will not start with this setting; see 'man coracle-serve'.", "%s",
                  (const char *)refusal.data);
   for (size_t at = 0; at < warnings.n; at += strlen((const char *)warnings.data + at) + 1)
     findings_add(&e->findings, VERDICT_LOOK, "settings", NULL, "%s", (const char *)warnings.data + at);

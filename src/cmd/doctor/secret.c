@@ -46,13 +46,15 @@ static void check_node(struct examination *e, const char *file) {
   if (node->view.uptime_ms.known && stat(file, &about) == 0 && about.st_mtime > start + CLOCKS_MAY_S)
     findings_add(&e->findings, VERDICT_LOOK, "secret",
                  "If the secret has changed, send the node SIGHUP (systemctl reload coracle).",
-                 "%s was written after the node had started, which still uses what it read then", file);
+                 "%s was modified after the node started; the node may still be using the old secret", file);
   if (node->view.unopened.n == 0 || !gets_unopened(e, node)) return;
   const bool has_leader = node->view.leader[0] != '\0';
-  findings_add(&e->findings, has_leader ? VERDICT_LOOK : VERDICT_WRONG, "secret",
-               "Give all hosts the same secret file, and restart the nodes that had another.", "%s",
-               has_leader ? "the node follows its leader, and hears a node that has another secret"
-                          : "the node hears others and cannot open what they say: they have another secret");
+  findings_add(
+      &e->findings, has_leader ? VERDICT_LOOK : VERDICT_WRONG, "secret",
+      "Give all hosts the same secret file, and restart the nodes that had a different one.", "%s",
+      has_leader
+          ? "the node follows its leader, but also receives messages from a node with a different secret"
+          : "the node cannot decrypt the messages of other nodes: they use a different secret");
 }
 
 void check_secret(struct examination *e) {
@@ -61,24 +63,24 @@ void check_secret(struct examination *e) {
   if (e->secret_file == NULL && is_remote(e)) {
     findings_add(
         &e->findings, VERDICT_WRONG, "secret",
-        "Make one with 'coracle secret generate PATH', copy it to all hosts, and pass --secret-file.",
-        "no --secret-file is given, and nodes on several hosts have to share one");
+        "Create a secret with 'coracle secret generate PATH', copy it to all hosts, and pass --secret-file.",
+        "no --secret-file is given, but nodes on several hosts need a shared secret");
     return;
   }
   char *file = e->secret_file != NULL ? memory_strndup(e->secret_file, strlen(e->secret_file))
                                       : options_default_path("XDG_CONFIG_HOME", "/.config", "/secret");
   if (file == NULL) {
     findings_add(&e->findings, VERDICT_WRONG, "secret", "Pass --secret-file, or set HOME.",
-                 "the environment does not say where the secret file is");
+                 "cannot locate the secret file: neither XDG_CONFIG_HOME nor HOME is set");
     return;
   }
   const int error = secret_read(file, secret, why, sizeof why);
   explicit_bzero(secret, sizeof secret);
   if (error == 0)
     findings_add(&e->findings, VERDICT_OK, "secret", NULL,
-                 "the file %s is fit for use; all nodes need the same", file);
+                 "the secret file %s is valid; all nodes need the same secret", file);
   else if (error == CORACLE_ENOTFOUND && e->secret_file == NULL)
-    findings_add(&e->findings, VERDICT_OK, "secret", NULL, "the first node makes %s", file);
+    findings_add(&e->findings, VERDICT_OK, "secret", NULL, "the first node to start will create %s", file);
   else
     findings_add(&e->findings, VERDICT_WRONG, "secret", NULL, "%s", why);
   check_node(e, file);

@@ -61,8 +61,9 @@ static void read_unit(struct examination *e) {
   }
   const bool is_answered = pclose(answer) == 0;
   if (!is_answered && is_installed(e->unit_name))
-    findings_add(&e->findings, VERDICT_LOOK, "service", "Look again where it runs.",
-                 "%s is installed, and systemd does not run here: what it allows a node was not looked at",
+    findings_add(&e->findings, VERDICT_LOOK, "service",
+                 "Run this command again on a host where systemd is running.",
+                 "%s is installed, but systemd is not running, so the unit's restrictions were not checked",
                  e->unit_name);
   if (is_answered && strcmp(property(e, "LoadState"), "loaded") == 0) return;
   json_decref(e->unit);
@@ -89,7 +90,8 @@ static bool find_service_user(struct examination *e, uid_t *uid) {
   if (user != NULL)
     *uid = user->pw_uid;
   else
-    findings_add(&e->findings, VERDICT_WRONG, "service", "Make that user, or name another in the unit.",
+    findings_add(&e->findings, VERDICT_WRONG, "service",
+                 "Create that user, or set another User= in the unit.",
                  "%s runs as %s, and there is no such user", e->unit_name, name);
   return user != NULL;
 }
@@ -121,16 +123,18 @@ static void leave_root(struct examination *e, uid_t service_uid) {
   user_name(is_known ? uid : folder.st_uid, name);
   if (!is_known)
     findings_add(&e->findings, VERDICT_LOOK, "user",
-                 has_run ? "If that user is to run the node, give it all that is in there: chown -R."
-                         : "If that user is to run the node, run this command as that user.",
+                 has_run
+                     ? "If that user is to run the node, make it the owner of all files there with chown -R."
+                     : "If that user is to run the node, run this command as that user.",
                  "%s belongs to %s, and %s", existing, name,
                  has_run ? "root has run a node there" : "this command runs as root");
   else if (uid != 0 && !become(uid, folder.st_gid))
     findings_add(&e->findings, VERDICT_LOOK, "user", "Run this command as that user.",
-                 "%s runs the node, and may do less than root: %s", name, strerror(errno));
+                 "the node runs as %s, but this command cannot switch to that user and checks as root: %s",
+                 name, strerror(errno));
   else if (uid != 0)
     findings_add(&e->findings, VERDICT_OK, "user", NULL,
-                 "%s runs the node: the rest is looked at as that user", name);
+                 "the node runs as %s, so the remaining checks run as that user", name);
   free(existing);
   bytes_close(&path);
 }
@@ -246,8 +250,8 @@ static void check_low_port(struct examination *e, const struct place *place) {
       (geteuid() == 0 || strstr(property(e, "AmbientCapabilities"), "cap_net_bind_service") != NULL))
     return;
   findings_add(&e->findings, VERDICT_WRONG, "service",
-               "Take a port from 1024 on, or give the unit CAP_NET_BIND_SERVICE in both AmbientCapabilities= "
-               "and CapabilityBoundingSet=.",
+               "Use a port of 1024 or higher, or give the unit CAP_NET_BIND_SERVICE in both "
+               "AmbientCapabilities= and CapabilityBoundingSet=.",
                "%s keeps a node from binding %s %s", e->unit_name, place->option, place->text);
 }
 
@@ -259,7 +263,8 @@ void check_service(struct examination *e) {
   for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
     if (*property(e, others[i]) == '\0') continue;
     findings_add(&e->findings, VERDICT_LOOK, "service", NULL,
-                 "%s has %s=%s, so a node may find other folders than this command: they were not looked at",
+                 "%s has %s=%s, so the node may see other directories than this command; its access to them "
+                 "was not checked",
                  e->unit_name, others[i], property(e, others[i]));
     return;
   }
@@ -271,14 +276,14 @@ void check_service(struct examination *e) {
     findings_add(&e->findings, VERDICT_OK, "service", NULL, "%s lets a node write in %s", e->unit_name, data);
   } else if (rule.permission == MAY_WRITE_FOR_NOW) {
     findings_add(&e->findings, VERDICT_WRONG, "service", "Give another --data-dir.",
-                 "%s forgets what is in %s when it stops: it has %s=%s", e->unit_name, data, rule.property,
-                 value);
+                 "%s discards the contents of %s when it stops: it has %s=%s", e->unit_name, data,
+                 rule.property, value);
   } else {
     char remedy[TEXT_BYTES_MAX];
-    snprintf(
-        remedy, sizeof remedy,
-        "As root, 'systemctl edit %s' with the two lines [Service] and ReadWritePaths=%s; then restart it.",
-        e->unit_name, data);
+    snprintf(remedy, sizeof remedy,
+             "As root, run 'systemctl edit %s' and add the two lines [Service] and ReadWritePaths=%s; then "
+             "restart the service.",
+             e->unit_name, data);
     findings_add(&e->findings, VERDICT_WRONG, "service",
                  rule.permission == MAY_READ ? remedy : "Give another --data-dir.",
                  "%s keeps a node from %s %s: it has %s=%s", e->unit_name,
@@ -295,7 +300,7 @@ void check_service(struct examination *e) {
     /* The service gets an empty folder in place of one that it forgets, but for its RuntimeDirectory=. */
     if (its.permission == MAY_NOTHING ||
         (its.permission == MAY_WRITE_FOR_NOW && strcmp(its.property, "RuntimeDirectory") != 0))
-      findings_add(&e->findings, VERDICT_WRONG, "service", "Put it into /etc/coracle.",
+      findings_add(&e->findings, VERDICT_WRONG, "service", "Move the file to /etc/coracle.",
                    "%s keeps a node from seeing %s %s", e->unit_name, files[i][0], file);
     free(file);
   }

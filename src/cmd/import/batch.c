@@ -173,7 +173,8 @@ static void compare(struct import_target *target, struct slice there) {
     item->is_other = true;
   } else {
     refuse(target, item,
-           slice_of("another document has this id. Say --existing=replace or --existing=merge to change it"));
+           slice_of("a different document with this id already exists. Pass --existing=replace or "
+                    "--existing=merge to change it"));
   }
 }
 

@@ -121,21 +121,21 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
   const bool has_member = import_member(object, member, &name, &value);
   const bool has_id = has_member && json_type(value) != JSON_NULL;
   if (!has_id && !ids->makes_new) {
-    bytes_append_string(
-        why, "it has no id. --id tells which column or member has the ids, --new-ids makes new ones");
+    bytes_append_string(why, "the document has no id. Pass --id to name the column or field with the ids, or "
+                             "--new-ids to generate ids");
     return false;
   }
   if (!has_id) {
     bytes_append(id, ids->next, ULID_CHARACTERS);
     ulids_next(&ids->ulids, 0, ids->next);
   } else if (!decode_id(value, id)) {
-    bytes_append_string(why, "an id is a text or a whole number, and it has ");
+    bytes_append_string(why, "an id must be a string or an integer, but the document has ");
     import_show(value, 40, why);
     return false;
   }
   struct slice other_name, other;
   if (!slice_is(member, "\"id\"") && import_member(object, slice_of("\"id\""), &other_name, &other)) {
-    bytes_append_string(why, "it has an \"id\" beside ");
+    bytes_append_string(why, "the document has both an \"id\" and the chosen id field ");
     import_show(member, SIZE_MAX, why);
     return false;
   }
@@ -144,7 +144,7 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
   if (before > 0) {
     bytes_append_string(why, "the id ");
     import_show(decoded, 40, why);
-    bytes_printf(why, " is that of line %" PRIu64 ", too", before);
+    bytes_printf(why, " is already used in line %" PRIu64, before);
     return false;
   }
 

@@ -38,20 +38,21 @@ struct import_options {
 
 static const char *refuse_collection(const void *field) {
   const char *name = *(const char *const *)field;
-  return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ? "is no name" : NULL;
+  return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ? "is not a valid collection name" : NULL;
 }
 
 static const char *refuse_first_id(const void *field) {
   const char *id = *(const char *const *)field;
   uint64_t ms;
-  return ulid_read_ms(id, strlen(id), &ms) ? NULL : "is not an id that an import has told, of 26 characters";
+  return ulid_read_ms(id, strlen(id), &ms) ? NULL : "is not a 26-character id printed by an earlier import";
 }
 
 static bool check(const void *values, struct bytes *why) {
   const struct import_options *options = values;
   if (options->existing != IMPORT_MERGE || (!options->new_ids && options->first_id == NULL)) return true;
-  bytes_append_string(why,
-                      "--existing=merge changes documents by their ids, so it does not go with new ones");
+  bytes_append_string(
+      why,
+      "--existing=merge finds documents by their ids, so it cannot be combined with --new-ids or --first-id");
   return false;
 }
 
@@ -63,11 +64,11 @@ static const struct option OPTIONS[] = {
         .kind = OPTION_NAME,
         .offset = offsetof(struct import_options, collection),
         .value = "NAME",
-        .initial_help = "the file's name without its ending",
+        .initial_help = "the file's name without its extension",
         .min = 1,
         .max = COLLECTION_BYTES_MAX,
         .refuse = refuse_collection,
-        .help = "Where the documents go.",
+        .help = "The collection to import into.",
     },
     {
         .name = "existing",
@@ -75,69 +76,68 @@ static const struct option OPTIONS[] = {
         .offset = offsetof(struct import_options, existing),
         .choices = "fail|replace|merge",
         .initial = "fail",
-        .help = "What happens to a document that has the id of another one: it is not taken, or replaces the "
-                "other one, or changes the members that it has.",
+        .help = "What to do with a document whose id already exists: reject it (fail), replace the existing "
+                "document, or merge its fields into the existing document.",
     },
     {
         .name = "id",
         .kind = OPTION_TEXT,
         .offset = offsetof(struct import_options, csv.id),
         .value = "COLUMN",
-        .initial_help = "the one named id",
+        .initial_help = "the column or field named id",
         .min = 1,
         .max = 1024,
-        .help = "The column, or the member of JSON, that has the documents' ids, such as an article number. "
-                "With it a second import finds the same documents.",
+        .help = "The column or JSON field that holds the document ids, such as an article number. With "
+                "stable ids, importing the file again creates no duplicates.",
     },
     {
         .name = "new-ids",
         .kind = OPTION_FLAG,
         .offset = offsetof(struct import_options, new_ids),
-        .help = "Make ids for documents that have none.",
+        .help = "Generate ids for documents that have none.",
     },
     {
         .name = "first-id",
         .kind = OPTION_TEXT,
         .offset = offsetof(struct import_options, first_id),
         .value = "ID",
-        .initial_help = "one with the time of now",
+        .initial_help = "an id based on the current time",
         .min = 1,
         .max = 64,
-        .allowed = "an id that an import has told",
+        .allowed = "an id printed by an earlier import",
         .refuse = refuse_first_id,
-        .help = "The first of the new ids. An import that has stopped tells it, and goes on with it: the "
-                "documents that are stored are found.",
+        .help = "The first generated id. An interrupted import prints it. Pass it to resume without "
+                "duplicating the documents that are already stored.",
     },
     {
         .name = "documents",
         .kind = OPTION_TEXT,
         .offset = offsetof(struct import_options, documents),
         .value = "FIELD",
-        .initial_help = "they are at the top",
+        .initial_help = "the top level of the file",
         .min = 1,
         .max = 1024,
-        .help =
-            "The field of a JSON file that has the documents, such as features or hits/hits; . is the whole "
-            "file. It is an array, or an object whose keys become the ids of documents that have none.",
+        .help = "The field of a JSON file that contains the documents, such as features or hits/hits; . is "
+                "the whole file. It must be an array, or an object whose keys become the ids of documents "
+                "that have none.",
     },
     TABLE_OPTIONS(struct import_options),
     {
         .name = "yes",
         .kind = OPTION_FLAG,
         .offset = offsetof(struct import_options, yes),
-        .help = "Do not ask. Only at a terminal are there questions; elsewhere what would be asked has to be "
-                "said with an option.",
+        .help = "Do not ask questions. Without a terminal the command never asks; pass the answers as "
+                "options instead.",
     },
 };
 
 static const struct option_command COMMAND = {
     .name = "import",
-    .summary =
-        "Stores the documents of a file in a collection. FILE is a table (CSV, TSV), JSON (an array of "
-        "documents, or one) or NDJSON (a document a line); with - it comes from standard input. A document "
-        "that is there already stays as it is, so an import that has stopped can be repeated. What is not "
-        "taken is written to a new file beside FILE, which can be corrected and imported. Exit status: 0 all "
-        "is stored, 1 something is not.",
+    .summary = "Imports the documents of a file into a collection. FILE is CSV or TSV, JSON (an array of "
+               "documents, or one document) or NDJSON (one document per line); - is standard input. Existing "
+               "documents stay unchanged by default, so an interrupted import can be repeated. Rejected "
+               "documents are written to a new file next to FILE, which you can correct and import. Exit "
+               "status: 0 if all documents are stored, otherwise 1.",
     OPTION_TABLE(OPTIONS),
     .argument = "FILE",
     .argument_offset = offsetof(struct import_options, file),
@@ -201,12 +201,11 @@ static bool check_form(const struct import *import) {
                          csv->quotes != CSV_QUOTES_AUTO;
   if (import->source.form == IMPORT_TABLE)
     return import->options.documents == NULL ||
-           refuse_file(import, "this is a table. --documents is for JSON");
+           refuse_file(import, "this file is CSV, but --documents applies only to JSON");
   return !has_other ||
-         refuse_file(
-             import,
-             "this is JSON. --text, --numbers, --missing, --decimal, --separator, --quotes, --header, "
-             "--last, --short, --exported and --encoding are for tables");
+         refuse_file(import,
+                     "this file is JSON, but --text, --numbers, --missing, --decimal, --separator, --quotes, "
+                     "--header, --last, --short, --exported and --encoding apply only to CSV");
 }
 
 /* Refuses a file that is one object without an id, and has documents within it. With new ids it only warns.
@@ -220,14 +219,19 @@ static bool check_wrapper(struct import *import, struct slice first) {
   const bool makes_new = options->new_ids || options->first_id != NULL;
   name_quote(slice_of(options->csv.id != NULL ? options->csv.id : "id"), &id);
   bytes_append_string(
-      &text, makes_new ? "all of this is stored as one document. To store those within it, name them:"
-                       : "this is one object without an id. Name the documents within it:");
+      &text,
+      makes_new
+          ? "the whole file is stored as one document. To import the documents inside it instead, pass one "
+            "of:"
+          : "the file is a single object without an id. To import the documents inside it, pass one of:");
   const size_t sentence_n = text.n;
   if (source->form != IMPORT_TABLE && options->documents == NULL && source->elements.rest.at == NULL &&
       !import_member(first, slice_of_bytes(&id), &name, &value))
     import_offer_documents(first, &text);
   const bool is_wrapper = text.n > sentence_n && !import_next(source, &second, &ignored);
-  if (!makes_new) bytes_append_string(&text, "\nIf it is one document, say --id=FIELD or --new-ids.");
+  if (!makes_new)
+    bytes_append_string(&text, "\n"
+                               "To import it as one document, pass --id=FIELD or --new-ids.");
   if (is_wrapper) refuse_file(import, bytes_text(&text));
   bytes_close(&id);
   bytes_close(&text);
@@ -253,8 +257,9 @@ static bool look_at_first(struct import *import, bool *has_id) {
   import_rewind(&import->source);
   import->source.keeps_begin = false;
   bytes_close(&why);
-  return is_backup ? refuse_file(import, "this is a backup of a whole cluster: coracle restore FILE")
-                   : is_right;
+  return is_backup
+             ? refuse_file(import, "this file is a backup of a whole cluster: use 'coracle restore FILE'")
+             : is_right;
 }
 
 static bool is_collection(struct slice name) {
@@ -280,8 +285,8 @@ static bool choose_collection(struct import *import) {
   const bool is_right = is_collection(slice_of_bytes(&import->collection));
   bytes_append(&import->collection, "", 1);
   import->target.collection = (const char *)import->collection.data;
-  return is_right || refuse_file(import, "this is no name for a collection. Say --collection=NAME, with "
-                                         "letters, digits, '-', '_' and '.'");
+  return is_right || refuse_file(import, "the file's name is not a valid collection name. Pass "
+                                         "--collection=NAME, with letters, digits, '-', '_' and '.'");
 }
 
 /* Settles which member has the ids, or that new ones are made. False: the user has no answer, or the file
@@ -323,9 +328,10 @@ static bool is_wanted(struct import *import) {
     bytes_printf(&text, "%s documents", GROUPED(import->target.total));
   }
   if (text.n > 0) bytes_append_string(&text, "\n");
-  bytes_printf(&text, "Into the collection %s at %s\n", import->target.collection, import->client.current);
+  bytes_printf(&text, "Importing into the collection %s at %s\n", import->target.collection,
+               import->client.current);
   if (import->options.existing != IMPORT_FAIL)
-    bytes_printf(&text, "Documents with the same ids are %s\n",
+    bytes_printf(&text, "Existing documents with the same ids will be %s\n",
                  import->options.existing == IMPORT_MERGE ? "changed" : "replaced");
   if (import->ids.makes_new) bytes_printf(&text, "New ids begin with %s\n", import->first_id);
   fwrite(text.data, 1, text.n, stderr);
@@ -500,7 +506,7 @@ static void tell_refused(struct import *import) {
   if (refused->n > REASONS_SHOWN) bytes_append_string(&text, "  …\n");
   import->keeps_refused = import_refused_finish(refused);
   if (import->keeps_refused) {
-    bytes_append_string(&text, "They are in ");
+    bytes_append_string(&text, "The refused documents are in ");
     import_show(slice_of(refused->documents.name), SIZE_MAX, &text);
     if (refused->reasons.name != NULL) {
       bytes_append_string(&text, ", the reasons in ");
@@ -510,11 +516,10 @@ static void tell_refused(struct import *import) {
     append_command_for_refused(import, &text);
   } else {
     import_show(slice_of(refused->documents.name), SIZE_MAX, &text);
-    bytes_printf(
-        &text,
-        " cannot be written: %s. Make room, or copy the import's file elsewhere, and import it again: "
-        "what is stored stays as it is\n",
-        strerror(refused->error));
+    bytes_printf(&text,
+                 " cannot be written: %s. Free some disk space, or copy the input file to another directory, "
+                 "and import it again: stored documents stay unchanged\n",
+                 strerror(refused->error));
   }
   fwrite(text.data, 1, text.n, stderr);
   bytes_close(&text);
@@ -528,8 +533,8 @@ static void tell_rest(const struct import *import) {
   options.csv = import->reading.csv;
   options.new_ids = false;
   options.first_id = import->ids.makes_new ? import->first_id : NULL;
-  bytes_append_string(&text,
-                      "The import is not complete. This continues it, and leaves what is stored as it is:\n");
+  bytes_append_string(
+      &text, "The import is not complete. This command resumes it, and leaves stored documents unchanged:\n");
   append_command(&options, &text);
   fwrite(text.data, 1, text.n, stderr);
   bytes_close(&text);

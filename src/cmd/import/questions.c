@@ -94,7 +94,7 @@ static bool apply(struct import_reading *reading, const struct csv_answer *answe
   bytes_append_slice(&text, value);
   *(char **)queue_push(&reading->answers) = bytes_text(&text);
   const bool is_set = csv_set_option(&reading->csv, answer->option, bytes_text(&text), &allowed);
-  if (!is_set) fprintf(stderr, "It has to be %.*s.\n", (int)allowed.n, (const char *)allowed.data);
+  if (!is_set) fprintf(stderr, "The value must be %.*s.\n", (int)allowed.n, (const char *)allowed.data);
   bytes_close(&allowed);
   return is_set;
 }
@@ -112,13 +112,13 @@ static bool ask_question(const struct csv_question *question, struct import_read
     bytes_printf(&text, "%*s", width < ANSWER_COLUMNS ? (int)(ANSWER_COLUMNS - width) : 2, "");
     bytes_append_slice(&text, slice_of_bytes(&answer->effect));
   }
-  bytes_append_string(&text, "\nWhich one, or none? ");
+  bytes_append_string(&text, "\nEnter a number, or nothing to skip: ");
   bool is_answered = read_answer(bytes_text(&text), &typed) &&
                      slice_to_u64(slice_of_bytes(&typed), &chosen) && chosen > 0 &&
                      chosen <= question->answers_n;
   if (is_answered) {
     const struct csv_answer *answer = &question->answers[chosen - 1];
-    if (answer->kind == CSV_ASKS) is_answered = read_answer("With which value? ", &typed) && typed.n > 0;
+    if (answer->kind == CSV_ASKS) is_answered = read_answer("Value for this option: ", &typed) && typed.n > 0;
     is_answered = is_answered &&
                   apply(reading, answer, slice_of_bytes(answer->kind == CSV_ASKS ? &typed : &answer->value));
   }
@@ -174,8 +174,8 @@ char *import_ask_id(struct import_source *source, bool *is_answered) {
 
   bytes_append_string(&question, source->form == IMPORT_TABLE ? "No column is called \"id\"."
                                                               : "The documents have no \"id\".");
-  bytes_append_string(&question, " With ids a second import finds the same documents.\n"
-                                 "Which one has the ids? Type its name, or - for new ids [");
+  bytes_append_string(&question, " With stable ids, importing again creates no duplicates.\n"
+                                 "Which column or field has the ids? Type its name, or - for new ids [");
   if (proposal != NULL) json_decode(slice_of(proposal), &name);
   import_show(proposal != NULL ? slice_of_bytes(&name) : slice_of("-"), SIZE_MAX, &question);
   bytes_append(&question, "]: ", 4);
@@ -189,7 +189,7 @@ char *import_ask_id(struct import_source *source, bool *is_answered) {
         chosen = memory_strndup((const char *)name.data, name.n);
     }
     if (chosen != NULL) break;
-    fputs("There is none of this name.\n", stderr);
+    fputs("There is no column or field with this name.\n", stderr);
     name.n = 0;
     if (proposal != NULL) json_decode(slice_of(proposal), &name);
   }
@@ -285,7 +285,7 @@ void import_preview(struct import_source *source) {
     bytes_append_string(&out, "\n");
   }
   if (shown_n < columns_n || left_out > 0)
-    bytes_append_string(&out, "  There is more in them than fits here.\n");
+    bytes_append_string(&out, "  The documents have more fields than fit on the screen.\n");
   fwrite(out.data, 1, out.n, stderr);
   for (size_t i = 0; i < columns_n; i++) {
     bytes_close(&columns[i].name);

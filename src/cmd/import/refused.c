@@ -104,8 +104,8 @@ void import_refuse(struct import_refused *refused, const struct import_source *s
   if (is_table)
     csv_quote(slice_of_bytes(&reason), text);
   else
-    bytes_printf(&refused->reasons.text, "line %" PRIu64 " (%" PRIu64 " of the import): %.*s\n", refused->n,
-                 line, (int)reason.n, (const char *)reason.data);
+    bytes_printf(&refused->reasons.text, "line %" PRIu64 " (%" PRIu64 " in the imported file): %.*s\n",
+                 refused->n, line, (int)reason.n, (const char *)reason.data);
   const size_t begin = text->n;
   bytes_append_slice(text, document);
   for (size_t i = begin; i < text->n && !is_table; i++)

@@ -44,15 +44,19 @@ static const char *find_stranger(const struct bytes *text) {
     size_t n;
     const char *reason;
   } strangers[] = {
-      {"PK\x03\x04", 4, "this is a spreadsheet's own file. Open it there, and save it as CSV"},
-      {"\xD0\xCF\x11\xE0", 4, "this is a spreadsheet's own file. Open it there, and save it as CSV"},
-      {"\x1F\x8B", 2, "this is compressed: gunzip -c FILE | coracle import - --collection NAME"},
-      {"\x28\xB5\x2F\xFD", 4, "this is compressed: unzstd -c FILE | coracle import - --collection NAME"},
+      {"PK\x03\x04", 4,
+       "this is a spreadsheet file, not CSV. Open it in a spreadsheet program, and save it as CSV"},
+      {"\xD0\xCF\x11\xE0", 4,
+       "this is a spreadsheet file, not CSV. Open it in a spreadsheet program, and save it as CSV"},
+      {"\x1F\x8B", 2, "this file is compressed. Use: gunzip -c FILE | coracle import - --collection NAME"},
+      {"\x28\xB5\x2F\xFD", 4,
+       "this file is compressed. Use: unzstd -c FILE | coracle import - --collection NAME"},
       {"\xFD"
        "7zXZ",
-       5, "this is compressed: unxz -c FILE | coracle import - --collection NAME"},
+       5, "this file is compressed. Use: unxz -c FILE | coracle import - --collection NAME"},
       {"SQLite format 3", 15,
-       "this is a database: sqlite3 -json FILE 'SELECT * FROM TABLE' | coracle import - --collection NAME"},
+       "this file is an SQLite database. Use: sqlite3 -json FILE 'SELECT * FROM TABLE' | coracle import - "
+       "--collection NAME"},
   };
   for (size_t i = 0; i < sizeof strangers / sizeof *strangers; i++)
     if (begins(text, strangers[i].bytes, strangers[i].n)) return strangers[i].reason;
@@ -130,7 +134,7 @@ static bool check_values(struct import_source *source, struct bytes *why) {
   struct json_error error;
   if (text.n > JSON_BYTES_MAX)
     return refuse(
-        why, "this has more than 2 GB, which only NDJSON may have. jq -c '.[]' FILE makes it of an array");
+        why, "a JSON file may have at most 2 GB. Convert it to NDJSON, which has no limit: jq -c '.[]' FILE");
   while (!json_check(rest, source->seed, &error)) {
     if (error.fault != JSON_SEVERAL) {
       const char *const at = rest.at + error.offset;
@@ -230,7 +234,7 @@ static bool check_path(struct import_source *source, struct bytes *why) {
     struct slice value = top;
     if (find_path(&value, source->reading->documents, &source->document) && json_type(value) >= JSON_ARRAY)
       continue;
-    bytes_append_string(why, "--documents names no array or object in it");
+    bytes_append_string(why, "--documents does not name an array or object in this file");
     import_offer_documents(top, why);
     return false;
   }
@@ -270,17 +274,17 @@ bool import_open(struct import_source *source, const char *name, const struct im
   struct stat status;
   *source = (struct import_source){.name = name, .reading = reading, .fd = STDIN_FILENO, .line = 1};
   if (strcmp(name, "-") == 0 && isatty(STDIN_FILENO))
-    return refuse(why, "this is the terminal; name a file, or pipe one in");
+    return refuse(why, "a terminal is not accepted as input; give a file name, or pipe a file in");
   if (strcmp(name, "-") != 0) source->fd = open(name, O_RDONLY | O_CLOEXEC);
   if (source->fd < 0 || fstat(source->fd, &status) != 0) {
     bytes_printf(why, "cannot be read: %s", strerror(errno));
     return false;
   }
-  if (S_ISDIR(status.st_mode)) return refuse(why, "this is a folder; name a file in it");
+  if (S_ISDIR(status.st_mode)) return refuse(why, "this is a directory; give the name of a file");
   source->is_file = S_ISREG(status.st_mode) && source->fd != STDIN_FILENO;
   source->keeps_begin = !source->is_file;
   if (getrandom(source->seed, sizeof source->seed, 0) != sizeof source->seed)
-    return refuse(why, "cannot be read: the system gives no random bytes");
+    return refuse(why, "cannot be read: the system provides no random numbers (getrandom failed)");
 
   while (source->text.n < READ_BYTES && read_more(source, &source->text)) continue;
   const char *stranger = find_stranger(&source->text);
@@ -298,7 +302,7 @@ bool import_open(struct import_source *source, const char *name, const struct im
     return false;
   }
   if (json_trim(slice_of_bytes(&source->text)).n == 0 && source->has_ended)
-    return refuse(why, "there is nothing in it");
+    return refuse(why, "the file is empty");
   if (source->form == IMPORT_TABLE) return open_table(source, &reading->csv, why);
   if (is_utf_16 && !decode(source, why)) return false;
   if (may_be_lines && is_utf_16 && is_in_lines(source)) source->form = IMPORT_LINES;
@@ -418,6 +422,6 @@ bool import_next(struct import_source *source, struct import_document *document,
   }
   if (json_type(document->object) == JSON_OBJECT) return true;
   document->object.n = 0;
-  bytes_append_string(why, "it is no object, such as {\"name\": \"oar\"}");
+  bytes_append_string(why, "a document must be a JSON object, such as {\"name\": \"oar\"}");
   return true;
 }

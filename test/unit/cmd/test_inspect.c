@@ -360,7 +360,7 @@ static void test_errors_of_the_disk(void **state) {
     fake_files_fail(files, FAKE_ALL, at, -EIO);
     free(printed(fake_files_table(files), &options, &status));
     const bool was_reached = fake_files_failed(files) > 0;
-    if (at == 0) assert_int_equal(status, INSPECT_IMPOSSIBLE);
+    if (at == 0) assert_int_equal(status, INSPECT_FAILED);
     assert_int_equal(fake_files_handles(files), 0);
     fake_files_free(files);
     if (!was_reached) break;

@@ -24,7 +24,7 @@
 static const struct recovery_identity identity = {
     .id = 0x7777, .cluster = {0xee, 0xff}, .start_min = 1000, .salt_seed = 3};
 
-static const struct recovery_wish newest = {.until = UINT64_MAX};
+static const struct recovery_request newest = {.until = UINT64_MAX};
 
 enum outcome { OLD, NEW };
 
@@ -82,7 +82,7 @@ static enum outcome look(const struct scene *scene, const struct files *files) {
 static int carry_out(struct fake_files *files) {
   struct disk_fault fault = {0};
   const uint64_t changes = fake_files_count(files, FAKE_CHANGES);
-  const int error = recovery_carry_out(fake_files_table(files), &newest, &identity, scene_key, &fault);
+  const int error = recovery_execute(fake_files_table(files), &newest, &identity, scene_key, &fault);
   assert_true(error == 0 || *fault.text != '\0');
   if (error == CORACLE_EDAMAGED || error == CORACLE_ENOTFOUND)
     assert_int_equal(fake_files_count(files, FAKE_CHANGES), changes);
@@ -152,7 +152,7 @@ static void test_looking_tells_all_and_changes_nothing(void **state) {
   struct recovery recovery;
   struct disk_fault fault;
   const uint64_t changes = fake_files_count(scene.files, FAKE_CHANGES);
-  assert_int_equal(recovery_look(scene.table, &newest, scene_key, &recovery, &fault), 0);
+  assert_int_equal(recovery_plan(scene.table, &newest, scene_key, &recovery, &fault), 0);
   assert_int_equal(fake_files_count(scene.files, FAKE_CHANGES), changes);
   assert_int_equal(recovery.id, scene_id);
   assert_memory_equal(recovery.cluster, scene_cluster, CLUSTER_ID_BYTES);
@@ -302,7 +302,7 @@ static struct state_hash hash_in(const struct files *files) {
 static void test_it_goes_back_to_before_a_drop(void **state) {
   (void)state;
   for (int shape = 0; shape < SCENE_SHAPES_N; shape++)
-    for (int apart = 0; apart < 2; apart++) {
+    for (int uses_new_directory = 0; uses_new_directory < 2; uses_new_directory++) {
       struct scene scene = scene_new((enum scene_shape)shape, 11);
       const struct command put = {.type = COMMAND_PUT,
                                   .collection = slice_of("items"),
@@ -314,21 +314,23 @@ static void test_it_goes_back_to_before_a_drop(void **state) {
       scene_write(&scene, &put);
       const struct state_hash before = store_state_hash(scene.store);
       const uint64_t documents = store_count(scene.store, slice_of("items"));
-      const struct recovery_wish wish = {
-          .until = scene.last_index, .apart = apart == 1, .into = fake_files_table(into)};
+      const struct recovery_request request = {.until = scene.last_index,
+                                               .uses_new_directory = uses_new_directory == 1,
+                                               .into = fake_files_table(into)};
       scene_write(&scene, &(struct command){.type = COMMAND_DROP, .collection = slice_of("items")});
       scene_write(&scene, &put);
       const uint64_t changes = fake_files_count(scene.files, FAKE_CHANGES);
-      assert_int_equal(recovery_look(scene.table, &wish, scene_key, &recovery, &fault), 0);
+      assert_int_equal(recovery_plan(scene.table, &request, scene_key, &recovery, &fault), 0);
       assert_int_equal(recovery.differences.n, 1);
       assert_string_equal(recovery.differences.all[0].collection, "items");
       assert_int_equal(recovery.differences.all[0].deleted, documents - 1);
       assert_int_equal(recovery.differences.all[0].changed, 1);
       assert_int_equal(recovery.differences.all[0].created, 0);
-      if (recovery_carry_out(scene.table, &wish, &identity, scene_key, &fault) != 0)
+      if (recovery_execute(scene.table, &request, &identity, scene_key, &fault) != 0)
         fail_msg("%s", fault.text);
-      assert_true(state_hash_equal(hash_in(apart == 1 ? fake_files_table(into) : scene.table), before));
-      assert_int_equal(fake_files_count(scene.files, FAKE_CHANGES) == changes, apart == 1);
+      assert_true(
+          state_hash_equal(hash_in(uses_new_directory == 1 ? fake_files_table(into) : scene.table), before));
+      assert_int_equal(fake_files_count(scene.files, FAKE_CHANGES) == changes, uses_new_directory == 1);
       fake_files_free(into);
       scene_close(&scene);
     }
@@ -344,12 +346,12 @@ static void test_tokens_stay(void **state) {
     const uint64_t open = scene.last_index;
     scene_write_token(&scene, "anyone", "nothing");
     for (int goes_back = 0; goes_back < 2; goes_back++) {
-      const struct recovery_wish wish = {.until = goes_back == 1 ? open : UINT64_MAX,
-                                         .read_rights = scene_rights};
+      const struct recovery_request request = {.until = goes_back == 1 ? open : UINT64_MAX,
+                                               .read_rights = scene_rights};
       struct recovery recovery;
       struct disk_fault fault;
       struct bytes text = {0};
-      assert_int_equal(recovery_look(scene.table, &wish, scene_key, &recovery, &fault), 0);
+      assert_int_equal(recovery_plan(scene.table, &request, scene_key, &recovery, &fault), 0);
       recovery_text(&options, &recovery, &text);
       bytes_append(&text, "", 1);
       const char *told = (const char *)text.data;
@@ -373,10 +375,11 @@ static void test_no_room_elsewhere(void **state) {
   int error = CORACLE_EFULL;
   for (uint64_t room = 0; error != 0; room += 4 * FAKE_BLOCK_BYTES) {
     struct fake_files *into = fake_files_new(room);
-    const struct recovery_wish wish = {.until = UINT64_MAX, .apart = true, .into = fake_files_table(into)};
+    const struct recovery_request request = {
+        .until = UINT64_MAX, .uses_new_directory = true, .into = fake_files_table(into)};
     struct disk_fault fault = {0};
     fake_files_set_room(into, room);
-    error = recovery_carry_out(scene.table, &wish, &identity, scene_key, &fault);
+    error = recovery_execute(scene.table, &request, &identity, scene_key, &fault);
     assert_true(error == 0 || (error == CORACLE_EFULL && *fault.text != '\0'));
     fake_files_free(into);
   }
@@ -391,12 +394,12 @@ static void test_what_is_not_there_is_told(void **state) {
   struct recovery recovery;
   struct disk_fault fault;
   char range[64];
-  struct recovery_wish wish = {.until = scene.last_index + 1};
-  assert_int_equal(recovery_look(scene.table, &wish, scene_key, &recovery, &fault), CORACLE_ENOTFOUND);
+  struct recovery_request request = {.until = scene.last_index + 1};
+  assert_int_equal(recovery_plan(scene.table, &request, scene_key, &recovery, &fault), CORACLE_ENOTFOUND);
   snprintf(range, sizeof range, "the newest here is %d", (int)scene.last_index);
   assert_non_null(strstr(fault.text, range));
-  wish.until = 1;
-  assert_int_equal(recovery_look(scene.table, &wish, scene_key, &recovery, &fault), CORACLE_ENOTFOUND);
+  request.until = 1;
+  assert_int_equal(recovery_plan(scene.table, &request, scene_key, &recovery, &fault), CORACLE_ENOTFOUND);
   snprintf(range, sizeof range, "what can be had is %d to %d", (int)scene.last_index, (int)scene.last_index);
   if (strstr(fault.text, range) == NULL) fail_msg("%s", fault.text);
   scene_close(&scene);
