@@ -9,15 +9,15 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Start it again. Its cluster goes on as long as a majority of the voters runs."
+          description: "Restart the node. Its cluster keeps working while a majority of the voters runs."
 
       - alert: CoracleRestarts
         expr: changes(process_start_time_seconds{job="coracle"}[15m]) > 3
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} starts again and again"
-          description: "Its log says why it ends. If it says nothing, the system killed it: look for \"oom\" in the system's log."
+          summary: "{{ $labels.instance }} restarts repeatedly"
+          description: "The node's log says why it exits. If the log says nothing, the system killed the node: look for \"oom\" in the system's log."
 
       - alert: CoracleNoLeader
         expr: coracle_has_leader == 0
@@ -26,7 +26,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has no leader"
-          description: "It takes no writes, and answers only stale reads. GET /v1/cluster there says which voters are missing."
+          description: "The node rejects writes, and answers only stale reads. GET /v1/cluster on this node shows which voters are missing."
 
       - alert: CoracleMemberGone
         expr: coracle_peer_up == 0
@@ -35,7 +35,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.peer }} is out of contact"
-          description: "Start it again, or take it out of the cluster: coracle remove {{ $labels.peer }}"
+          description: "Restart the node, or remove it from the cluster: coracle remove {{ $labels.peer }}"
 
       - alert: CoracleVoterDoesNotCount
         expr: coracle_peer_counts == 0 and coracle_peer_up == 1
@@ -43,8 +43,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.peer }} could not replace another voter"
-          description: "Fewer nodes may fail than usual. coracle status says what it lacks: memory, room on its disk, or log entries."
+          summary: "{{ $labels.peer }} does not count as a healthy voter"
+          description: "Fewer nodes may fail than usual. coracle status shows what the node lacks: memory, free disk space, or log entries."
 
       - alert: CoracleNoneMayFail
         expr: coracle_voters_may_fail == 0 and on (job, instance) count by (job, instance) (coracle_peer_up) > 1
@@ -60,8 +60,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} sees one leader after the other"
-          description: "Nodes lose each other, or are too busy. The logs say why each leader gave way."
+          summary: "{{ $labels.instance }} sees frequent changes of leader"
+          description: "The nodes lose contact with each other, or are overloaded. The logs say why each leader stepped down."
 
       - alert: CoracleTwoClusters
         expr: sum by (job, cluster) (coracle_is_leader) > 1
@@ -69,8 +69,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The nodes are {{ $value }} clusters, each with documents of its own"
-          description: "coracle members, asked of each node, says which belong together. Keep one cluster, and back up the other."
+          summary: "The nodes form {{ $value }} clusters, each with documents of its own"
+          description: "Run coracle members against each node to see which nodes belong together. Keep one cluster, and back up the other."
 
       - alert: CoracleOtherSecret
         expr: increase(coracle_datagrams_dropped_total{reason="seal"}[2m]) > 0
@@ -78,7 +78,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} hears a node that has another secret"
+          summary: "{{ $labels.instance }} receives messages from a node that has another secret"
           description: "Compare the secret files of all hosts: sudo sha256sum /etc/coracle/secret"
 
       - alert: CoracleWritesFail
@@ -89,8 +89,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} refuses writes"
-          description: "coracle status says why, and so does each answer."
+          summary: "{{ $labels.instance }} rejects writes"
+          description: "coracle status and the error responses say why."
 
       - alert: CoracleRequestsRefused
         expr: sum by (job, instance, reason) (rate(coracle_requests_refused_total[5m])) > 0.1
@@ -98,8 +98,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} refuses requests all the time: {{ $labels.reason }}"
-          description: "A client has no token, one that has ended, or one that may not do this. The dashboard shows which routes it asks."
+          summary: "{{ $labels.instance }} keeps rejecting requests: {{ $labels.reason }}"
+          description: "A client's token is missing, has expired, or lacks a right. The dashboard shows the routes of these requests."
 
       - alert: CoracleTokenExpires
         expr: min by (job, cluster, name) (coracle_token_expires_in_seconds) < 14 * 86400
@@ -107,7 +107,7 @@ groups:
           severity: warning
         annotations:
           summary: "The token {{ $labels.name }} expires in {{ $value | humanizeDuration }}"
-          description: "Its clients are refused then. Give them another one: coracle token renew {{ $labels.name }} --expires-in 90d"
+          description: "Its clients will be rejected after that. Give them a new token: coracle token renew {{ $labels.name }} --expires-in 90d"
 
       - alert: CoracleCertificateExpires
         # Some certificates last only six days, and are renewed when a third of that is left.
@@ -116,7 +116,7 @@ groups:
           severity: warning
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Clients refuse the node then. Write a new one into its file; the node takes it within a minute."
+          description: "Clients will reject the node after that. Overwrite the file with a new certificate; the node loads it within a minute."
 
       - alert: CoracleSlowWrites
         expr: |
@@ -127,7 +127,7 @@ groups:
           severity: warning
         annotations:
           summary: "A majority takes {{ $value | humanizeDuration }} to store a write of {{ $labels.instance }}"
-          description: "The disks of the other nodes are slow, or the network to them."
+          description: "The other nodes' disks, or the network to them, are slow."
 
       - alert: CoracleStoreFillsUp
         expr: coracle_documents_bytes / coracle_documents_limit_bytes > 0.9
@@ -135,8 +135,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The documents of {{ $labels.instance }} take {{ $value | humanizePercentage }} of their room"
-          description: "At 100 % none may grow. Delete documents, or raise --max-data-bytes, for which the nodes need memory."
+          summary: "The documents of {{ $labels.instance }} take {{ $value | humanizePercentage }} of their size limit"
+          description: "At 100 %, writes that add data are rejected. Delete documents, or raise --max-data-bytes, for which the nodes need memory."
 
       - alert: CoracleDiskFull
         expr: coracle_disk_full == 1
@@ -144,7 +144,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of {{ $labels.instance }} is full"
-          description: "Make room there. Writes go on by themselves then."
+          description: "Free some space on that disk. Writes then resume by themselves."
 
       - alert: CoracleDiskFillsUp
         expr: coracle_disk_free_bytes / coracle_disk_size_bytes < 0.1
@@ -153,7 +153,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
-          description: "A node whose disk is full takes no writes."
+          description: "Free some space: a node whose disk is full rejects writes."
 
       - alert: CoracleDiskHangs
         expr: coracle_disk_hangs == 1
@@ -161,7 +161,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The disk of {{ $labels.instance }} writes nothing"
+          summary: "The disk of {{ $labels.instance }} hangs"
           description: "Look at the system's log there; the disk may be about to fail."
 
       - alert: CoracleSlowFsync
@@ -182,7 +182,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its memory left"
-          description: "Below 19 % a leader lets no documents grow. Delete documents, or give the processes more."
+          description: "Below 19 %, a leader rejects writes that add data. Delete documents, or give the nodes more memory."
 
       - alert: CoracleLag
         expr: |
@@ -193,7 +193,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ or $labels.peer $labels.instance }} lacks what was written a minute ago"
-          description: "It is {{ $value }} log entries behind. Its disk, its processor or the network to it is too slow, or it has no room."
+          description: "The node is {{ $value }} log entries behind. Its disk, its processor or the network to it is too slow, or it lacks disk space or memory."
 
       - alert: CoracleBusy
         expr: rate(coracle_loop_turn_duration_seconds_sum[5m]) > 0.7
@@ -210,5 +210,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the connections it can hold"
-          description: "New clients take the place of idle ones, or are turned away. Raise --max-connections, or see why clients keep so many."
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its connection limit in use"
+          description: "New clients replace idle ones, or are rejected. Raise --max-connections, or find out why clients keep so many connections."

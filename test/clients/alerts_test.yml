@@ -62,14 +62,14 @@ tests:
           - exp_labels: {severity: warning, job: coracle, instance: b}
             exp_annotations:
               summary: b does not answer
-              description: Start it again. Its cluster goes on as long as a majority of the voters runs.
+              description: Restart the node. Its cluster keeps working while a majority of the voters runs.
       - eval_time: 5m
         alertname: CoracleNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: coracle, instance: a}
             exp_annotations:
               summary: a has no leader
-              description: It takes no writes, and answers only stale reads. GET /v1/cluster there says which voters are missing.
+              description: The node rejects writes, and answers only stale reads. GET /v1/cluster on this node shows which voters are missing.
 
   - name: a member is gone, and another is far behind
     interval: 1m
@@ -90,7 +90,7 @@ tests:
           - exp_labels: {severity: warning, job: coracle, instance: a, peer: b, id: "1"}
             exp_annotations:
               summary: b is out of contact
-              description: "Start it again, or take it out of the cluster: coracle remove b"
+              description: "Restart the node, or remove it from the cluster: coracle remove b"
       - eval_time: 4m
         alertname: CoracleVoterDoesNotCount
       - eval_time: 6m
@@ -98,15 +98,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: coracle, instance: a, peer: c, id: "2"}
             exp_annotations:
-              summary: c could not replace another voter
-              description: "Fewer nodes may fail than usual. coracle status says what it lacks: memory, room on its disk, or log entries."
+              summary: c does not count as a healthy voter
+              description: "Fewer nodes may fail than usual. coracle status shows what the node lacks: memory, free disk space, or log entries."
       - eval_time: 6m
         alertname: CoracleLag
         exp_alerts:
           - exp_labels: {severity: warning, job: coracle, instance: a, peer: c, id: "2"}
             exp_annotations:
               summary: c lacks what was written a minute ago
-              description: It is 1001 log entries behind. Its disk, its processor or the network to it is too slow, or it has no room.
+              description: The node is 1001 log entries behind. Its disk, its processor or the network to it is too slow, or it lacks disk space or memory.
 
   - name: clients have no token, or soon none
     interval: 1m
@@ -128,25 +128,25 @@ tests:
           - exp_labels: {severity: warning, job: coracle, instance: a}
             exp_annotations:
               summary: The certificate of a expires in 6d 23h 59m 0s
-              description: Clients refuse the node then. Write a new one into its file; the node takes it within a minute.
+              description: Clients will reject the node after that. Overwrite the file with a new certificate; the node loads it within a minute.
           - exp_labels: {severity: warning, job: coracle, instance: d}
             exp_annotations:
               summary: The certificate of d expires in 1d 0h 0m 0s
-              description: Clients refuse the node then. Write a new one into its file; the node takes it within a minute.
+              description: Clients will reject the node after that. Overwrite the file with a new certificate; the node loads it within a minute.
       - eval_time: 25m
         alertname: CoracleRequestsRefused
         exp_alerts:
           - exp_labels: {severity: warning, job: coracle, instance: a, reason: token_needed}
             exp_annotations:
-              summary: "a refuses requests all the time: token_needed"
-              description: A client has no token, one that has ended, or one that may not do this. The dashboard shows which routes it asks.
+              summary: "a keeps rejecting requests: token_needed"
+              description: A client's token is missing, has expired, or lacks a right. The dashboard shows the routes of these requests.
       - eval_time: 10m
         alertname: CoracleTokenExpires
         exp_alerts:
           - exp_labels: {severity: warning, job: coracle, name: shop}
             exp_annotations:
               summary: The token shop expires in 10d 0h 0m 0s
-              description: "Its clients are refused then. Give them another one: coracle token renew shop --expires-in 90d"
+              description: "Its clients will be rejected after that. Give them a new token: coracle token renew shop --expires-in 90d"
 
   - name: documents have no more room
     interval: 1m
@@ -161,15 +161,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: coracle, instance: a}
             exp_annotations:
-              summary: The documents of a take 96% of their room
-              description: At 100 % none may grow. Delete documents, or raise --max-data-bytes, for which the nodes need memory.
+              summary: The documents of a take 96% of their size limit
+              description: At 100 %, writes that add data are rejected. Delete documents, or raise --max-data-bytes, for which the nodes need memory.
       - eval_time: 9m
         alertname: CoracleWritesFail
         exp_alerts:
           - exp_labels: {severity: critical, job: coracle, instance: a}
             exp_annotations:
-              summary: a refuses writes
-              description: coracle status says why, and so does each answer.
+              summary: a rejects writes
+              description: coracle status and the error responses say why.
 
   - name: a disk is slow, then full, and memory is short
     interval: 1m
@@ -196,11 +196,11 @@ tests:
           - exp_labels: {severity: critical, job: coracle, instance: a}
             exp_annotations:
               summary: The disk of a is full
-              description: Make room there. Writes go on by themselves then.
+              description: Free some space on that disk. Writes then resume by themselves.
       - eval_time: 10m
         alertname: CoracleMemoryShort
         exp_alerts:
           - exp_labels: {severity: warning, job: coracle, instance: a}
             exp_annotations:
               summary: a has 20% of its memory left
-              description: Below 19 % a leader lets no documents grow. Delete documents, or give the processes more.
+              description: Below 19 %, a leader rejects writes that add data. Delete documents, or give the nodes more memory.
