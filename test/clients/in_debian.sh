@@ -102,7 +102,7 @@ check_tokens() {
   quietly coracle token set anyone --may nothing --yes
   expect token_needed GET /v1/collections/boats/sail
   quietly coracle status
-  setpriv --reuid nobody --clear-groups coracle status 2>&1 | grep -q 'type sudo' || fail "nobody is told to type sudo"
+  setpriv --reuid nobody --clear-groups coracle status 2>&1 | grep -q 'use sudo' || fail "nobody is told to use sudo"
   quietly coracle token set anyone --may manage
   expect '"name":"sail"' GET /v1/collections/boats/sail
 }

@@ -177,7 +177,7 @@ def test_the_leader_is_lost_in_the_middle(make_cluster, tmp_path):
     leader.kill()
     output, error = command.communicate(timeout=DEADLINE_S)
     assert command.returncode == 0, error
-    assert output.startswith("60,000 documents are restored") and "It is sent again." in error, error
+    assert output.startswith("60,000 documents are restored") and "Sending the backup again." in error, error
     assert export_lines(followers[0], "many") == make_lines(60_000)
 
 
@@ -212,10 +212,10 @@ def test_what_is_no_whole_backup(make_cluster, tmp_path):
     lines = whole.splitlines(keepends=True)
     drop(node, "many")
     cases = {
-        "cut": (b"".join(lines[:-1]), "not whole"),
-        "cut in a line": (whole[:-200], "not whole"),
-        "export": (make_lines(10), "no backup"),
-        "array": (b'[{"id":1}]\n', "no backup"),
+        "cut": (b"".join(lines[:-1]), "truncated"),
+        "cut in a line": (whole[:-200], "truncated"),
+        "export": (make_lines(10), "not a backup"),
+        "array": (b'[{"id":1}]\n', "not a backup"),
         "empty": (b"", "empty"),
         "utf-16": (whole.decode().encode("utf-16"), "UTF-16"),
         "newer": (whole.replace(b'"coracle_backup":1', b'"coracle_backup":5', 1), "newer version"),

@@ -56,7 +56,7 @@ def test_a_partial_backup_replaces_only_what_it_sees(news, tmp_path):
     assert news("backup", "--tokens", whole).returncode == 0
     for rights, hidden in (({"CORACLE_TOKEN": shop}, "news"), ({"CORACLE_SECRET_FILE": "/nowhere"}, "orders")):
         done = news("backup", "--overwrite", whole, **rights)
-        assert done.returncode == 1 and f"has the collection {hidden}, which you may not read" in done.stderr, done
+        assert done.returncode == 1 and f"contains the collection {hidden}, which you may not read" in done.stderr, done
     assert len(collections_in(whole)) == 4 and not list(tmp_path.glob("all.*"))
 
     done = news("backup", "--overwrite", part, "--output", "json", CORACLE_TOKEN=shop)
@@ -65,7 +65,7 @@ def test_a_partial_backup_replaces_only_what_it_sees(news, tmp_path):
     assert news("backup", "--overwrite", part, CORACLE_TOKEN=shop).returncode == 0
     assert collections_in(part) == {"shop-1"}
     assert PARTIAL in news("restore", part, "--existing", "replace").stderr
-    assert "had the cluster's tokens, and now has none" in news("backup", "--overwrite", whole).stderr
+    assert "tokens, but the new backup does not" in news("backup", "--overwrite", whole).stderr
 
 
 def test_a_restore_names_the_tokens_that_it_changes(news, tmp_path):
@@ -81,7 +81,7 @@ def test_a_restore_names_the_tokens_that_it_changes(news, tmp_path):
     assert news(*restore).stdout.splitlines()[1:] == [
         "Tokens added: gone",
         "Tokens replaced by those of the backup: narrowed",
-        "Tokens left as they are, since they are newer than the backup: renewed",
+        "Tokens kept, because they are newer than the backup: renewed",
     ]
 
 
@@ -108,7 +108,7 @@ def test_a_node_that_does_not_mark_a_partial_backup(tmp_path, fake_node):
     node.replies["GET", "/v1/tokens"] = problem(403, "not_allowed", "No.")
     done = save(str(tmp_path / "new"))
     assert done.returncode == 0 and PARTIAL in done.stderr
-    assert "has the collection orders" in save(str(file), "--overwrite").stderr
+    assert "contains the collection orders" in save(str(file), "--overwrite").stderr
     assert collections_in(file) == {"news", "orders"}
     node.replies["GET", VIEW] = ok(node.view([node.member()], data_bytes=20))
     done = save(str(file), "--overwrite")

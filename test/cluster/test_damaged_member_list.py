@@ -28,7 +28,7 @@ def test_one_that_was_written_so(make_cluster):
         archive.extractall(node.data_dir)
     (snapshot,) = json.loads(coracle("inspect", "--json", node.data_dir))["snapshots"]
     assert (snapshot["documents"], snapshot["members"], snapshot["damaged"]) == (40, None, False)
-    assert "1 of the documents, a/36 first, hold bytes that nobody wrote" in coracle("recover", node.data_dir, "--yes")
+    assert "because of a bug in version 0.1.0; the first is a/36" in coracle("recover", node.data_dir, "--yes")
     node.start().wait_ready()
     assert node.request("DELETE", "/v1/collections/a/36").status == 204
     assert len(documents(node)) == 39

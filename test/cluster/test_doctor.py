@@ -78,18 +78,18 @@ def test_a_name_that_nobody_knows(host, tmp_path):
     options = [f"--{name}={value}" for name, value in host.options.items()]
     done = run(tmp_path, "doctor", *options, wrapper=["unshare", "--net"])
     assert done.returncode == 1
-    assert "wrong  name            --peers db1.invalid:8000: nobody knows the name db1.invalid: " in done.stdout
+    assert "wrong  name            --peers db1.invalid:8000: cannot resolve the name db1.invalid: " in done.stdout
 
 
 def test_addresses(host, tmp_path):
     """As the service's environment has them."""
     host.options["http"] = "203.0.113.7:8001"  # for documentation: no host has it
-    host.check_wrong("HTTP port", "cannot be had on this host")
+    host.check_wrong("HTTP port", "cannot be bound on this host")
     host.options["http"] = f"0.0.0.0:{free_port()}"
     host.check_wrong("addresses", "is a wildcard")
-    host.check_wrong("addresses", "--peers lacks", CORACLE_ADVERTISE="127.0.0.1", CORACLE_PEERS="127.0.0.1:1")
+    host.check_wrong("addresses", "--peers does not", CORACLE_ADVERTISE="127.0.0.1", CORACLE_PEERS="127.0.0.1:1")
     done = run(tmp_path, "doctor", CORACLE_PEERS="a:1,b")
-    assert done.returncode == 2 and done.stderr.startswith("coracle doctor: CORACLE_PEERS=a:1,b has something in it")
+    assert done.returncode == 2 and done.stderr.startswith("coracle doctor: CORACLE_PEERS=a:1,b contains an entry")
 
 
 def test_secret_files(host, tmp_path):
@@ -108,12 +108,12 @@ def test_certificates(host, tmp_path):
     host.options |= {"tls-cert": certificate, "tls-key": key}
     assert host.examine()[1]["certificate"][0] == "ok"
     host.options["advertise"] = "192.0.2.2"
-    host.check_wrong("certificate", f"{certificate} is not for 192.0.2.2, by which others reach this node")
+    host.check_wrong("certificate", f"{certificate} is not valid for 192.0.2.2, the name by which others reach this node")
     os.chmod(key, 0o644)
     host.check_wrong("certificate", f"{key} has mode 644")
     authority.certify("192.0.2.2", ends_in_s=-60, name="127.0.0.2")
     os.chmod(key, 0o600)
-    host.check_wrong("certificate", f"{certificate} has expired on ")
+    host.check_wrong("certificate", f"{certificate} expired on ")
     host.options["advertise"] = "127.0.0.2"
     authority.certify("127.0.0.2", has_names=False)
     host.check_wrong("certificate", f"{certificate} has no subjectAltName")
@@ -140,7 +140,7 @@ def test_a_host_with_its_own_name_at_loopback(host, tmp_path):
         host.options["peers"] += ",db3.test:8000"
         code, found = host.examine()
         assert (code, found["name"][0]) == (0, "look"), found
-        assert "db3.test is 127.0.1.1 here, so the node would look for it on this host" in found["name"][1]
+        assert "db3.test resolves to the loopback address 127.0.1.1, so the node would look" in found["name"][1]
         host.options["http"] = f"db1.test:{port}"
         host.check_wrong("addresses", f"--http db1.test:{port} is 127.0.1.1 on this host")
     finally:
@@ -172,7 +172,7 @@ UNTRACED = {"LSAN_OPTIONS": "detect_leaks=0"}  # a process that has changed its 
 def test_files_that_the_service_cannot_open(service):
     code, found = service.examine(**UNTRACED)
     assert (code, found["data directory"][0]) == (0, "ok"), found
-    assert found["user"][1] == "nobody runs the node: the rest is looked at as that user"
+    assert found["user"][1] == "the node runs as nobody, so the remaining checks run as that user"
     os.chown(f"{service.options['data-dir']}/snapshot/000000000000000a", 0, 0)
     service.check_wrong("data directory", "/snapshot/000000000000000a, which belongs to root", **UNTRACED)
     log = Path(service.options["data-dir"], "log")
@@ -200,13 +200,13 @@ def test_what_the_unit_allows(service):
         (f"ReadWritePaths={service.folder}\nReadOnlyPaths={data}", "wrong", f"it has ReadOnlyPaths={data}"),
         (f"TemporaryFileSystem={data}", "wrong", "when it stops: it has TemporaryFileSystem="),
         (f"PrivateTmp=yes\nReadWritePaths={data}", "wrong", "keeps a node from seeing the secret file"),
-        ("BindPaths=/srv:/data:rbind", "look", "they were not looked at"),
+        ("BindPaths=/srv:/data:rbind", "look", "was not checked"),
     ):
         systemctl.write_text(f"#!/bin/sh\ncat <<'END'\n{unit}{lines}\nEND\n")
         systemctl.chmod(0o755)
         _, found = service.examine(**environment)
         assert found["service"][0] == verdict and finding in found["service"][1], found
-        assert found["data directory"][0] == "ok" and found["open files"][1] == "a process may have 65536"
+        assert found["data directory"][0] == "ok" and found["open files"][1] == "a process may open 65536 files"
 
     service.options["http"] = "127.0.0.1:443"  # in a network of its own, where only root may bind that
     options = [f"--{name}={value}" for name, value in service.options.items()]
@@ -220,7 +220,7 @@ def test_what_the_unit_allows(service):
 def test_variables_that_a_node_refuses_or_ignores(host):
     """Also those of options that the doctor does not have."""
     host.check_wrong("settings", "CORACLE_MAX_DATA_BYTES=1G is not a number", CORACLE_MAX_DATA_BYTES="1G")
-    host.check_wrong("settings", "--heartbeat-ms 900 is not below", CORACLE_HEARTBEAT_MS="900")
+    host.check_wrong("settings", "--heartbeat-ms 900 must be less than", CORACLE_HEARTBEAT_MS="900")
     code, found = host.examine(CORACLE_DATADIR="/srv")
     assert (code, found["settings"][0]) == (0, "look") and "did you mean CORACLE_DATA_DIR?" in found["settings"][1]
     assert "did you mean CORACLE_HTTP?" in host.examine(CORACLE_PORT="9000")[1]["settings"][1]
@@ -233,13 +233,13 @@ def test_data_that_no_node_has_read(host):
     data.mkdir(parents=True)
     (data / "meta-1").write_text("damaged")
     verdict, finding, remedy = host.examine()[1]["data directory"]
-    assert verdict == "look" and "was not looked at" in finding and "coracle inspect" in remedy
+    assert verdict == "look" and "was not checked" in finding and "coracle inspect" in remedy
 
 
 def test_ipv4_alone_behind_an_ipv6_address(host):
     host.options |= {"http": f"0.0.0.0:{free_port()}", "advertise": "[2001:db8::1]"}
     verdict, finding, _ = host.examine()[1]["addresses"]
-    assert verdict == "look" and "takes IPv4 alone" in finding
+    assert verdict == "look" and "accepts only IPv4" in finding
 
 
 def test_a_node_with_another_secret(host, fake_node):
@@ -268,7 +268,7 @@ def test_disks_without_room(host, tmp_path):
     mounts.command("mount", "-t", "ramfs", "none", tmp_path / "small")
     try:
         verdict, finding, _ = host.examine()[1]["disk room"]
-        assert verdict == "look" and "does not say how much room it has" in finding
+        assert verdict == "look" and "does not report its free space" in finding
     finally:
         mounts.command("umount", tmp_path / "small")
 
@@ -287,4 +287,4 @@ def test_beside_nodes_that_run(make_cluster, patience, tmp_path):
     assert found["data directory"][:2] == ("ok", f"{leader.data_dir} is in use by a node")
     assert found["cluster"][0] == "ok"
     assert found["cluster"][1].startswith(f"healthy: writes are taken, {leader.name} leads; ")
-    assert found["reach"][1] == f"a, b, c answer here, and are in touch with the leader {leader.name}"
+    assert found["reach"][1] == f"a, b, c respond to this host, and are in contact with the leader {leader.name}"

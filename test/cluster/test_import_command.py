@@ -59,7 +59,7 @@ def test_a_table_and_its_correction(shared_trio, tmp_path):
     rows = list(csv.reader(left.read_text("utf-8-sig").splitlines(), delimiter=";"))
     assert rows[0] == ["refused because", "SKU", "Name", "Preis", "PLZ"]
     assert [row[1:] for row in rows[1:]] == [["A2", "Ruder", "1.000", "80331"], ["A2", "Zweites", "1,00", "01067"]]
-    assert rows[1][0].startswith("another document") and "that of line 3" in rows[2][0]
+    assert rows[1][0].startswith("a different document") and "used in line 3" in rows[2][0]
     # Its one price has two readings now, and its postal code could be a number.
     left.write_text("".join(left.read_text().splitlines(keepends=True)[:2]))
     command = [*told_command(done), "--existing=replace"]
@@ -137,16 +137,16 @@ def test_what_is_refused_as_a_whole(shared_trio, tmp_path):
     cases = {
         "sheet.xlsx": (None, [], "save it as CSV"),
         "packed.csv": (b"\x1f\x8b\x08", [], "gunzip"),
-        "folder": (None, [], "is a folder"),
+        "folder": (None, [], "is a directory"),
         "missing.csv": (None, [], "No such file"),
-        "empty.json": (b" \n", [], "nothing in it"),
+        "empty.json": (b" \n", [], "is empty"),
         "backup": (b'{"coracle_backup":1,"documents":0}\n{"end":true}\n', [], "coracle restore"),
         "comma.json": (b'[{"id":1},\n{"id":2},\n{"id":3},\n{"id":4},\n{"id":5 "n":1}]', [], "line 5, character 9"),
         "thousand.csv": (b"id;n\na;1.234\n", [], "--decimal=comma"),
         "column.csv": (b"SKU,n\na,1\n", ["--id=Sku"], "\u201cSKU\u201d"),
-        "kinds.csv": (b"kind,n\na,1\na,2\na,3\n", ["--id=kind"], "is that of line 2"),
+        "kinds.csv": (b"kind,n\na,1\na,2\na,3\n", ["--id=kind"], "used in line 2"),
         "two words.csv": (b"id\na\n", [], "--collection=NAME"),
-        "lines.ndjson": (b'{"id":1}', ["--header=2"], "are for tables"),
+        "lines.ndjson": (b'{"id":1}', ["--header=2"], "only to CSV"),
         "escape\x1b[2J.csv": (b"id;\x1b]0,x\x07\na;1.234\n", [], "--decimal=comma"),
     }
     (tmp_path / "folder").mkdir()

@@ -97,10 +97,10 @@ def test_growth_step_by_step(a, b, tmp_path):
         done,
         0,
         "size 5, was 3\n"
-        "awaited: 2 more voters (d, e)\n"
-        "d votes now\n"
-        "awaited: 1 more voter (e)\n"
-        "e votes now\n"
+        "waiting for 2 more voters (d, e)\n"
+        "d is now a voter\n"
+        "waiting for 1 more voter (e)\n"
+        "e is now a voter\n"
         "size 5, 5 voters; 2 may fail\n",
     )
     assert b.asked == ['PUT /v1/cluster/size {"size":5}'] + [f"GET {VIEW}"] * 4
@@ -119,7 +119,7 @@ def test_the_leader_is_lost_while_votes_follow(a, b, tmp_path):
     check(
         run(tmp_path, "resize", "3", "--node", a.address),
         0,
-        "size 3, was 2\nawaited: 1 more voter (c)\nc votes now\nsize 3, 3 voters; 1 may fail\n",
+        "size 3, was 2\nwaiting for 1 more voter (c)\nc is now a voter\nsize 3, 3 voters; 1 may fail\n",
     )
 
 
@@ -140,8 +140,8 @@ def test_who_stops_waiting_knows_for_what(a, tmp_path):
         done,
         0,
         "size 3, was 1\n"
-        "awaited: 2 more voters (b); start 1 more node\n"
-        "The cluster goes on with it by itself; see 'coracle members'.\n",
+        "waiting for 2 more voters (b); start 1 more node\n"
+        "The change continues in the background; check it with 'coracle members'.\n",
     )
 
 
@@ -152,13 +152,13 @@ def test_refusals(a, tmp_path):
         (problem(409, "no_majority", refused), refused.replace("\x1b", "?")),
         (problem(503, "no_leader", "need 2 of 3 voters, reached 1"), "need 2 of 3 voters, reached 1"),
         (problem(404, "not_found", "There is nothing."), f"the node at {a.address} is too old for this command"),
-        ((502, "<html>", {}), f"{a.address} answered with status 502 Bad Gateway"),
-        ((200, "[]", {}), f"{a.address} does not answer as a node does"),
+        ((502, "<html>", {}), f"{a.address} responded with status 502 Bad Gateway"),
+        ((200, "[]", {}), f"the server at {a.address} does not respond like a Coracle node"),
         (
             (307, "", {"Location": "ftp://x/"}),
-            f"{a.address} sent the request on to ftp://x/, which is no http:// or https:// URL",
+            f"{a.address} redirected the request to ftp://x/, which is not an http:// or https:// URL",
         ),
-        ((307, "", {"Location": "/v1/cluster/size"}), f"{a.address} sent the request on, as 5 others had before"),
+        ((307, "", {"Location": "/v1/cluster/size"}), f"too many redirects: {a.address} redirected the request after 5"),
     ):
         a.replies["PUT", "/v1/cluster/size"] = reply
         check(run(tmp_path, "resize", "4", "--node", a.address), 1, "", f"coracle resize: {why}\n")
@@ -176,9 +176,9 @@ def test_a_member_is_removed_and_another_has_its_place(a, tmp_path):
     check(
         run(tmp_path, "remove", "c", "--node", a.address),
         0,
-        "c (cccccccccccccccc) is out of the cluster\n"
-        "awaited: 1 more voter (d)\n"
-        "d votes now\n"
+        "c (cccccccccccccccc) was removed from the cluster\n"
+        "waiting for 1 more voter (d)\n"
+        "d is now a voter\n"
         "size 3, 3 voters; 1 may fail\n",
     )
 
@@ -191,26 +191,26 @@ def test_a_node_that_runs_is_removed_only_if_people_mean_it(a, tmp_path):
     node = ["--node", a.address, "--wait-ms=0"]
     for command, question in (
         (["remove", "b"], "b is running. Without it 2 voters are left, and none may fail."),
-        (["resize", "1"], "This takes the votes of 2 nodes that work. 1 may fail now, and 0 with a size of 1."),
+        (["resize", "1"], "This demotes 2 working voters. 1 may fail now, and 0 with a size of 1."),
     ):
         a.asked.clear()
         terminal = Terminal(tmp_path, *command, *node)
-        terminal.wait("Go on? [y/N] ")
+        terminal.wait("Continue? [y/N] ")
         assert question in terminal.text
         assert terminal.end(b"n\n")[0] == 1 and "nothing was changed" in terminal.text
         assert a.asked == [f"GET {VIEW}"]
         terminal = Terminal(tmp_path, *command, *node)
-        terminal.wait("Go on? [y/N] ")
+        terminal.wait("Continue? [y/N] ")
         assert terminal.end(b"y\n")[0] == 0 and len(a.asked) == 3
         terminal = Terminal(tmp_path, *command, *node, "--yes")
-        assert terminal.end(b"")[0] == 0 and "Go on?" not in terminal.text
+        assert terminal.end(b"")[0] == 0 and "Continue?" not in terminal.text
     a.replies["GET", VIEW] = ok(a.view([*before, member("d", "learner", waits_for="3 of 3 members vote.")], size=3))
     terminal = Terminal(tmp_path, "remove", "b", *node)
-    terminal.wait("2 voters are left, and none may fail until another node has its vote.")
+    terminal.wait("2 voters are left, and none may fail until a learner is promoted.")
     terminal.end(b"n\n")
     a.replies["GET", VIEW] = ok(a.view([*before[:2], member("c", up=False)], size=3))
     terminal = Terminal(tmp_path, "remove", "b", *node)
-    terminal.wait("2 voters are left, and too few of them answer for a majority.")
+    terminal.wait("2 voters are left, and too few of them are reachable for a majority.")
     terminal.end(b"n\n")
 
 

@@ -27,7 +27,7 @@ def test_members_by_hand(trio):
     assert "coracle resize " in command(kept, "members")
     assert "size 4, 4 voters" in command(kept, "resize", "4")
     gone.kill()
-    assert "is out of the cluster" in command(kept, "remove", gone.name, "--wait-ms", "0")
+    assert "was removed from the cluster" in command(kept, "remove", gone.name, "--wait-ms", "0")
     assert set(roles(leader)) == {leader.name, kept.name, "d"}
     assert "size 3, 3 voters; 1 may fail" in command(kept, "resize", "3")
 

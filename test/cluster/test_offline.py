@@ -158,7 +158,7 @@ def test_inspect_lists_all_damage(stopped):
     for name in (segment["file"], snapshot["file"], "meta-1"):
         assert any(name in damage and "offset" in damage for damage in found["damage"]), (name, found["damage"])
     text = inspect(node, status=1).stdout
-    assert all(damage in text for damage in found["damage"]) and "would refuse" in text
+    assert all(damage in text for damage in found["damage"]) and "would fail" in text
     on_stderr = coracle(node, "inspect", node.data_dir, "--log")
     assert on_stderr.returncode == 1 and segment["file"] in on_stderr.stderr
     assert digest(node.data_dir) == before
@@ -167,7 +167,7 @@ def test_inspect_lists_all_damage(stopped):
     assert recover.returncode == 1 and "offset" in recover.stderr
     assert digest(node.data_dir) == before
     assert node.start_to_fail() != 0
-    assert found["next_start"]["sentence"].removeprefix("would refuse: ") in node.log()
+    assert found["next_start"]["sentence"].removeprefix("would fail: ") in node.log()
     assert digest(node.data_dir) == before
 
 
@@ -184,7 +184,7 @@ def test_an_image_of_another_version(stopped):
     path.write_bytes(data)
     before = digest(node.data_dir)
     found = inspect_json(node, status=1)
-    assert "no image of this version" in found["next_start"]["sentence"]
+    assert "cannot read its snapshot format" in found["next_start"]["sentence"]
     assert node.start_to_fail() == 1
     assert "none that this version can read" in node.log()
     assert digest(node.data_dir) == before
@@ -197,7 +197,7 @@ def test_one_bad_copy_of_a_meta_record_is_told(stopped):
         file.seek(4096)
         file.write(b"\xff" * 16)
     found = inspect_json(node, status=1)
-    assert not found["next_start"]["refused"] and "no harm" in found["damage"][0]
+    assert not found["next_start"]["refused"] and "harmless" in found["damage"][0]
     node.start().wait_ready()
     assert documents(node) == kept
     assert node.stop() == 0
@@ -221,7 +221,7 @@ def test_what_cannot_be_inspected(stopped):
     empty = node.folder / "empty"
     empty.mkdir()
     done = coracle(node, "inspect", empty)
-    assert done.returncode == 0 and "would make a new node" in done.stdout
+    assert done.returncode == 0 and "would create a new node" in done.stdout
     assert list(empty.iterdir()) == []
 
 
@@ -371,10 +371,10 @@ def test_a_closed_cluster_stays_closed(make_cluster):
     assert node.stop() == 0
     found = inspect_json(node)
     assert (found["tokens"], found["anyone"]) == (1, "nothing")
-    assert "tokens        1; anyone may do nothing, so the cluster is closed\n" in inspect(node).stdout
+    assert "tokens        1; requests without a token may do nothing, so the cluster is closed\n" in inspect(node).stdout
     into = node.folder / "copy"
     done = coracle(node, "recover", node.data_dir, "--into", into)
-    assert done.returncode == 0 and "tokens     1; anyone may do nothing" in done.stdout, done
+    assert done.returncode == 0 and "tokens     1; requests without a token may do nothing" in done.stdout, done
     node.data_dir = into
     node.start().wait_ready()
     assert node.get("/v1/collections/items/oar").code == "token_needed"
@@ -449,7 +449,7 @@ def test_what_is_not_recovered(trio):
     for folder, word in [
         (node.data_dir, "in use"),
         (node.folder / "nowhere", "No such file"),
-        (node.folder, "no node's data"),
+        (node.folder, "not a data directory"),
     ]:
         done = coracle(node, "recover", folder, "--yes")
         assert done.returncode == 1 and word in done.stderr and done.stderr.count("\n") == 1, done
@@ -460,5 +460,5 @@ def test_what_is_not_recovered(trio):
     assert coracle(node, "recover", node.data_dir, "--yes").returncode == 0
     before = digest(node.data_dir)
     again = coracle(node, "recover", node.data_dir, "--yes")
-    assert again.returncode == 1 and "only voter of its cluster already" in again.stderr
+    assert again.returncode == 1 and "already the only voter" in again.stderr
     assert digest(node.data_dir) == before

@@ -20,7 +20,7 @@ def coracle(node, *arguments, status=0):
 def drop_revision(node):
     """As a person finds it: the revision before the last drop in the log."""
     log = coracle(node, "inspect", node.data_dir, "--log").stdout
-    return int(re.findall(r"^\d+ .* drop +items, all of it \('coracle recover --until (\d+)'", log, re.MULTILINE)[-1])
+    return int(re.findall(r"^\d+ .* drop +items, the whole collection \('coracle recover --until (\d+)'", log, re.MULTILINE)[-1])
 
 
 def serve_alone(make_cluster, data_dir):
@@ -70,7 +70,7 @@ def test_in_place(make_cluster):
     assert node.stop() == 0
     until = drop_revision(node)
     beyond = coracle(node, "recover", node.data_dir, "--until", until + 100, "--yes", status=1)
-    assert re.search(rf"no revision {until + 100} yet: the newest here is \d+", beyond.stderr), beyond
+    assert re.search(rf"no revision {until + 100} yet: the newest in this directory is \d+", beyond.stderr), beyond
     assert "--yes" in coracle(node, "recover", node.data_dir, "--until", until, status=1).stderr
     coracle(node, "recover", node.data_dir, "--until", until, "--yes")
     node.start().wait_ready()
@@ -90,7 +90,7 @@ def test_a_directory_of_an_older_version(make_cluster, name):
     assert 0 < first < last
     if first > 1:
         refused = coracle(node, "recover", node.data_dir, "--until", first - 1, "--yes", status=1)
-        assert f"what can be had is {first} to {last}" in refused.stderr
+        assert f"has revisions {first} to {last}" in refused.stderr
     then = json.loads((OLD_DATA / f"{name}.json").read_text(encoding="utf-8"))["documents"]
     until = last - 1
     expected = {(d["collection"], d["id"]) for d in then if int(d["etag"].strip('"')) <= until}

@@ -72,8 +72,8 @@ def test_leadership_is_handed_on(make_cluster, patience, tmp_path):
     node = ["--node", followers[0].address]
     done = run(tmp_path, "lead", followers[1].name, *node)
     assert (done.returncode, done.stderr) == (0, "")
-    assert done.stdout.startswith(f"{followers[1].name} leads now, after ")
-    check(run(tmp_path, "lead", followers[1].name, *node), 0, f"{followers[1].name} leads already\n")
+    assert done.stdout.startswith(f"{followers[1].name} is now the leader, after ")
+    check(run(tmp_path, "lead", followers[1].name, *node), 0, f"{followers[1].name} is already the leader\n")
     cluster.wait_formed()
     done = run(tmp_path, "lead", *node, "--output", "json")
     next_leader = json.loads(done.stdout)["leader"]
@@ -213,7 +213,7 @@ def test_who_cannot_lead(a, tmp_path):
     a.replies["POST", "/v1/cluster/leader"] = problem(409, "cannot_lead", behind)
     for name, why in (
         ("b", f"{behind} b is 4 log entries behind: try again when it has caught up."),
-        ("c", "c is a learner: only a node with a vote can lead. 3 of 3 members vote."),
+        ("c", "c is a learner: only a voter can lead. 3 of 3 members vote."),
         ("d", "d is out of contact with the leader; start it, or take another"),
     ):
         check(run(tmp_path, "lead", name, "--node", a.address), 1, "", f"coracle lead: {why}\n")
@@ -230,4 +230,4 @@ def test_nobody_says_who_leads_next(a, tmp_path):
     a.replies["GET", VIEW] = each_look(before, after)
     a.replies["POST", "/v1/cluster/leader"] = problem(504, "outcome_unknown", "The leader was lost.")
     done = run(tmp_path, "lead", "--node", a.address)
-    assert (done.returncode, done.stderr) == (0, "") and done.stdout.startswith("c leads now, after ")
+    assert (done.returncode, done.stderr) == (0, "") and done.stdout.startswith("c is now the leader, after ")

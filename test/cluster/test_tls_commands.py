@@ -47,8 +47,8 @@ def test_a_closed_node(make_cluster, authority, tmp_path):
     (told,) = json.loads(run(tmp_path, "status", "--output", "json", **way, **secret).stdout)["nodes"]
     assert (told["http"], told["reached"]) in [(node.address, True), (way["CORACLE_NODE"], True)]
     check(run(tmp_path, "members", "--node", f"https://{node.address}"), 1, "", (
-        f"coracle members: the certificate of https://{node.address} is from an authority that this host does not know "
-        "(unable to get local issuer certificate): name the authority's own certificate with --ca FILE, or put it into "
+        f"coracle members: the certificate of https://{node.address} is signed by a CA that this host does not trust "
+        "(unable to get local issuer certificate): give the CA's certificate with --ca FILE, or save it as "
         "/etc/coracle/authority.pem\n"
     ))  # fmt: skip
 
@@ -58,8 +58,8 @@ def test_what_is_sent_by_tls_stays_there(a, authority, tmp_path, fake_node):
     way = ["--node", a.url, "--ca", authority.file]
     a.replies["PUT", RESIZE] = 307, "", {"Location": f"http://db2.example:8001{RESIZE}"}
     check(run(tmp_path, "resize", "1", *way), 1, "", (
-        f"coracle resize: {a.url} sent the request on to db2.example:8001, which has no TLS: what you send could be "
-        "read on the way. Give that node a certificate, too, or name it yourself with --node db2.example:8001\n"
+        f"coracle resize: {a.url} redirected the request to db2.example:8001, which does not use TLS, so the redirect "
+        "was not followed. Give that node a certificate too, or connect to it directly with --node db2.example:8001\n"
     ))  # fmt: skip
     b = fake_node("b")
     a.replies["PUT", RESIZE] = 307, "", {"Location": f"{b.url}{RESIZE}"}
@@ -80,7 +80,7 @@ def test_a_token_is_not_shown_for_nothing(tmp_path, fake_node):
     address = node.address.replace(LOOPBACK, "0.0.0.0")
     for path in ("/openapi.json", VIEW):
         node.replies["GET", path] = node.replies["HEAD", path] = problem(403, "https_required", "Send it to https://…")
-    wanted = f"{address} is reached by https from other hosts: name it --node https://{address}\n"
+    wanted = f"{address} requires HTTPS from other hosts: use --node https://{address}\n"
     for environment in ({}, {"CORACLE_TOKEN": "abc"}):
         check(run(tmp_path, "members", "--node", address, **environment), 1, "", f"coracle members: {wanted}")
         check(run(tmp_path, "status", "--node", address, **environment), 1, "", f"coracle status: {wanted}")

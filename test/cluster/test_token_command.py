@@ -53,10 +53,10 @@ def shop(shell):
     assert made.returncode == 0 and TOKEN.fullmatch(made.stdout), made
     assert made.stderr.splitlines() == [
         "shop may read in items,carts-*, and expires in 90d.",
-        "The token is shown this once.",
+        "The token is shown only this once.",
         "Requests without a token may still manage: 'coracle token set anyone --may nothing' ends that.",
     ]
-    assert "are refused from now on" in shell("token", "set", "anyone", "--may", "nothing").stderr
+    assert "are rejected from now on" in shell("token", "set", "anyone", "--may", "nothing").stderr
     return made.stdout.strip()
 
 
@@ -72,7 +72,7 @@ def test_the_list(shell, shop):
 def test_a_token_of_the_environment(shell, shop):
     """Of a user who is not on a host of the cluster."""
     away = {"CORACLE_SECRET_FILE": str(shell.home / "none")}
-    assert "this needs a token (set CORACLE_TOKEN)" in shell.refused("members", **away)
+    assert "needs a token (set CORACLE_TOKEN)" in shell.refused("members", **away)
     for node in shell.cluster.nodes:
         assert "3 voters" in shell.done("members", node=node, CORACLE_TOKEN=shop, **away)
     assert "3 voters" in shell.done("status", CORACLE_TOKEN=f" {shop}\n", **away)
@@ -81,13 +81,13 @@ def test_a_token_of_the_environment(shell, shop):
     file.chmod(0o600)
     assert "3 voters" in shell.done("members", CORACLE_TOKEN_FILE=str(file), **away)
     file.chmod(0o644)
-    assert "can be read by all users of this host: 'chmod 600'" in shell.refused("status", CORACLE_TOKEN_FILE="token")
+    assert "is readable by all users of this host" in shell.refused("status", CORACLE_TOKEN_FILE="token")
 
     assert "this needs the right to manage" in shell.refused("token", "list", CORACLE_TOKEN=shop)
     for token, why in (
         (shop[:-3], "is not whole"),
         ("x" * 40, "is not known here"),
-        (f"{shop} {shop}", "CORACLE_TOKEN is no token"),
+        (f"{shop} {shop}", "CORACLE_TOKEN is not a valid token"),
     ):
         refusal = shell.refused("members", CORACLE_TOKEN=token)
         assert why in refusal and "CORACLE_TOKEN" in refusal and token not in refusal
@@ -111,7 +111,7 @@ def test_without_the_secret(shell, shop):
     assert shop
     other = shell.home / "other"
     shell.done("secret", "generate", str(other))
-    assert "the secret found here is another one" in shell.refused("members", CORACLE_SECRET_FILE=str(other))
+    assert "the secret on this host does not match" in shell.refused("members", CORACLE_SECRET_FILE=str(other))
 
     def may_not_read_all():
         """Also root's commands are then refused the file."""
@@ -121,7 +121,7 @@ def test_without_the_secret(shell, shop):
     other.chmod(0)
     for command in ("members", "status", "token"):
         refusal = shell.refused(command, "--secret-file", str(other), preexec_fn=may_not_read_all)
-        assert "you may not read" in refusal and "type sudo, or set CORACLE_TOKEN" in refusal
+        assert "you may not read" in refusal and "use sudo, or set CORACLE_TOKEN" in refusal
 
 
 def test_changes(shell, shop):
@@ -129,7 +129,7 @@ def test_changes(shell, shop):
     ready = "m" * 40
     assert shell.done("token", "add", "bot", "--may", "watch", "--from", "-", stdin=ready) == ""
     assert "3 voters" in shell.done("members", CORACLE_TOKEN=ready)
-    assert "can be guessed" in shell.refused("token", "add", "bit", "--may", "watch", "--from", "-", stdin="secret")
+    assert "easy to guess" in shell.refused("token", "add", "bit", "--may", "watch", "--from", "-", stdin="secret")
     next_one = shell.done("token", "renew", "bot").strip()
     for token in (ready, next_one):
         shell.done("members", CORACLE_TOKEN=token)
@@ -143,7 +143,7 @@ def test_changes(shell, shop):
     assert "expires_in" not in shell.names()["bot"]
     with open("/dev/full", "w") as full:
         lost = shell("token", "renew", "bot", stdout=full)
-    assert lost.returncode == 1 and "Nobody has seen the new token" in lost.stderr
+    assert lost.returncode == 1 and "The new token may have been created" in lost.stderr
     shell.done("token", "remove", "bot")
     assert "There is no token of that name" in shell.refused("token", "remove", "bot")
 
@@ -178,7 +178,7 @@ def test_set_at_a_node_without_patch(tmp_path, fake_node):
         ("--may nothing", '{"may":"nothing"}'),
     ):
         done = run(tmp_path, "token", "set", "shop", *words.split(), "--node", node.address)
-        assert done.returncode == 0 and ("forgets its collections" in done.stderr) == ("nothing" in words)
+        assert done.returncode == 0 and ("drops the token's list" in done.stderr) == ("nothing" in words)
         assert node.asked[-1] == f"PUT /v1/tokens/shop {sent}"
 
 
@@ -227,21 +227,21 @@ def test_bad_lines(shell):
     """Each is refused before anything is sent, and the message says what to type."""
     for line, why in (
         ("delete shop", "delete is not one of list, add, set, renew and remove"),
-        ("list shop", "leave the name out"),
-        ("add --may read", "the name is missing"),
-        ("add shop", "say what it may do: --may read"),
-        ("set shop", "say what to change"),
-        ("add sh/op --may read", "a name has letters, digits, '-', '_' and '.' only"),
+        ("list shop", "takes no name"),
+        ("add --may read", "name is missing"),
+        ("add shop", "a new token needs a right"),
+        ("set shop", "nothing to change"),
+        ("add sh/op --may read", "only letters, digits, '-', '_' and '.'"),
         ("add shop --may all", "--may all is not one of nothing|watch|read|write|manage"),
-        ("add shop --may manage --collections items", "--collections goes with --may read and --may write"),
-        ("add shop --may read --collections items,,carts", "is no list of collections, such as 'items,carts-*'"),
-        ("add shop --may read --collections *s", "is no list of collections"),
-        ("add shop --may read --expires-in 3m", "is neither never nor a time, such as 90d, 12h or 3600"),
-        ("add shop --may read --expires-in 0", "is neither never nor a time"),
-        ("renew shop --may read", "--may and --collections are for add and set"),
-        ("renew shop --done --from x", "--done and --undo end a renewal"),
-        ("set shop --may read --from x", "--from is for add and renew"),
-        ("remove shop --expires-in 1h", "--expires-in is for add, set and renew"),
+        ("add shop --may manage --collections items", "--collections applies only to --may read and --may write"),
+        ("add shop --may read --collections items,,carts", "is not a list of collections, such as 'items,carts-*'"),
+        ("add shop --may read --collections *s", "is not a list of collections"),
+        ("add shop --may read --expires-in 3m", "is not a duration such as 90d, 12h or 3600"),
+        ("add shop --may read --expires-in 0", "is not a duration"),
+        ("renew shop --may read", "--may and --collections apply only to 'token add' and 'token set'"),
+        ("renew shop --done --from x", "--done and --undo apply only to 'token renew'"),
+        ("set shop --may read --from x", "--from applies only to 'token add' and 'token renew'"),
+        ("remove shop --expires-in 1h", "--expires-in applies only to 'token add', 'token set' and"),
     ):
         ran = shell("token", *line.split(), CORACLE_NODE="127.0.0.1:1")
         assert (ran.returncode, ran.stdout) == (2, "") and ran.stderr.startswith("coracle token: "), ran
@@ -257,10 +257,10 @@ def test_one_that_is_alone(tmp_path, fake_node):
     words = "token", "set", "anyone", "--may", "nothing", "--node", node.address
     refused = run(tmp_path, *words)
     assert refused.returncode == 1
-    assert "cannot join that of other hosts afterwards. If that is right, pass --yes" in refused.stderr
+    assert "can no longer join a cluster on other hosts. To continue, pass --yes" in refused.stderr
     terminal = Terminal(tmp_path, *words)
-    terminal.wait("Go on? [y/N] ")
-    assert "alone in its cluster" in terminal.text and "No token may read or write yet" in terminal.text
+    terminal.wait("Continue? [y/N] ")
+    assert "only member of its cluster" in terminal.text and "No token may read or write yet" in terminal.text
     assert terminal.end(b"n\n")[0] == 1
     assert {asked.split()[0] for asked in node.asked} == {"GET"}
     assert run(tmp_path, *words, "--yes").returncode == 0

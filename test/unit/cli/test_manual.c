@@ -73,7 +73,7 @@ static void test_words_are_one_a_line(void **state) {
   bytes_append(&words, "", 1);
   assert_string_equal((const char *)words.data, "--mode\ta|b\t.so /etc/passwd 'quoted' `run` \\fBbold ~ ^\n"
                                                 "--quick-now\t-\tOne tab, none such\n"
-                                                "--help\t-\tWhat the command does, and its options\n"
+                                                "--help\t-\tDescribe the command and its options\n"
                                                 "-\tFILE\t'tis a trial\n");
   bytes_close(&words);
 }
@@ -97,7 +97,7 @@ static void test_actions(void **state) {
   (void)state;
   manual_words(&token, &words);
   bytes_append(&words, "", 1);
-  assert_string_equal((const char *)words.data, "--help\t-\tWhat the command does, and its options\n"
+  assert_string_equal((const char *)words.data, "--help\t-\tDescribe the command and its options\n"
                                                 "list\t-\tShows all\nadd\t-\tAdds one\n");
   manual_page(&token, &page);
   check_has(&page, "\n\\fBcoracle token\\fR \\fI[list|add] [NAME]\\fR\n");

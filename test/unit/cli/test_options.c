@@ -215,13 +215,13 @@ static void test_a_host_may_have_a_port(void **state) {
     assert_string_equal(address_format(&values.reached, address), cases[i].expected);
   }
 #define HOST                                                                                                 \
-  " is not an IP address, with a port or without, such as 192.0.2.1, [2001:db8::1] or 192.0.2.1:8001"
+  " is not an IP address, with an optional port, such as 192.0.2.1, [2001:db8::1] or 192.0.2.1:8001"
   expect_error("--reached ::1", "coracle try: --reached ::1" HOST);
   expect_error("--reached 192.0.2.1:x", "coracle try: --reached 192.0.2.1:x" HOST);
   expect_error("--reached=", "coracle try: --reached ''" HOST);
   expect_error("--reached fe80::1%lo",
-               "coracle try: --reached fe80::1%lo has a scope (%...), which means nothing "
-               "to other nodes: give an address without");
+               "coracle try: --reached fe80::1%lo has an IPv6 scope (%...), which other nodes "
+               "cannot use: give an address without a scope");
 }
 
 /* What is wrong with one of many is said of that one. */
@@ -245,11 +245,11 @@ static void test_a_list_of_addresses(void **state) {
   expect_error("--others ,127.0.0.1:1", "coracle try: --others ,127.0.0.1:1: ''" ONE);
   expect_error("--others=", "coracle try: --others '': ''" ONE);
   expect_error("--others 127.0.0.1:1,127.0.0.1:2,127.0.0.1:1",
-               "coracle try: --others 127.0.0.1:1,127.0.0.1:2,127.0.0.1:1: 127.0.0.1:1 is there twice");
+               "coracle try: --others 127.0.0.1:1,127.0.0.1:2,127.0.0.1:1: 127.0.0.1:1 is listed twice");
   expect_error(
       "--others [fe80::1%lo]:1",
-      "coracle try: --others [fe80::1%lo]:1: [fe80::1%lo]:1 has a scope (%...), which means nothing to "
-      "other nodes: give an address without");
+      "coracle try: --others [fe80::1%lo]:1: [fe80::1%lo]:1 has an IPv6 scope (%...), which other nodes "
+      "cannot use: give an address without a scope");
   expect_error(
       "--others 127.0.0.1:1,127.0.0.1:2,127.0.0.1:3,127.0.0.1:4,127.0.0.1:5,127.0.0.1:6,127.0.0.1:7,"
       "127.0.0.1:8,127.0.0.1:9,127.0.0.1:10,127.0.0.1:11,127.0.0.1:12,127.0.0.1:13,127.0.0.1:14,"
@@ -271,7 +271,7 @@ static void test_names(void **state) {
   assert_string_equal(host_name_format(&values.names, &values.anywhere.at[2], text), "b.example.:3");
 
 #define THERE                                                                                                \
-  "a name or an IP address, with a port or without, such as a.example, 192.0.2.1, [2001:db8::1] or "         \
+  "a name or an IP address, with an optional port, such as a.example, 192.0.2.1, [2001:db8::1] or "          \
   "192.0.2.1:8001"
 #define ANYWHERE                                                                                             \
   "; allowed: 1 to 16 names or IP addresses with ports from 1 to 65535, such as "                            \
@@ -282,7 +282,7 @@ static void test_names(void **state) {
   expect_error("--there http://a:1",
                "coracle try: --there http://a:1 has a scheme in front: leave it out; allowed: " THERE);
   expect_error("--anywhere a:1,b", "coracle try: --anywhere a:1,b: b has no port" ANYWHERE);
-  expect_error("--anywhere a:1,A:1", "coracle try: --anywhere a:1,A:1: A:1 is there twice");
+  expect_error("--anywhere a:1,A:1", "coracle try: --anywhere a:1,A:1: A:1 is listed twice");
   expect_error("--anywhere a:0",
                "coracle try: --anywhere a:0: a:0 is not a name or an IP address with a port "
                "from 1 to 65535");
@@ -333,9 +333,10 @@ static void test_bad_command_lines(void **state) {
   (void)state;
   expect_error("--beat", "coracle try: unknown option --beat; did you mean --beat-ms?");
   expect_error("--coluor=red", "coracle try: unknown option --coluor; did you mean --colour?");
-  expect_error("--frobnicate 1", "coracle try: unknown option --frobnicate; 'coracle try --help' lists them");
-  expect_error("-n a", "coracle try: unknown option -n; 'coracle try --help' lists them");
-  expect_error("--", "coracle try: unknown option --; 'coracle try --help' lists them");
+  expect_error("--frobnicate 1",
+               "coracle try: unknown option --frobnicate; 'coracle try --help' lists the options");
+  expect_error("-n a", "coracle try: unknown option -n; 'coracle try --help' lists the options");
+  expect_error("--", "coracle try: unknown option --; 'coracle try --help' lists the options");
   expect_error("serve", "coracle try: unexpected argument serve; options are written --NAME VALUE");
   expect_error("--once yes", "coracle try: unexpected argument yes; options are written --NAME VALUE");
   expect_error("--once=1", "coracle try: --once takes no value");
@@ -412,7 +413,7 @@ static void test_misspelled_variables(void **state) {
     options_find_misspelled(&command, others, &found);
     unsetenv(cases[i].name);
     if (cases[i].meant != NULL)
-      bytes_printf(&expected, "the variable %s sets nothing: did you mean %s?%c", cases[i].name,
+      bytes_printf(&expected, "the variable %s is not a known setting: did you mean %s?%c", cases[i].name,
                    cases[i].meant, '\0');
     assert_int_equal(found.n, expected.n);
     if (found.n > 0) assert_memory_equal(found.data, expected.data, found.n);
@@ -475,7 +476,7 @@ static void test_an_argument(void **state) {
       {{"here"}, NULL},
       {{"--once", "here"}, NULL},
       {{"here", "--name", "x"}, NULL},
-      {{"--once"}, "coracle look: DATA is missing; 'coracle look --help' tells what it is"},
+      {{"--once"}, "coracle look: DATA is missing; see 'coracle look --help'"},
       {{"here", "there"}, "coracle look: unexpected argument there; options are written --NAME VALUE"},
       {{""}, "coracle look: unexpected argument ''; options are written --NAME VALUE"},
       {{"here", "-"}, "coracle look: unexpected argument -; options are written --NAME VALUE"},

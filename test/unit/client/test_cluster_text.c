@@ -105,18 +105,19 @@ static void a_follower_says_that_it_is_one(void **state) {
                  "a     1   leader  127.0.0.1:8001  up         9\n"
                  "b     2   voter   127.0.0.1:8001  up         9\n"
                  "2 voters; none may fail\n"
-                 "as b sees it: the leader a, which knows more, cannot be asked from here\n");
+                 "this is the view of the node b; the leader a, which has the current view, is not reachable "
+                 "from this host\n");
   assert_members("{\"self\":\"2\",\"leader\":null,\"members\":[" B "]}",
                  "NAME  ID  ROLE   HTTP            CONTACT  LOG\n"
                  "b     2   voter  127.0.0.1:8001  up         9\n"
                  "1 voter; no leader, so no writes\n"
-                 "as b sees it\n");
+                 "this is the view of the node b\n");
 }
 
 static void a_node_without_a_cluster(void **state) {
   (void)state;
   assert_members("{\"cluster_id\":null,\"self\":\"1\",\"leader\":null,\"members\":[]}",
-                 "The node is in no cluster yet.\n");
+                 "The node has not joined a cluster yet.\n");
 }
 
 static void names_cannot_harm_a_terminal(void **state) {
@@ -180,8 +181,8 @@ static void changes_are_told(void **state) {
   (void)state;
   assert_changes(CLUSTER("3", A "," B), CLUSTER("3", B "," A), "");
   assert_changes(CLUSTER("3", A "," B "," D), CLUSTER("4", A "," B "," D_VOTES),
-                 "size 4, was 3\nd votes now\n");
-  assert_changes(CLUSTER("2", A "," D_VOTES), CLUSTER("1", A "," D), "size 1, was 2\nd has no vote now\n");
+                 "size 4, was 3\nd is now a voter\n");
+  assert_changes(CLUSTER("2", A "," D_VOTES), CLUSTER("1", A "," D), "size 1, was 2\nd is now a learner\n");
   assert_changes(CLUSTER("2", A), CLUSTER("2", A "," D), "d has joined\n");
 }
 
@@ -189,7 +190,7 @@ static void changes_are_told(void **state) {
 static void a_name_may_stay_when_a_member_goes(void **state) {
   (void)state;
   assert_changes(CLUSTER("2", A "," MEMBER("3", "d", "voter", "")), CLUSTER("2", A "," D),
-                 "d (3) is out of the cluster\nd has joined\n");
+                 "d (3) was removed from the cluster\nd has joined\n");
 }
 
 /* ---- What is to come ---- */
@@ -206,13 +207,14 @@ static void assert_awaited(const char *body, bool under_way, const char *expecte
 static void what_is_awaited_is_told(void **state) {
   (void)state;
   assert_awaited(CLUSTER("2", A "," B), false, "");
-  assert_awaited(CLUSTER("4", A "," B "," D "," E), true, "awaited: 2 more voters (d, e)\n");
-  assert_awaited(CLUSTER("3", A "," D), true, "awaited: 2 more voters (d); start 1 more node\n");
-  assert_awaited(CLUSTER("3", A), false, "awaited: 2 more voters; start 2 more nodes\n");
-  assert_awaited(CLUSTER("2", A "," D_SILENT), false, "awaited: 1 more voter\nd: it is silent\n");
+  assert_awaited(CLUSTER("4", A "," B "," D "," E), true, "waiting for 2 more voters (d, e)\n");
+  assert_awaited(CLUSTER("3", A "," D), true, "waiting for 2 more voters (d); start 1 more node\n");
+  assert_awaited(CLUSTER("3", A), false, "waiting for 2 more voters; start 2 more nodes\n");
+  assert_awaited(CLUSTER("2", A "," D_SILENT), false,
+                 "waiting for 1 more voter\nd: out of contact with the leader\n");
   assert_awaited(CLUSTER("2", A "," D_WAITS), false,
-                 "awaited: 1 more voter\nd: 'coracle resize 4' gives it a vote.\n");
-  assert_awaited(CLUSTER("1", A "," B "," C), true, "awaited: 2 voters less\n");
+                 "waiting for 1 more voter\nd: 'coracle resize 4' gives it a vote.\n");
+  assert_awaited(CLUSTER("1", A "," B "," C), true, "waiting for 2 voters to be demoted\n");
   assert_awaited(CLUSTER("null", A "," D), false, "");
 }
 

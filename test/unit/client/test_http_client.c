@@ -208,7 +208,7 @@ static void a_cut_answer_is_none(void **state) {
   say("HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf");
   hang_up();
   finish();
-  assert_no_reply("within its answer");
+  assert_no_reply("in the middle of its response");
   assert_body("");
 }
 
@@ -218,7 +218,7 @@ static void an_answer_without_an_end_is_none(void **state) {
   begin("GET", NULL);
   receive("\r\n\r\n");
   answer("HTTP/1.1 200 OK\r\n\r\nwhole?");
-  assert_no_reply("where its answer ends");
+  assert_no_reply("does not state its length");
 }
 
 static void a_chunked_answer_comes_bit_by_bit(void **state) {
@@ -273,7 +273,7 @@ static void a_post_is_not_asked_again(void **state) {
   (void)state;
   close_under_the_next("POST", "{}", "\r\n\r\n{}");
   finish();
-  assert_no_reply("without an answer");
+  assert_no_reply("without a response");
 }
 
 /* ---- Large bodies ---- */
@@ -414,7 +414,7 @@ static void a_stream_each_way(void **state) {
   assert_true(slice_is(slice_of_bytes(&streamed.came), "all"));
   begin_stream("");
   finish();
-  assert_no_reply("cannot be read again");
+  assert_no_reply("can be read only once");
   bytes_close(&streamed.came);
 }
 
@@ -438,12 +438,12 @@ static void a_stream_that_ends_early_is_none(void **state) {
   say("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nyo\r\n");
   hang_up();
   finish();
-  assert_no_reply("within its answer");
+  assert_no_reply("in the middle of its response");
   begin_stream("");
   receive("0\r\n\r\n");
   streamed.is_full = true;
   answer("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nyo\r\n");
-  assert_no_reply("cannot be written");
+  assert_no_reply("cannot save");
   bytes_close(&streamed.came);
 }
 

@@ -273,7 +273,7 @@ static void a_cut_answer_is_none(void **state) {
     serve();
     if (!says_end) hang_up();
     finish();
-    assert_no_reply("ended the connection within its answer");
+    assert_no_reply("closed the connection in the middle of its response");
     hang_up();
   }
 }
@@ -284,10 +284,9 @@ static void servers_that_are_not_trusted(void **state) {
     long from_s, until_s;
     const char *reason, *remedy;
   } rows[] = {
-      {"127.0.0.1", -DAY_S, DAY_S, "from none of the authorities in authority-",
-       "with --ca"}, /* another one's */
-      {"db1.example", -DAY_S, DAY_S, "is not for 127.0.0.1", "--node https://NAME:"},
-      {"127.0.0.1", -DAY_S, -60, "certificate has expired", "renew it"},
+      {"127.0.0.1", -DAY_S, DAY_S, "not signed by any CA in authority-", "with --ca"}, /* another one's */
+      {"db1.example", -DAY_S, DAY_S, "is not valid for 127.0.0.1", "--node https://NAME:"},
+      {"127.0.0.1", -DAY_S, -60, "certificate has expired", "renew the certificate"},
       {"127.0.0.1", 3600, DAY_S, "certificate is not yet valid", "clocks"},
   };
   (void)state;
@@ -333,7 +332,7 @@ static void a_server_without_tls(void **state) {
   }
   say("HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n");
   finish();
-  assert_no_reply("speaks no TLS: name it without https://");
+  assert_no_reply("does not use TLS: give its address without https://");
   hang_up();
   begin("GET", NULL);
   while (heard.n == 0) {
@@ -342,7 +341,7 @@ static void a_server_without_tls(void **state) {
   }
   hang_up();
   finish();
-  assert_no_reply("ended the connection before TLS was set up");
+  assert_no_reply("closed the connection before TLS was set up");
 }
 
 static void silence_ends_at_the_timeout(void **state) {

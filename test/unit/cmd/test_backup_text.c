@@ -38,31 +38,28 @@ static void files_and_what_is_wrong_with_them(void **state) {
   (void)state;
   static const struct {
     const char *text, *fault;
-    bool is_cut;
   } cases[] = {
-      {FIRST LINES LAST, NULL, false},
-      {"\xef\xbb\xbf" FIRST LAST "\r\n\n", NULL, false},
-      {FIRST LINES "{\"end\":true,\"documents\":2}", NULL, false},
-      {FIRST LINES, "not whole", true},
-      {FIRST LINES "{\"end\":tr", "not whole", true},
-      {FIRST, "not whole", true},
-      {LINES LAST, "no backup", false},
-      {"{\"id\":1}\n", "no backup", false},
-      {"[{\"id\":1}]", "no backup", false},
-      {"", "empty", false},
-      {"\x1f\x8b\x08", "gunzip", false},
-      {"\xff\xfe{", "UTF-16", false},
+      {FIRST LINES LAST, NULL},
+      {"\xef\xbb\xbf" FIRST LAST "\r\n\n", NULL},
+      {FIRST LINES "{\"end\":true,\"documents\":2}", NULL},
+      {FIRST LINES, "truncated"},
+      {FIRST LINES "{\"end\":tr", "truncated"},
+      {FIRST, "truncated"},
+      {LINES LAST, "not a backup"},
+      {"{\"id\":1}\n", "not a backup"},
+      {"[{\"id\":1}]", "not a backup"},
+      {"", "empty"},
+      {"\x1f\x8b\x08", "gunzip"},
+      {"\xff\xfe{", "UTF-16"},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     FILE *file = tmpfile();
-    bool is_cut;
     assert_non_null(file);
     fputs(cases[i].text, file);
     assert_int_equal(fflush(file), 0);
-    const char *fault = backup_text_fault(fileno(file), strlen(cases[i].text), &is_cut);
+    const char *fault = backup_text_fault(fileno(file), strlen(cases[i].text));
     if (cases[i].fault == NULL ? fault != NULL : fault == NULL || strstr(fault, cases[i].fault) == NULL)
       fail_msg("%s: %s", cases[i].text, fault != NULL ? fault : "nothing");
-    assert_int_equal(is_cut, cases[i].is_cut);
     fclose(file);
   }
 }

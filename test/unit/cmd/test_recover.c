@@ -355,10 +355,11 @@ static void test_tokens_stay(void **state) {
       recovery_text(&options, &recovery, &text);
       bytes_append(&text, "", 1);
       const char *told = (const char *)text.data;
-      assert_non_null(strstr(told, goes_back == 1 ? "\n  tokens     1; anyone may manage\n"
-                                                  : "\n  tokens     1; anyone may do nothing, so the cluster "
-                                                    "is closed\n"));
-      assert_int_equal(strstr(told, "a token that was\nremoved is good again") != NULL, goes_back);
+      assert_non_null(strstr(
+          told, goes_back == 1 ? "\n  tokens     1; requests without a token may manage\n"
+                               : "\n  tokens     1; requests without a token may do nothing, so the cluster "
+                                 "is closed\n"));
+      assert_int_equal(strstr(told, "a revoked\ntoken becomes valid again") != NULL, goes_back);
       bytes_close(&text);
     }
     assert_int_equal(carry_out(scene.files), 0);
@@ -396,11 +397,11 @@ static void test_what_is_not_there_is_told(void **state) {
   char range[64];
   struct recovery_request request = {.until = scene.last_index + 1};
   assert_int_equal(recovery_plan(scene.table, &request, scene_key, &recovery, &fault), CORACLE_ENOTFOUND);
-  snprintf(range, sizeof range, "the newest here is %d", (int)scene.last_index);
+  snprintf(range, sizeof range, "the newest in this directory is %d", (int)scene.last_index);
   assert_non_null(strstr(fault.text, range));
   request.until = 1;
   assert_int_equal(recovery_plan(scene.table, &request, scene_key, &recovery, &fault), CORACLE_ENOTFOUND);
-  snprintf(range, sizeof range, "what can be had is %d to %d", (int)scene.last_index, (int)scene.last_index);
+  snprintf(range, sizeof range, "has revisions %d to %d", (int)scene.last_index, (int)scene.last_index);
   if (strstr(fault.text, range) == NULL) fail_msg("%s", fault.text);
   scene_close(&scene);
 }
