@@ -7,34 +7,34 @@
 #include "json/text.h"
 
 enum {
-  EXCEL_ROWS = 16, /* that Excel saves at a time */
-  WORDS_MAX = 4,   /* different ones in a column that are offered as "no value" */
-  LISTED_MAX = 12, /* columns that a sentence names */
+  EXCEL_ROWS = 16, /* Excel saves rows in blocks of this size */
+  WORDS_MAX = 4,   /* distinct words per column that are offered for the option `missing` */
+  LISTED_MAX = 12, /* columns that one question lists by name */
 };
 
-/* A cell that a message can show. */
+/* A cell that a question can show as an example. */
 struct csv_example {
-  uint64_t line; /* 0: there is none */
+  uint64_t line; /* line number; 0: no example was found */
   struct slice text;
 };
 
-/* What the cells of a column have been so far. Arrays of three are by enum csv_decimal. */
-struct csv_tally {
-  uint64_t copies; /* columns that have the same name, and got a number */
+/* Statistics about the cells of one column so far. The arrays of three are indexed by enum csv_decimal. */
+struct csv_stats {
+  uint64_t copies; /* number of later columns with the same name */
   uint64_t missing, codes, booleans, words;
   uint64_t numbers[3];
   struct csv_example no_number[3];
-  struct csv_example proof[3];  /* a number that has this decimal sign, and no other reading */
-  struct csv_example doubt;     /* a number if its signs stand between thousands, and else something else */
+  struct csv_example proof[3];  /* a number that is valid only with this decimal separator */
+  struct csv_example doubt;     /* a cell whose value depends on the decimal separator, such as 1.234 */
   struct csv_example shortened; /* see csv_is_shortened() */
-  struct slice distinct[WORDS_MAX]; /* the first different words */
-  size_t distinct_n;                /* WORDS_MAX + 1: there are more */
-  bool needs_groups;                /* a doubtful cell is no plain number with a decimal point */
-  bool has_other;                   /* a cell is neither a word nor a number, even without its signs */
-  bool is_open, is_chosen;          /* it is still to be asked about; the question at hand is about it */
+  struct slice distinct[WORDS_MAX]; /* the first distinct words */
+  size_t distinct_n;                /* number of distinct words, capped at WORDS_MAX + 1 */
+  bool needs_groups;                /* an ambiguous cell is not a plain number with a decimal point */
+  bool has_other;                   /* a cell is neither a word nor a number, even without its symbols */
+  bool is_open, is_chosen;          /* the column still needs a question; the current question covers it */
 
-  /* A total below the table is known by these. */
-  double sums[3], last[3]; /* of all rows but the last, and its own number */
+  /* These fields detect a row of totals at the end of the table. */
+  double sums[3], last[3]; /* the sum of all rows but the latest, and the latest row's value */
   bool is_filled_last;
 };
 
@@ -47,7 +47,7 @@ static struct csv_column *find_name(const struct csv_columns *columns, struct sl
   return NULL;
 }
 
-/* Returns the column that an option names, by its name or as #3. NULL: there is none. */
+/* Returns the column that an option refers to, by name or by position as in #3, or NULL. */
 static struct csv_column *find_column(const struct csv_columns *columns, struct slice name) {
   struct csv_column *column = find_name(columns, name);
   uint64_t n;
@@ -58,16 +58,16 @@ static struct csv_column *find_column(const struct csv_columns *columns, struct 
 
 static void refuse_name(struct csv *csv, const char *option, struct slice name) {
   const struct csv_columns *columns = &csv->columns;
-  if (csv->check->asks_encoding) return; /* the name may be there in the right encoding */
+  if (csv->check->asks_encoding) return; /* the name may match once the encoding is right */
   struct bytes *sentence =
-      &csv_ask(csv, 0, "%s%s names %s, and line %" PRIu64 " has the columns ",
+      &csv_ask(csv, 0, "%s%s names the unknown column %s; line %" PRIu64 " has the columns ",
                csv->options.is_request ? "the parameter " : "--", option, csv_show(name).text, columns->line)
            ->sentence;
   for (size_t i = 0; i < columns->n; i++)
     bytes_printf(sentence, "%s%s", i > 0 ? ", " : "", csv_show(slice_of_bytes(&columns->all[i].name)).text);
 }
 
-/* Marks the columns of the option `text` or `numbers`. A name that has a comma is a list of its own. */
+/* Marks the columns that the option `text` or `numbers` lists. The whole list may be one name with commas. */
 static void mark_listed(struct csv *csv, const char *list, bool is_text) {
   struct slice name;
   struct csv_column *whole = list == NULL ? NULL : find_name(&csv->columns, slice_of(list));
@@ -82,7 +82,7 @@ static void mark_listed(struct csv *csv, const char *list, bool is_text) {
   }
 }
 
-/* Gives the column its name, with a number behind it if another one has it. */
+/* Names column i. A duplicate name gets a number as a suffix. */
 static void name_column(struct csv *csv, size_t i, struct bytes *name) {
   struct csv_columns *columns = &csv->columns;
   if (name->n == 0) bytes_printf(name, "column %zu", i + 1);
@@ -90,14 +90,14 @@ static void name_column(struct csv *csv, size_t i, struct bytes *name) {
   const struct csv_column *first = find_name(columns, slice_of_bytes(name));
   while (first != NULL && find_name(columns, slice_of_bytes(name)) != NULL) {
     name->n = name_n;
-    bytes_printf(name, " %" PRIu64, ++csv->check->tallies[first - columns->all].copies + 1);
+    bytes_printf(name, " %" PRIu64, ++csv->check->stats[first - columns->all].copies + 1);
   }
   bytes_append_slice(&columns->all[i].name, slice_of_bytes(name));
   name_quote(slice_of_bytes(name), &columns->all[i].member);
 }
 
-/* Tells whether to ask about the line with the names, which is done once, and only if no option names it. */
-static bool doubts_names(struct csv *csv) {
+/* True if the user should be asked about the header: only once, and not if the option `header` is set. */
+static bool should_ask_header(struct csv *csv) {
   const bool is_first = csv->options.header == 0 && !csv->check->asks_header;
   csv->check->asks_header = true;
   return is_first;
@@ -106,7 +106,7 @@ static bool doubts_names(struct csv *csv) {
 static void offer_header(struct csv_question *question, const char *effect) {
   char digits[U64_DIGITS_MAX];
   csv_offer(question, "header", CSV_SETS, slice_of_u64(question->line, digits), "%s", effect);
-  csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the names stand further down");
+  csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the column names are in a later line");
 }
 
 bool csv_columns_open(struct csv *csv) {
@@ -114,10 +114,10 @@ bool csv_columns_open(struct csv *csv) {
   struct csv_check *check = csv->check;
   const struct csv_row *names = &csv->row;
   struct bytes *name = &csv->cell;
-  size_t names_bytes = 0; /* each name is compared with all before it, in one step */
+  size_t names_bytes = 0; /* limited, because all pairs of names are compared in one step */
   for (size_t i = 0; i < names->cells_n; i++) names_bytes += names->cells[i].text.n;
   if (csv->options.is_request && names_bytes > CSV_NAMES_BYTES_MAX) {
-    csv_ask(csv, names->line, "has more than %d KiB of column names. 'coracle import' takes such a table",
+    csv_ask(csv, names->line, "has more than %d KiB of column names. 'coracle import' accepts such a table",
             CSV_NAMES_BYTES_MAX / 1024);
     return false;
   }
@@ -126,7 +126,7 @@ bool csv_columns_open(struct csv *csv) {
   check->part_cells_n = columns->n = columns->named_n = names->cells_n;
   while (columns->named_n > 0 && names->cells[columns->named_n - 1].text.n == 0) columns->named_n--;
   columns->all = memory_zalloc(columns->n * sizeof *columns->all);
-  check->tallies = memory_zalloc(columns->n * sizeof *check->tallies);
+  check->stats = memory_zalloc(columns->n * sizeof *check->stats);
   for (size_t i = 0; i < columns->n; i++) {
     const struct slice text = names->cells[i].text;
     const bool is_number =
@@ -134,17 +134,18 @@ bool csv_columns_open(struct csv *csv) {
     name->n = 0;
     csv_cell_append(&names->cells[i], name);
     if (csv->options.exported && name->n > 0 && name->data[0] == '\'') bytes_consume(name, 1);
-    if (is_number && doubts_names(csv))
-      offer_header(csv_ask(csv, names->line,
-                           "should have the names of the columns, and has %s. If the table has no names, put "
-                           "a line with them on top",
-                           csv_show(text).text),
-                   "these are the names");
-    if (find_name(columns, slice_of_bytes(name)) != NULL && doubts_names(csv))
-      offer_header(csv_ask(csv, names->line, "should have the names of the columns, and %s is there twice",
-                           csv_show(text).text),
-                   "these are the names, and the second one gets a number");
-    /* A user who names the line has seen it, so all columns get names. */
+    if (is_number && should_ask_header(csv))
+      offer_header(
+          csv_ask(
+              csv, names->line,
+              "should have the column names, but has the number %s. If the table has no header line, add one",
+              csv_show(text).text),
+          "use this line as the header");
+    if (find_name(columns, slice_of_bytes(name)) != NULL && should_ask_header(csv))
+      offer_header(
+          csv_ask(csv, names->line, "should have the column names, but has %s twice", csv_show(text).text),
+          "use this line as the header, and number the duplicate names");
+    /* A user who sets `header` has confirmed the line, so unnamed columns get default names. */
     if (name->n > 0 || csv->options.header > 0) name_column(csv, i, name);
     columns->all[i].is_left_out = slice_is(slice_of_bytes(&columns->all[i].name), CSV_REFUSED);
   }
@@ -157,7 +158,8 @@ bool csv_columns_open(struct csv *csv) {
   if ((id != NULL || has_none) && named_id != NULL && id != named_id) {
     const struct csv_column *other = find_name(columns, slice_of("id 2"));
     if (other != NULL && other != id) {
-      csv_ask(csv, names->line, "has “id” and “id 2” beside the column with the ids. Rename one of them");
+      csv_ask(csv, names->line,
+              "has “id” and “id 2” as well as the column chosen for the ids. Rename one of them");
       return false;
     }
     named_id->member.n = 0;
@@ -197,7 +199,7 @@ static void note(struct csv_example *example, uint64_t line, struct slice text) 
   if (example->line == 0) *example = (struct csv_example){line, text};
 }
 
-/* Returns about the value of a number in JSON, without its exponent. It only serves to recognise a total. */
+/* Returns the approximate value of a JSON number, ignoring its exponent. Only used to detect totals. */
 static double value_of(struct slice json) {
   double value = 0, scale = 1;
   bool is_fraction = false;
@@ -211,40 +213,40 @@ static double value_of(struct slice json) {
   return (*json.at == '-' ? -value : value) / scale;
 }
 
-static void look_at_cell(struct csv *csv, const struct csv_column *column, struct csv_tally *tally,
-                         struct slice text) {
+static void count_cell(struct csv *csv, const struct csv_column *column, struct csv_stats *stats,
+                       struct slice text) {
   const uint64_t line = csv->row.line;
   struct bytes *json = &csv->cell;
-  size_t n[3] = {0}; /* of the number in JSON; 0: it is none */
+  size_t n[3] = {0}; /* length of the number as JSON, per decimal separator; 0: not a number */
   bool is_true;
-  tally->codes += csv_is_code(text);
-  tally->booleans += csv_boolean(text, &is_true);
+  stats->codes += csv_is_code(text);
+  stats->booleans += csv_boolean(text, &is_true);
   json->n = 0;
   for (enum csv_decimal d = CSV_DECIMAL_COMMA; d <= CSV_DECIMAL_POINT; d++) {
     const size_t begin = json->n;
     if (!csv_number(text, d, column->has_numbers, json)) {
-      note(&tally->no_number[d], line, text);
+      note(&stats->no_number[d], line, text);
       continue;
     }
     n[d] = json->n - begin;
-    tally->numbers[d]++;
-    tally->last[d] = value_of((struct slice){(const char *)json->data + begin, n[d]});
+    stats->numbers[d]++;
+    stats->last[d] = value_of((struct slice){(const char *)json->data + begin, n[d]});
   }
 
   const size_t comma_n = n[CSV_DECIMAL_COMMA], point_n = n[CSV_DECIMAL_POINT];
   if (json->n > 0 && (comma_n == 0 || point_n == 0) && memchr(json->data, '.', json->n) != NULL) {
-    note(&tally->proof[comma_n > 0 ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT], line, text);
+    note(&stats->proof[comma_n > 0 ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT], line, text);
   } else if (comma_n != point_n) {
-    note(&tally->doubt, line, text);
-    tally->needs_groups = tally->needs_groups || point_n == 0 || memchr(text.at, ',', text.n) != NULL;
+    note(&stats->doubt, line, text);
+    stats->needs_groups = stats->needs_groups || point_n == 0 || memchr(text.at, ',', text.n) != NULL;
   } else if (json->n == 0 && csv_is_word(text)) {
     size_t i = 0;
-    tally->words++;
-    while (i < tally->distinct_n && i < WORDS_MAX && !slice_equal(tally->distinct[i], text)) i++;
-    if (i < WORDS_MAX) tally->distinct[i] = text;
-    if (i == tally->distinct_n) tally->distinct_n++;
-  } else if (json->n == 0 && !tally->has_other) {
-    tally->has_other =
+    stats->words++;
+    while (i < stats->distinct_n && i < WORDS_MAX && !slice_equal(stats->distinct[i], text)) i++;
+    if (i < WORDS_MAX) stats->distinct[i] = text;
+    if (i == stats->distinct_n) stats->distinct_n++;
+  } else if (json->n == 0 && !stats->has_other) {
+    stats->has_other =
         !csv_number(text, CSV_DECIMAL_COMMA, true, json) && !csv_number(text, CSV_DECIMAL_POINT, true, json);
   }
 }
@@ -252,7 +254,7 @@ static void look_at_cell(struct csv *csv, const struct csv_column *column, struc
 static void offer_last(struct csv_question *question, uint64_t line) {
   char digits[U64_DIGITS_MAX];
   csv_offer(question, "last", CSV_SETS, slice_of_u64(line, digits),
-            "the table ends with line %" PRIu64 ", and all below is left out", line);
+            "the table ends with line %" PRIu64 "; skip all later lines", line);
 }
 
 /* Asks about the first row that has too few cells, and the first that has too many. Returns false. */
@@ -262,23 +264,23 @@ static bool refuse_row(struct csv *csv, uint64_t line, size_t cells_n) {
   bool *is_asked = is_long ? &csv->check->asks_long_row : &csv->check->asks_short_row;
   if (*is_asked) return false;
   *is_asked = true;
-  struct csv_question *question = csv_ask(
-      csv, line,
-      "has %zu cell%s, and line %" PRIu64 ", where the names of the columns should be, has %zu. %s", cells_n,
-      cells_n == 1 ? "" : "s", columns->line, columns->named_n,
-      is_long ? "If a text has the separator in it, put it in quotes" : "If cells are missing, add them");
+  struct csv_question *question =
+      csv_ask(csv, line, "has %zu cell%s, but the header in line %" PRIu64 " has %zu. %s", cells_n,
+              cells_n == 1 ? "" : "s", columns->line, columns->named_n,
+              is_long ? "If a cell contains the separator, put the cell in quotes"
+                      : "If cells are missing, add them");
   if (is_long) {
-    csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the names stand further down");
+    csv_offer(question, "header", CSV_ASKS, slice_of("LINE"), "the column names are in a later line");
     return false;
   }
   if (csv->check->rows > 0) offer_last(question, csv->check->last_line);
-  csv_offer(question, "short", CSV_SETS, slice_of("allow"), "such rows have no values in their last columns");
+  csv_offer(question, "short", CSV_SETS, slice_of("allow"),
+            "accept short rows, and treat their last columns as empty");
   return false;
 }
 
-/* Refuses a row that has fewer cells than there are names: it may be part of one with a line break in a text.
- * Excel, however, saves 16 rows at a time, and leaves out the columns on the right that are empty in all 16.
- */
+/* Rejects a row with fewer cells than the header, since an unquoted line break may have split it. The
+ * exception: Excel saves blocks of 16 rows, and omits trailing columns that are empty in a whole block. */
 static bool is_complete(struct csv *csv) {
   const struct csv_columns *columns = &csv->columns;
   struct csv_check *check = csv->check;
@@ -297,7 +299,7 @@ static bool is_complete(struct csv *csv) {
   return refuse_row(csv, check->part_line, check->part_cells_n);
 }
 
-void csv_columns_look(struct csv *csv) {
+void csv_columns_add_row(struct csv *csv) {
   struct csv_columns *columns = &csv->columns;
   struct csv_check *check = csv->check;
   const struct csv_row *row = &csv->row;
@@ -307,33 +309,33 @@ void csv_columns_look(struct csv *csv) {
   check->last_first = (struct slice){0};
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
-    struct csv_tally *tally = &check->tallies[i];
+    struct csv_stats *stats = &check->stats[i];
     const struct slice text = i < end ? row->cells[i].text : (struct slice){0};
     for (enum csv_decimal d = CSV_DECIMAL_COMMA; d <= CSV_DECIMAL_POINT; d++) {
-      tally->sums[d] += tally->last[d];
-      tally->last[d] = 0;
+      stats->sums[d] += stats->last[d];
+      stats->last[d] = 0;
     }
-    tally->is_filled_last = false;
+    stats->is_filled_last = false;
     if (is_empty(column, text)) continue;
     if (column->name.n == 0) {
-      if (doubts_names(csv))
+      if (should_ask_header(csv))
         offer_header(csv_ask(csv, columns->line, "has no name for column %zu, which has %s in line %" PRIu64,
                              i + 1, csv_show(text).text, row->line),
-                     "these are the names, and such a column is called by its number");
+                     "use this line as the header, and name unnamed columns by their position");
       csv->cell.n = 0;
       if (column->member.n == 0) name_column(csv, i, &csv->cell);
     }
     if (filled_n++ == 0) check->last_first = text;
     if (is_missing(csv, column, text)) {
-      tally->missing++;
+      stats->missing++;
       continue;
     }
-    tally->is_filled_last = true;
+    stats->is_filled_last = true;
     column->filled++;
     if (column->stays_text || csv->options.exported) continue;
     if (text.n > 1 && *text.at == '\'' && strchr("=+-@0[{", text.at[1]) != NULL) csv->has_apostrophes = true;
-    if (!column->has_numbers && csv_is_shortened(text)) note(&tally->shortened, row->line, text);
-    if (!column->is_id) look_at_cell(csv, column, tally, text);
+    if (!column->has_numbers && csv_is_shortened(text)) note(&stats->shortened, row->line, text);
+    if (!column->is_id) count_cell(csv, column, stats, text);
   }
 
   if (row->is_apart && check->rows > 0) {
@@ -349,7 +351,7 @@ void csv_columns_look(struct csv *csv) {
 
 /* ---- Questions about columns ---- */
 
-/* Tells whether an answer can have this text as an item of a list. */
+/* True if the text can safely be an item in an answer's comma-separated list. */
 static bool can_be_listed(const struct csv *csv, struct slice text) {
   const struct csv_shown shown = csv_show(text);
   for (size_t i = 0; i < text.n; i++)
@@ -358,7 +360,7 @@ static bool can_be_listed(const struct csv *csv, struct slice text) {
   return text.n <= CSV_SHOWN_BYTES && memcmp(shown.text + strlen("“"), text.at, text.n) == 0;
 }
 
-/* Begins a question with a cell of column i. */
+/* Starts a question about column i that shows the example cell. */
 static struct csv_question *ask_about(struct csv *csv, size_t i, struct csv_example example) {
   const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
   struct csv_question *question =
@@ -368,12 +370,12 @@ static struct csv_question *ask_about(struct csv *csv, size_t i, struct csv_exam
   return question;
 }
 
-/* Names the chosen columns behind the first one in the sentence. */
+/* Appends the names of the chosen columns, except `first`, to the question. */
 static void name_others(const struct csv *csv, struct csv_question *question, size_t first) {
   size_t n = 0;
   for (size_t i = 0; i < csv->columns.n; i++)
-    if (i != first && csv->check->tallies[i].is_chosen && ++n <= LISTED_MAX)
-      bytes_printf(&question->sentence, "%s%s", n == 1 ? ". The same goes for " : ", ",
+    if (i != first && csv->check->stats[i].is_chosen && ++n <= LISTED_MAX)
+      bytes_printf(&question->sentence, "%s%s", n == 1 ? ". The same applies to " : ", ",
                    csv_show(slice_of_bytes(&csv->columns.all[i].name)).text);
   if (n > LISTED_MAX) bytes_printf(&question->sentence, " and %zu more", n - LISTED_MAX);
 }
@@ -384,7 +386,7 @@ static void offer_columns(const struct csv *csv, struct csv_question *question, 
   struct bytes *list = &csv_offer(question, option, CSV_ADDS, (struct slice){0}, "%s", effect)->value;
   for (size_t i = 0; i < csv->columns.n; i++) {
     const struct slice name = slice_of_bytes(&csv->columns.all[i].name);
-    if (!csv->check->tallies[i].is_chosen) continue;
+    if (!csv->check->stats[i].is_chosen) continue;
     if (list->n > 0) bytes_append(list, ",", 1);
     if (name.n > 0 && can_be_listed(csv, name))
       bytes_append_slice(list, name);
@@ -396,12 +398,12 @@ static void offer_columns(const struct csv *csv, struct csv_question *question, 
 /* True if the column has numbers and no code, and most cells are numbers or all others are the same word. */
 static bool is_numeric(const struct csv *csv, size_t i, enum csv_decimal decimal) {
   const struct csv_column *column = &csv->columns.all[i];
-  const struct csv_tally *tally = &csv->check->tallies[i];
-  const uint64_t numbers = tally->numbers[decimal];
+  const struct csv_stats *stats = &csv->check->stats[i];
+  const uint64_t numbers = stats->numbers[decimal];
   if (column->has_numbers) return column->filled > 0;
-  return tally->codes == 0 && numbers > 0 &&
+  return stats->codes == 0 && numbers > 0 &&
          (numbers * 2 > column->filled ||
-          (tally->distinct_n == 1 && numbers + tally->words == column->filled));
+          (stats->distinct_n == 1 && numbers + stats->words == column->filled));
 }
 
 static void offer_decimal(struct csv *csv, struct csv_question *question, size_t i, struct slice text,
@@ -414,118 +416,122 @@ static void offer_decimal(struct csv *csv, struct csv_question *question, size_t
   bytes_append_slice(&answer->effect, is_number ? csv_shorten(slice_of_bytes(&csv->cell)) : slice_of("text"));
 }
 
-/* Settles the decimal sign. False: it is asked for.
+/* Decides the decimal separator. Returns false if the user has to be asked.
  *
- * A column proves nothing about another one, since 38,40 may be a list of sizes, and 1.5 a version. Between
- * commas a decimal comma is rare, so it is always asked for, and a decimal point holds for all columns. */
+ * One column proves nothing about another, since 38,40 may be a list of sizes, and 1.5 a version. In a
+ * comma-separated file, a decimal comma is rare and always asked about; a decimal point holds for all
+ * columns. */
 static bool find_decimal(struct csv *csv) {
-  struct csv_tally *tallies = csv->check->tallies;
+  struct csv_stats *all_stats = csv->check->stats;
   const size_t n = csv->columns.n;
   const bool has_commas = csv->reader.separator == ',';
-  size_t comma = n, point = n, first = n; /* the first column with such a proof, and with a question */
+  size_t comma = n, point = n, first = n; /* first column with a decimal comma, a point, a question */
   for (size_t i = n; i-- > 0;) {
-    if (is_numeric(csv, i, CSV_DECIMAL_COMMA) && tallies[i].proof[CSV_DECIMAL_COMMA].line > 0) comma = i;
-    if (is_numeric(csv, i, CSV_DECIMAL_POINT) && tallies[i].proof[CSV_DECIMAL_POINT].line > 0) point = i;
+    if (is_numeric(csv, i, CSV_DECIMAL_COMMA) && all_stats[i].proof[CSV_DECIMAL_COMMA].line > 0) comma = i;
+    if (is_numeric(csv, i, CSV_DECIMAL_POINT) && all_stats[i].proof[CSV_DECIMAL_POINT].line > 0) point = i;
   }
   const bool doubts_comma = comma < n && (point < n || has_commas);
   for (size_t i = n; i-- > 0;) {
-    struct csv_tally *tally = &tallies[i];
+    struct csv_stats *stats = &all_stats[i];
     const bool with_comma = is_numeric(csv, i, CSV_DECIMAL_COMMA),
                with_point = is_numeric(csv, i, CSV_DECIMAL_POINT),
-               proves_comma = with_comma && tally->proof[CSV_DECIMAL_COMMA].line > 0,
-               proves_point = with_point && tally->proof[CSV_DECIMAL_POINT].line > 0;
-    tally->is_chosen = doubts_comma ? proves_comma
-                                    : (with_comma || with_point) && tally->doubt.line > 0 && !proves_comma &&
-                                          !proves_point && !(has_commas && point < n && !tally->needs_groups);
-    if (tally->is_chosen) first = i;
+               proves_comma = with_comma && stats->proof[CSV_DECIMAL_COMMA].line > 0,
+               proves_point = with_point && stats->proof[CSV_DECIMAL_POINT].line > 0;
+    stats->is_chosen = doubts_comma ? proves_comma
+                                    : (with_comma || with_point) && stats->doubt.line > 0 && !proves_comma &&
+                                          !proves_point && !(has_commas && point < n && !stats->needs_groups);
+    if (stats->is_chosen) first = i;
   }
   csv->columns.decimal = comma < n && !doubts_comma ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
   if (first == n) return true;
 
   const struct csv_example example =
-      doubts_comma ? tallies[first].proof[CSV_DECIMAL_COMMA] : tallies[first].doubt;
+      doubts_comma ? all_stats[first].proof[CSV_DECIMAL_COMMA] : all_stats[first].doubt;
   struct csv_question *question = ask_about(csv, first, example);
-  bytes_append_string(&question->sentence, ", which can be read in two ways");
+  bytes_append_string(&question->sentence, ", where the decimal separator is ambiguous");
   name_others(csv, question, first);
   if (doubts_comma && point < n)
-    bytes_printf(&question->sentence, ". A decimal point is in line %" PRIu64 ": %s",
-                 tallies[point].proof[CSV_DECIMAL_POINT].line,
-                 csv_show(tallies[point].proof[CSV_DECIMAL_POINT].text).text);
+    bytes_printf(&question->sentence, ". A decimal point is used in line %" PRIu64 ": %s",
+                 all_stats[point].proof[CSV_DECIMAL_POINT].line,
+                 csv_show(all_stats[point].proof[CSV_DECIMAL_POINT].text).text);
   offer_decimal(csv, question, first, example.text, CSV_DECIMAL_COMMA);
   offer_decimal(csv, question, first, example.text, CSV_DECIMAL_POINT);
-  offer_columns(csv, question, "text", "such cells stay text, as they are");
+  offer_columns(csv, question, "text", "import these columns as text");
   return false;
 }
 
-/* Returns the decimal sign by which most cells of the column are numbers, unless the sign is settled. */
+/* Returns the decided decimal separator, or else the one that makes the most cells of column i numbers. */
 static enum csv_decimal decimal_of(const struct csv *csv, size_t i, bool is_settled) {
-  const uint64_t *numbers = csv->check->tallies[i].numbers;
+  const uint64_t *numbers = csv->check->stats[i].numbers;
   if (is_settled) return csv->columns.decimal;
   return numbers[CSV_DECIMAL_COMMA] > numbers[CSV_DECIMAL_POINT] ? CSV_DECIMAL_COMMA : CSV_DECIMAL_POINT;
 }
 
-/* Asks about the cell of column `first` that is no number, and about all open columns that have the same. */
+/* Asks about a non-numeric cell of column `first`. The question covers all open columns with that text. */
 static void ask_about_words(struct csv *csv, size_t first, bool is_settled) {
-  struct csv_tally *tallies = csv->check->tallies;
-  const struct csv_example example = tallies[first].no_number[decimal_of(csv, first, is_settled)];
+  struct csv_stats *all_stats = csv->check->stats;
+  const struct csv_example example = all_stats[first].no_number[decimal_of(csv, first, is_settled)];
   struct slice words[2 * WORDS_MAX];
   size_t words_n = 0;
-  bool are_words = true, are_numbers = true; /* all such cells, or at least without their signs */
+  bool are_words = true,
+       are_numbers = true; /* the non-numeric cells are all words; or numbers with symbols */
   for (size_t i = 0; i < csv->columns.n; i++) {
-    struct csv_tally *tally = &tallies[i];
+    struct csv_stats *stats = &all_stats[i];
     const struct csv_column *column = &csv->columns.all[i];
     const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
-    tally->is_chosen = tally->is_open && slice_equal(tally->no_number[decimal].text, example.text);
-    if (!tally->is_chosen) continue;
-    tally->is_open = false;
+    stats->is_chosen = stats->is_open && slice_equal(stats->no_number[decimal].text, example.text);
+    if (!stats->is_chosen) continue;
+    stats->is_open = false;
     const enum csv_decimal other = decimal == CSV_DECIMAL_COMMA ? CSV_DECIMAL_POINT : CSV_DECIMAL_COMMA;
-    are_numbers = are_numbers && !column->has_numbers && !tally->has_other && tally->proof[other].line == 0;
-    are_words = are_words && tally->distinct_n <= WORDS_MAX &&
-                tally->numbers[decimal] + tally->words == column->filled;
-    for (size_t j = 0; are_words && j < tally->distinct_n; j++) {
+    are_numbers = are_numbers && !column->has_numbers && !stats->has_other && stats->proof[other].line == 0;
+    are_words = are_words && stats->distinct_n <= WORDS_MAX &&
+                stats->numbers[decimal] + stats->words == column->filled;
+    for (size_t j = 0; are_words && j < stats->distinct_n; j++) {
       size_t k = 0;
-      while (k < words_n && !slice_equal(words[k], tally->distinct[j])) k++;
-      are_words = k < sizeof words / sizeof *words && can_be_listed(csv, tally->distinct[j]);
-      if (are_words && k == words_n) words[words_n++] = tally->distinct[j];
+      while (k < words_n && !slice_equal(words[k], stats->distinct[j])) k++;
+      are_words = k < sizeof words / sizeof *words && can_be_listed(csv, stats->distinct[j]);
+      if (are_words && k == words_n) words[words_n++] = stats->distinct[j];
     }
   }
 
   struct csv_question *question = ask_about(csv, first, example);
-  bytes_append_string(&question->sentence, ", which has numbers");
+  bytes_append_string(&question->sentence, ", which otherwise has numbers");
   name_others(csv, question, first);
   if (are_words && words_n > 0) {
-    struct bytes *list = &csv_offer(question, "missing", CSV_ADDS, words[0], "this means “no value”")->value;
+    struct bytes *list =
+        &csv_offer(question, "missing", CSV_ADDS, words[0], "treat such cells as empty")->value;
     for (size_t i = 1; i < words_n; i++) bytes_printf(list, ",%.*s", (int)words[i].n, words[i].at);
   }
-  offer_columns(csv, question, "text", "all cells stay text, as they are");
-  if (are_numbers) offer_columns(csv, question, "numbers", "words, and signs beside numbers, are left out");
+  offer_columns(csv, question, "text", "import these columns as text");
+  if (are_numbers)
+    offer_columns(csv, question, "numbers", "import as numbers, and drop words and symbols such as % or $");
 }
 
 static void ask_about_shortened(struct csv *csv) {
-  struct csv_tally *tallies = csv->check->tallies;
+  struct csv_stats *all_stats = csv->check->stats;
   size_t first = csv->columns.n;
   bool are_numbers = true;
   for (size_t i = csv->columns.n; i-- > 0;) {
-    tallies[i].is_chosen = tallies[i].shortened.line > 0;
-    if (!tallies[i].is_chosen) continue;
+    all_stats[i].is_chosen = all_stats[i].shortened.line > 0;
+    if (!all_stats[i].is_chosen) continue;
     first = i;
-    are_numbers = are_numbers && !csv->columns.all[i].is_id && !tallies[i].has_other;
+    are_numbers = are_numbers && !csv->columns.all[i].is_id && !all_stats[i].has_other;
   }
   if (first == csv->columns.n) return;
-  struct csv_question *question = ask_about(csv, first, tallies[first].shortened);
+  struct csv_question *question = ask_about(csv, first, all_stats[first].shortened);
   name_others(csv, question, first);
   bytes_append_string(
       &question->sentence,
-      ". A spreadsheet saves a long number so, without its last digits. If it is a barcode or "
-      "an id, format the column as text there, and save the table again");
-  if (are_numbers) offer_columns(csv, question, "numbers", "these are amounts, and exact enough");
-  offer_columns(csv, question, "text", "all cells stay text, as they are");
+      ". Spreadsheets save long numbers this way, and lose the last digits. If it is a barcode or an id, "
+      "format the column as text in the spreadsheet, and save the table again");
+  if (are_numbers) offer_columns(csv, question, "numbers", "import the rounded values as numbers");
+  offer_columns(csv, question, "text", "import these columns as text");
 }
 
-/* ---- Kinds of columns ---- */
+/* ---- Types of columns ---- */
 
-/* True if the last row has the sum of a column, and is unlike the others: an empty row stands before it, or
- * it lacks something that all others have, or it has the word for it. */
+/* True if the last row looks like a total. It must hold the sum of a column, and also follow an empty row,
+ * lack a value that all other rows have, or start with a word for "total". */
 static bool is_total(const struct csv *csv, bool is_settled) {
   static const char *const words[] = {"tota", "sum", "gesamt"}; /* total, totale, summe, suma, gesamtsumme */
   const struct csv_check *check = csv->check;
@@ -536,11 +542,11 @@ static bool is_total(const struct csv *csv, bool is_settled) {
     if (first.n >= n && slice_is_caseless((struct slice){first.at, n}, words[i])) is_unlike = true;
   }
   for (size_t i = 0; i < csv->columns.n; i++) {
-    const struct csv_tally *tally = &check->tallies[i];
+    const struct csv_stats *stats = &check->stats[i];
     const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
-    const double sum = tally->sums[decimal], last = tally->last[decimal];
+    const double sum = stats->sums[decimal], last = stats->last[decimal];
     if (is_numeric(csv, i, decimal) && last != 0 && fabs(sum - last) <= 1e-9 * fabs(last)) has_sum = true;
-    if (!tally->is_filled_last && csv->columns.all[i].filled == check->rows - 1) is_unlike = true;
+    if (!stats->is_filled_last && csv->columns.all[i].filled == check->rows - 1) is_unlike = true;
   }
   return check->rows > 2 && has_sum && is_unlike;
 }
@@ -554,26 +560,26 @@ void csv_columns_decide(struct csv *csv) {
   const bool has_total = is_total(csv, is_settled);
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
-    struct csv_tally *tally = &check->tallies[i];
+    struct csv_stats *stats = &check->stats[i];
     const enum csv_decimal decimal = decimal_of(csv, i, is_settled);
     if (column->filled == 0) continue;
     filled_n++;
-    if (tally->booleans == column->filled) column->kind = CSV_BOOLEANS;
-    if (tally->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;
-    tally->is_open = is_numeric(csv, i, decimal) && tally->no_number[decimal].line > 0;
+    if (stats->booleans == column->filled) column->kind = CSV_BOOLEANS;
+    if (stats->numbers[columns->decimal] == column->filled) column->kind = CSV_NUMBERS;
+    stats->is_open = is_numeric(csv, i, decimal) && stats->no_number[decimal].line > 0;
   }
   for (size_t i = 0; i < columns->n && csv->questions_n < CSV_QUESTIONS_MAX; i++)
-    if (check->tallies[i].is_open) ask_about_words(csv, i, is_settled);
+    if (check->stats[i].is_open) ask_about_words(csv, i, is_settled);
   ask_about_shortened(csv);
   for (size_t i = 0; i < columns->n; i++) {
     struct csv_column *column = &columns->all[i];
-    const struct csv_tally *tally = &check->tallies[i];
+    const struct csv_stats *stats = &check->stats[i];
     if (column->kind != CSV_TEXT || column->filled == 0 || column->stays_text || column->is_id) continue;
-    const uint64_t numbers = tally->numbers[CSV_DECIMAL_COMMA] + tally->numbers[CSV_DECIMAL_POINT];
+    const uint64_t numbers = stats->numbers[CSV_DECIMAL_COMMA] + stats->numbers[CSV_DECIMAL_POINT];
     column->has_signs =
-        !column->has_numbers && !tally->has_other && numbers == 0 && tally->words * 2 < column->filled;
-    column->could_be_values = numbers + tally->booleans + tally->missing > 0;
-    column->filled += tally->missing;
+        !column->has_numbers && !stats->has_other && numbers == 0 && stats->words * 2 < column->filled;
+    column->could_be_values = numbers + stats->booleans + stats->missing > 0;
+    column->filled += stats->missing;
   }
 
   if (csv->options.last > 0 || csv->options.exported ||
@@ -582,7 +588,9 @@ void csv_columns_decide(struct csv *csv) {
   char digits[U64_DIGITS_MAX];
   struct csv_question *question =
       csv_ask(csv, check->last_line, "%s",
-              has_total ? "has the sum of those above" : "has one cell, and stands apart");
+              has_total ? "looks like a total of the rows above"
+                        : "looks like a footer: it has one cell and follows an empty row");
   offer_last(question, has_total ? check->before_line : check->block_line);
-  csv_offer(question, "last", CSV_SETS, slice_of_u64(check->last_line, digits), "it is a row of the table");
+  csv_offer(question, "last", CSV_SETS, slice_of_u64(check->last_line, digits),
+            "import this line as a normal row");
 }

@@ -8,10 +8,10 @@
 #include "json/text.h"
 
 enum {
-  ROWS_TRIED = 1000, /* for the separator and the title */
+  ROWS_TRIED = 1000, /* rows sampled to detect the separator and the title */
   BYTES_TRIED = 128 * 1024,
-  BYTE_UNITS = 3,   /* of the budget, for each byte of a row */
-  SIGNS_UNITS = 24, /* likewise, where signs are taken off numbers */
+  BYTE_UNITS = 3,   /* budget units per byte of a row */
+  SIGNS_UNITS = 24, /* budget units per byte if symbols are stripped from numbers */
   CELL_UNITS = 64,
 };
 
@@ -19,8 +19,8 @@ enum {
 
 enum csv_found {
   CSV_ROW,
-  CSV_OPEN_QUOTE,   /* the row has a quote that is closed nowhere */
-  CSV_BEHIND_QUOTE, /* something stands behind a text in quotes */
+  CSV_OPEN_QUOTE,  /* the row has a quote that is never closed */
+  CSV_AFTER_QUOTE, /* the row has text after a closing quote */
   CSV_NO_ROW,
   CSV_TOO_LARGE,
 };
@@ -43,7 +43,7 @@ static struct slice without_last_spaces(struct slice text) {
   return text;
 }
 
-static void pass_spaces(struct csv_reader *reader) {
+static void skip_spaces(struct csv_reader *reader) {
   size_t n;
   while ((n = csv_space((struct slice){reader->at, (size_t)(reader->end - reader->at)})) > 0) reader->at += n;
 }
@@ -53,7 +53,7 @@ static bool is_at_cell_end(const struct csv_reader *reader) {
          *reader->at == '\r';
 }
 
-/* The reader is at the first quote. */
+/* Reads a quoted cell. The reader is at the opening quote. */
 static enum csv_found read_quoted(struct csv_reader *reader, struct csv_cell *cell) {
   const char *begin = ++reader->at;
   cell->is_quoted = true;
@@ -70,8 +70,8 @@ static enum csv_found read_quoted(struct csv_reader *reader, struct csv_cell *ce
   }
   cell->text = (struct slice){begin, (size_t)(reader->at - begin)};
   reader->at++;
-  pass_spaces(reader);
-  return is_at_cell_end(reader) ? CSV_ROW : CSV_BEHIND_QUOTE;
+  skip_spaces(reader);
+  return is_at_cell_end(reader) ? CSV_ROW : CSV_AFTER_QUOTE;
 }
 
 static enum csv_found read_cells(struct csv_reader *reader, struct csv_row *row) {
@@ -83,7 +83,7 @@ static enum csv_found read_cells(struct csv_reader *reader, struct csv_row *row)
     }
     struct csv_cell *cell = &row->cells[row->cells_n++];
     *cell = (struct csv_cell){0};
-    pass_spaces(reader);
+    skip_spaces(reader);
     if (reader->at < reader->end && *reader->at == '"' && !reader->ignores_quotes) {
       const enum csv_found found = read_quoted(reader, cell);
       if (found != CSV_ROW) return found;
@@ -96,8 +96,8 @@ static enum csv_found read_cells(struct csv_reader *reader, struct csv_row *row)
   }
 }
 
-/* Reads the next row, whose cells point into the text. A row with a wrong quote is read as if quotes meant
- * nothing, so that the rows below it can be looked at. */
+/* Reads the next row, whose cells point into the text. A row with invalid quoting is read with quotes as
+ * plain characters, so that the following rows can still be checked. */
 static enum csv_found read_row(struct csv_reader *reader, struct csv_row *row) {
   row->cells_n = 0;
   row->line = reader->line;
@@ -117,7 +117,7 @@ static enum csv_found read_row(struct csv_reader *reader, struct csv_row *row) {
   }
   reader->at = within.at;
   reader->line = within.line + 1;
-  /* A file of Windows has both characters at a line's end, and that is one. */
+  /* CR LF counts as one line break. */
   if (reader->at < reader->end)
     reader->at += reader->end - reader->at >= 2 && memcmp(reader->at, "\r\n", 2) == 0 ? 2 : 1;
   return found;
@@ -140,7 +140,7 @@ static size_t count_filled(const struct csv_row *row) {
   return n;
 }
 
-/* ---- The separator and the title, which the beginning of the text shows ---- */
+/* ---- Detecting the separator and the title from the start of the text ---- */
 
 static const struct {
   char separator;
@@ -162,8 +162,8 @@ static struct csv_reader sample_of(struct csv_reader reader) {
   return reader;
 }
 
-/* Takes the separator from a first line that is no row but Excel's own way to tell it: sep=; */
-static bool pass_separator_line(struct csv *csv) {
+/* If the first line is Excel's separator hint, such as "sep=;", uses that separator and skips the line. */
+static bool skip_separator_line(struct csv *csv) {
   struct csv_reader *reader = &csv->reader;
   if (reader->end - reader->at < 5 || memcmp(reader->at, "sep=", 4) != 0) return false;
   struct csv_reader after = *reader;
@@ -176,13 +176,13 @@ static bool pass_separator_line(struct csv *csv) {
   return true;
 }
 
-/* Chooses the separator that splits most rows, and these into most cells. False: two are equally good. */
+/* Chooses the separator that splits the most rows, then the most cells. Returns false on a tie. */
 static bool find_separator(struct csv *csv) {
   uint64_t best_rows = 0, best_cells = 0;
   unsigned chosen = CSV_COMMA, rival = CSV_SEPARATOR_AUTO;
   for (unsigned s = CSV_COMMA; s < SEPARATORS_N; s++) {
     struct csv_reader reader = sample_of(csv->reader);
-    uint64_t rows = 0, cells = 0; /* rows that have more than one cell, and all cells of these */
+    uint64_t rows = 0, cells = 0; /* number of rows with several cells, and of the cells in them */
     enum csv_found found = CSV_ROW;
     bool is_split = false;
     reader.separator = separators[s].separator;
@@ -190,7 +190,7 @@ static bool find_separator(struct csv *csv) {
       found = read_row(&reader, &csv->row);
       if (csv->row.cells_n < 2) continue;
       is_split = true;
-      /* A wrong quote before the first good row is likely to come of the wrong separator: "a;b","c" */
+      /* Invalid quoting before the first good row suggests the wrong separator, as ; is for "a;b","c" */
       if (rows == 0 && found != CSV_ROW) continue;
       rows++;
       cells += csv->row.cells_n;
@@ -206,18 +206,18 @@ static bool find_separator(struct csv *csv) {
   if (rival == CSV_SEPARATOR_AUTO) return true;
   const char *one = separators[rival].name, *other = separators[chosen].name;
   struct csv_question *question =
-      csv_ask(csv, 0, "the columns could be separated by %ss or by %ss", one, other);
-  csv_offer(question, "separator", CSV_SETS, slice_of(one), "by %ss", one);
-  csv_offer(question, "separator", CSV_SETS, slice_of(other), "by %ss", other);
+      csv_ask(csv, 0, "cannot tell whether the columns are separated by %ss or by %ss", one, other);
+  csv_offer(question, "separator", CSV_SETS, slice_of(one), "split at %ss", one);
+  csv_offer(question, "separator", CSV_SETS, slice_of(other), "split at %ss", other);
   return false;
 }
 
-/* Passes a title above the names, which has fewer cells than the table. Such a row could be the names of a
- * table with mistakes, unless an empty row follows, or all its other cells are there and empty, or it is a
- * comment. */
-static void pass_title(struct csv *csv) {
+/* Skips title rows above the header, which have fewer cells than the table. A short row might also be the
+ * header of a malformed table. So it is skipped only if an empty row follows, if it is padded with empty
+ * cells, or if it is a comment. */
+static void skip_title(struct csv *csv) {
   struct csv_reader ahead = sample_of(csv->reader);
-  size_t widest = 0, wide_n = 0; /* rows with several cells since the last one that was passed */
+  size_t widest = 0, wide_n = 0; /* wide_n counts rows with several cells since the last skipped row */
   bool has_text = false;
   for (size_t i = 0; i < ROWS_TRIED && read_row(&ahead, &csv->row) < CSV_NO_ROW; i++)
     if (widest < count_filled(&csv->row)) widest = count_filled(&csv->row);
@@ -235,7 +235,7 @@ static void pass_title(struct csv *csv) {
       csv->reader.rows = ahead.rows;
       csv->has_title = has_text;
       wide_n = 0;
-    } else if (filled_n > 1 && ++wide_n > 1) { /* these could be a table */
+    } else if (filled_n > 1 && ++wide_n > 1) { /* two such rows may already be the table */
       return;
     }
   }
@@ -250,16 +250,16 @@ static void find_layout(struct csv *csv, size_t *budget) {
                                     .line = 1};
   budget_spend(budget, (size_t)SEPARATORS_N * BYTE_UNITS * smaller_of(csv->text.n, BYTES_TRIED));
   const bool is_found =
-      pass_separator_line(csv) || options->separator != CSV_SEPARATOR_AUTO || find_separator(csv);
+      skip_separator_line(csv) || options->separator != CSV_SEPARATOR_AUTO || find_separator(csv);
   if (options->separator != CSV_SEPARATOR_AUTO)
     csv->reader.separator = separators[options->separator].separator;
-  if (is_found && options->header == 0) pass_title(csv);
+  if (is_found && options->header == 0) skip_title(csv);
   csv->check->stage = is_found ? CSV_FINDING_NAMES : CSV_DONE;
 }
 
 /* ---- The check ---- */
 
-/* Reads the next row of the table, which may be blank, and takes it off the budget. */
+/* Reads the next row of the table, which may be blank, and subtracts the work from the budget. */
 static enum csv_found take_row(struct csv *csv, size_t *budget) {
   const char *begin = csv->reader.at;
   if (csv->columns.n > 0 && csv->options.last > 0 && csv->reader.line > csv->options.last) return CSV_NO_ROW;
@@ -269,8 +269,8 @@ static enum csv_found take_row(struct csv *csv, size_t *budget) {
   return found;
 }
 
-/* Tells whether each line of the last row, which has several, would be a whole row without quoting. Two stray
- * quotes then have made one cell of all that stands between them. */
+/* True if the current row spans several lines, each of which would be a complete row without quoting. Two
+ * stray quotes have then probably merged several rows into one cell. */
 static bool hides_rows(const struct csv *csv, const char *begin) {
   size_t cells_n = 1;
   if (csv->reader.line - csv->row.line < 2 || csv->row.cells_n < 2) return false;
@@ -288,25 +288,25 @@ static void check_quotes(struct csv *csv, enum csv_found found, const char *begi
   struct csv_question *question;
   if (csv->check->asks_quotes) return;
   if (found != CSV_ROW) {
-    question = csv_ask(csv, csv->row.line,
-                       "has %s. Put such a text in quotes, and write \"\" for each quote within it",
-                       found == CSV_OPEN_QUOTE ? "a quote that is closed nowhere"
-                                               : "a text that goes on behind its closing quote");
+    question = csv_ask(
+        csv, csv->row.line, "has %s. Put the whole cell in quotes, and write \"\" for each quote inside it",
+        found == CSV_OPEN_QUOTE ? "a quote that is never closed" : "text after a closing quote");
   } else if (csv->options.quotes == CSV_QUOTES_AUTO && hides_rows(csv, begin)) {
-    question =
-        csv_ask(csv, csv->row.line,
-                "has a quote that is closed in line %" PRIu64 ", and each of these lines looks like a row",
-                csv->reader.line - 1);
-    csv_offer(question, "quotes", CSV_SETS, slice_of("double"), "it is one row, with line breaks in a text");
+    question = csv_ask(csv, csv->row.line,
+                       "has a quote that is closed in line %" PRIu64
+                       ", but each of these lines looks like a separate row",
+                       csv->reader.line - 1);
+    csv_offer(question, "quotes", CSV_SETS, slice_of("double"),
+              "the lines are one row, with line breaks inside a cell");
   } else {
     return;
   }
   csv_offer(question, "quotes", CSV_SETS, slice_of("none"),
-            "the file knows no quoting: each line is a row, and quotes are part of the text");
+            "the file uses no quoting: each line is a row, and quotes are part of the text");
   csv->check->asks_quotes = true;
 }
 
-/* Looks at one row, which may be above the names, have them, or be below them. */
+/* Checks the next row, which may be a title, the header, or data. */
 static void check_row(struct csv *csv, size_t *budget) {
   struct csv_check *check = csv->check;
   const uint64_t header = csv->options.header;
@@ -315,16 +315,15 @@ static void check_row(struct csv *csv, size_t *budget) {
   const bool has_names = check->stage == CSV_READING_ROWS;
   const bool is_blank = found >= CSV_NO_ROW || count_filled(&csv->row) == 0;
   if (found == CSV_TOO_LARGE) {
-    csv_ask(
-        csv, csv->row.line,
-        "begins a row of more than %d cells or %d MiB, or has a quote that is not closed. `coracle import` "
-        "takes larger rows",
-        CSV_COLUMNS_MAX, CSV_ROW_BYTES_MAX >> 20);
+    csv_ask(csv, csv->row.line,
+            "begins a row of more than %d cells or %d MiB, or has a quote that is not closed. `coracle "
+            "import` accepts larger rows",
+            CSV_COLUMNS_MAX, CSV_ROW_BYTES_MAX >> 20);
   } else if (!has_names && header > 0 && (found == CSV_NO_ROW || csv->row.line > header)) {
-    csv_ask(csv, 0, "%sheader is %" PRIu64 ", and no row begins there",
+    csv_ask(csv, 0, "%sheader is %" PRIu64 ", but no row begins in that line",
             csv->options.is_request ? "the parameter " : "--", header);
   } else if (found == CSV_NO_ROW) {
-    if (!has_names) csv_ask(csv, 0, "there is nothing in the file");
+    if (!has_names) csv_ask(csv, 0, "the file is empty");
   } else if (is_blank || csv->row.line < header) {
     csv->row.is_apart = true;
     return;
@@ -332,10 +331,10 @@ static void check_row(struct csv *csv, size_t *budget) {
     check_quotes(csv, found, begin);
     if (has_names) {
       budget_spend(budget, csv->columns.n * (CELL_UNITS / 8));
-      csv_columns_look(csv);
+      csv_columns_add_row(csv);
       csv->documents++;
     } else {
-      budget_spend(budget, csv->row.cells_n * csv->row.cells_n); /* each name is compared with each */
+      budget_spend(budget, csv->row.cells_n * csv->row.cells_n); /* all pairs of names are compared */
       check->has_quoted_names = csv->row.cells[0].is_quoted;
       check->stage = csv_columns_open(csv) ? CSV_READING_ROWS : CSV_DONE;
       if (check->stage != CSV_DONE) csv->first = csv->reader;
@@ -355,7 +354,7 @@ void csv_open(struct csv *csv, struct slice file, const struct csv_options *opti
   csv->check->next.line = 1;
 }
 
-/* Works until the budget is used up, or that stage is reached. */
+/* Runs the check until the budget is used up or `stage` is reached. */
 static void check_until(struct csv *csv, enum csv_stage stage, size_t *budget) {
   while (*budget > 0 && csv->check->stage < stage) {
     if (csv->check->stage == CSV_SCANNING)
@@ -389,7 +388,7 @@ bool csv_decode(struct csv *csv, struct slice file) {
 }
 
 size_t csv_bytes(const struct csv *csv) {
-  enum { COLUMN_BYTES = 512 }; /* with its tally */
+  enum { COLUMN_BYTES = 512 }; /* estimate for one column and its statistics */
   size_t n = csv->decoded.capacity + csv->cell.capacity + csv->row.capacity * sizeof *csv->row.cells;
   for (size_t i = 0; i < csv->columns.n; i++)
     n += COLUMN_BYTES + csv->columns.all[i].name.capacity + csv->columns.all[i].member.capacity;
@@ -404,7 +403,7 @@ void csv_close(struct csv *csv) {
     bytes_close(&csv->columns.all[i].member);
   }
   if (csv->check != NULL && csv->check->has_converter) iconv_close(csv->check->converter);
-  if (csv->check != NULL) free(csv->check->tallies);
+  if (csv->check != NULL) free(csv->check->stats);
   free(csv->check);
   free(csv->questions);
   free(csv->columns.all);
@@ -424,9 +423,8 @@ void csv_rewind(struct csv *csv) {
     csv->reader.at = csv->reader.end;
 }
 
-/* Appends a cell of a table that a node has exported. There a string stands in quotes, and behind an
- * apostrophe if a spreadsheet would take it for something else. An array or an object is its JSON in quotes.
- */
+/* Appends a cell of a table that Coracle exported. In an export, a string is quoted, and has a leading
+ * apostrophe if a spreadsheet would misread it. An array or object is quoted JSON. */
 static void append_exported(struct csv *csv, const struct csv_cell *cell, struct bytes *out) {
   struct json_error error;
   bool is_true;
@@ -436,8 +434,8 @@ static void append_exported(struct csv *csv, const struct csv_cell *cell, struct
   const struct slice text = has_mark ? (struct slice){(const char *)csv->cell.data + 1, csv->cell.n - 1}
                                      : slice_of_bytes(&csv->cell);
   const char first = text.n > 0 ? *text.at : ' ';
-  /* An integer that is too long for a spreadsheet has the apostrophe, too. A spreadsheet that saves the table
-   * again drops most quotes, and then that cannot be told from a string. */
+  /* An integer that is too long for a spreadsheet has the apostrophe too. If a spreadsheet saved the table
+   * again, most quotes are gone, and such an integer cannot be told from a string. */
   const bool is_number = !cell->is_quoted && (first == '-' || (first >= '0' && first <= '9')) &&
                          (!has_mark || csv->check->has_quoted_names);
   if ((is_number || (!has_mark && (first == '[' || first == '{'))) &&
@@ -474,7 +472,7 @@ enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
       append_exported(csv, cell, out);
       continue;
     }
-    /* While questions are open, a cell may not be of its column's kind. */
+    /* While questions are open, a cell may not match its column's type. */
     if (column->kind == CSV_NUMBERS && csv_number(cell->text, csv->columns.decimal, column->has_numbers, out))
       continue;
     if (column->kind == CSV_BOOLEANS && csv_boolean(cell->text, &is_true)) {
@@ -504,22 +502,23 @@ void csv_describe(const struct csv *csv, struct bytes *out) {
   if (csv->columns.n > 1 && strcmp(csv_separator_name(csv), "other") != 0)
     bytes_printf(out, " with %ss", csv_separator_name(csv));
   if (csv->has_title)
-    bytes_printf(out, "\nLine %" PRIu64 " has the names of the columns. The text above it is left out.",
+    bytes_printf(out, "\nLine %" PRIu64 " has the column names. The text above it is skipped.",
                  csv->columns.line);
   if (csv->has_apostrophes)
     bytes_printf(
-        out, "\nSome cells begin with an apostrophe, which stays. If Coracle has exported the table, say %s.",
+        out, "\nSome cells begin with an apostrophe, which is kept. If Coracle exported this table, use %s.",
         csv->options.is_request ? "exported=true" : "--exported");
   for (size_t i = 0; i < csv->columns.n && !csv->options.exported; i++) {
     const struct csv_column *column = &csv->columns.all[i];
     if (column->filled > 0)
       bytes_printf(out, "\n  %s %s", csv_show(slice_of_bytes(&column->name)).text, kinds[column->kind]);
     if (column->has_signs)
-      bytes_printf(out, " (%s takes only the numbers)", csv->options.is_request ? "numbers=" : "--numbers");
+      bytes_printf(out, " (use %s to import them as numbers)",
+                   csv->options.is_request ? "numbers=" : "--numbers");
   }
 }
 
-/* ---- A file of refused rows ---- */
+/* ---- A file of rejected rows ---- */
 
 void csv_quote(struct slice text, struct bytes *out) {
   bytes_append_string(out, "\"");
@@ -547,7 +546,7 @@ void csv_append_row(const struct csv *csv, struct bytes *out) {
     bytes_append(out, &csv->reader.separator, 1);
     if (cell->is_quoted) bytes_append_string(out, "\"");
     if (!cell->is_quoted && cell->text.n > 0 && *cell->text.at == '"')
-      csv_quote(cell->text, out); /* of a file without quoting */
+      csv_quote(cell->text, out); /* the input was read with quotes=none */
     else
       bytes_append_slice(out, cell->text);
     if (cell->is_quoted) bytes_append_string(out, "\"");

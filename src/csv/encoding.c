@@ -7,8 +7,8 @@
 
 enum {
   STEP_BYTES = 16 * 1024,
-  BYTE_UNITS = 2,  /* of the budget */
-  WORD_BYTES = 16, /* on each side of the byte that a question shows */
+  BYTE_UNITS = 2,  /* budget units per byte */
+  WORD_BYTES = 16, /* context shown on each side of an ambiguous byte */
 };
 
 static const char UTF_8[] = "utf-8";
@@ -21,10 +21,10 @@ static bool ends_line(struct slice text, size_t i) {
   return text.at[i] == '\n' || (text.at[i] == '\r' && (i + 1 == text.n || text.at[i + 1] != '\n'));
 }
 
-/* Converts the text, and takes what is done off it. Returns 0; EINVAL if it ends within a character; or
- * another errno if it is no text of the converter's encoding. */
+/* Converts the text, and advances `from` past the converted bytes. Returns 0, EINVAL if the text ends inside
+ * a character, or another errno if the text is invalid in the converter's encoding. */
 static int convert(iconv_t converter, struct slice *from, struct bytes *out) {
-  char *at = (char *)(uintptr_t)from->at; /* which iconv() only reads */
+  char *at = (char *)(uintptr_t)from->at; /* iconv() does not write to its input */
   int error = E2BIG;
   while (error == E2BIG) {
     size_t space = from->n + 16;
@@ -36,14 +36,14 @@ static int convert(iconv_t converter, struct slice *from, struct bytes *out) {
   return error;
 }
 
-/* ---- Finding out the encoding ---- */
+/* ---- Detecting the encoding ---- */
 
-/* Letters that Windows has in the same place in the west and in the middle of Europe: ÁÂÄÇÉËÍÎÓÔÖÚÜß and
- * their small ones. A file that has no others, and no sign within a word, reads the same either way. Files of
- * DOS and of old Macs have their letters where Windows has signs. */
+/* Letters that have the same code in windows-1252 and windows-1250: ÁÂÄÇÉËÍÎÓÔÖÚÜß and their lower case. A
+ * file with no other letters, and no symbol inside a word, reads the same in both. DOS and old Mac encodings
+ * have letters where Windows has symbols. */
 static const char COMMON_LETTERS[] = "\xC1\xC2\xC4\xC7\xC9\xCB\xCD\xCE\xD3\xD4\xD6\xDA\xDC\xDF"
                                      "\xE1\xE2\xE4\xE7\xE9\xEB\xED\xEE\xF3\xF4\xF6\xFA\xFC";
-/* The euro, quotes, dashes, a space that breaks no line, and signs such as § and °. */
+/* The euro sign, quotes, dashes, the no-break space, and symbols such as § and °. */
 static const char COMMON_SIGNS[] =
     "\x80\x82\x84\x85\x91\x92\x93\x94\x96\x97\xA0\xA7\xA9\xAB\xAE\xB0\xB1\xB5\xB7\xBB";
 
@@ -51,15 +51,16 @@ static bool is_letter(uint8_t c) {
   return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c >= 0xC0;
 }
 
-/* Tells whether more than one encoding could mean the byte, which is beyond ASCII. */
-static bool is_unsure(struct slice file, size_t i) {
+/* True if the non-ASCII byte at offset i means different things in the likely encodings. */
+static bool is_ambiguous(struct slice file, size_t i) {
   const uint8_t c = (uint8_t)file.at[i], before = i > 0 ? (uint8_t)file.at[i - 1] : 0,
                 after = i + 1 < file.n ? (uint8_t)file.at[i + 1] : 0;
-  if (strchr(COMMON_LETTERS, c) != NULL) return before >= 0xC0 && after >= 0xC0; /* another alphabet */
+  if (strchr(COMMON_LETTERS, c) != NULL)
+    return before >= 0xC0 && after >= 0xC0; /* a run suggests a non-Latin script */
   return (is_letter(before) && is_letter(after)) || strchr(COMMON_SIGNS, c) == NULL;
 }
 
-/* The second byte of an East Asian character may be any from 0x40 on. */
+/* The second byte of an East Asian character can be any value from 0x40 up. */
 static bool is_in_word(char c) {
   return (uint8_t)c >= 0x40 && c != '|';
 }
@@ -71,17 +72,17 @@ static struct slice word_around(struct slice file, size_t at) {
   return (struct slice){file.at + begin, end - begin};
 }
 
-/* Shows the word around the first unsure byte as each encoding has it: a reader who knows the word then knows
- * the encoding. */
+/* Shows the word around the first ambiguous byte in each candidate encoding, so that the user can pick the
+ * right spelling. */
 static void ask_for_encoding(struct csv *csv) {
   static const char *const encodings[CSV_ANSWERS_MAX - 1] = {
       "windows-1252", "windows-1250", "windows-1251", "cp850", "macintosh",
       "windows-1254", "cp932",        "gbk",          "big5",  "cp949"};
   const struct csv_check *check = csv->check;
-  const struct slice word = word_around(check->file, check->unsure.at);
-  const bool is_cut = word.at + word.n == check->file.at + check->unsure.at + WORD_BYTES;
+  const struct slice word = word_around(check->file, check->ambiguous.at);
+  const bool is_cut = word.at + word.n == check->file.at + check->ambiguous.at + WORD_BYTES;
   struct csv_question *question =
-      csv_ask(csv, check->unsure.line, "is not UTF-8. Say which encoding shows this word as it should be");
+      csv_ask(csv, check->ambiguous.line, "is not UTF-8. Choose the encoding that shows this word correctly");
   for (size_t i = 0; i < sizeof encodings / sizeof *encodings; i++) {
     iconv_t converter = iconv_open("UTF-8", encodings[i]);
     struct slice rest = word;
@@ -93,7 +94,8 @@ static void ask_for_encoding(struct csv *csv) {
       csv_offer(question, "encoding", CSV_SETS, slice_of(encodings[i]), "%s",
                 csv_show(slice_of_bytes(&csv->cell)).text);
   }
-  csv_offer(question, "encoding", CSV_ASKS, slice_of("NAME"), "or name another, such as windows-1253");
+  csv_offer(question, "encoding", CSV_ASKS, slice_of("NAME"),
+            "or name another encoding, such as windows-1253");
 }
 
 /* Returns the encoding that an option or a byte order mark names, or NULL. */
@@ -106,31 +108,31 @@ static const char *named_encoding(const struct csv *csv) {
   return begins(file, "\xFE\xFF", 2) ? "utf-16be" : NULL;
 }
 
-/* Returns the encoding, after the scan. NULL: there is a question, and the file cannot be read. */
+/* Returns the encoding that the scan suggests, or NULL after a question that prevents reading the file. */
 static const char *find_encoding(struct csv *csv) {
   struct csv_check *check = csv->check;
   const size_t *zeros = check->zeros, n = check->file.n;
-  const bool is_named = csv->options.encoding != NULL; /* as UTF-8 */
+  const bool is_named = csv->options.encoding != NULL; /* the option can only be UTF-8 here */
   if (check->zero.line > 0 && !is_named) {
-    /* UTF-16 has a zero in every other byte of ASCII, of which a table has much. */
+    /* In UTF-16, every other byte of ASCII text is zero, and tables are mostly ASCII. */
     if (n % 2 == 0 && (zeros[0] == 0 || zeros[1] == 0) && zeros[0] + zeros[1] >= n / 4)
       return zeros[0] > 0 ? "utf-16be" : "utf-16le";
-    csv_ask(csv, check->zero.line, "has a byte of zero, which no text has. Save the file again, as text");
+    csv_ask(csv, check->zero.line, "contains a NUL byte, so the file is not text. Save it again as CSV");
     return NULL;
   }
   if (check->invalid_n == 0) return UTF_8;
   if (is_named || check->valid_n >= check->invalid_n || begins(check->file, "\xEF\xBB\xBF", 3)) {
     struct csv_question *question =
-        csv_ask(csv, check->invalid.line, "is not right as “utf-8”%s. Correct %s there",
-                is_named ? "" : ", which other text of the file is",
+        csv_ask(csv, check->invalid.line, "is not valid “utf-8”%s. Correct %s in that line",
+                is_named ? "" : ", unlike the rest of the file",
                 csv_show(word_around(check->file, check->invalid.at)).text);
-    csv_offer(question, "encoding", CSV_ASKS, slice_of("NAME"), "all of the file has another encoding");
-  } else if (check->unsure.line > 0) {
+    csv_offer(question, "encoding", CSV_ASKS, slice_of("NAME"), "the whole file has another encoding");
+  } else if (check->ambiguous.line > 0) {
     ask_for_encoding(csv);
   } else {
     return "windows-1252";
   }
-  /* Every byte is a character of Latin-1, so the other questions can be found meanwhile. */
+  /* Latin-1 accepts every byte, so the check can continue and find the other questions. */
   check->asks_encoding = true;
   return "iso-8859-1";
 }
@@ -154,11 +156,12 @@ static void begin_decoding(struct csv *csv, const char *encoding) {
   }
   check->converter = iconv_open("UTF-8", encoding);
   check->has_converter = check->converter != (iconv_t)-1;
-  check->next = (struct csv_place){.line = 1};
+  check->next = (struct csv_position){.line = 1};
   if (check->has_converter)
     check->stage = CSV_DECODING;
   else
-    csv_ask(csv, 0, "this system knows no encoding %s; `iconv --list` shows those that it knows",
+    csv_ask(csv, 0,
+            "this system does not support the encoding %s; `iconv --list` shows the supported encodings",
             csv_show(slice_of(encoding)).text);
 }
 
@@ -169,8 +172,8 @@ void csv_scan(struct csv *csv, size_t *budget) {
   const bool is_sheet = begins(file, "PK\x03\x04", 4) || begins(file, "\xD0\xCF\x11\xE0", 4);
   if (is_sheet || begins(file, "\x1F\x8B", 2)) {
     csv_ask(csv, 0, "%s",
-            is_sheet ? "this is a spreadsheet, and no CSV file. Open it and save it as CSV"
-                     : "this is compressed. Unpack it first, with gunzip");
+            is_sheet ? "the file is a spreadsheet, not CSV. Open it and save it as CSV"
+                     : "the file is compressed. Unpack it first, with gunzip");
     check->stage = CSV_DONE;
     return;
   }
@@ -179,7 +182,7 @@ void csv_scan(struct csv *csv, size_t *budget) {
     return;
   }
 
-  struct csv_place here = check->next;
+  struct csv_position here = check->next;
   const size_t end = smaller_of(here.at + STEP_BYTES, file.n);
   budget_spend(budget, BYTE_UNITS * (end - here.at));
   for (size_t n; here.at < end; here.at += n) {
@@ -193,8 +196,8 @@ void csv_scan(struct csv *csv, size_t *budget) {
     if (is_valid && n == 1) continue;
     check->valid_n += is_valid;
     if (!is_valid && check->invalid_n++ == 0) check->invalid = here;
-    for (size_t i = here.at; i < here.at + n && check->unsure.line == 0; i++)
-      if (is_unsure(file, i)) check->unsure = (struct csv_place){here.line, i};
+    for (size_t i = here.at; i < here.at + n && check->ambiguous.line == 0; i++)
+      if (is_ambiguous(file, i)) check->ambiguous = (struct csv_position){here.line, i};
   }
   check->next = here;
   if (here.at == file.n) begin_decoding(csv, find_encoding(csv));
@@ -209,12 +212,12 @@ void csv_convert(struct csv *csv, size_t *budget) {
   const struct slice text = slice_of_bytes(&csv->decoded);
   budget_spend(budget, BYTE_UNITS * n);
   check->next.at += n - rest.n;
-  for (size_t i = begin; i < text.n; i++) /* CR LF may lie in two steps */
+  for (size_t i = begin; i < text.n; i++) /* CR and LF may fall into different chunks */
     check->next.line += text.at[i] == '\r' || (text.at[i] == '\n' && (i == 0 || text.at[i - 1] != '\r'));
   if (error != 0 && (error != EINVAL || n == left)) {
     struct csv_question *question =
-        csv_ask(csv, check->next.line, "is not right as %s%s", csv_show(slice_of_bytes(&csv->encoding)).text,
-                error == EINVAL ? ". The file's end may be missing" : "");
+        csv_ask(csv, check->next.line, "is not valid %s%s", csv_show(slice_of_bytes(&csv->encoding)).text,
+                error == EINVAL ? ". The file may be truncated" : "");
     csv_offer(question, "encoding", CSV_ASKS, slice_of("NAME"), "the file has another encoding");
     check->stage = CSV_DONE;
   } else if (n == left) {

@@ -1,10 +1,10 @@
-/* What the files of csv/ share:
+/* Private declarations of the CSV module, whose files are:
  *
- *     encoding.c   makes UTF-8 of the file
- *     csv.c        splits the text into rows, and makes documents of them
- *     cells.c      reads a cell as a number or a boolean
- *     columns.c    names the columns, and decides their kinds
- *     questions.c  has the questions, and the options that answer them */
+ *     encoding.c   converts the file to UTF-8
+ *     csv.c        splits the text into rows, and turns them into documents
+ *     cells.c      parses a cell as a number or a boolean
+ *     columns.c    names the columns, and decides their types
+ *     questions.c  builds the questions, and parses the options that answer them */
 #ifndef CORACLE_CSV_INTERNAL_H
 #define CORACLE_CSV_INTERNAL_H
 
@@ -13,7 +13,7 @@
 #include <iconv.h>
 
 enum csv_stage {
-  CSV_SCANNING, /* the bytes, for the encoding */
+  CSV_SCANNING, /* looks at the bytes to detect the encoding */
   CSV_DECODING,
   CSV_FINDING_SEPARATOR,
   CSV_FINDING_NAMES,
@@ -21,10 +21,10 @@ enum csv_stage {
   CSV_DONE,
 };
 
-/* A place in the file. */
-struct csv_place {
-  uint64_t line; /* 0: there is none */
-  size_t at;     /* bytes before it */
+/* A position in the file. */
+struct csv_position {
+  uint64_t line; /* line number; 0: the position is not set */
+  size_t at;     /* byte offset */
 };
 
 struct csv_check {
@@ -32,89 +32,89 @@ struct csv_check {
   struct slice file;
 
   /* encoding.c */
-  struct csv_place next;                  /* of the scan, or of the converter */
-  size_t zeros[2];                        /* at even and at odd offsets */
-  size_t valid_n, invalid_n;              /* characters beyond ASCII that are UTF-8, and that are not */
-  struct csv_place zero, invalid, unsure; /* the first zero, wrong UTF-8, and byte with several meanings */
+  struct csv_position next;                     /* where the scan or the conversion continues */
+  size_t zeros[2];                              /* number of NUL bytes at even and at odd offsets */
+  size_t valid_n, invalid_n;                    /* number of valid and of invalid non-ASCII UTF-8 sequences */
+  struct csv_position zero, invalid, ambiguous; /* the first NUL byte, invalid UTF-8, and ambiguous byte */
   iconv_t converter;                      /* open if has_converter */
   bool has_converter;
 
   /* columns.c */
-  struct csv_tally *tallies;       /* owned; one for each column */
-  uint64_t part, part_line;        /* the number and first line of the 16 rows that the last one is among */
-  size_t part_cells_n;             /* of each of these rows */
-  uint64_t rows;                   /* so far, without those that have too few or too many cells */
-  uint64_t last_line, before_line; /* of the last row, and of the one before */
-  struct slice last_first;         /* the first cell of the last row that is not empty */
-  bool is_last_apart;              /* an empty row stands before the last one */
-  uint64_t block_line;             /* of the row before the last empty one */
-  bool is_block_thin;              /* the rows since then have one cell each */
+  struct csv_stats *stats;         /* owned; one for each column */
+  uint64_t part, part_line;        /* number and first line of the current block of 16 rows */
+  size_t part_cells_n;             /* number of cells in each row of that block */
+  uint64_t rows;                   /* rows read, except rows with too few or too many cells */
+  uint64_t last_line, before_line; /* line numbers of the latest row and of the row before it */
+  struct slice last_first;         /* the first non-empty cell of the latest row */
+  bool is_last_apart;              /* an empty row precedes the latest row */
+  uint64_t block_line;             /* line number of the row before the latest empty row */
+  bool is_block_thin;              /* every row after `block_line` has just one value */
 
-  bool has_quoted_names; /* the first one, at least */
+  bool has_quoted_names; /* the first column name is in quotes */
 
-  /* Each of these is asked about once. */
+  /* Each flag is set once its question has been asked, so that the question is not repeated. */
   bool asks_encoding, asks_quotes, asks_header, asks_short_row, asks_long_row;
 };
 
-/* ---- encoding.c: each handles a part of the file, and may change the stage ---- */
+/* ---- encoding.c: each call processes one chunk of the file, and may advance the stage ---- */
 
 void csv_scan(struct csv *, size_t *budget);
 void csv_convert(struct csv *, size_t *budget);
 
 /* ---- csv.c ---- */
 
-/* Appends the cell's text, with each quote within it once. */
+/* Appends the cell's text, with doubled quotes unescaped. */
 void csv_cell_append(const struct csv_cell *, struct bytes *out);
-/* Returns how many bytes the space has that the text begins with, also if it is one that breaks no line. 0:
- * the text begins with none. */
+/* Returns the length in bytes of the space or no-break space that starts the text, or 0 if none does. */
 size_t csv_space(struct slice);
 
 /* ---- cells.c ---- */
 
-/* Tells whether the text is a number with that decimal sign. If so, it is appended as JSON has it, with all
- * its digits. is_told: the user has said that the column has numbers, so signs may stand beside them. */
-bool csv_number(struct slice, enum csv_decimal, bool is_told, struct bytes *out);
-/* True for a code of digits: a zero in front, or more digits than others could keep of a number. */
+/* If the text is a number with the given decimal separator, appends it in JSON syntax, with all its digits,
+ * and returns true. allows_symbols: the user declared the column numeric, so symbols such as $ are dropped.
+ */
+bool csv_number(struct slice, enum csv_decimal, bool allows_symbols, struct bytes *out);
+/* True for digits that must stay text: they have a leading zero, or are too many for a double. */
 bool csv_is_code(struct slice);
-/* True for a long number as a spreadsheet saves it, without its last digits: 4.00638E+12. */
+/* True for a long number that a spreadsheet has rounded, such as 4.00638E+12. */
 bool csv_is_shortened(struct slice);
-/* True for a text that stands in place of a number: n/a, #DIV/0! */
+/* True for a placeholder for a missing number, such as n/a or #DIV/0! */
 bool csv_is_word(struct slice);
-/* False: the text is neither true nor false. */
+/* Parses a boolean. Returns false if the text is not one. */
 bool csv_boolean(struct slice, bool *is_true);
 
 /* ---- columns.c ---- */
 
-/* Takes the names from csv->row. False: there is a question, and the rows cannot be read. */
+/* Reads the column names from csv->row. Returns false after a question that prevents reading the rows. */
 bool csv_columns_open(struct csv *);
-/* Looks at csv->row, which is not blank. */
-void csv_columns_look(struct csv *);
-/* Settles the decimal sign and the kinds, after all rows were looked at. */
+/* Adds csv->row, which is not blank, to the statistics of the columns. */
+void csv_columns_add_row(struct csv *);
+/* Decides the decimal separator and the column types, after the last row. */
 void csv_columns_decide(struct csv *);
-/* Tells whether the cell gives its document no field. */
+/* True if the cell is omitted from its document. */
 bool csv_is_left_out(const struct csv *, const struct csv_column *, struct slice);
 
 /* ---- questions.c ---- */
 
-/* Adds a question whose sentence begins with "line N ", unless the line is 0. It lives until the next one. */
+/* Adds a question that starts with "line N ", unless `line` is 0. The result is valid until the next call. */
 __attribute__((format(printf, 3, 4))) struct csv_question *csv_ask(struct csv *, uint64_t line,
                                                                    const char *format, ...);
-/* Adds an answer, with the beginning of its effect. */
+/* Adds an answer to the question. The format gives the start of the answer's explanation. */
 __attribute__((format(printf, 5, 6))) struct csv_answer *csv_offer(struct csv_question *, const char *option,
                                                                    enum csv_answer_kind, struct slice value,
                                                                    const char *format, ...);
 void csv_question_close(struct csv_question *);
-/* Returns the beginning of a text that is too long for a message. */
+/* Cuts the text to CSV_SHOWN_BYTES, at a character boundary. */
 struct slice csv_shorten(struct slice);
 
-/* Some of the file's text, which is UTF-8, for a message: in quotes, cut where it is long, and without
- * characters that could move a terminal's cursor: “Modèle”. */
+/* UTF-8 text from the file, prepared for a message: quoted, shortened if it is long, and free of control
+ * characters. Example: “Modèle”. */
 enum { CSV_SHOWN_BYTES = 40 };
 struct csv_shown {
   char text[CSV_SHOWN_BYTES + sizeof "“…”"];
 };
 struct csv_shown csv_show(struct slice);
-/* Takes the first item off a list with commas. False: there is none. */
+/* Removes the first item from a comma-separated list. Returns false at the end of the list. */
 bool csv_next_item(const char **list, struct slice *item);
 
 #endif

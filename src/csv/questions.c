@@ -8,7 +8,7 @@
 
 /* ---- Options ---- */
 
-/* The converters of rare encodings have had bugs that end the process, so a request cannot name them. */
+/* The iconv converters of rare encodings have had crashes, so an HTTP request can choose only these. */
 static const char REQUEST_ENCODINGS[] =
     "utf-8|utf-16le|utf-16be|utf-32le|utf-32be|windows-1250|windows-1251|windows-1252|windows-1253|"
     "windows-1254|windows-1255|windows-1256|windows-1257|windows-874|iso-8859-1|iso-8859-2|iso-8859-5|"
@@ -16,7 +16,7 @@ static const char REQUEST_ENCODINGS[] =
     "shift_jis|euc-jp|gbk|gb18030|big5|cp949|euc-kr";
 
 enum {
-  MISSING_BYTES_MAX = 256, /* each cell is compared with this list */
+  MISSING_BYTES_MAX = 256, /* short, because each cell is compared with the `missing` list */
   LIST_BYTES_MAX = 64 * 1024,
 };
 
@@ -43,7 +43,7 @@ static bool choose(const char *choices, const char *value, unsigned *chosen, str
 
 static bool set_line(uint64_t *line, const char *value, struct bytes *why) {
   if (slice_to_u64(slice_of(value), line) && *line > 0) return true;
-  bytes_append_string(why, "the number of a line, from 1 on");
+  bytes_append_string(why, "a line number, starting at 1");
   return false;
 }
 
@@ -122,13 +122,13 @@ struct csv_shown csv_show(struct slice whole) {
 
 __attribute__((format(printf, 2, 0))) static void append(struct bytes *out, const char *format,
                                                          va_list arguments) {
-  char text[512]; /* the file's text comes through csv_show(), so it is short */
+  char text[512]; /* enough, because csv_show() shortens text from the file */
   vsnprintf(text, sizeof text, format, arguments);
   bytes_append_string(out, text);
 }
 
 struct csv_question *csv_ask(struct csv *csv, uint64_t line, const char *format, ...) {
-  /* Questions beyond the limit are written to a spare place, which nobody reads. */
+  /* Questions beyond the limit go into a spare element that is never read. */
   if (csv->questions == NULL)
     csv->questions = memory_zalloc((CSV_QUESTIONS_MAX + 1) * sizeof *csv->questions);
   struct csv_question *question = &csv->questions[csv->questions_n];
@@ -183,8 +183,8 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
   const bool is_request = csv->options.is_request;
   size_t additions = 0;
   if (csv->questions_n > 1)
-    bytes_printf(out, "%s%zu questions are open.\n", csv->questions_n == CSV_QUESTIONS_MAX ? "at least " : "",
-                 csv->questions_n);
+    bytes_printf(out, "%s%zu questions about the table need an answer.\n",
+                 csv->questions_n == CSV_QUESTIONS_MAX ? "at least " : "", csv->questions_n);
   for (size_t i = 0; i < csv->questions_n; i++) {
     const struct csv_question *question = &csv->questions[i];
     bool adds = false;

@@ -122,7 +122,7 @@ int data_dir_look(const char *path, bool *in_use, char *why, size_t why_bytes) {
   const int result = directory < 0 ? -1 : look_at_lock(directory, in_use, NULL);
   const int reason = errno;
   if (result != 0)
-    snprintf(why, why_bytes, "cannot %s %s: %s", directory < 0 ? "open" : "tell who uses", path,
+    snprintf(why, why_bytes, "cannot %s %s: %s", directory < 0 ? "open" : "check the lock of", path,
              strerror(reason));
   if (directory >= 0) close(directory);
   if (result == 0) return 0;

@@ -36,8 +36,8 @@ int disk_fault_system(struct disk_fault *fault, int error, const char *doing, co
 
 int io_damaged(const char *name, uint64_t offset, const char *wrong, struct disk_fault *fault) {
   disk_fault_set(fault,
-                 "%s is damaged at offset %" PRIu64 ": %s. What was acknowledged may be lost: " IO_REMEDY,
-                 name, offset, wrong);
+                 "%s is damaged at offset %" PRIu64 ": %s. Acknowledged writes may be lost: " IO_REMEDY, name,
+                 offset, wrong);
   return CORACLE_EDAMAGED;
 }
 
@@ -245,7 +245,7 @@ int io_open(const struct files *files, const char *name, enum files_mode mode, i
   *file = files->open(files->context, name, mode);
   if (*file >= 0) return 0;
   if (*file == -EINVAL) {
-    disk_fault_set(fault, "%s is no regular file: " IO_REMEDY, name);
+    disk_fault_set(fault, "%s is not a regular file: " IO_REMEDY, name);
     return CORACLE_EDAMAGED;
   }
   const int error = disk_fault_system(fault, *file, "open", name);
@@ -259,13 +259,13 @@ int io_create(const struct files *files, const char *name, int *file, struct dis
     if (error != 0) return error;
     *file = files->open(files->context, name, FILES_CREATE);
   }
-  return *file >= 0 ? 0 : disk_fault_system(fault, *file, "make", name);
+  return *file >= 0 ? 0 : disk_fault_system(fault, *file, "create", name);
 }
 
 int io_size(const struct files *files, int file, const char *name, uint64_t *bytes,
             struct disk_fault *fault) {
   const int64_t size = files->size(files->context, file);
-  if (size < 0) return disk_fault_system(fault, (int)size, "look at", name);
+  if (size < 0) return disk_fault_system(fault, (int)size, "get the size of", name);
   *bytes = (uint64_t)size;
   return 0;
 }

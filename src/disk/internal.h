@@ -24,8 +24,8 @@
 
 /* The end of a fault: the remedy for damage. */
 #define IO_REMEDY                                                                                            \
-  "if the other nodes run, empty this directory: then the node joins as a new one and gets everything from " \
-  "them; else restore it from a copy"
+  "if the other nodes are running, empty this data directory, and the node joins as a new member and "       \
+  "copies their data; otherwise restore the directory from a copy"
 
 /* ---- files.c ----
  *

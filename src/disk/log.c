@@ -82,14 +82,14 @@ uint64_t frame_put(struct bytes *frame, const struct segment_header *header, uin
 const char *log_place_step(struct log_place *place, const struct log_record *record) {
   switch (record->type) {
   case LOG_ENTRY:
-    if (record->index != place->last_index + 1) return "an entry does not follow the one before it";
-    if (record->term < place->last_term) return "an entry is of an older term than the one before it";
+    if (record->index != place->last_index + 1) return "the indexes of two log entries are not consecutive";
+    if (record->term < place->last_term) return "a log entry has an older term than the previous entry";
     place->last_index = record->index;
     place->last_term = record->term;
     return NULL;
   case LOG_TRUNCATE:
-    if (record->index > place->last_index + 1) return "entries that are not there are truncated";
-    if (record->index <= place->snapshot) return "entries that a snapshot includes are truncated";
+    if (record->index > place->last_index + 1) return "a truncation record points beyond the end of the log";
+    if (record->index <= place->snapshot) return "a truncation record removes entries that are in a snapshot";
     if (record->index == place->last_index + 1) return NULL; /* it truncates nothing, and does no harm */
     place->last_index = record->index - 1;
     place->last_term = 0;
@@ -97,9 +97,9 @@ const char *log_place_step(struct log_place *place, const struct log_record *rec
   case LOG_SNAPSHOT:
     break;
   }
-  if (record->index < place->snapshot) return "a snapshot is older than the one before it";
+  if (record->index < place->snapshot) return "a snapshot record is older than the previous snapshot";
   if (record->keep && record->index > place->last_index)
-    return "a snapshot is said to be of an entry that the log does not have";
+    return "a snapshot record points beyond the end of the log";
   place->snapshot = record->index;
   if (!record->keep) place->reset = true;
   if (!record->keep || record->index == place->last_index) {
@@ -282,7 +282,7 @@ static int make_spare(struct log *log, uint64_t bytes, struct disk_fault *fault)
     return error;
   }
   error = files->allocate(files->context, log->spare, bytes);
-  error = error != 0 ? disk_fault_system(fault, error, "make room for", LOG_SPARE)
+  error = error != 0 ? disk_fault_system(fault, error, "allocate disk space for", LOG_SPARE)
                      : io_sync(files, log->spare, LOG_SPARE, fault);
   log->spare_bytes = bytes;
   if (error == 0) return 0;
@@ -315,7 +315,7 @@ static int begin_segment(struct log *log, uint64_t frame, struct disk_fault *fau
     error = make_spare(log, bytes, fault);
   } else if (log->spare_bytes < bytes) {
     error = files->allocate(files->context, log->spare, bytes);
-    if (error != 0) return disk_fault_system(fault, error, "make room for", LOG_SPARE);
+    if (error != 0) return disk_fault_system(fault, error, "allocate disk space for", LOG_SPARE);
     log->spare_bytes = bytes;
   }
   if (error != 0) return error;
@@ -420,7 +420,7 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
 int log_append(struct log *log, const void *records, size_t n, struct disk_fault *fault) {
   int error = 0;
   if (log->failed) {
-    disk_fault_set(fault, "the log failed before");
+    disk_fault_set(fault, "cannot append to the log after an earlier write error");
     return CORACLE_EIO;
   }
   if (log->owes_record) {

@@ -159,13 +159,14 @@ static enum frame_state look_without_header(const struct look *look, struct fram
   const uint64_t end = content_end(look, look->offset);
   if (end == look->offset) return FRAME_NONE;
   if (look->segment_bytes - look->offset < frame_bytes(1))
-    return damaged(frame, "there is something after the last frame");
-  if (!header_is_lost(look)) return damaged(frame, "the header of a frame is wrong");
+    return damaged(frame, "unexpected data after the last log frame");
+  if (!header_is_lost(look)) return damaged(frame, "a log frame has an invalid header");
   if (end - look->offset > FRAME_HEADER_BYTES + FRAME_RECORDS_BYTES_MAX + FRAME_END_BYTES)
-    return damaged(frame, "there is something far behind the last frame");
+    return damaged(frame, "unexpected data in the unused space after the last log frame");
   for (uint64_t at = look->offset + FRAME_ALIGNMENT; at < look->segment_bytes; at += FRAME_ALIGNMENT) {
     struct frame_header later;
-    if (is_header(look, at, &later)) return damaged(frame, "a frame is missing before others");
+    if (is_header(look, at, &later))
+      return damaged(frame, "a log frame is missing in the middle of the segment");
   }
   frame->torn_bytes = (end - look->offset + FRAME_ALIGNMENT - 1) / FRAME_ALIGNMENT * FRAME_ALIGNMENT;
   return FRAME_TORN;
@@ -176,13 +177,13 @@ static enum frame_state frame_look(const struct look *look, struct frame *frame)
   assert(look->offset <= look->segment_bytes);
   *frame = (struct frame){0};
   if (!is_header(look, look->offset, &header)) return look_without_header(look, frame);
-  if (header.chain != look->chain)
-    return damaged(frame, "a frame follows another one than the one before it");
+  if (header.chain != look->chain) return damaged(frame, "a log frame does not link to the previous frame");
   if (header.n == 0 || header.n > FRAME_RECORDS_BYTES_MAX)
-    return damaged(frame, "a frame has an impossible length");
+    return damaged(frame, "a log frame has an invalid length");
   const uint64_t bytes = frame_bytes(header.n),
                  bare = FRAME_HEADER_BYTES + (uint64_t)header.n + FRAME_END_BYTES;
-  if (bytes > look->segment_bytes - look->offset) return damaged(frame, "a frame is longer than the file");
+  if (bytes > look->segment_bytes - look->offset)
+    return damaged(frame, "a log frame extends beyond the end of the file");
 
   const uint8_t *records = look->segment + look->offset + FRAME_HEADER_BYTES, *end_mark = records + header.n;
   if (memcmp(end_mark, frame_end_mark, sizeof frame_end_mark) == 0 &&
@@ -202,9 +203,9 @@ static enum frame_state frame_look(const struct look *look, struct frame *frame)
     zero_sectors += is_all_zero(look->segment + at, (size_t)(next - at));
   }
   if (zero_sectors <= header.zero_sectors)
-    return damaged(frame, "what a frame holds does not match its checksum");
+    return damaged(frame, "the contents of a log frame do not match its checksum");
   if (content_end(look, end) > end)
-    return damaged(frame, "what a frame holds is in part missing, and there is more after it");
+    return damaged(frame, "a log frame is incomplete, but more data follows it");
   frame->torn_bytes = bytes;
   return FRAME_TORN;
 }
@@ -262,7 +263,7 @@ static int read_header(const struct files *files, int file, const char *name, st
   header->salt = get_u64(&r);
   *good = error == 0 && header->number > 0 && header->bytes >= SEGMENT_FRAMES_OFFSET &&
           header->bytes <= SEGMENT_BYTES_MAX && header->bytes % SECTOR == 0;
-  if (!*good) io_damaged(name, 0, "this is not the header of a segment", fault);
+  if (!*good) io_damaged(name, 0, "the file does not start with a log segment header", fault);
   return 0;
 }
 
@@ -289,7 +290,7 @@ static int read_frames(const uint8_t *data, const char *name, const struct segme
                        struct segment_scan *scan, struct disk_fault *fault) {
   if (!is_all_zero(data + SEGMENT_HEADER_BYTES, SEGMENT_FRAMES_OFFSET - SEGMENT_HEADER_BYTES))
     return end_damaged(scan, name, SEGMENT_HEADER_BYTES,
-                       "there is something between the header and the first frame", fault);
+                       "unexpected data between the segment header and the first frame", fault);
   scan->end = SEGMENT_FRAMES_OFFSET;
   scan->chain = scan->header.checksum;
   while (true) {
@@ -310,7 +311,7 @@ static int read_frames(const uint8_t *data, const char *name, const struct segme
     for (struct reader r = reader_of(frame.records, frame.records_n); reader_left(&r) > 0;) {
       struct log_record record;
       if (!log_record_get(&r, &record))
-        return end_damaged(scan, name, scan->end, "a frame holds no records", fault);
+        return end_damaged(scan, name, scan->end, "a log frame contains an invalid record", fault);
       const int error = visitor == NULL ? 0 : visitor->record(visitor->argument, &record, scan->end);
       if (error != 0) return error;
     }
@@ -337,8 +338,7 @@ int segment_read(const struct files *files, const char *name, const struct segme
     goto done;
   }
   if (scan->header.bytes != scan->file_bytes) {
-    error =
-        end_damaged(scan, name, scan->file_bytes, "the file has not the length that its header says", fault);
+    error = end_damaged(scan, name, scan->file_bytes, "the file's size does not match its header", fault);
     goto done;
   }
   data = memory_alloc((size_t)scan->file_bytes);
@@ -347,7 +347,7 @@ int segment_read(const struct files *files, const char *name, const struct segme
   if (got == scan->file_bytes)
     error = read_frames(data, name, visitor, scan, fault);
   else
-    error = end_damaged(scan, name, got, "the file becomes shorter while it is read", fault);
+    error = end_damaged(scan, name, got, "the file shrank while it was being read", fault);
   if (error == 0 && visitor != NULL && visitor->last_frame != NULL) {
     visitor->last_frame->n = 0;
     if (scan->frames_n > 0)
@@ -390,7 +390,7 @@ static int damage(const struct reading *r, uint64_t offset, const char *wrong) {
 static int missing(const struct reading *r, uint64_t number) {
   char name[FILES_NAME_BYTES_MAX];
   log_name(number, name);
-  disk_fault_set(r->fault, "%s is missing, and what was acknowledged may be lost with it: " IO_REMEDY, name);
+  disk_fault_set(r->fault, "%s is missing, so acknowledged writes may be lost: " IO_REMEDY, name);
   return CORACLE_EDAMAGED;
 }
 
@@ -398,10 +398,10 @@ static int refuse_foreign(const struct reading *r, const struct stamp *theirs) {
   const struct stamp *ours = &r->log->options.stamp;
   char their_cluster[CLUSTER_ID_TEXT_BYTES], our_cluster[CLUSTER_ID_TEXT_BYTES];
   disk_fault_set(r->fault,
-                 "%s at offset 0 says that it belongs to node %016" PRIx64
-                 " of cluster %s, generation %" PRIu64 ", and meta-1 and meta-2 are of node %016" PRIx64
+                 "%s (header at offset 0) belongs to node %016" PRIx64 " of cluster %s, generation %" PRIu64
+                 ", but the files meta-1 and meta-2 belong to node %016" PRIx64
                  " of cluster %s, generation %" PRIu64
-                 ": this directory holds files of two; put back the right ones",
+                 ": the data directory mixes files of two nodes; restore the right files",
                  r->log->name, theirs->id, cluster_id_text(theirs->cluster, their_cluster),
                  theirs->generation, ours->id, cluster_id_text(ours->cluster, our_cluster), ours->generation);
   return CORACLE_EDAMAGED;
@@ -412,8 +412,7 @@ static int find_candidates(struct reading *r) {
   uint64_t *numbers;
   size_t n;
   int error = numbered_list(r->log->files, LOG_FOLDER, LOG_SPARE_NAME,
-                            "no segment of a log: take what is not the node's out of its directory", &numbers,
-                            &n, r->fault);
+                            "not a log segment: move it out of the data directory", &numbers, &n, r->fault);
   if (error != 0) return error;
   r->candidates = memory_alloc(n * sizeof r->candidates[0]);
   r->number_last = n > 0 ? numbers[n - 1] : 0;
@@ -434,7 +433,7 @@ static int find_candidates(struct reading *r) {
       if (!stamp_equal(theirs, ours))
         error = refuse_foreign(r, theirs);
       else if (candidate->header.number != numbers[i])
-        error = damage(r, STAMP_BYTES, "it is a copy of another segment");
+        error = damage(r, STAMP_BYTES, "the file is a copy of another log segment");
     }
     r->candidates_n++;
   }
@@ -478,8 +477,8 @@ static int choose(struct reading *r) {
     char name[FILES_NAME_BYTES_MAX];
     log_name(all[i].number, name);
     disk_fault_set(r->fault,
-                   "%s at offset 64 says that it begins after entry %" PRIu64
-                   ", and there is neither a segment nor a snapshot of what was before: " IO_REMEDY,
+                   "%s (header at offset 64) begins after entry %" PRIu64
+                   ", but no log segment or snapshot has the earlier entries: " IO_REMEDY,
                    name, all[i].header.last_index);
     return CORACLE_EDAMAGED;
   }
@@ -504,11 +503,11 @@ static uint64_t term_at(const struct reading *r, uint64_t index) {
 static int replay_entry(struct reading *r, const struct log_record *record, uint64_t offset) {
   struct log_found *found = r->found;
   if (record->entry_type < CORACLE_RAFT_NOOP || record->entry_type > CORACLE_RAFT_COMMAND) {
-    disk_fault_set(
-        r->fault,
-        "%s at offset %" PRIu64 ": entry %" PRIu64
-        " is of type %u and was written by a newer version of Coracle: start that, or one newer still",
-        r->log->name, offset, record->index, record->entry_type);
+    disk_fault_set(r->fault,
+                   "%s at offset %" PRIu64 ": entry %" PRIu64
+                   " has the unknown type %u and was written by a newer version of Coracle: run that version "
+                   "or a later one",
+                   r->log->name, offset, record->index, record->entry_type);
     return CORACLE_ELIMIT;
   }
   struct coracle_raft_entry *entry = log_record_entry(record);
@@ -523,7 +522,7 @@ static int replay_entry(struct reading *r, const struct log_record *record, uint
 static int replay_snapshot(struct reading *r, const struct log_record *record, uint64_t offset) {
   if (record->index > r->snapshot_index) {
     disk_fault_set(r->fault,
-                   "%s at offset %" PRIu64 " tells of a snapshot of entry %" PRIu64
+                   "%s at offset %" PRIu64 " refers to the snapshot at log index %" PRIu64
                    ", which is missing: " IO_REMEDY,
                    r->log->name, offset, record->index);
     return CORACLE_EDAMAGED;
@@ -531,7 +530,7 @@ static int replay_snapshot(struct reading *r, const struct log_record *record, u
   const uint64_t term = record->index == r->snapshot_index ? r->snapshot_term : record->term;
   const uint64_t own = record->keep ? term_at(r, record->index) : 0;
   if (record->term != term || (own != 0 && own != term))
-    return damage(r, offset, "a snapshot is said to be of another term than it is");
+    return damage(r, offset, "the snapshot's term does not match the log");
   if (record->keep) return 0;
   drop_entries(r->found, 0);
   r->base = record->index;
@@ -571,15 +570,16 @@ static int replay_segment(struct reading *r, size_t i) {
     r->base = place->last_index = header->last_index;
     r->base_term = place->last_term = header->last_term;
   } else if (header->chain != r->scan.chain) {
-    if (r->scan.ending != SEGMENT_TORN) return damage(r, 56, "it does not follow the segment before it");
+    if (r->scan.ending != SEGMENT_TORN)
+      return damage(r, 56, "the log segment does not link to the previous segment");
     /* A torn frame does no harm where the next segment's chain is that of the frame before it: then the
      * process that began that segment had left it out. */
     log_name(r->candidates[i - 1].number, log->name);
-    return damage(r, r->scan.end, "a frame is in part missing, and a later segment follows it");
+    return damage(r, r->scan.end, "a log frame is incomplete, but a later segment follows it");
   } else {
     const bool is_term_known = header->last_term != 0 && place->last_term != 0;
     if (header->last_index != place->last_index || (is_term_known && header->last_term != place->last_term))
-      return damage(r, 64, "the segment before it ends with another entry");
+      return damage(r, 64, "the log segment does not start where the previous segment ends");
   }
   place->reset = false;
   log_add_segment(log, header);

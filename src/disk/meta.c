@@ -47,16 +47,15 @@ int stamp_get(struct reader *r, const char kind[4], const char *name, struct sta
   const uint8_t *cluster = get_raw(r, CLUSTER_ID_BYTES);
   stamp->generation = get_u64(r);
   if (!reader_ok(r) || memcmp(magic, kind, 4) != 0 || version == 0) {
-    disk_fault_set(fault, "%s begins with something else than \"%.4s\" and a version", name, kind);
+    disk_fault_set(fault, "%s does not start with the magic bytes \"%.4s\" and a format version", name, kind);
     return CORACLE_EMALFORMED;
   }
   memcpy(stamp->cluster, cluster, CLUSTER_ID_BYTES);
   if (version <= DISK_VERSION) return 0;
-  disk_fault_set(
-      fault,
-      "%s is of version %u of the format, and this program reads no later one than %d: start the newer "
-      "program that wrote it, or one newer still",
-      name, (unsigned)version, DISK_VERSION);
+  disk_fault_set(fault,
+                 "%s has format version %u, but this program reads only versions up to %d: run the newer "
+                 "Coracle that wrote it, or a later one",
+                 name, (unsigned)version, DISK_VERSION);
   return CORACLE_ELIMIT;
 }
 
@@ -81,7 +80,7 @@ int position_get(const uint8_t *content, size_t n, const char kind[4], const cha
   const size_t checked_n = POSITION_FILE_BYTES - CHECKSUM_BYTES;
   struct reader r = reader_of(content + checked_n, CHECKSUM_BYTES);
   if (n != POSITION_FILE_BYTES || get_u64(&r) != XXH3_64bits(content, checked_n))
-    return io_damaged(name, 0, "it does not have the checksum that it says", fault);
+    return io_damaged(name, 0, "the file does not match its checksum", fault);
   r = reader_of(content, checked_n);
   const int error = stamp_get(&r, kind, name, stamp, fault);
   if (error != 0) return error == CORACLE_EMALFORMED ? CORACLE_EDAMAGED : error;
@@ -117,7 +116,7 @@ int meta_decode(const uint8_t record[META_RECORD_BYTES], const char *name, struc
   const size_t checked_n = META_RECORD_BYTES - CHECKSUM_BYTES;
   struct reader r = reader_of(record + checked_n, CHECKSUM_BYTES);
   if (get_u64(&r) != XXH3_64bits(record, checked_n)) {
-    disk_fault_set(fault, "a record of %s does not have the checksum it says", name);
+    disk_fault_set(fault, "a record of %s does not match its checksum", name);
     return CORACLE_EMALFORMED;
   }
   r = reader_of(record, checked_n);
@@ -176,7 +175,7 @@ static int newest_of_file(const struct meta_file *found, int file, const struct 
   const struct meta *const a = found->good[0] ? &found->records[0] : NULL;
   const struct meta *const b = found->good[1] ? &found->records[1] : NULL;
   if (found->bytes != META_FILE_BYTES) {
-    disk_fault_set(fault, "%s has %" PRIu64 " bytes, not %d: " IO_REMEDY, name, found->bytes,
+    disk_fault_set(fault, "%s is damaged: it has %" PRIu64 " bytes, not %d: " IO_REMEDY, name, found->bytes,
                    META_FILE_BYTES);
     return CORACLE_EDAMAGED;
   }
@@ -197,8 +196,8 @@ static int newest_of_file(const struct meta_file *found, int file, const struct 
       other == NULL || is_equal(other, *newest) || sequence - other->sequence == (sequence == 2 ? 1 : 2);
   if (has_turn && one_write) return 0;
   disk_fault_set(fault,
-                 "%s holds records that no run of the program leaves together (sequence %" PRIu64
-                 " at offset 0, %" PRIu64 " at offset %d): " IO_REMEDY,
+                 "%s has two records that contradict each other (sequence %" PRIu64 " at offset 0, %" PRIu64
+                 " at offset %d): " IO_REMEDY,
                  name, a != NULL ? a->sequence : 0, b != NULL ? b->sequence : 0, META_BLOCK_BYTES);
   return CORACLE_EDAMAGED;
 }
@@ -218,7 +217,7 @@ int meta_newest(const struct meta_file found[2], struct meta *meta, int *damaged
   *damaged_n = 0;
   if (!found[0].exists || !found[1].exists) {
     const int missing = found[0].exists ? 1 : 0, other = 1 - missing;
-    disk_fault_set(fault, "there is no meta-1, and no meta-2");
+    disk_fault_set(fault, "the metadata files meta-1 and meta-2 are missing");
     if (!found[other].exists) return CORACLE_ENOTFOUND;
     const int error = newest_of_file(&found[other], other, &of[other], fault);
     if (error != 0) return error;

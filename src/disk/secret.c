@@ -55,13 +55,13 @@ bool secret_is_mounted(const char *path, int fd) {
 static int check_file(const char *path, int fd, char *why, size_t n) {
   struct stat about;
   if (fstat(fd, &about) != 0)
-    return refuse(CORACLE_EIO, why, n, "cannot look at secret file %s: %s", path, strerror(errno));
+    return refuse(CORACLE_EIO, why, n, "cannot stat secret file %s: %s", path, strerror(errno));
   if (!S_ISREG(about.st_mode))
-    return refuse(CORACLE_EMALFORMED, why, n, "secret file %s is not a regular file: name one", path);
+    return refuse(CORACLE_EMALFORMED, why, n, "secret file %s is not a regular file", path);
   if (about.st_uid != geteuid() && about.st_uid != 0)
     return refuse(CORACLE_EMALFORMED, why, n,
-                  "secret file %s belongs to user %lu, who can change it: make it your own with chown", path,
-                  (unsigned long)about.st_uid);
+                  "secret file %s belongs to user %lu, who can change it: take ownership of it with chown",
+                  path, (unsigned long)about.st_uid);
   mode_t allowed = S_IRGRP;
   if (secret_is_mounted(path, fd)) allowed |= S_IROTH;
   if ((about.st_mode & (S_IRWXG | S_IRWXO) & ~allowed) == 0) return 0;
@@ -72,20 +72,13 @@ static int check_file(const char *path, int fd, char *why, size_t n) {
                 "secret file %s has mode %03o, so others may %s it: %s, or make a new one with "
                 "'coracle secret generate'",
                 path, (unsigned)about.st_mode & 07777u,
-                (about.st_mode & (S_IWGRP | S_IWOTH)) != 0 ? "have changed" : "know", remedy);
-}
-
-static int digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
+                (about.st_mode & (S_IWGRP | S_IWOTH)) != 0 ? "have changed" : "have read", remedy);
 }
 
 /* Takes the digits of one secret. */
 static bool take_secret(const char *digits, uint8_t secret[SECRET_FILE_BYTES]) {
   for (size_t i = 0; i < SECRET_FILE_BYTES; i++) {
-    const int high = digit(digits[2 * i]), low = digit(digits[2 * i + 1]);
+    const int high = hex_digit(digits[2 * i]), low = hex_digit(digits[2 * i + 1]);
     if (high < 0 || low < 0) return false;
     secret[i] = (uint8_t)(high << 4 | low);
   }
@@ -106,8 +99,8 @@ static int read_lines(const char *path, int fd, uint8_t secret[SECRET_FILE_BYTES
   }
   if (have == 0)
     return refuse(CORACLE_EMALFORMED, why, n,
-                  "secret file %s is empty: copy the cluster's to it, or remove it and make a new one with "
-                  "'coracle secret generate'",
+                  "secret file %s is empty: copy the cluster's secret to it, or remove it and make a new one "
+                  "with 'coracle secret generate'",
                   path);
 
   /* The last line end is optional: secrets that were made of a literal have none. */
@@ -120,8 +113,8 @@ static int read_lines(const char *path, int fd, uint8_t secret[SECRET_FILE_BYTES
     return 0;
   return refuse(
       CORACLE_EMALFORMED, why, n,
-      "secret file %s is %s one line of %d hexadecimal digits, or two while the secret is being "
-      "replaced: copy the cluster's to it, or remove it and make a new one with 'coracle secret generate'",
+      "secret file %s is %s one line of %d hexadecimal digits (two lines during a secret rotation): copy the "
+      "cluster's secret to it, or remove it and make a new one with 'coracle secret generate'",
       path, have > SECRET_TEXT_BYTES ? "longer than" : "not", 2 * SECRET_FILE_BYTES);
 }
 
@@ -132,21 +125,19 @@ int secret_read_both(const char *path, uint8_t secret[SECRET_FILE_BYTES], uint8_
   /* The message may end up in a log, where a secret has no business. */
   if (fd < 0 && errno == ENOENT && strlen(path) == SECRET_TEXT_BYTES - 1 &&
       strspn(path, "0123456789abcdefABCDEF") == SECRET_TEXT_BYTES - 1)
-    return refuse(
-        CORACLE_ENOTFOUND, why, why_bytes,
-        "the secret itself was given where the name of its file belongs: write it to a file, and give "
-        "the name of that");
+    return refuse(CORACLE_ENOTFOUND, why, why_bytes,
+                  "expected the path of a secret file, but got the secret itself: write the secret to a "
+                  "file, and pass that file's path");
   if (fd < 0 && errno == ENOENT)
     return refuse(CORACLE_ENOTFOUND, why, why_bytes,
-                  "secret file %s does not exist: copy the cluster's there, or make one with 'coracle secret "
-                  "generate'",
+                  "secret file %s does not exist: copy the cluster's secret there, or make one with 'coracle "
+                  "secret generate'",
                   path);
   if (fd < 0 && errno == EACCES)
-    return refuse(
-        CORACLE_EIO, why, why_bytes,
-        "user %lu may not read secret file %s: make it that user's own with chown, or as root 'chgrp' it "
-        "to a group of that user and 'chmod 640' it",
-        (unsigned long)geteuid(), path);
+    return refuse(CORACLE_EIO, why, why_bytes,
+                  "user %lu may not read secret file %s: 'chown' it to that user, or as root 'chgrp' it to a "
+                  "group of that user and 'chmod 640' it",
+                  (unsigned long)geteuid(), path);
   if (fd < 0)
     return refuse(CORACLE_EIO, why, why_bytes, "cannot open secret file %s: %s", path, strerror(errno));
   int error = check_file(path, fd, why, why_bytes);
@@ -213,8 +204,8 @@ failed:
   error = errno;
   bytes_close(&temporary);
   if (error == EEXIST)
-    return refuse(CORACLE_EBUSY, why, why_bytes, "%s exists already, and is left as it is", path);
-  return refuse(CORACLE_EIO, why, why_bytes, "cannot make secret file %s: %s", path, strerror(error));
+    return refuse(CORACLE_EBUSY, why, why_bytes, "%s exists already, and was not overwritten", path);
+  return refuse(CORACLE_EIO, why, why_bytes, "cannot create secret file %s: %s", path, strerror(error));
 }
 
 int secret_read_or_make(const char *path, const uint8_t fresh[SECRET_FILE_BYTES],

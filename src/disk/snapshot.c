@@ -70,22 +70,23 @@ static int read_header(struct snapshot_reader *reader, struct disk_fault *fault)
   int error =
       io_read(reader->files, reader->file, reader->name, 0, reader->buffer, HEADER_BYTES_MAX, &got, fault);
   if (error != 0) return error;
-  if (got < SNAPSHOT_FIXED_BYTES) return damaged(reader, got, "it ends in its header,", fault);
+  if (got < SNAPSHOT_FIXED_BYTES) return damaged(reader, got, "the file ends inside its header", fault);
   struct reader r = reader_of(header + SNAPSHOT_FIXED_BYTES - 4, 4);
   const uint32_t configuration_bytes = get_u32(&r);
   if (configuration_bytes > CONFIGURATION_BYTES_MAX)
-    return damaged(reader, SNAPSHOT_FIXED_BYTES - 4, "an impossible length", fault);
+    return damaged(reader, SNAPSHOT_FIXED_BYTES - 4, "invalid length", fault);
   const size_t n = SNAPSHOT_FIXED_BYTES + configuration_bytes;
-  if (got < n + SNAPSHOT_CHECKSUM_BYTES) return damaged(reader, got, "it ends in its header,", fault);
+  if (got < n + SNAPSHOT_CHECKSUM_BYTES)
+    return damaged(reader, got, "the file ends inside its header", fault);
   r = reader_of(header + n, SNAPSHOT_CHECKSUM_BYTES);
   reader->seed = get_u64(&r);
   if (reader->seed != XXH3_64bits(header, n))
-    return damaged(reader, n, "its header does not have the checksum", fault);
+    return damaged(reader, n, "the header does not match its checksum", fault);
   reader->header_bytes = n + SNAPSHOT_CHECKSUM_BYTES;
 
   r = reader_of(header, n);
   error = stamp_get(&r, stamp_snapshot, reader->name, &reader->stamp, fault);
-  if (error == CORACLE_EMALFORMED) return damaged(reader, 0, "it is not a snapshot", fault);
+  if (error == CORACLE_EMALFORMED) return damaged(reader, 0, "no snapshot header", fault);
   if (error != 0) return error;
   s->index = get_u64(&r);
   s->term = get_u64(&r);
@@ -98,10 +99,12 @@ static int read_header(struct snapshot_reader *reader, struct disk_fault *fault)
   if (coracle_raft_configuration_decode(configuration, configuration_bytes, &s->configuration) != 0)
     s->configuration.members_n = 0;
   if (s->index == 0 || s->term == 0 || s->configuration_index > s->index)
-    return damaged(reader, STAMP_BYTES, "an impossible index or term", fault);
+    return damaged(reader, STAMP_BYTES, "invalid index or term", fault);
   char name[FILES_NAME_BYTES_MAX];
   snapshot_name(s->index, name);
-  return strcmp(name, reader->name) == 0 ? 0 : damaged(reader, STAMP_BYTES, "it has another index", fault);
+  return strcmp(name, reader->name) == 0
+             ? 0
+             : damaged(reader, STAMP_BYTES, "the file name does not match the log index", fault);
 }
 
 int snapshot_reader_open(const struct files *files, const char *name, struct snapshot_reader **opened,
@@ -122,7 +125,7 @@ int snapshot_reader_open(const struct files *files, const char *name, struct sna
   error = read_header(reader, fault);
   if (error == 0) error = io_size(files, file, name, &bytes, fault);
   if (error == 0 && reader->snapshot.bytes > IMAGE_BYTES_MAX)
-    error = damaged(reader, BYTES_OFFSET, "an impossible length", fault);
+    error = damaged(reader, BYTES_OFFSET, "invalid length", fault);
   const uint64_t expected = file_bytes(reader->header_bytes, reader->snapshot.bytes);
   if (error == 0 && bytes != expected) {
     disk_fault_set(fault,
@@ -163,10 +166,11 @@ int snapshot_reader_next(struct snapshot_reader *reader, struct slice *block, st
   const int error = io_read(reader->files, reader->file, reader->name, offset, reader->buffer,
                             n + SNAPSHOT_CHECKSUM_BYTES, &got, fault);
   if (error != 0) return error;
-  if (got < n + SNAPSHOT_CHECKSUM_BYTES) return damaged(reader, offset + got, "it ends", fault);
+  if (got < n + SNAPSHOT_CHECKSUM_BYTES)
+    return damaged(reader, offset + got, "unexpected end of file", fault);
   struct reader r = reader_of(reader->buffer + n, SNAPSHOT_CHECKSUM_BYTES);
   if (get_u64(&r) != snapshot_block_checksum(reader->buffer, n, reader->seed, reader->block))
-    return damaged(reader, offset, "a block does not have its checksum,", fault);
+    return damaged(reader, offset, "a block does not match its checksum", fault);
   reader->block++;
   *block = (struct slice){(const char *)reader->buffer, n};
   return 0;
@@ -187,7 +191,7 @@ int snapshot_writer_new(const struct files *files, const struct stamp *stamp,
   int file;
   assert(snapshot->index > 0 && snapshot->term > 0);
   if (snapshot->bytes > IMAGE_BYTES_MAX) {
-    disk_fault_set(fault, "no disk has room for the image of %llu bytes that was announced",
+    disk_fault_set(fault, "the announced snapshot of %llu bytes is too large to store",
                    (unsigned long long)snapshot->bytes);
     return CORACLE_EFULL;
   }
@@ -210,7 +214,7 @@ int snapshot_writer_new(const struct files *files, const struct stamp *stamp,
   assert(header_bytes == SNAPSHOT_FIXED_BYTES + configuration_bytes + SNAPSHOT_CHECKSUM_BYTES);
 
   error = files->allocate(files->context, file, file_bytes(header_bytes, snapshot->bytes));
-  error = error != 0 ? disk_fault_system(fault, error, "take space for", SNAPSHOT_INCOMING)
+  error = error != 0 ? disk_fault_system(fault, error, "allocate disk space for", SNAPSHOT_INCOMING)
                      : io_write(files, file, SNAPSHOT_INCOMING, 0, header.data, header_bytes, fault);
   bytes_close(&header);
   if (error != 0) {

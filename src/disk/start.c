@@ -34,7 +34,8 @@ static int read_meta(struct disk *disk, struct disk_found *found, struct disk_fa
     error = disk->files->list(disk->files->context, folders[i], found_entry, name);
     if (error == 0 || error == -ENOENT) continue;
     if (error < 0) return disk_fault_system(fault, error, "list", folders[i]);
-    disk_fault_set(fault, "meta-1 and meta-2 are missing, but there is %s/%s: " IO_REMEDY, folders[i], name);
+    disk_fault_set(fault, "the metadata files meta-1 and meta-2 are missing, but %s/%s exists: " IO_REMEDY,
+                   folders[i], name);
     return CORACLE_EDAMAGED;
   }
   return 0;
@@ -51,12 +52,12 @@ struct unborn {
 static int refuse_foreign(uint64_t index, const struct stamp *stamp, struct disk_fault *fault) {
   char name[FILES_NAME_BYTES_MAX];
   snapshot_name(index, name);
-  disk_fault_set(
-      fault,
-      "%s is of node %016" PRIx64 " and generation %" PRIu64
-      ", not of the node that meta-1 and meta-2 tell of: this directory holds files of two; put the right "
-      "ones together, or, if the other nodes run, empty it: then the node joins as a new one",
-      name, stamp->id, stamp->generation);
+  disk_fault_set(fault,
+                 "%s belongs to node %016" PRIx64 " and generation %" PRIu64
+                 ", not to the node named in the files meta-1 and meta-2: the data directory mixes files of "
+                 "two nodes; restore the right files, or, if the other nodes are running, empty the "
+                 "directory so that this node joins as a new member",
+                 name, stamp->id, stamp->generation);
   return CORACLE_EDAMAGED;
 }
 
@@ -69,7 +70,7 @@ static int read_snapshot(struct disk *disk, struct disk_found *found, struct unb
   uint64_t *indexes;
   size_t n;
   int error = numbered_list(disk->files, SNAPSHOT_FOLDER, "incoming",
-                            "no snapshot, nor anything else of ours: take it away", &indexes, &n, fault);
+                            "not a snapshot: move it out of the data directory", &indexes, &n, fault);
   while (error == 0 && n > 0 && found->image == NULL) {
     const uint64_t index = indexes[--n];
     struct snapshot_reader *reader;
@@ -165,9 +166,9 @@ static int read_log(struct disk *disk, struct disk_found *found, const struct un
     newest = found->entries[found->entries_n - 1]->term;
   if (newest > disk->meta.term) {
     disk_fault_set(fault,
-                   "the log or the snapshot is of term %" PRIu64
-                   ", and meta-1 and meta-2 know of none after %" PRIu64
-                   ": they are older copies; " IO_REMEDY,
+                   "the log or the snapshot has term %" PRIu64
+                   ", but the files meta-1 and meta-2 have only term %" PRIu64
+                   ", so they are outdated copies: " IO_REMEDY,
                    newest, disk->meta.term);
     return CORACLE_EDAMAGED;
   }
@@ -304,7 +305,7 @@ int disk_mend(struct disk *disk, struct disk_fault *fault) {
   int error = 0;
   for (int i = 0; i < 2; i++) {
     error = files->make_directory(files->context, folders[i]);
-    if (error != 0 && error != -EEXIST) return disk_fault_system(fault, error, "make", folders[i]);
+    if (error != 0 && error != -EEXIST) return disk_fault_system(fault, error, "create", folders[i]);
   }
   /* The process before this one may have ended between a rename and the sync of its folder: the files found
    * are relied on, so they must stay. */

@@ -41,13 +41,13 @@ static bool is_letter(char c) {
 /* JSON_FINE: the first bytes of the text may be UTF-8. */
 static struct cause cause_of_encoding(const char *at, const char *end) {
   if (begins_with(at, end, "\xef\xbb\xbf"))
-    return (struct cause){JSON_MARK, "a byte order mark is in front of the value"};
+    return (struct cause){JSON_MARK, "the text starts with a byte order mark"};
   /* Without a mark: the first two characters are ASCII, except within a string, so every other byte is NUL.
    */
   const bool is_wide = end - at >= 4 && (at[0] == '\0') == (at[2] == '\0') &&
                        (at[1] == '\0') == (at[3] == '\0') && (at[0] == '\0') != (at[1] == '\0');
   if (begins_with(at, end, "\xff\xfe") || begins_with(at, end, "\xfe\xff") || is_wide)
-    return (struct cause){JSON_UTF16, "the text is UTF-16, and has to be UTF-8"};
+    return (struct cause){JSON_UTF16, "the text is UTF-16, but must be UTF-8"};
   return (struct cause){JSON_FINE, ""};
 }
 
@@ -56,20 +56,20 @@ static const char *stray_detail(const char *at, const char *end) {
   static const struct {
     const char *bytes, *detail;
   } strays[] = {
-      {"//", "JSON has no comments"},
-      {"/*", "JSON has no comments"},
-      {"#", "JSON has no comments"},
-      {"\xe2\x80\x9c", "JSON has straight quotes (\") only, no typographic ones"},
-      {"\xe2\x80\x9d", "JSON has straight quotes (\") only, no typographic ones"},
-      {"\xe2\x80\x9e", "JSON has straight quotes (\") only, no typographic ones"},
-      {"\xe2\x80\x98", "JSON has straight quotes (\") only, no typographic ones"},
-      {"\xe2\x80\x99", "JSON has straight quotes (\") only, no typographic ones"},
-      {"\xc2\xa0", "a no-break space is there instead of a space"},
-      {"\xef\xbb\xbf", "a byte order mark is within the text"},
+      {"//", "JSON does not allow comments"},
+      {"/*", "JSON does not allow comments"},
+      {"#", "JSON does not allow comments"},
+      {"\xe2\x80\x9c", "JSON needs straight quotes (\"), not typographic ones"},
+      {"\xe2\x80\x9d", "JSON needs straight quotes (\"), not typographic ones"},
+      {"\xe2\x80\x9e", "JSON needs straight quotes (\"), not typographic ones"},
+      {"\xe2\x80\x98", "JSON needs straight quotes (\"), not typographic ones"},
+      {"\xe2\x80\x99", "JSON needs straight quotes (\"), not typographic ones"},
+      {"\xc2\xa0", "found a no-break space instead of a normal space"},
+      {"\xef\xbb\xbf", "unexpected byte order mark inside the text"},
   };
   for (size_t i = 0; i < sizeof strays / sizeof strays[0]; i++)
     if (begins_with(at, end, strays[i].bytes)) return strays[i].detail;
-  return at < end && *at == '\0' ? "a NUL byte is there" : NULL;
+  return at < end && *at == '\0' ? "unexpected NUL byte" : NULL;
 }
 
 /* Recognises the words for values in other languages, in any case; NULL: this is none of them. */
@@ -77,11 +77,11 @@ static const char *word_detail(const char *at, const char *end) {
   static const struct {
     const char *word, *detail;
   } words[] = {
-      {"true", "true is written in small letters"},
-      {"false", "false is written in small letters"},
-      {"null", "null is written in small letters"},
-      {"none", "None is written null"},
-      {"nil", "nil is written null"},
+      {"true", "true must be in lower case"},
+      {"false", "false must be in lower case"},
+      {"null", "null must be in lower case"},
+      {"none", "write null instead of None"},
+      {"nil", "write null instead of nil"},
       {"undefined", "JSON has no undefined; send null, or leave it out"},
       {"nan", "JSON has no NaN; send null or a string"},
       {"inf", "JSON has no Infinity; send null or a string"},
@@ -104,10 +104,10 @@ static struct cause cause_of_no_value(const char *at, const char *end, char cont
   if (stray != NULL) return syntax(stray);
   if (*at == '\'' || is_letter(*at))
     return (struct cause){JSON_UNQUOTED, "a string has to be in double quotes"};
-  if (*at == ']' && container == '[') return syntax("there is one comma too many in front of the ]");
+  if (*at == ']' && container == '[') return syntax("a trailing comma before ] is not allowed");
   if (*at == ',' || (container != '\0' && (*at == ']' || *at == '}'))) return syntax("a value is missing");
-  if (*at == '+' || *at == '.') return syntax("a number begins with a digit, or with a minus and a digit");
-  return syntax("no value begins like this");
+  if (*at == '+' || *at == '.') return syntax("a number must start with a digit or a minus sign");
+  return syntax("unexpected character at the start of a value");
 }
 
 /* A number has begun, and a digit is expected. */
@@ -121,9 +121,9 @@ static struct cause cause_of_no_name(const char *at, const char *end, bool is_fi
   const char *stray = stray_detail(at, end);
   if (stray != NULL) return syntax(stray);
   if (at < end && (*at == '\'' || is_letter(*at) || is_digit(*at)))
-    return (struct cause){JSON_UNQUOTED, "the name of a member has to be in double quotes"};
-  if (at < end && *at == '}' && !is_first) return syntax("there is one comma too many in front of the }");
-  return syntax("the name of a member, in double quotes, is missing");
+    return (struct cause){JSON_UNQUOTED, "a field name has to be in double quotes"};
+  if (at < end && *at == '}' && !is_first) return syntax("a trailing comma before } is not allowed");
+  return syntax("expected a field name in double quotes");
 }
 
 /* The end of the text is expected. */
@@ -132,8 +132,8 @@ static struct cause cause_of_no_end(const char *at, const char *end) {
   if (stray != NULL) return syntax(stray);
   if (strchr("{[\"-", *at) != NULL || is_digit(*at) || begins_with(at, end, "true") ||
       begins_with(at, end, "false") || begins_with(at, end, "null"))
-    return (struct cause){JSON_SEVERAL, "a second value follows the first"};
-  return syntax("something follows the end of the value");
+    return (struct cause){JSON_SEVERAL, "a second JSON value follows the first"};
+  return syntax("unexpected text after the JSON value");
 }
 
 /* ---- Characters of a string ---- */
@@ -162,7 +162,7 @@ static size_t check_escape(const char *at, const char *end, struct cause *cause)
   case 'u':
     break;
   default:
-    return fail_character(cause, JSON_SYNTAX, "there is no such escape");
+    return fail_character(cause, JSON_SYNTAX, "invalid escape sequence");
   }
   const int unit = unit_at(at, end);
   if (unit < 0) return fail_character(cause, JSON_SYNTAX, "four hexadecimal digits have to follow \\u");
@@ -170,7 +170,7 @@ static size_t check_escape(const char *at, const char *end, struct cause *cause)
   const int low = unit_at(at + UNIT_BYTES, end);
   if (unit < SURROGATE_LOW_FIRST && low >= SURROGATE_LOW_FIRST && low <= SURROGATE_LAST)
     return 2 * UNIT_BYTES;
-  return fail_character(cause, JSON_SURROGATE, "a surrogate is there without the other one of its pair");
+  return fail_character(cause, JSON_SURROGATE, "unpaired UTF-16 surrogate in a \\u escape");
 }
 
 /* Returns the length of the character at `at`, which is neither plain (scan_plain()) nor a quote; 0: it is
@@ -181,7 +181,7 @@ static size_t check_character(const char *at, const char *end, struct cause *cau
     return fail_character(cause, JSON_SYNTAX, "a control character in a string has to be escaped");
   bool is_right;
   const size_t n = utf8_take(at, (size_t)(end - at), &is_right);
-  return is_right ? n : fail_character(cause, JSON_UTF8, "this is no UTF-8");
+  return is_right ? n : fail_character(cause, JSON_UTF8, "invalid UTF-8");
 }
 
 /* ---- Names of members ----
@@ -444,7 +444,7 @@ static enum step check_string(struct json_checker *c) {
   c->escaped |= escaped;
   c->units += units + (size_t)(at - c->at) / 16;
   c->at = at;
-  if (at == c->end) return fail_at(c, at, JSON_SYNTAX, "the string has no end");
+  if (at == c->end) return fail_at(c, at, JSON_SYNTAX, "a string has no closing quote");
   if (at >= limit) return STEP_STRING;
   if (*at != '"') return fail(c, cause);
   return end_string(c);
@@ -486,7 +486,7 @@ static inline enum step begin_number(struct json_checker *c) {
   if (*c->at == '-') c->at++;
   if (is_next(c, '0')) {
     c->at++;
-    if (is_digit_next(c)) return fail_at(c, c->at, JSON_SYNTAX, "a number has no zeros in front");
+    if (is_digit_next(c)) return fail_at(c, c->at, JSON_SYNTAX, "a number must not have leading zeros");
   } else if (!is_digit_next(c)) {
     return fail(c, cause_of_no_digit(c->at, c->end));
   }
@@ -502,12 +502,12 @@ static enum step check_word(struct json_checker *c, const char *word, size_t n) 
 /* Checks a value, or as much of it as a step may take. */
 static inline enum step begin_value(struct json_checker *c) {
   if (c->at == c->end)
-    return c->depth > 0 ? fail_value(c) : fail_at(c, c->at, JSON_EMPTY, "there is no value");
+    return c->depth > 0 ? fail_value(c) : fail_at(c, c->at, JSON_EMPTY, "the text contains no JSON value");
   switch (*c->at) {
   case '{':
   case '[':
     if (c->depth == JSON_DEPTH_MAX)
-      return fail_at(c, c->at, JSON_TOO_DEEP, "objects and arrays are nested deeper than they can be");
+      return fail_at(c, c->at, JSON_TOO_DEEP, "objects and arrays are nested too deeply");
     c->open[c->depth++] = (struct open){.is_object = *c->at == '{', .first_name = c->names.n};
     c->at++;
     return STEP_FIRST;
@@ -529,7 +529,7 @@ static enum step begin_name(struct json_checker *c) {
   const uint32_t members = c->names.n - c->open[c->depth - 1].first_name;
   if (!is_next(c, '"')) return fail(c, cause_of_no_name(c->at, c->end, members == 0));
   if (members == JSON_MEMBERS_MAX)
-    return fail_at(c, c->at, JSON_TOO_MANY_MEMBERS, "the object has more members than it can have");
+    return fail_at(c, c->at, JSON_TOO_MANY_MEMBERS, "the object has too many fields");
   return begin_string(c, true);
 }
 
@@ -542,8 +542,7 @@ static enum step search_names(struct json_checker *c) {
       if (result == PAIR_MORE) return STEP_NAMES;
       if (result == PAIR_SAME) {
         const struct name *twice = name_at(names, names->first + names->next);
-        return fail_at(c, names->text + twice->at - 1, JSON_NAME_TWICE,
-                       "the object has a member of this name already");
+        return fail_at(c, names->text + twice->at - 1, JSON_NAME_TWICE, "duplicate field name in the object");
       }
       names->compares = false;
     }

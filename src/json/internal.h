@@ -160,4 +160,23 @@ void search_lower(uint8_t *text, size_t n);
  * of characters that were not ASCII, since these take longer. */
 size_t search_fold(struct bytes *text, size_t from);
 
+/* ---- Advice for likely mistakes in patches: mistakes.c ---- */
+
+/* The optional fields of an increment operation. */
+enum increment_field { INCREMENT_MIN, INCREMENT_MAX, INCREMENT_FROM, INCREMENT_FIELDS };
+
+/* Returns the field that the unknown, quoted `name` resembles, or INCREMENT_FIELDS if it resembles none. */
+enum increment_field mistake_find_field(struct slice name, struct slice value, size_t *budget);
+void mistake_explain_field(struct slice name, enum increment_field meant, struct bytes *advice);
+
+/* Explains a remove operation whose value differs from the value at its decoded `path`. `index` is the
+ * position of that value in the array at the path, or NULL if it is not an element. */
+void mistake_explain_remove(struct slice path, struct slice value, const size_t *index, struct bytes *advice);
+
+/* Returns "a" for a decoded name such as "a.b" or "a[0]", or an empty slice if the name is not a path. */
+struct slice mistake_first_step(struct slice name);
+/* Explains a field name that looks like a path. The last walker is at that field, and the other walkers are
+ * at the enclosing objects of the merge patch. */
+void mistake_explain_path(const struct walker *walkers, size_t depth, struct bytes *advice);
+
 #endif

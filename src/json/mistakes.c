@@ -1,8 +1,10 @@
-#include "json/mistakes.h"
+/* Recognises mistakes in patches that would otherwise go unnoticed, and writes advice that shows the correct
+ * patch. patch.c decides when to check. */
+#include "json/internal.h"
 
 #include <ctype.h>
 
-enum { QUOTED_BYTES_MAX = 200 }; /* of a client's text, so that the advice around it is not cut */
+enum { QUOTED_BYTES_MAX = 200 }; /* longest client text that is quoted, so that the advice is not truncated */
 
 static void append_short(struct bytes *out, struct slice text) {
   bytes_append_slice(out, text.n <= QUOTED_BYTES_MAX ? text : slice_of("..."));
@@ -10,7 +12,7 @@ static void append_short(struct bytes *out, struct slice text) {
 
 /* ---- Fields of an increment ---- */
 
-/* Each list has spaces around its words, and begins with the right name. */
+/* Likely misspellings and synonyms of each field. The first word is the correct name; spaces surround all. */
 static const char *const similar_words[INCREMENT_FIELDS] = {
     [INCREMENT_MIN] = " min mni mn minimum minimun minumum minimal minval minvalue lower lowest floor least "
                       "gte gt ",
@@ -19,7 +21,7 @@ static const char *const similar_words[INCREMENT_FIELDS] = {
     [INCREMENT_FROM] = " from form frm fom default initial init start ",
 };
 
-/* True for a number, also in quotes. Other values are notes of the client's, whatever their name. */
+/* True for a number, quoted or not. A field with any other value is taken to be a client's annotation. */
 static bool is_numeric(struct slice value) {
   if (json_type(value) != JSON_STRING) return json_type(value) == JSON_NUMBER;
   return value.n > 2 && value.n <= QUOTED_BYTES_MAX && strspn(value.at + 1, "-.0123456789") == value.n - 2;
@@ -28,7 +30,7 @@ static bool is_numeric(struct slice value) {
 enum increment_field mistake_find_field(struct slice name, struct slice value, size_t *budget) {
   enum { NAME_BYTES_MAX = 40, WORD_UNITS = 32 };
   if (name.n > NAME_BYTES_MAX || !is_numeric(value)) return INCREMENT_FIELDS;
-  /* Any word of the name counts: minValue, lower_bound, $max. The closing quote ends the last one. */
+  /* Each word of the name is checked: minValue, lower_bound, $max. The closing quote ends the last word. */
   for (const unsigned char *at = (const unsigned char *)name.at, *end = at + name.n; at < end;) {
     char word[NAME_BYTES_MAX + 2] = " ";
     size_t n = 1;
@@ -48,14 +50,14 @@ enum increment_field mistake_find_field(struct slice name, struct slice value, s
 void mistake_explain_field(struct slice name, enum increment_field meant, struct bytes *advice) {
   const char *right = similar_words[meant] + 1;
   bytes_printf(advice,
-               "An increment would ignore %.*s; did you mean %.*s? \"min\" and \"max\" limit the sum, and "
-               "\"from\" starts a missing number.",
+               "An increment has no field %.*s; did you mean %.*s? \"min\" and \"max\" limit the sum, and "
+               "\"from\" is the initial value if the number is missing.",
                (int)name.n, name.at, (int)strcspn(right, " "), right);
 }
 
-/* ---- A remove with a value ---- */
+/* ---- A remove operation that has a value ---- */
 
-/* `value` is empty for an operation that has none. */
+/* Appends a JSON patch operation. An empty `value` is omitted. */
 static void append_operation(struct bytes *out, const char *op, struct slice path, struct slice value) {
   bytes_printf(out, "{\"op\":\"%s\",\"path\":", op);
   name_quote(path.n <= QUOTED_BYTES_MAX ? path : slice_of("..."), out);
@@ -66,10 +68,11 @@ static void append_operation(struct bytes *out, const char *op, struct slice pat
 
 void mistake_explain_remove(struct slice path, struct slice value, const size_t *index,
                             struct bytes *advice) {
-  bytes_append_string(advice, "A remove ignores \"value\", and would remove everything at its path. ");
+  bytes_append_string(advice,
+                      "The remove operation ignores \"value\", and would remove everything at its path. ");
   if (index == NULL) {
-    bytes_append_string(advice,
-                        "The value is not there. To remove a part, end the path with its index or name");
+    bytes_append_string(advice, "That value was not found there. To remove one element or field, end the "
+                                "path with its index or name");
   } else {
     struct bytes element = {0};
     bytes_append_slice(&element, path);
@@ -84,9 +87,9 @@ void mistake_explain_remove(struct slice path, struct slice value, const size_t 
   bytes_append_string(advice, ". To remove everything, leave \"value\" out.");
 }
 
-/* ---- A path as a name in a merge patch ---- */
+/* ---- A path used as a field name in a merge patch ---- */
 
-/* Takes the next step off the front of a path such as a.b[0].c, and the punctuation behind it. */
+/* Removes the first segment, and the punctuation after it, from a path such as a.b[0].c, and returns it. */
 static struct slice take_step(struct slice *rest) {
   static const char marks[] = {'.', '[', ']'};
   size_t n = 0;
@@ -103,7 +106,7 @@ struct slice mistake_first_step(struct slice name) {
   return name.n > 0 ? first : (struct slice){0};
 }
 
-/* Adds a step to both ways of writing a path: nested objects, and a JSON pointer. */
+/* Appends a segment to both notations of a path: nested objects, and a JSON pointer. */
 static void append_step(struct slice step, struct bytes *nested, struct bytes *pointer) {
   bytes_append_string(nested, "{");
   name_quote(step, nested);
@@ -147,8 +150,8 @@ void mistake_explain_path(const struct walker *walkers, size_t depth, struct byt
     append_short(advice, item->value);
     while (steps-- > 0) bytes_append_string(advice, "}");
   }
-  bytes_append_string(advice, ". If that name is meant, add the field with a JSON patch, or PATCH with "
-                              "Content-Type: application/merge-patch+json.");
+  bytes_append_string(advice, ". If you do mean a field of that name, add it with a JSON patch, or PATCH "
+                              "with Content-Type: application/merge-patch+json.");
   bytes_close(&name);
   bytes_close(&nested);
   bytes_close(&pointer);

@@ -4,7 +4,6 @@
 #include "json/patch.h"
 
 #include "base/memory.h"
-#include "json/mistakes.h"
 #include "json/tree.h"
 
 #include <assert.h>
@@ -130,7 +129,7 @@ static enum json_patch_progress next_operation(struct json_patch *p) {
 static enum json_patch_progress find_operation(struct json_patch *p, size_t *budget) {
   enum { ARENA_FACTOR = 4 }; /* the tree may take so many times the bytes of the texts */
   struct operations *o = &p->operations;
-  if (!o->is_array) return fail(p, JSON_PATCH_INVALID, "A JSON patch is an array of operations.");
+  if (!o->is_array) return fail(p, JSON_PATCH_INVALID, "A JSON patch must be an array of operations.");
 
   /* The tree is compacted when it is large, and has more than twice the size that the first operation left:
    * the next one may need as much again. */
@@ -143,9 +142,10 @@ static enum json_patch_progress find_operation(struct json_patch *p, size_t *bud
   if (walked != WALKED_ITEM) return walked == WALKED_ALL ? JSON_PATCH_DONE : JSON_PATCH_MORE;
   const struct slice operation = o->rest.item.value;
   if (o->index == JSON_PATCH_OPERATIONS_MAX)
-    return fail(p, JSON_PATCH_INVALID, "A patch can have 4096 operations; send several.");
+    return fail(p, JSON_PATCH_INVALID,
+                "A patch can have at most 4096 operations; split it into several patches.");
   if (json_type(operation) != JSON_OBJECT)
-    return fail(p, JSON_PATCH_INVALID, "An operation is an object: {\"op\": ..., \"path\": ...}.");
+    return fail(p, JSON_PATCH_INVALID, "A patch operation must be an object: {\"op\": ..., \"path\": ...}.");
   o->walker = walker_of(operation);
   memset(&o->members, 0, sizeof o->members);
   return go_to(p, PHASE_READ);
@@ -189,7 +189,7 @@ static enum json_patch_progress check_increment(struct json_patch *p) {
     return fail(p, JSON_PATCH_INVALID,
                 "\"min\" and \"max\" of an increment have to be numbers, without quotes, such as 0.");
   if (min.at != NULL && max.at != NULL && json_numbers_compare(min, max) > 0)
-    return fail(p, JSON_PATCH_NO_RANGE, "\"min\" is above \"max\", so no number would do.");
+    return fail(p, JSON_PATCH_NO_RANGE, "\"min\" of an increment must not be greater than \"max\".");
   const struct slice given[] = {[INCREMENT_MIN] = min, [INCREMENT_MAX] = max, [INCREMENT_FROM] = from};
   for (enum increment_field field = 0; field < INCREMENT_FIELDS; field++) {
     const struct slice name = p->operations.members.misnamed[field];
@@ -212,16 +212,15 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
   if (!read_pointer(o->members.path, &o->path))
     return fail(
         p, JSON_PATCH_INVALID,
-        "\"path\" has to be a JSON pointer, such as \"/tags/0\"; it begins with a slash, and ~ in it is "
-        "written ~0.");
+        "\"path\" has to be a JSON pointer, such as \"/tags/0\"; start it with a slash, and write ~ as ~0.");
   if (operation_types[type].has_value && o->members.value.at == NULL)
-    return fail(p, JSON_PATCH_INVALID, "\"value\" is missing.");
+    return fail(p, JSON_PATCH_INVALID, "The operation's \"value\" is missing.");
   if (type == OPERATION_INCREMENT && check_increment(p) == JSON_PATCH_FAILED) return JSON_PATCH_FAILED;
   if (p->rejects_mistakes && type != OPERATION_INCREMENT &&
       (is_a(o->members.min, JSON_NUMBER) || is_a(o->members.max, JSON_NUMBER)))
     return fail(p, JSON_PATCH_INVALID,
-                "Only \"op\":\"increment\" adds to a number within \"min\" and \"max\". Use that, or leave "
-                "the limits out.");
+                "\"min\" and \"max\" apply only to \"op\":\"increment\". Use that operation, or leave the "
+                "limits out.");
   o->value = o->members.value;
   o->levels_max = JSON_DEPTH_MAX - 2; /* the value is in an object in an array */
 
@@ -231,7 +230,7 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
     return go_to(p, PHASE_FIND_PATH);
   }
   if (!read_pointer(o->members.from, &o->from))
-    return fail(p, JSON_PATCH_INVALID, "\"from\" has to be a JSON pointer, as \"path\" is.");
+    return fail(p, JSON_PATCH_INVALID, "\"from\" has to be a JSON pointer, such as \"/tags/0\".");
   /* No two pointers spell the same place: indexes have no zeros in front, and / and ~ have one escape each.
    */
   const struct slice from = slice_of_bytes(&o->from);
@@ -283,7 +282,7 @@ static enum json_patch_progress find_from(struct json_patch *p, size_t *budget) 
   case FOUND_VALUE:
     return go_to(p, PHASE_TAKE);
   case FOUND_FREE:
-    return fail(p, JSON_PATCH_NO_TARGET, "There is nothing where \"from\" leads to.");
+    return fail(p, JSON_PATCH_NO_TARGET, "The document has no value at \"from\".");
   case FOUND_NOWHERE:
     break;
   }
@@ -334,7 +333,7 @@ static enum json_patch_progress put(struct json_patch *p, size_t *budget) {
   if (l->path.depth > 0) {
     const struct parts *parts = l->path.values[l->path.depth - 1]->parts;
     if (parts->is_object && parts->values > JSON_MEMBERS_MAX)
-      return fail(p, JSON_PATCH_TOO_MANY, "An object would have too many members.");
+      return fail(p, JSON_PATCH_TOO_MANY, "The patch would give an object too many fields.");
   }
   return next_operation(p);
 }
@@ -342,12 +341,12 @@ static enum json_patch_progress put(struct json_patch *p, size_t *budget) {
 /* `exists`: there is a value at the path; else there is a place for it. */
 static enum json_patch_progress increment(struct json_patch *p, bool exists, size_t *budget) {
   static const char *const no_numbers[] = {
-      [JSON_NULL] = "There is null, and only a number can be incremented.",
-      [JSON_FALSE] = "There is false, and only a number can be incremented.",
-      [JSON_TRUE] = "There is true, and only a number can be incremented.",
-      [JSON_STRING] = "There is a string, and only a number can be incremented.",
-      [JSON_ARRAY] = "There is an array, and only a number can be incremented.",
-      [JSON_OBJECT] = "There is an object, and only a number can be incremented.",
+      [JSON_NULL] = "The value is null, and only a number can be incremented.",
+      [JSON_FALSE] = "The value is false, and only a number can be incremented.",
+      [JSON_TRUE] = "The value is true, and only a number can be incremented.",
+      [JSON_STRING] = "The value is a string, and only a number can be incremented.",
+      [JSON_ARRAY] = "The value is an array, and only a number can be incremented.",
+      [JSON_OBJECT] = "The value is an object, and only a number can be incremented.",
   };
   struct operations *o = &p->operations;
   const struct locator *l = &o->locator;
@@ -360,18 +359,19 @@ static enum json_patch_progress increment(struct json_patch *p, bool exists, siz
   } else if (!l->path.values[l->path.depth - 1]->parts->is_object) {
     /* A new element would have no name by which the next increment finds it. */
     return fail(p, JSON_PATCH_NO_TARGET,
-                "The array has no such element; add the number to count from first.");
+                "The array has no such element; add the element before you increment it.");
   } else if (number.at == NULL) {
-    return fail(p, JSON_PATCH_NO_TARGET,
-                "There is nothing yet; give the operation the number to count from, such as \"from\": 0.");
+    return fail(
+        p, JSON_PATCH_NO_TARGET,
+        "The field to increment does not exist; give the operation an initial value, such as \"from\": 0.");
   }
 
   _Static_assert(JSON_SUM_DIGITS_MAX == 1000, "the sentence says so");
   o->sum.n = 0;
   if (!json_numbers_add(number, o->value, &o->sum))
-    return fail(
-        p, JSON_PATCH_NO_NUMBER,
-        "Numbers are added if they and their sum have at most 1000 digits, written without an exponent.");
+    return fail(p, JSON_PATCH_NO_NUMBER,
+                "Cannot increment: each number and the sum must have at most 1000 digits when written "
+                "without an exponent.");
   const struct slice sum = slice_of_bytes(&o->sum);
   budget_spend(budget, number.n + o->value.n + sum.n + min.n + max.n);
   const bool is_below = min.at != NULL && json_numbers_compare(sum, min) < 0;
@@ -404,11 +404,11 @@ static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) 
   if (found == FOUND_NOWHERE) return fail(p, JSON_PATCH_NO_TARGET, o->locator.detail);
   if (o->type == OPERATION_INCREMENT) return increment(p, found == FOUND_VALUE, budget);
   if (found == FOUND_FREE && o->type != OPERATION_ADD && !operation_types[o->type].has_from)
-    return fail(p, JSON_PATCH_NO_TARGET, "There is nothing where \"path\" leads to.");
+    return fail(p, JSON_PATCH_NO_TARGET, "The document has no value at \"path\".");
   if (o->type == OPERATION_TEST) return go_to(p, PHASE_TAKE_TESTED);
   if (o->type == OPERATION_REMOVE) {
     if (o->locator.path.depth == 0)
-      return fail(p, JSON_PATCH_NO_TARGET, "The document as a whole cannot be removed by a patch.");
+      return fail(p, JSON_PATCH_NO_TARGET, "A patch cannot remove the whole document; use DELETE.");
     if (p->rejects_mistakes && may_choose(o)) return go_to(p, PHASE_TAKE_TESTED);
     remove_found(&o->locator);
     return next_operation(p);
@@ -480,7 +480,8 @@ static enum json_patch_progress test(struct json_patch *p, size_t *budget) {
     break;
   }
   if (o->type == OPERATION_TEST)
-    return fail(p, JSON_PATCH_TEST_FAILED, "The document has another value there.");
+    return fail(p, JSON_PATCH_TEST_FAILED,
+                "The document's value differs from the value in the test operation.");
   if (value_type(o->locator.value) != JSON_ARRAY) return remove_other(p);
   o->walker = walker_of(o->locator.value->text);
   o->elements = 0;
@@ -605,7 +606,7 @@ static enum json_patch_progress merge(struct json_patch *p, size_t *budget) {
     case WALKED_ALL:
       /* Nulls further on in the patch may make room, so members are counted at the end of an object. */
       if (object->parts->values > JSON_MEMBERS_MAX)
-        return fail(p, JSON_PATCH_TOO_MANY, "An object would have too many members.");
+        return fail(p, JSON_PATCH_TOO_MANY, "The patch would give an object too many fields.");
       m->path.depth--;
     }
   }
@@ -674,9 +675,10 @@ enum json_patch_progress json_patch_go_on(struct json_patch *p, size_t *budget) 
 
   budget_spend(&p->work_left, before - *budget);
   if (progress != JSON_PATCH_MORE || p->work_left > 0) return progress;
-  p->fault = (struct json_patch_fault){.kind = JSON_PATCH_TOO_MUCH,
-                                       .operation = p->operations.index,
-                                       .detail = "The patch takes too much work; send it in parts."};
+  p->fault = (struct json_patch_fault){
+      .kind = JSON_PATCH_TOO_MUCH,
+      .operation = p->operations.index,
+      .detail = "The patch is too expensive to apply; split it into smaller patches."};
   return JSON_PATCH_FAILED;
 }
 

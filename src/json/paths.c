@@ -45,12 +45,12 @@ const char *json_paths_add(struct json_paths *paths, struct slice text) {
   const bool is_pointer = text.n > 0 && text.at[0] == '/';
   size_t n = is_pointer ? 0 : 1;
   for (size_t i = 0; i < text.n; i++) n += text.at[i] == (is_pointer ? '/' : '.');
-  if (is_pointer && !pointer_is_valid(text)) return "has a ~ that neither 0 nor 1 follows";
+  if (is_pointer && !pointer_is_valid(text)) return "has a ~ that is not followed by 0 or 1";
   if (!is_pointer && (text.n == 0 || text.at[0] == '.' || text.at[text.n - 1] == '.' ||
                       memmem(text.at, text.n, "..", 2) != NULL))
-    return "lacks a name";
-  if (n > JSON_DEPTH_MAX) return "goes deeper than any document";
-  if (paths->n == JSON_PATHS_MAX) return "is one too many";
+    return "has an empty field name";
+  if (n > JSON_DEPTH_MAX) return "is nested deeper than a document can be";
+  if (paths->n == JSON_PATHS_MAX) return "exceeds the number of field paths allowed in a request";
 
   struct json_path *path = &paths->paths[paths->n++];
   struct bytes name = {0};

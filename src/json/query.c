@@ -28,11 +28,10 @@ static bool add_path(struct json_paths *paths, const char *parameter, struct sli
                      struct bytes *fault) {
   const char *wrong = json_paths_add(paths, member);
   if (wrong == NULL) return true;
-  bytes_printf(
-      fault,
-      "%s: the member \"%.*s\" %s. A member is written as name, address.city or tags.0; or, if there are "
-      "dots in its name, as the JSON pointer /a.b.",
-      parameter, (int)member.n, member.at, wrong);
+  bytes_printf(fault,
+               "%s: the field path \"%.*s\" %s. Write a path as name, address.city or tags.0. For a name "
+               "that contains dots, use a JSON pointer such as /a.b.",
+               parameter, (int)member.n, member.at, wrong);
   return false;
 }
 
@@ -83,17 +82,16 @@ static bool add_operand(struct condition *c, struct slice name, struct slice tex
   struct operand *o = &c->operands[c->operands_n++];
   *o = (struct operand){.type = JSON_STRING};
   if (!is_utf8(text)) {
-    bytes_printf(fault, "The value of %.*s is not UTF-8: an \xc3\xa9 is %%C3%%A9 there.", (int)name.n,
-                 name.at);
+    bytes_printf(fault, "The value of %.*s is not UTF-8; for example, encode \xc3\xa9 as %%C3%%A9.",
+                 (int)name.n, name.at);
     return false;
   }
   if (!is_literal && text.n > 0 && text.at[0] == '"') {
     if (!unquote(text, &o->text, &text)) {
-      bytes_printf(
-          fault,
-          "The value of %.*s begins with a quote and is no JSON string. Close it; or, to look for a quote, "
-          "write it as \"\\\"\" in quotes.",
-          (int)name.n, name.at);
+      bytes_printf(fault,
+                   "The value of %.*s begins with a quote but is not a valid JSON string. Add the closing "
+                   "quote. To search for a quote character, write \"\\\"\".",
+                   (int)name.n, name.at);
       return false;
     }
   } else {
@@ -111,7 +109,7 @@ static bool add_operand(struct condition *c, struct slice name, struct slice tex
 
 static struct condition *new_condition(struct query *q, enum query_operator op, struct slice member,
                                        struct bytes *fault) {
-  if (!add_path(&q->paths, "A condition", member, fault)) return NULL;
+  if (!add_path(&q->paths, "Filter", member, fault)) return NULL;
   struct condition *condition = &q->conditions[q->conditions_n++];
   *condition = (struct condition){.op = op, .path = q->paths.n - 1};
   return condition;
@@ -129,11 +127,10 @@ bool query_add_condition(struct query *q, struct slice name, struct slice value,
   size_t op = 0;
   while (op < OPERATORS_N && !slice_is(operator_name, operators[op])) op++;
   if (op == OPERATORS_N) {
-    bytes_printf(
-        fault,
-        "%.*s has no operator that is known behind its last colon. They are eq, ne, lt, lte, gt, gte, in, "
-        "contains, startsWith, endsWith and exists, as in price:lt=5.",
-        (int)name.n, name.at);
+    bytes_printf(fault,
+                 "The filter %.*s has an unknown operator after its last colon. The operators are eq, ne, "
+                 "lt, lte, gt, gte, in, contains, startsWith, endsWith and exists, as in price:lt=5.",
+                 (int)name.n, name.at);
     return false;
   }
   struct condition *c = new_condition(q, (enum query_operator)op, member, fault);
@@ -141,7 +138,7 @@ bool query_add_condition(struct query *q, struct slice name, struct slice value,
   if (op == OPERATOR_EXISTS) {
     c->exists = slice_is(value, "true");
     if (c->exists || slice_is(value, "false")) return true;
-    bytes_printf(fault, "%.*s is \"%.*s\"; it can be true or false.", (int)name.n, name.at, (int)value.n,
+    bytes_printf(fault, "%.*s is \"%.*s\"; it must be true or false.", (int)name.n, name.at, (int)value.n,
                  value.at);
     return false;
   }
@@ -214,7 +211,9 @@ struct slice query_id_beginning(const struct query *q) {
 static bool read_member(struct slice item, const char *parameter, struct bytes *decoded, struct slice *member,
                         struct bytes *fault) {
   if (unquote(item, decoded, member)) return true;
-  bytes_printf(fault, "%s has a quote that is not closed; without commas in it, a member needs none.",
+  bytes_printf(fault,
+               "The parameter %s has a quote that is not closed. A field name needs quotes only if it "
+               "contains commas.",
                parameter);
   return false;
 }
@@ -222,7 +221,8 @@ static bool read_member(struct slice item, const char *parameter, struct bytes *
 static bool add_key(struct query *q, const char *parameter, struct slice member, bool descends,
                     struct bytes *fault) {
   if (q->keys_n == QUERY_KEYS_MAX) {
-    bytes_printf(fault, "%s has more than %d members; leave out the last ones.", parameter, QUERY_KEYS_MAX);
+    bytes_printf(fault, "The parameter %s has more than %d fields; leave out the last ones.", parameter,
+                 QUERY_KEYS_MAX);
     return false;
   }
   if (!add_path(&q->paths, parameter, member, fault)) return false;
@@ -250,11 +250,10 @@ bool query_set_order(struct query *q, struct slice members, struct bytes *fault)
   while (is_right && next_item(&members, &item)) {
     const bool descends = item.n > 0 && item.at[0] == '-';
     if (item.n > 0 && (item.at[0] == ' ' || item.at[0] == '+')) {
-      bytes_printf(
-          fault,
-          "sort has a plus or space in front of \"%.*s\" (in a query a plus is a space); leave it out, as "
-          "in sort=-price,name: what has no minus ascends.",
-          (int)item.n - 1, item.at + 1);
+      bytes_printf(fault,
+                   "sort has a plus or space in front of \"%.*s\" (in a URL, a plus means a space). Leave it "
+                   "out: ascending order is the default, as for name in sort=-price,name.",
+                   (int)item.n - 1, item.at + 1);
       is_right = false;
       continue;
     }
@@ -263,11 +262,10 @@ bool query_set_order(struct query *q, struct slice members, struct bytes *fault)
     if (direction > 0) {
       const int n = (int)(item.n - direction);
       const char *minus = slice_is_caseless((struct slice){item.at + item.n - 4, 4}, "desc") ? "-" : "";
-      bytes_printf(
-          fault,
-          "sort=%.*s would sort by a member of that name; did you mean sort=%s%.*s? (To sort by that member, "
-          "write it as a JSON pointer: sort=/%.*s.)",
-          (int)item.n, item.at, minus, n, item.at, (int)item.n, item.at);
+      bytes_printf(fault,
+                   "sort=%.*s would sort by a field of that name; did you mean sort=%s%.*s? (To sort by that "
+                   "field, write it as a JSON pointer: sort=/%.*s.)",
+                   (int)item.n, item.at, minus, n, item.at, (int)item.n, item.at);
       is_right = false;
       continue;
     }
@@ -285,7 +283,7 @@ bool query_set_plain_order(struct query *q, struct slice members, struct slice d
     const bool is_given = next_item(&directions, &direction);
     const bool descends = is_given && slice_is_caseless(direction, "desc");
     if (is_given && !descends && !slice_is_caseless(direction, "asc")) {
-      bytes_printf(fault, "_order is \"%.*s\"; it can be asc or desc.", (int)direction.n, direction.at);
+      bytes_printf(fault, "_order is \"%.*s\"; it must be asc or desc.", (int)direction.n, direction.at);
       return false;
     }
     if (!add_key(q, "_sort", member, descends, fault)) return false;
@@ -316,7 +314,7 @@ bool query_set_search(struct query *q, struct slice text, struct bytes *fault) {
     const size_t n = end != NULL ? (size_t)(end - begin) : rest.n;
     if (n > 0 && q->words_n == QUERY_WORDS_MAX) {
       bytes_printf(fault,
-                   "q has more than %d words; leave some out, or put those that belong together in quotes.",
+                   "The search parameter q has more than %d words; leave some out, or put phrases in quotes.",
                    QUERY_WORDS_MAX);
       return false;
     }

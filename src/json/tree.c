@@ -294,8 +294,8 @@ static enum found find_part(struct locator *l, struct tree *tree, size_t *budget
   l->part = NULL;
   if (slice_is(token, "-")) return FOUND_FREE;
   if (!pointer_token_index(token, &index))
-    return nowhere(l, "An element of an array is meant by its index: 0, or digits without a zero in front.");
-  if (index > parts->values) return nowhere(l, "The array ends before that index.");
+    return nowhere(l, "An array index must be a number without leading zeros.");
+  if (index > parts->values) return nowhere(l, "The index is beyond the end of the array.");
   if (index == parts->values) return FOUND_FREE;
   l->part = parts_element(tree, parts, index, budget);
   return l->part != NULL ? FOUND_VALUE : FOUND_MORE;
@@ -306,7 +306,7 @@ enum found locator_go_on(struct locator *l, struct tree *tree, size_t *budget) {
     if (!l->looks) {
       const enum json_type type = value_type(l->value);
       if (type != JSON_OBJECT && type != JSON_ARRAY)
-        return nowhere(l, "It leads into a value that is neither an object nor an array.");
+        return nowhere(l, "The path leads into a value that is neither an object nor an array.");
       if (!value_open(tree, l->value, budget)) return FOUND_MORE;
       assert(l->path.depth < JSON_DEPTH_MAX);
       l->path.values[l->path.depth++] = l->value;
@@ -318,7 +318,7 @@ enum found locator_go_on(struct locator *l, struct tree *tree, size_t *budget) {
     if (found == FOUND_MORE) return found;
     l->looks = false;
     if (found == FOUND_FREE && l->rest.n > 0)
-      return nowhere(l, "It leads through a member or element that does not exist.");
+      return nowhere(l, "The path leads through a field or element that does not exist.");
     if (found != FOUND_VALUE) return found;
     l->value = &l->part->value;
   }

@@ -1,16 +1,16 @@
-/* Finds the reasons why clients would refuse a certificate that OpenSSL loads. A server does not know which
- * authorities its clients trust, so a renewal is compared with the certificate that they have accepted. */
+/* Detects certificates that OpenSSL loads but clients would reject. A server does not know which CAs its
+ * clients trust, so a renewed certificate is compared with the current one, which clients have accepted. */
 #include "tls/internal.h"
 
 #include <stdio.h>
 
 /* ---- One certificate ---- */
 
-/* Shakes hands with a client of this OpenSSL that trusts everybody. */
+/* Tries an in-memory handshake with a client that does not verify certificates. */
 static bool can_shake_hands(const struct tls_identity *identity) {
-  enum { FLIGHTS_MAX = 4 }; /* of each side */
+  enum { FLIGHTS_MAX = 4 }; /* handshake round trips */
   const struct tls_authorities anybody = {openssl->SSL_CTX_new(openssl->TLS_client_method())};
-  if (anybody.context == NULL) return true; /* that says nothing of the certificate */
+  if (anybody.context == NULL) return true; /* this failure is not the certificate's fault */
   struct tls *client = tls_connect(&anybody, "localhost"), *server = tls_accept(identity);
   struct bytes to_server = {0}, to_client = {0}, plain = {0};
   for (int i = 0; i < FLIGHTS_MAX && tls_state(server) == TLS_SHAKES_HANDS; i++) {
@@ -33,22 +33,23 @@ static X509 *certificate_of(const struct tls_identity *identity) {
   return openssl->SSL_CTX_get0_certificate(identity->context);
 }
 
-/* Returns a flaw for which every client refuses the certificate, or NULL. */
+/* Returns a flaw that makes every client reject the certificate, or NULL. */
 static const struct tls_flaw *fatal_flaw(const struct tls_identity *identity, int64_t now) {
   static const struct tls_flaw
-      purpose = {"is not for servers", "Get one with extendedKeyUsage=serverAuth, and not an authority's."},
-      issuer = {"has an intermediate authority that has expired",
-                "Put the authority's current certificate behind the node's."},
-      handshake = {"has a kind of key with which no handshake succeeds",
-                   "Get one with an RSA or a P-256 key, and check openssl.cnf."};
+      purpose = {"is not a server certificate",
+                 "Get a certificate with extendedKeyUsage=serverAuth; a CA certificate does not work."},
+      issuer = {"has an intermediate CA certificate that has expired",
+                "Put the CA's current certificate after the node's certificate in the file."},
+      handshake = {"has a key type that fails the TLS handshake",
+                   "Get a certificate with an RSA or a P-256 key, and check openssl.cnf."};
   if (openssl->X509_check_purpose(certificate_of(identity), X509_PURPOSE_SSL_SERVER, 0) != 1) return &purpose;
   if (identity->intermediate_until != 0 && identity->intermediate_until <= now) return &issuer;
   return can_shake_hands(identity) ? NULL : &handshake;
 }
 
-/* curl still falls back on the common name; browsers and Go do not. */
-static const struct tls_flaw no_names = {"has no subjectAltName, which most clients demand",
-                                         "Get one with the node's name in subjectAltName."};
+/* Without subjectAltName, curl falls back on the common name, but browsers and Go do not. */
+static const struct tls_flaw no_names = {"has no subjectAltName, which most clients require",
+                                         "Get a certificate with the node's name in subjectAltName."};
 
 const struct tls_flaw *tls_identity_flaw(const struct tls_identity *identity, int64_t now) {
   const struct tls_flaw *flaw = fatal_flaw(identity, now);
@@ -57,7 +58,7 @@ const struct tls_flaw *tls_identity_flaw(const struct tls_identity *identity, in
 
 /* ---- A renewal ---- */
 
-/* `identity` is good for one of the names and addresses of `other`. */
+/* True if `identity` is valid for at least one host name or IP address of `other`. */
 static bool covers_a_name(const struct tls_identity *identity, const struct tls_identity *other) {
   GENERAL_NAMES *names = openssl->X509_get_ext_d2i(certificate_of(other), NID_subject_alt_name, NULL, NULL);
   const OPENSSL_STACK *stack = (const OPENSSL_STACK *)names;
@@ -81,15 +82,17 @@ bool tls_identity_may_replace(const struct tls_identity *renewed, const struct t
   static const char restart[] = "or restart the node if that is intended";
   char date[TLS_DATE_BYTES];
   if (renewed->until <= now) {
-    snprintf(why, TLS_WHY_BYTES, "%s has expired on %s: renew it", file, tls_date(renewed->until, date));
+    snprintf(why, TLS_WHY_BYTES, "certificate %s has expired on %s: renew it", file,
+             tls_date(renewed->until, date));
     return false;
   }
   if (renewed->from > now) {
-    snprintf(why, TLS_WHY_BYTES, "%s is good from %s on only: write it then, or set this host's clock", file,
+    snprintf(why, TLS_WHY_BYTES,
+             "certificate %s is not valid before %s: install it then, or correct this host's clock", file,
              tls_date(renewed->from, date));
     return false;
   }
-  /* Clients lose nothing if they refuse the current one already. */
+  /* If clients already reject the current certificate, replacing it cannot make things worse. */
   if (current->until <= now || current->from > now || fatal_flaw(current, now) != NULL) return true;
 
   const bool was_for_host = host != NULL && tls_identity_is_for(current, host),
@@ -99,16 +102,19 @@ bool tls_identity_may_replace(const struct tls_identity *renewed, const struct t
     snprintf(why, TLS_WHY_BYTES, "%s %s. %s", file, flaw->what, flaw->remedy);
   else if (was_for_host && !is_for_host)
     snprintf(why, TLS_WHY_BYTES,
-             "%s is not for %s, by which others reach this node: get one with that name, %s", file, host,
-             restart);
+             "certificate %s is not valid for %s, this node's advertised host: get a certificate with that "
+             "name, %s",
+             file, host, restart);
   else if (current->has_names && !is_for_host && !covers_a_name(renewed, current) &&
            !covers_a_name(current, renewed))
-    snprintf(why, TLS_WHY_BYTES, "%s has none of the names of the certificate in use: get one with them, %s",
-             file, restart);
+    snprintf(
+        why, TLS_WHY_BYTES,
+        "%s has none of the host names of the certificate in use: get a certificate with those names, %s",
+        file, restart);
   else if (current->intermediate_until != 0 && !renewed->has_issuer)
     snprintf(why, TLS_WHY_BYTES,
-             "%s lacks the intermediate authority that signed it, and the file before had one: use the full "
-             "chain (fullchain.pem), %s",
+             "%s lacks the intermediate CA certificate, which the previous file had: use the full chain "
+             "(fullchain.pem), %s",
              file, restart);
   else
     return true;

@@ -71,28 +71,28 @@ static const char *find_mistake(struct slice text, bool is_key) {
     const char *sign, *mistake;
   } signs[] = {
       {"----------BEGIN", "a line break is missing between an END line and the next BEGIN line"},
-      {"-----\\n", "its line breaks are written as \\n; replace them by real ones"},
-      {" -----BEGIN", "its lines are indented; remove the spaces"},
-      {"LS0tLS1CRUdJTi", "it is encoded once more; decode it with 'base64 -d'"},
+      {"-----\\n", "the file's line breaks are written as \\n; replace them by real ones"},
+      {" -----BEGIN", "the file's lines are indented; remove the spaces"},
+      {"LS0tLS1CRUdJTi", "the whole file is base64-encoded; decode it with 'base64 -d'"},
       {"CERTIFICATE REQUEST-----",
-       "it is a signing request; use the certificate and the key that belong to it"},
-      {"BEGIN PKCS7", "it is PKCS #7; convert it with 'openssl pkcs7 -print_certs'"},
-      {"BEGIN OPENSSH", "it is a key for SSH; use the files that were made for TLS"},
-      {"PUBLIC KEY-----", "it is a public key; use the certificate and its private key"},
+       "the file is a certificate signing request; use the issued certificate and its key"},
+      {"BEGIN PKCS7", "the file is PKCS #7; convert it with 'openssl pkcs7 -print_certs'"},
+      {"BEGIN OPENSSH", "the file is an SSH key; use a TLS certificate and key"},
+      {"PUBLIC KEY-----", "the file is a public key; use the certificate and its private key"},
   };
   const char *const wanted = is_key ? "PRIVATE KEY-----" : "CERTIFICATE-----";
   if (text.n == 0) return "the file is empty";
-  if (text.n >= 2 && memcmp(text.at, "\xff\xfe", 2) == 0) return "it is in UTF-16; save it as ASCII";
+  if (text.n >= 2 && memcmp(text.at, "\xff\xfe", 2) == 0) return "the file is in UTF-16; save it as ASCII";
   if (text.at[0] == '0' && memchr(text.at, '\x02', text.n) != NULL) /* an ASN.1 sequence with an integer */
-    return "it is binary (DER or PKCS #12); convert it to PEM with 'openssl x509', 'pkey' or 'pkcs12'";
+    return "the file is binary (DER or PKCS #12); convert it to PEM with 'openssl x509', 'pkey' or 'pkcs12'";
   for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++)
     if (text_contains(text, signs[i].sign)) return signs[i].mistake;
-  if (text_contains(text, wanted)) return "it is cut short or damaged; copy it again";
+  if (text_contains(text, wanted)) return "the file is truncated or damaged; copy it again";
   if (text_contains(text, is_key ? "CERTIFICATE-----" : "PRIVATE KEY-----"))
-    return is_key ? "it has only certificates; pass the key's file as --tls-key"
-                  : "it has only a key; pass the certificate's file as --tls-cert";
-  return is_key ? "PEM is needed, which begins with -----BEGIN PRIVATE KEY-----"
-                : "PEM is needed, which begins with -----BEGIN CERTIFICATE-----";
+    return is_key ? "the file has only certificates; pass the key file as --tls-key"
+                  : "the file has only a key; pass the certificate file as --tls-cert";
+  return is_key ? "the file must be in PEM format, which begins with -----BEGIN PRIVATE KEY-----"
+                : "the file must be in PEM format, which begins with -----BEGIN CERTIFICATE-----";
 }
 
 static X509 *next_certificate(BIO *bio) {
@@ -117,23 +117,24 @@ static bool take_certificates(struct tls_identity *identity, const struct tls_te
   X509 *first = next_certificate(bio), *next;
   bool is_taken = first != NULL && openssl->SSL_CTX_use_certificate(identity->context, first) == 1;
   if (first == NULL)
-    snprintf(why, TLS_WHY_BYTES, "%s has no whole certificate in it: %s", given->file,
+    snprintf(why, TLS_WHY_BYTES, "%s contains no valid certificate: %s", given->file,
              find_mistake(given->text, false));
   else if (!is_taken)
-    snprintf(why, TLS_WHY_BYTES, "OpenSSL refuses the certificate in %s: %s; get one %s", given->file,
-             openssl_reason(), strong_enough);
+    snprintf(why, TLS_WHY_BYTES, "OpenSSL rejects the certificate in %s: %s; get a certificate %s",
+             given->file, openssl_reason(), strong_enough);
   for (int number = 2; is_taken && (next = next_certificate(bio)) != NULL; number++) {
     note_issuer(identity, next, first);
     is_taken = openssl->SSL_CTX_ctrl(identity->context, SSL_CTRL_CHAIN_CERT, 1, next) == 1; /* 1: shared */
     if (!is_taken)
-      snprintf(why, TLS_WHY_BYTES, "OpenSSL refuses certificate %d in %s, an authority's: %s; get a chain %s",
-               number, given->file, openssl_reason(), strong_enough);
+      snprintf(why, TLS_WHY_BYTES,
+               "OpenSSL rejects certificate %d in %s, a CA certificate: %s; get a chain %s", number,
+               given->file, openssl_reason(), strong_enough);
     openssl->X509_free(next);
   }
   /* Behind the last certificate there is no beginning of another. */
   const unsigned long error = openssl->ERR_peek_last_error();
   if (is_taken && ERR_GET_REASON(error) != PEM_R_NO_START_LINE) {
-    snprintf(why, TLS_WHY_BYTES, "%s breaks off in a certificate, or has a damaged one: %s", given->file,
+    snprintf(why, TLS_WHY_BYTES, "%s contains an incomplete or damaged certificate: %s", given->file,
              find_mistake(given->text, false));
     is_taken = false;
   }
@@ -170,24 +171,23 @@ static bool take_key(struct tls_identity *identity, const struct tls_text *given
   bool is_taken = false;
   if (is_locked)
     snprintf(why, TLS_WHY_BYTES,
-             "the key in %s has a passphrase, which nobody can type when a node starts: write it without "
-             "one, with 'openssl pkey -in OLD -out NEW'",
+             "the key in %s has a passphrase, which is not supported: remove the passphrase with 'openssl "
+             "pkey -in OLD -out NEW'",
              given->file);
   else if (key == NULL)
-    snprintf(why, TLS_WHY_BYTES, "%s has no whole private key in it: %s", given->file,
+    snprintf(why, TLS_WHY_BYTES, "%s contains no valid private key: %s", given->file,
              find_mistake(given->text, true));
   else if (owner == 0)
     snprintf(why, TLS_WHY_BYTES,
-             "the key in %s is not that of the certificate: give the two that were made together",
+             "the key in %s does not match the certificate: pass the key that the certificate was issued for",
              given->file);
   else if (owner > 1)
-    snprintf(
-        why, TLS_WHY_BYTES,
-        "the key belongs to certificate %d in %s: put the node's certificate first, and the authorities' "
-        "behind it",
-        owner, certificates->file);
+    snprintf(why, TLS_WHY_BYTES,
+             "the key belongs to certificate %d in %s: put the node's certificate first, and the CA "
+             "certificates after it",
+             owner, certificates->file);
   else if (openssl->SSL_CTX_use_PrivateKey(identity->context, key) != 1)
-    snprintf(why, TLS_WHY_BYTES, "OpenSSL refuses the key in %s: %s", given->file, openssl_reason());
+    snprintf(why, TLS_WHY_BYTES, "OpenSSL rejects the key in %s: %s", given->file, openssl_reason());
   else
     is_taken = true;
   openssl->EVP_PKEY_free(key);
@@ -258,7 +258,7 @@ bool tls_identity_is_for(const struct tls_identity *identity, const char *host) 
 struct tls_authorities *tls_authorities_new(const char *file, char why[TLS_WHY_BYTES]) {
   if (!openssl_load(why)) return NULL;
   if (file != NULL && access(file, R_OK) != 0) { /* of this the library says "system lib" */
-    snprintf(why, TLS_WHY_BYTES, "cannot read authorities' certificates in %s: %s", file, strerror(errno));
+    snprintf(why, TLS_WHY_BYTES, "cannot read CA certificates in %s: %s", file, strerror(errno));
     return NULL;
   }
   SSL_CTX *context = context_new(openssl->TLS_client_method(), why);
@@ -267,8 +267,8 @@ struct tls_authorities *tls_authorities_new(const char *file, char why[TLS_WHY_B
   openssl->SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
   if (file != NULL ? openssl->SSL_CTX_load_verify_file(context, file) != 1
                    : openssl->SSL_CTX_set_default_verify_paths(context) != 1) {
-    snprintf(why, TLS_WHY_BYTES, "cannot read authorities' certificates in %s: %s",
-             file != NULL ? file : "the system's folders", openssl_reason());
+    snprintf(why, TLS_WHY_BYTES, "cannot read CA certificates in %s: %s",
+             file != NULL ? file : "the system's trust store", openssl_reason());
     openssl->SSL_CTX_free(context);
     return NULL;
   }

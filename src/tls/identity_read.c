@@ -20,7 +20,7 @@ static bool read_file(const char *path, const char *what, struct bytes *text, ch
   const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY); /* it may be a FIFO */
   ssize_t got = fd < 0 || fstat(fd, &about) != 0 ? -1 : 1;
   if (got > 0 && !S_ISREG(about.st_mode)) {
-    snprintf(why, TLS_WHY_BYTES, "%s %s is not a regular file: name one", what, path);
+    snprintf(why, TLS_WHY_BYTES, "%s %s is not a regular file", what, path);
     close(fd);
     return false;
   }
@@ -36,16 +36,16 @@ static bool read_file(const char *path, const char *what, struct bytes *text, ch
   else if (got < 0)
     snprintf(why, TLS_WHY_BYTES, "cannot read %s %s: %s", what, path, strerror(errno));
   else if (got > 0)
-    snprintf(why, TLS_WHY_BYTES, "%s %s has more than %d bytes: name another file", what, path,
-             FILE_BYTES_MAX);
+    snprintf(why, TLS_WHY_BYTES, "%s %s has more than %d bytes: check that this is the right file", what,
+             path, FILE_BYTES_MAX);
   const bool is_open_to_others =
       got == 0 && has_key(text) && (about.st_mode & (S_IWGRP | S_IRWXO)) != 0 && !secret_is_mounted(path, fd);
   if (is_open_to_others)
     snprintf(
         why, TLS_WHY_BYTES,
-        "%s %s has mode %03o, so others may %s it: 'chmod 640' it, and replace the key if it was so for long",
+        "%s %s has mode %03o, so others may %s it: 'chmod 640' it, and replace the key if it may have leaked",
         what, path, (unsigned)about.st_mode & 07777u,
-        (about.st_mode & (S_IWGRP | S_IWOTH)) != 0 ? "have changed" : "know");
+        (about.st_mode & (S_IWGRP | S_IWOTH)) != 0 ? "have changed" : "have read");
   if (fd >= 0) close(fd);
   return got == 0 && !is_open_to_others;
 }
@@ -57,10 +57,10 @@ struct tls_identity *tls_identity_read(const char *file, const char *key_file, c
   /* tls_identity_new() names the mistake in a file that is not PEM at all. */
   if (is_read && key_file == NULL && text_contains(slice_of_bytes(&text), "CERTIFICATE-----") &&
       !has_key(&text)) {
-    snprintf(why, TLS_WHY_BYTES, "certificate %s has no private key with it: pass --tls-key", file);
+    snprintf(why, TLS_WHY_BYTES, "certificate %s contains no private key: pass --tls-key", file);
     is_read = false;
   }
-  if (is_read && key_file != NULL) is_read = read_file(key_file, "the certificate's key", &key, why);
+  if (is_read && key_file != NULL) is_read = read_file(key_file, "private key", &key, why);
   if (is_read) {
     const struct tls_text of_file = {file, slice_of_bytes(&text)}, of_key = {key_file, slice_of_bytes(&key)};
     identity = tls_identity_new(&of_file, key_file != NULL ? &of_key : &of_file, why);

@@ -43,7 +43,7 @@ static void load(void) {
   if (functions.OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, NULL) == 1)
     functions.method = functions.BIO_meth_new(BIO_TYPE_SOURCE_SINK, "coracle");
   if (functions.method == NULL) {
-    snprintf(failure, sizeof failure, "OpenSSL does not start: see its configuration file, openssl.cnf");
+    snprintf(failure, sizeof failure, "cannot initialize OpenSSL: see its configuration file, openssl.cnf");
     return;
   }
   connection_set_method(&functions, functions.method);

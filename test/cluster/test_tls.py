@@ -128,19 +128,19 @@ def test_what_is_no_good_changes_nothing(make_cluster, authority, context):
 
     good = [read(certificate), read(key)]
     for text, key_text, why in (
-        (good[0], read(other_key), "is not that of the certificate"),
+        (good[0], read(other_key), "does not match the certificate"),
         (read(expired), read(expired_key), "has expired on .*: renew it"),
-        (read(early), read(early_key), "is good from .* on only"),
-        (read(other), read(other_key), "has none of the names of the certificate in use"),
-        (good[0][:-100], good[1], "has no whole certificate"),
-        (good[0], b"", "has no whole private key"),
+        (read(early), read(early_key), "is not valid before"),
+        (read(other), read(other_key), "has none of the host names of the certificate in use"),
+        (good[0][:-100], good[1], "contains no valid certificate"),
+        (good[0], b"", "contains no valid private key"),
     ):
         renew(text, key_text)
         node.wait_logged(f"the certificate stays as it was: .*{why}")
         assert ask(connect(node, context), "GET", "/livez")[0] == 200
     os.chmod(key, 0o644)
     renew(*good)
-    node.wait_logged("the certificate stays as it was: .* mode 644, so others may know it: 'chmod 640' it")
+    node.wait_logged("the certificate stays as it was: .* mode 644, so others may have read it: 'chmod 640' it")
     os.chmod(key, 0o600)
     renew(*good)
     node.wait_logged("certificate .* is the same")
@@ -163,8 +163,8 @@ def test_a_start_without_a_good_pair(make_cluster, authority):
     certificate, key = authority.certify(LOOPBACK)
     _, other_key = authority.certify("other", name="other")
     for options, why in (
-        (["--tls-cert", certificate], "has no private key with it: pass --tls-key"),
-        (["--tls-cert", certificate, "--tls-key", other_key], "is not that of the certificate"),
+        (["--tls-cert", certificate], "contains no private key: pass --tls-key"),
+        (["--tls-cert", certificate, "--tls-key", other_key], "does not match the certificate"),
         (["--tls-cert", certificate + "x", "--tls-key", key], "No such file"),
         (["--tls-key", key], "--tls-key is the key of a certificate: pass --tls-cert too"),
     ):

@@ -198,10 +198,10 @@ static void what_cannot_be_incremented_is_named(void **state) {
     const char *members, *code, *detail;
   } cases[] = {
       {"\"path\":\"/s\"", "patch_not_applicable",
-       "At \\\"/s\\\": There is a string, and only a number can be incremented."},
+       "At \\\"/s\\\": The value is a string, and only a number can be incremented."},
       {"\"path\":\"/l\\u0065ft\"", "patch_not_applicable",
-       "At \\\"/l\\\\u0065ft\\\": There is nothing yet; give the operation the number to count from, such as "
-       "\\\"from\\\": 0."},
+       "At \\\"/l\\\\u0065ft\\\": The field to increment does not exist; give the operation an initial "
+       "value, such as \\\"from\\\": 0."},
       {"\"path\":\"/left\",\"from\":0,\"min\":4", "increment_out_of_range",
        "At \\\"/left\\\": The sum would be below \\\"min\\\". There is nothing yet, and the limit is 4."},
       {"\"path\":\"/n\",\"min\":4", "increment_out_of_range",
@@ -209,7 +209,7 @@ static void what_cannot_be_incremented_is_named(void **state) {
       {"\"path\":\"/n\",\"max\":2.5", "increment_out_of_range",
        "At \\\"/n\\\": The sum would be above \\\"max\\\". There is 2, and the limit is 2.5."},
       {"\"path\":\"/n\",\"min\":1,\"max\":0", "patch_not_applicable",
-       "At \\\"/n\\\": \\\"min\\\" is above \\\"max\\\", so no number would do."},
+       "At \\\"/n\\\": \\\"min\\\" of an increment must not be greater than \\\"max\\\"."},
   };
   struct client c;
   char patch[128];

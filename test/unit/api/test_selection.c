@@ -206,7 +206,7 @@ static void what_is_wrong_is_said(void **state) {
       {"where=price", "where=left:lt=5"},
       {"where=", "where=left:lt=5"},
       {"a..b:eq=1", "address.city"},
-      {"sort=+price", "a plus is a space"},
+      {"sort=+price", "a plus means a space"},
       {"sort=a&sort=b", "sort=price,name"},
       {"sorted=a", "did you mean sort?"},
       {"ofset=1", "did you mean offset?"},

@@ -174,54 +174,57 @@ static void messages(void **state) {
     const char *file, *why;
     struct csv_options options;
   } cases[] = {
-      {"No;Kg\n7;1.234\n", "line 2 has “1.234” in the column “Kg”, which can be read in two ways", {0}},
-      {"a;b\n9,5;1\n8;1.5\n",
-       "“9,5” in the column “a”, which can be read in two ways. A decimal point is in line 3: “1.5”",
+      {"No;Kg\n7;1.234\n",
+       "line 2 has “1.234” in the column “Kg”, where the decimal separator is ambiguous",
        {0}},
-      {"a;b\nx;5\ny;none\nz;6\n", "line 3 has “none” in the column “b”, which has numbers", {0}},
-      {"List\na;b\n1;2\n", "line 2 has 2 cells, and line 1, where", {0}},
+      {"a;b\n9,5;1\n8;1.5\n",
+       "“9,5” in the column “a”, where the decimal separator is ambiguous. A decimal point is used in line "
+       "3: “1.5”",
+       {0}},
+      {"a;b\nx;5\ny;none\nz;6\n", "line 3 has “none” in the column “b”, which otherwise has numbers", {0}},
+      {"List\na;b\n1;2\n", "line 2 has 2 cells, but the header in line 1", {0}},
       {"Date;today;\nBy;Ada;\n\na;b;c\n1;2;3\n", "line 1 has no name for column 3", {0}},
       {"a;;c\n1;2;3\n", "line 1 has no name for column 2, which has “2” in line 2", {0}},
-      {"a;b\n1;2\nend of list\n", "line 3 has 1 cell, and line 1", {0}},
-      {"a;b;a\n1;2;3\n", "“a” is there twice", {0}},
-      {"a;b;c\n1;2;3\n\nSource;;\n", "line 4 has one cell, and stands apart", {0}},
-      {"a;b;c\nx;2;3\ny;3;4\nTotal;5;7\n", "line 4 has the sum of those above", {0}},
+      {"a;b\n1;2\nend of list\n", "line 3 has 1 cell, but the header in line 1", {0}},
+      {"a;b;a\n1;2;3\n", "has “a” twice", {0}},
+      {"a;b;c\n1;2;3\n\nSource;;\n",
+       "line 4 looks like a footer: it has one cell and follows an empty row",
+       {0}},
+      {"a;b;c\nx;2;3\ny;3;4\nTotal;5;7\n", "line 4 looks like a total of the rows above", {0}},
       {"a;b\nx;2\ny;3\nSource: z\n", "--last=3                 the table ends with line 3", {0}},
-      {"7;Oar\n8;Sail\n", "line 1 should have the names of the columns, and has “7”", {0}},
-      {"a;b\n\"x;2\n", "line 2 has a quote that is closed nowhere", {.separator = CSV_SEMICOLON}},
-      {"a;b\n\"x\" y;2\n",
-       "line 2 has a text that goes on behind its closing quote",
-       {.separator = CSV_SEMICOLON}},
+      {"7;Oar\n8;Sail\n", "line 1 should have the column names, but has the number “7”", {0}},
+      {"a;b\n\"x;2\n", "line 2 has a quote that is never closed", {.separator = CSV_SEMICOLON}},
+      {"a;b\n\"x\" y;2\n", "line 2 has text after a closing quote", {.separator = CSV_SEMICOLON}},
       {"a;b,c\n1;2,3\n", "separated by commas or by semicolons", {0}},
       {"n\nMod\xE8le\n", "--encoding=windows-1252  “Modèle”", {0}},
       {"n\nS\x84ge\n", "--encoding=cp850         “Säge”", {0}},
       {"n\nS\x8Age\n", "--encoding=macintosh     “Säge”", {0}},
       {"n\n\xD6\xE5\xED\xE0\n", "--encoding=windows-1251  “Цена”", {0}},
-      {"n\n\xFF\n", "line 2 is not right as “utf-8”", {.encoding = "utf-8"}},
-      {"n\n1\n", "knows no encoding “latin-99”", {.encoding = "latin-99"}},
+      {"n\n\xFF\n", "line 2 is not valid “utf-8”", {.encoding = "utf-8"}},
+      {"n\n1\n", "does not support the encoding “latin-99”", {.encoding = "latin-99"}},
       {"n\nK\xC3\xB6ln\nOrl\xE9"
        "ans\n",
-       "line 3 is not right as “utf-8”, which other text of the file is. Correct “Orl?ans”",
+       "line 3 is not valid “utf-8”, unlike the rest of the file. Correct “Orl?ans”",
        {0}},
-      {"\xEF\xBB\xBFn\r\na\r\n\xE4\xF6\r\n", "line 3 is not right as “utf-8”", {0}},
+      {"\xEF\xBB\xBFn\r\na\r\n\xE4\xF6\r\n", "line 3 is not valid “utf-8”", {0}},
       {"n\n\x93\xFA\x95\x74\n", "--encoding=cp932         “日付”", {0}},
       {"n\n\xB1\xB1\xBE\xA9\n", "--encoding=gbk           “北京”", {0}},
       {"n\nI\xFE\xFDk\n", "--encoding=windows-1254  “Işık”", {0}},
       {"n\n\xE7\xE2\xEE\xED\n", "“звон”", {0}},
       {"n\n\xE1\xE8\n", "or name another", {0}},
-      {"n\r\na\r\n\x81\n", "line 3 is not right as “windows-1252”", {.encoding = "windows-1252"}},
+      {"n\r\na\r\n\x81\n", "line 3 is not valid “windows-1252”", {.encoding = "windows-1252"}},
       {"day,A,B,C\nd,1.5,2.5,N/A\ne,1.6,2.6,N/A\nf,N/A,N/A,0.58\n",
-       "line 4 has “N/A” in the column “A”, which has numbers. The same goes for “B”, “C”",
+       "line 4 has “N/A” in the column “A”, which otherwise has numbers. The same applies to “B”, “C”",
        {0}},
       {"a;b, c (kg)\nx;1\ny;2\nz;it's\n", "--missing='it'\\''s'", {0}},
       {"a;b\n1.234;x\n", "\n  decimal=comma", {.is_request = true}},
-      {"PK\x03\x04", "this is a spreadsheet", {0}},
-      {"\x1F\x8B\x08", "this is compressed", {0}},
-      {"", "nothing in the file", {0}},
-      {"\n;;\n", "nothing in the file", {0}},
-      {"a\n1\n", "--header is 5, and no row begins there", {.header = 5}},
-      {"a;b\n1;2\n", "--text names “c”, and line 1 has the columns “a”, “b”", {.text = "a,c"}},
-      {"a;b\n1;2\n", "--id names “A”", {.id = "A"}},
+      {"PK\x03\x04", "the file is a spreadsheet", {0}},
+      {"\x1F\x8B\x08", "the file is compressed", {0}},
+      {"", "the file is empty", {0}},
+      {"\n;;\n", "the file is empty", {0}},
+      {"a\n1\n", "--header is 5, but no row begins in that line", {.header = 5}},
+      {"a;b\n1;2\n", "--text names the unknown column “c”; line 1 has the columns “a”, “b”", {.text = "a,c"}},
+      {"a;b\n1;2\n", "--id names the unknown column “A”", {.id = "A"}},
       {"a;b\n1;2\n\x1b[2J;x\n3;4\n", "has “ [2J” in the column “a”", {0}},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -324,7 +327,7 @@ static void a_request_has_limits(void **state) {
   }
   struct bytes out = convert((struct slice){(const char *)text.data + 2, CSV_NAMES_BYTES_MAX + 1}, &options);
   assert_string_equal((const char *)out.data,
-                      "line 1 has more than 64 KiB of column names. 'coracle import' takes such a table");
+                      "line 1 has more than 64 KiB of column names. 'coracle import' accepts such a table");
   bytes_close(&out);
   assert_true(csv_set_option(&options, "encoding", "Shift_JIS", &text));
   assert_false(csv_set_option(&options, "encoding", "iso-2022-cn-ext", &text));
@@ -360,7 +363,7 @@ static void a_zero_in_a_text(void **state) {
   (void)state;
   static const char file[] = "a;b\nOar\0;2\n";
   struct bytes out = convert((struct slice){file, sizeof file - 1}, &(struct csv_options){0});
-  assert_non_null(strstr((const char *)out.data, "line 2 has a byte of zero"));
+  assert_non_null(strstr((const char *)out.data, "line 2 contains a NUL byte"));
   bytes_close(&out);
 }
 
@@ -374,7 +377,7 @@ static void what_is_said_of_it(void **state) {
   bytes_append(&out, "", 1);
   assert_string_equal((const char *)out.data,
                       "1 document, from windows-1252 with semicolons\n"
-                      "Line 3 has the names of the columns. The text above it is left out.\n  “Name” text\n"
+                      "Line 3 has the column names. The text above it is skipped.\n  “Name” text\n"
                       "  “Kg” numbers\n  “Neu” true or false");
   csv_close(&csv);
   bytes_close(&out);

@@ -119,7 +119,7 @@ enum segment_end verdict(struct written *w) {
   if (scan.ending == SEGMENT_DAMAGED) {
     assert_non_null(strstr(fault.text, SEGMENT_NAME));
     assert_non_null(strstr(fault.text, "offset"));
-    assert_non_null(strstr(fault.text, "empty this directory"));
+    assert_non_null(strstr(fault.text, "empty this data directory"));
   }
   return scan.ending;
 }

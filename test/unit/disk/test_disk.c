@@ -295,6 +295,13 @@ static void check_found(struct run *run, struct disk_found *found) {
   run->incoming.index = 0;
 }
 
+static void recover(struct run *run) {
+  struct disk_found found;
+  start(run, &found);
+  check_found(run, &found);
+  disk_found_close(&found);
+}
+
 static void begin_process(struct run *run) {
   run->sequence = run->durable = 0;
   run->digests[0] = digest_of(&run->model);
@@ -359,14 +366,11 @@ static bool begin_first(struct run *run) {
  * came to its end before. */
 static bool try_crash(uint64_t seed, uint64_t changes) {
   struct run *run = run_new(seed);
-  struct disk_found found;
   fake_files_crash_after(run->files, changes);
   const bool crashed = !begin_first(run) || !write_items(run, ITEMS);
   for (int life = 0; life < 3; life++) {
     end_machine(run);
-    start(run, &found);
-    check_found(run, &found);
-    disk_found_close(&found);
+    recover(run);
     begin_process(run);
     assert_true(write_items(run, ITEMS / 4));
   }
@@ -390,7 +394,6 @@ static void a_full_disk_delays_what_is_asked_for_and_loses_none_of_it(void **sta
   int full = 0;
   for (uint64_t seed = 1; seed <= 200; seed++) {
     struct run *run = run_new(seed);
-    struct disk_found found;
     struct disk_fault fault = {{0}};
     assert_true(begin_first(run));
     for (int i = 0; i < 6; i++) {
@@ -412,9 +415,7 @@ static void a_full_disk_delays_what_is_asked_for_and_loses_none_of_it(void **sta
       if (i < 5) continue;
       fake_files_set_room(run->files, UINT64_MAX);
       end_machine(run);
-      start(run, &found);
-      check_found(run, &found);
-      disk_found_close(&found);
+      recover(run);
     }
     run_free(run);
   }
@@ -428,7 +429,6 @@ static void a_write_without_room_is_done_again_and_nothing_twice(void **state) {
   int full = 0, given_up = 0;
   for (uint64_t seed = 1; seed <= 300; seed++) {
     struct run *run = run_new(seed);
-    struct disk_found found;
     struct disk_fault fault = {{0}};
     assert_true(begin_first(run));
     for (int i = 0; i < ITEMS; i++) {
@@ -451,9 +451,7 @@ static void a_write_without_room_is_done_again_and_nothing_twice(void **state) {
       assert_true(error == 0 || error == CORACLE_EFULL);
       given_up += error != 0;
       end_machine(run);
-      start(run, &found);
-      check_found(run, &found);
-      disk_found_close(&found);
+      recover(run);
       begin_process(run);
     }
     run_free(run);
@@ -471,12 +469,9 @@ static int write_vote(struct run *run) {
 }
 
 static void restart(struct run *run) {
-  struct disk_found found;
   disk_free(run->disk);
   fake_files_cut_power(run->files, FAKE_LOSE_ALL);
-  start(run, &found);
-  check_found(run, &found);
-  disk_found_close(&found);
+  recover(run);
   begin_process(run);
 }
 
@@ -522,7 +517,6 @@ static void a_failed_sync_ends_the_process_and_what_it_left_is_not_believed(void
   (void)state;
   for (uint64_t seed = 1; seed <= 300; seed++) {
     struct run *run = run_new(seed);
-    struct disk_found found;
     struct disk_fault fault = {{0}};
     assert_true(begin_first(run));
     fake_files_fail(run->files, FAKE_BIT(FAKE_SYNC) | FAKE_BIT(FAKE_SYNC_DIRECTORY), dice(run, 40), -EIO);
@@ -538,9 +532,7 @@ static void a_failed_sync_ends_the_process_and_what_it_left_is_not_believed(void
     }
     end_machine(run);
     fake_files_cut_power(run->files, FAKE_LOSE_ALL);
-    start(run, &found);
-    check_found(run, &found);
-    disk_found_close(&found);
+    recover(run);
     run_free(run);
   }
 }

@@ -186,7 +186,7 @@ static void test_page_lost(void **state) {
   for (size_t i = 0; i < FRAMES_MAX; i++) add_entry(&w, 400, false);
   memset(w.file.data + 4096, 0, 4096);
   assert_int_equal(verdict(&w), SEGMENT_DAMAGED);
-  assert_non_null(strstr(fault.text, "missing"));
+  assert_non_null(strstr(fault.text, "incomplete"));
   bytes_close(&w.file);
 }
 

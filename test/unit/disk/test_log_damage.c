@@ -150,7 +150,7 @@ static void test_missing(void **state) {
   for (uint64_t number = 1; number <= 4; number++) {
     harm_anew();
     fake_files_take(c.disk, log_case_segment(number));
-    log_case_expect_damage(&c, number == 1 ? "neither a segment nor a snapshot" : log_case_segment(number));
+    log_case_expect_damage(&c, number == 1 ? "no log segment or snapshot" : log_case_segment(number));
     done();
   }
   harm_anew(); /* all of them */
@@ -180,10 +180,10 @@ static void test_missing_after_a_snapshot(void **state) {
   c.model.snapshot_index = 0; /* the snapshot is */
   log_case_expect_damage(&c, "snapshot");
   c.model.snapshot_index = 6; /* or is an older one */
-  log_case_expect_damage(&c, "snapshot of entry 7, which is missing");
+  log_case_expect_damage(&c, "snapshot at log index 7, which is missing");
   c.model.snapshot_index = 7;
   c.model.snapshot_term = 2; /* or another one */
-  log_case_expect_damage(&c, "another term");
+  log_case_expect_damage(&c, "term does not match");
   c.model.snapshot_term = 1;
 }
 
@@ -204,7 +204,7 @@ static void test_doubled(void **state) {
       harm_anew();
       log_name(from, name);
       copy(name, to);
-      log_case_expect_damage(&c, "copy of another segment");
+      log_case_expect_damage(&c, "copy of another log segment");
       done();
     }
   }
@@ -239,7 +239,7 @@ static void test_mixed(void **state) {
     harm_anew();
     assert_true(fake_files_content(other, log_case_segment(number), &content));
     fake_files_put(c.disk, log_case_segment(number), content.data, content.n);
-    log_case_expect_damage(&c, "does not follow the segment before it");
+    log_case_expect_damage(&c, "does not link to the previous segment");
     bytes_close(&content);
     done();
   }
@@ -359,17 +359,17 @@ static void test_link(void **state) {
   put_segment(2, scan.chain, 2, 0, next, 1); /* not known: as good */
   ok(log_case_open(&c));
   put_segment(2, scan.chain, 2, 4, next, 1);
-  log_case_expect_damage(&c, "ends with another entry");
+  log_case_expect_damage(&c, "where the previous segment ends");
   put_segment(2, scan.chain, 1, 3, other, 1);
-  log_case_expect_damage(&c, "ends with another entry");
+  log_case_expect_damage(&c, "where the previous segment ends");
   put_segment(2, scan.chain + 1, 2, 3, next, 1);
-  log_case_expect_damage(&c, "does not follow");
+  log_case_expect_damage(&c, "does not link to the previous segment");
   put_segment(1, 0, 0, 0, cut, 3);
   ok(segment_read(fake_files_table(c.disk), log_case_segment(1), NULL, &scan, &c.fault));
   put_segment(2, scan.chain, 1, 2, other, 1);
   ok(log_case_open(&c));
   put_segment(2, scan.chain, 1, 3, other, 1);
-  log_case_expect_damage(&c, "ends with another entry");
+  log_case_expect_damage(&c, "where the previous segment ends");
 }
 
 /* ---- Sick disks ---- */

@@ -24,7 +24,7 @@ static void test_other_names(void **state) {
   log_case_expect(&c);
   const struct files *files = fake_files_table(c.disk);
   ok(files->make_directory(files->context, log_case_segment(2)));
-  log_case_expect_damage(&c, "no regular file");
+  log_case_expect_damage(&c, "not a regular file");
 }
 
 /* ---- Generations and identities ---- */

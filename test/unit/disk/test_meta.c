@@ -78,7 +78,7 @@ static void assert_refused(struct fake_files *disk, const char *word) {
   int damaged_n;
   assert_int_equal(look(disk, &meta, &damaged_n), CORACLE_EDAMAGED);
   if (strstr(fault.text, word) == NULL) fail_msg("no word of '%s' in: %s", word, fault.text);
-  assert_non_null(strstr(fault.text, "if the other nodes run, empty this directory"));
+  assert_non_null(strstr(fault.text, "if the other nodes are running, empty this data directory"));
 }
 
 /* A file as it is, changed and put back. */
@@ -302,7 +302,7 @@ static void what_is_no_file_is_refused(void **state) {
   fake_files_take(disk, "meta-1");
   assert_int_equal(files->make_directory(files->context, "meta-1"), 0);
   assert_int_equal(look(disk, &meta, &damaged_n), CORACLE_EDAMAGED);
-  assert_non_null(strstr(fault.text, "meta-1 is no regular file"));
+  assert_non_null(strstr(fault.text, "meta-1 is not a regular file"));
   fake_files_free(disk);
 }
 
@@ -422,7 +422,7 @@ static void the_files_cannot_change_names(void **state) {
     struct fake_files *disk = written(writes, &meta);
     for (int file = 0; file < 2; file++) take(disk, file, &contents[file]);
     for (int file = 0; file < 2; file++) put(disk, file, &contents[1 - file]);
-    assert_refused(disk, "that no run of the program leaves");
+    assert_refused(disk, "that contradict each other");
     for (int file = 0; file < 2; file++) bytes_close(&contents[file]);
     fake_files_free(disk);
   }

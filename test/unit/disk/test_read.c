@@ -295,7 +295,7 @@ static void test_any_bytes_may_stand_for_members(void **state) {
   }
   assert_true(fake_snapshot_lose_members(scene.files, name, (struct slice){bytes, sizeof bytes}));
   assert_int_equal(read_it(scene.files, &found, &fault), CORACLE_EDAMAGED);
-  assert_non_null(strstr(fault.text, "an impossible length at offset 80"));
+  assert_non_null(strstr(fault.text, "invalid length at offset 80"));
   scene_close(&scene);
 }
 

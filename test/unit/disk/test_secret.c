@@ -139,7 +139,7 @@ static void what_others_may_touch_is_refused(void **state) {
       assert_refused("'chmod 600' it");
   }
   write_file(line, sizeof line - 1, 0644);
-  assert_refused("others may know it");
+  assert_refused("others may have read it");
   write_file(line, sizeof line - 1, 0660);
   assert_refused("others may have changed it");
 }
@@ -353,7 +353,7 @@ static void where_none_can_be_made(void **state) {
   write_file(line, sizeof line - 1, 0600);
   snprintf(below, sizeof below, "%s/below", path);
   assert_int_equal(secret_make(below, fresh, why, sizeof why), CORACLE_EIO);
-  assert_non_null(strstr(why, "cannot make secret file"));
+  assert_non_null(strstr(why, "cannot create secret file"));
   assert_int_equal(secret_read_or_make(below, fresh, secret, &made, why, sizeof why), CORACLE_EIO);
 }
 

@@ -125,7 +125,7 @@ static void assert_refused(struct fake_files *disk, uint64_t index, const char *
   assert_int_equal(read_it(disk, index), CORACLE_EDAMAGED);
   if (strstr(fault.text, word) == NULL) fail_msg("no word of '%s' in: %s", word, fault.text);
   assert_non_null(strstr(fault.text, name));
-  assert_non_null(strstr(fault.text, "if the other nodes run, empty this directory"));
+  assert_non_null(strstr(fault.text, "if the other nodes are running, empty this data directory"));
 }
 
 /* ---- Round trips ---- */
@@ -213,7 +213,7 @@ static void every_byte_of_the_header_counts(void **state) {
       fake_files_flip(disk, "snapshot/0000000000000005", offset, (uint8_t)(1u << bit));
     }
   fake_files_flip(disk, "snapshot/0000000000000005", 82, 0x40); /* a configuration that would not end */
-  assert_refused(disk, 5, "impossible length at offset 80");
+  assert_refused(disk, 5, "invalid length at offset 80");
   fake_files_flip(disk, "snapshot/0000000000000005", 82, 0x40);
   assert_int_equal(read_it(disk, 5), 0);
   fake_files_free(disk);
@@ -225,7 +225,7 @@ static void every_byte_of_a_small_image_counts(void **state) {
   write_it(disk, 5, SMALL);
   for (uint64_t offset = HEADER; offset < HEADER + SMALL + 8; offset++) {
     fake_files_flip(disk, "snapshot/0000000000000005", offset, 0x20);
-    assert_refused(disk, 5, "a block does not have its checksum, at offset 130");
+    assert_refused(disk, 5, "a block does not match its checksum at offset 130");
     fake_files_flip(disk, "snapshot/0000000000000005", offset, 0x20);
   }
   fake_files_free(disk);
@@ -298,15 +298,15 @@ static void an_impossible_header_is_refused(void **state) {
     size_t offset, n;
     const char *bytes, *word;
   } cases[] = {
-      {0, 4, "CRCL", "not a snapshot"},
-      {4, 4, "\0\0\0\0", "not a snapshot"},
-      {40, 8, "\6\0\0\0\0\0\0\0", "another index"},
-      {40, 8, "\0\0\0\0\0\0\0\0", "impossible index"},
-      {48, 8, "\0\0\0\0\0\0\0\0", "impossible index or term"},
-      {56, 8, "\377\377\377\377\377\377\377\377", "impossible length"},
-      {56, 8, "\377\377\377\377\377\377\377\177", "impossible length"},
+      {0, 4, "CRCL", "no snapshot header"},
+      {4, 4, "\0\0\0\0", "no snapshot header"},
+      {40, 8, "\6\0\0\0\0\0\0\0", "does not match the log index"},
+      {40, 8, "\0\0\0\0\0\0\0\0", "invalid index"},
+      {48, 8, "\0\0\0\0\0\0\0\0", "invalid index or term"},
+      {56, 8, "\377\377\377\377\377\377\377\377", "invalid length"},
+      {56, 8, "\377\377\377\377\377\377\377\177", "invalid length"},
       {56, 8, "\0\0\0\0\0\0\1\0", "its header says"},
-      {72, 8, "\6\0\0\0\0\0\0\0", "impossible index"},
+      {72, 8, "\6\0\0\0\0\0\0\0", "invalid index"},
   };
   for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
     struct fake_files *disk = disk_of(1);
@@ -337,7 +337,7 @@ static void what_is_no_snapshot_is_refused(void **state) {
   const struct files *files = fake_files_table(disk);
   assert_refused(disk, 5, "is missing");
   assert_int_equal(files->make_directory(files->context, "snapshot/0000000000000005"), 0);
-  assert_refused(disk, 5, "is no regular file");
+  assert_refused(disk, 5, "is not a regular file");
   fake_files_free(disk);
 }
 

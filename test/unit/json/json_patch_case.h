@@ -25,6 +25,11 @@ void assert_patched(enum json_patch_kind, const char *document, const char *patc
 void assert_patch_fault(enum json_patch_kind, const char *document, const char *patch, size_t bytes_max,
                         enum json_patch_fault_kind, size_t operation);
 
+/* The same two checks for a JSON Patch. */
+#define assert_done(document, operations, result) assert_patched(JSON_PATCH, document, operations, result)
+#define assert_fault(document, operations, kind, operation)                                                  \
+  assert_patch_fault(JSON_PATCH, document, operations, CASE_BYTES_MAX, kind, operation)
+
 /* Some JSON value, with few names and small numbers, and white space. */
 void random_value(struct random *, struct bytes *out, int levels);
 

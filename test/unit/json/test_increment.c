@@ -17,15 +17,6 @@
 
 #define INCREMENT(path, value) "{\"op\":\"increment\",\"path\":\"" path "\",\"value\":" value "}"
 
-static void assert_done(const char *document, const char *operations, const char *result) {
-  assert_patched(JSON_PATCH, document, operations, result);
-}
-
-static void assert_fault(const char *document, const char *operations, enum json_patch_fault_kind kind,
-                         size_t operation) {
-  assert_patch_fault(JSON_PATCH, document, operations, CASE_BYTES_MAX, kind, operation);
-}
-
 /* ---- Sums ---- */
 
 static void assert_sum(const char *number, const char *other, const char *expected) {

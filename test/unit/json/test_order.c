@@ -146,9 +146,12 @@ static void an_order_is_read(void **state) {
   assert_true(query.keys[0].descends && !query.keys[1].descends);
   assert_true(slice_is(query.paths.paths[query.keys[2].path].steps[0].name, "last, first"));
   query_close(&query);
-  static const char *const wrong[][2] = {{" price", "plus"},         {"+price", "plus"},
-                                         {"", "lacks a name"},       {"a,,b", "lacks a name"},
-                                         {"a,b,c,d,e", "4 members"}, {"\"a", "quote"}};
+  static const char *const wrong[][2] = {{" price", "plus"},
+                                         {"+price", "plus"},
+                                         {"", "has an empty field name"},
+                                         {"a,,b", "has an empty field name"},
+                                         {"a,b,c,d,e", "4 fields"},
+                                         {"\"a", "quote"}};
   for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
     fault.n = 0;
     assert_false(query_set_order(&query, slice_of(wrong[i][0]), &fault));

@@ -22,15 +22,6 @@
 #define COPY(from, path) "{\"op\":\"copy\",\"from\":\"" from "\",\"path\":\"" path "\"}"
 #define TEST(path, value) "{\"op\":\"test\",\"path\":\"" path "\",\"value\":" value "}"
 
-static void assert_done(const char *document, const char *operations, const char *result) {
-  assert_patched(JSON_PATCH, document, operations, result);
-}
-
-static void assert_fault(const char *document, const char *operations, enum json_patch_fault_kind kind,
-                         size_t operation) {
-  assert_patch_fault(JSON_PATCH, document, operations, CASE_BYTES_MAX, kind, operation);
-}
-
 /* ---- What operations do ---- */
 
 /* What the examples in the RFC's appendix A show, each. */
