@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """How soon a node serves again that was away, though nobody saw it go.
 
-    PYTHONPATH=test/harness /usr/bin/python3 test/bench/absence.py BUILD/coracle [--silence 8] [--partition 110]
+    python3 test/bench/absence.py BUILD/coracle [--silence 8] [--partition 110]
 
 Three nodes on hosts of their own, in network namespaces, which takes root. Nothing is written. One host is cut off in
 both directions, so that its peers see no connection end, and then
@@ -13,14 +13,11 @@ both directions, so that its peers see no connection end, and then
 What is measured is the time from the return to the first answer of /readyz with 200, and to the first linearizable
 read; for the replacement, until it has its vote too. The exit status is 1 if one of them does not happen."""
 
-import argparse
-import sys
-import tempfile
 import time
-from pathlib import Path
+
+from measure import Failure, parser_of, run_benchmark
 
 import hosts
-import node as nodes
 from client import wait_until
 
 
@@ -43,18 +40,13 @@ def is_voter(cluster, node):
     return look
 
 
-def cut_off(network, node):
-    network.partition([node.place], [host for host in network.hosts if host is not node.place])
-
-
-def measure(cluster, network, arguments):
-    cluster.start()
-    _, followers = cluster.wait_formed()
+def measure_on(cluster, network, arguments):
+    _, followers = cluster.start().wait_formed()
     node = followers[0]
     read = "/v1/collections/items?wait_ms=0"
 
     for name, is_empty in (("killed", False), ("replaced by an empty one", True)):
-        cut_off(network, node)
+        network.cut_off(node.place)
         node.kill()
         if is_empty:
             node.wipe()
@@ -67,7 +59,7 @@ def measure(cluster, network, arguments):
         print(found + f", votes after {ready + seconds_until(is_voter(cluster, node)):.2f} s", flush=True)
         cluster.wait_formed()
 
-    cut_off(network, node)
+    network.cut_off(node.place)
     time.sleep(arguments.partition)
     network.heal()
     reads = seconds_until(serves(node, read))
@@ -75,29 +67,12 @@ def measure(cluster, network, arguments):
     print(f", ready after {reads + seconds_until(serves(node, '/readyz')):.2f} s", flush=True)
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("binary")
-    parser.add_argument("--silence", type=float, default=8)
-    parser.add_argument("--partition", type=float, default=110)
-    arguments = parser.parse_args()
-    if hosts.why_not() is not None:
-        print(f"not possible here: {hosts.why_not()}", file=sys.stderr)
-        return 1
-    nodes.BINARY = str(Path(arguments.binary).resolve())
-    network = hosts.Network(3)
-    with tempfile.TemporaryDirectory(prefix="coracle-absence-") as folder:
-        cluster = hosts.HostCluster(Path(folder), network)
-        try:
-            measure(cluster, network, arguments)
-        except AssertionError as error:
-            print(f"failed: {error}", *(node.log() for node in cluster.nodes), sep="\n", file=sys.stderr)
-            return 1
-        finally:
-            cluster.kill_all()
-            network.close()
-    return 0
+def measure(make_cluster, arguments):
+    if reason := hosts.why_not():
+        raise Failure(reason)
+    with hosts.Network(3) as network:
+        measure_on(make_cluster.adopt(hosts.HostCluster(make_cluster.folder, network)), network, arguments)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_benchmark(measure, parser_of(__doc__, silence=8.0, partition=110.0).parse_args())

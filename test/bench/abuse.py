@@ -11,29 +11,26 @@ how many datagrams the system threw away because the leader had not taken those 
 
 Nothing is aimed at any other process: all ports are those of nodes that this script has started."""
 
-import argparse
 import ctypes
 import http.client
-import json
 import multiprocessing
 import os
 import random
-import resource
 import shutil
 import socket
 import ssl
 import statistics
 import subprocess
-import sys
 import tempfile
-import threading
 import time
 from pathlib import Path
 
-from nodes import DEADLINE_S, Cluster, Failure, conclude, new_folder
+from measure import DEADLINE_S, Failure, allow_many_files, ask, parser_of, run_benchmark
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "harness"))
-from certificates import Authority  # noqa: E402
+import kernel
+from background import Background
+from certificates import Authority
+from client import LOOPBACK, NETWORK_ERRORS
 
 PAUSE_S = 0.005  # of a client, between two requests
 QUIET_S = 3.0  # before each abuse
@@ -43,7 +40,6 @@ DATAGRAMS_AT_ONCE = 100
 DATAGRAM_BYTES_MAX = 1200
 GUESSERS = 64
 SHAKERS = 64  # at a time
-LOCALHOST = "127.0.0.1"
 
 
 # ---- Kinds of abuse: each is a process of its own, and ends after so many seconds or when it is ended ----
@@ -53,7 +49,7 @@ def slowhttptest(*mode, path="/v1/collections/items/kept"):
     def abuse(target, seconds):
         command = ["slowhttptest", *mode, "-c", f"{CONNECTIONS}", "-r", "2000", "-l", f"{seconds}", "-v", "0"]
         quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
-        subprocess.run([*command, "-u", f"http://{LOCALHOST}:{target.port}{path}"], **quiet, check=False)
+        subprocess.run([*command, "-u", f"http://{LOOPBACK}:{target.port}{path}"], **quiet, check=False)
 
     return abuse
 
@@ -64,7 +60,7 @@ def connect_and_send_nothing(target, seconds):
     while time.monotonic() < end:
         while len(held) < CONNECTIONS and time.monotonic() < end:
             try:
-                held.append(socket.create_connection((LOCALHOST, target.port), 1))
+                held.append(socket.create_connection((LOOPBACK, target.port), 1))
                 held[-1].setblocking(False)
             except OSError:
                 time.sleep(0.01)
@@ -114,7 +110,7 @@ def forge_datagrams(target, seconds):
         message.parts, message.parts_n = ctypes.addressof(part), 1
     sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in target.udp_ports]
     for each, port in zip(sockets, target.udp_ports):
-        each.connect((LOCALHOST, port))
+        each.connect((LOOPBACK, port))
     begin, sent, turn = time.monotonic(), 0, 0
     while (passed := time.monotonic() - begin) < seconds:
         if sent >= passed * DATAGRAMS_A_SECOND:
@@ -139,7 +135,7 @@ def shake_hands(target, seconds):
     while time.monotonic() < end:
         begun = []
         for _ in range(SHAKERS):
-            begun.append(socket.create_connection((LOCALHOST, target.port), DEADLINE_S))
+            begun.append(socket.create_connection((LOOPBACK, target.port), DEADLINE_S))
             begun[-1].sendall(hello)
         for connection in begun:
             try:
@@ -168,7 +164,7 @@ def guess_tokens(target, seconds):
         script.write(GUESSES)
         script.flush()
         command = ["wrk", "-t1", f"-c{GUESSERS}", f"-d{seconds}s", "-s", script.name]
-        subprocess.run([*command, f"http://{LOCALHOST}:{target.port}"], stdout=subprocess.DEVNULL, check=True)
+        subprocess.run([*command, f"http://{LOOPBACK}:{target.port}"], stdout=subprocess.DEVNULL, check=True)
 
 
 # Another kind is a function above, which gets a Target and the seconds that it may take, and a line in this table.
@@ -184,48 +180,33 @@ KINDS = {
 }
 
 
-def udp_sockets():
-    """[(port, inode, datagrams that found no room)]"""
-    with open("/proc/net/udp") as sockets:
-        rows = [line.split() for line in list(sockets)[1:]]
-    return [(int(row[1].split(":")[1], 16), row[9], int(row[12])) for row in rows]
-
-
 class Target:
     """The ports of a node of this script."""
 
-    def __init__(self, node, election):
+    def __init__(self, node):
         self.port = node.port
-        inodes = set()
-        for descriptor in os.listdir(f"/proc/{node.process.pid}/fd"):
-            try:
-                inodes.add(os.readlink(f"/proc/{node.process.pid}/fd/{descriptor}"))
-            except OSError:
-                pass  # it was closed just now
-        own = {port for port, inode, _ in udp_sockets() if f"socket:[{inode}]" in inodes}
-        self.udp_ports = sorted({*own, election})
+        self.udp_ports = sorted({*kernel.udp_ports_of(node.pid), node.election_port})
 
     def lost_datagrams(self):
         """Those for which its sockets had no room. As many of a hundred heartbeats were lost as of a hundred others."""
-        return sum(lost for port, _, lost in udp_sockets() if port in self.udp_ports)
+        rows = [line.split() for line in Path("/proc/net/udp").read_text().splitlines()[1:]]
+        return sum(int(row[12]) for row in rows if int(row[1].split(":")[1], 16) in self.udp_ports)
 
 
 # ---- Other clients ----
 
 
-class Client(threading.Thread):
+class Client:
     """Asks again and again, and notes how many milliseconds each request took."""
 
     def __init__(self, node, token, method):
-        super().__init__(daemon=True)
         self.node, self.method = node, method
         self.headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-        self.took_ms, self.failed, self.stopping = [], 0, False
+        self.took_ms, self.failed = [], 0
         self.connection = None
-        self.start()
 
     def ask(self):
-        self.connection = self.connection or http.client.HTTPConnection(LOCALHOST, self.node.port, timeout=10)
+        self.connection = self.connection or http.client.HTTPConnection(LOOPBACK, self.node.port, timeout=10)
         body = '{"n":1}' if self.method == "PUT" else None
         self.connection.request(self.method, "/v1/collections/items/kept", body, self.headers)
         answer = self.connection.getresponse()
@@ -240,16 +221,14 @@ class Client(threading.Thread):
             self.connection.close()
         self.connection = None
 
-    def run(self):
-        while not self.stopping:
-            begin = time.perf_counter()
-            try:
-                self.ask()
-            except (OSError, http.client.HTTPException):
-                self.failed += 1
-                self.forget()
-            self.took_ms.append((time.perf_counter() - begin) * 1000)
-            time.sleep(PAUSE_S)
+    def step(self):
+        begin = time.perf_counter()
+        try:
+            self.ask()
+        except NETWORK_ERRORS:
+            self.failed += 1
+            self.forget()
+        self.took_ms.append((time.perf_counter() - begin) * 1000)
 
     def take(self):
         took_ms, failed = sorted(self.took_ms), self.failed
@@ -261,96 +240,65 @@ class Client(threading.Thread):
         return f"{told} ms, {failed} of {len(took_ms)} failed" if failed else f"{told} ms"
 
 
-class Heartbeats(threading.Thread):
+class Heartbeats:
     """Looks at how old the state of a follower is: so long ago it heard its leader."""
 
     def __init__(self, node, token):
-        super().__init__(daemon=True)
-        self.node, self.headers = node, {"Authorization": f"Bearer {token}"}
-        self.longest_ms, self.stopping = 0, False
-        self.start()
+        self.connection, self.headers = node.connect(), {"Authorization": f"Bearer {token}"}
+        self.longest_ms = 0
 
-    def run(self):
-        connection = http.client.HTTPConnection(LOCALHOST, self.node.port, timeout=DEADLINE_S)
-        while not self.stopping:
-            connection.request("GET", "/v1/collections/none?consistency=stale&limit=1", headers=self.headers)
-            answer = connection.getresponse()
-            answer.read()
-            self.longest_ms = max(self.longest_ms, int(answer.getheader("Coracle-Staleness-Ms") or 0))
-            time.sleep(PAUSE_S)
+    def step(self):
+        answer = self.connection.request("GET", "/v1/collections/none?consistency=stale&limit=1", None, self.headers)
+        self.longest_ms = max(self.longest_ms, int(answer.header("Coracle-Staleness-Ms") or 0))
 
     def take(self):
         longest_ms, self.longest_ms = self.longest_ms, 0
         return longest_ms
 
 
-def ask(node, token, method, path, body=None):
-    connection = http.client.HTTPConnection(LOCALHOST, node.port, timeout=DEADLINE_S)
-    headers = {"Content-Type": "application/json", **({"Authorization": f"Bearer {token}"} if token else {})}
-    connection.request(method, path, json.dumps(body) if body is not None else None, headers)
-    answer = connection.getresponse()
-    text = answer.read()
-    if answer.status // 100 != 2:
-        raise Failure(f"{method} {path}: {answer.status} {text}")
-    return json.loads(text) if text else None
+def measure_kind(kind, seconds, leader, clients, heartbeats, look_at_term):
+    term = look_at_term()
+    for seen in (*clients.values(), *heartbeats):
+        seen.take()
+    time.sleep(QUIET_S)
+    before = {what: client.take() for what, client in clients.items()}
+    quiet_ms = max(each.take() for each in heartbeats)
+    target = Target(leader)
+    lost = target.lost_datagrams()
+    process = multiprocessing.Process(target=KINDS[kind], args=(target, seconds), daemon=True)
+    process.start()
+    process.join(seconds + DEADLINE_S)
+    print(f"{kind}, for {seconds} s")
+    for what, client in clients.items():
+        print(f"  {what:7} before {before[what]}\n          during {client.take()}")
+    terms = look_at_term() - term
+    longest_ms = max(each.take() for each in heartbeats)
+    print(f"  longest without a heartbeat: {longest_ms} ms, before {quiet_ms} ms; elections: {terms}")
+    print(f"  datagrams that found no room: {target.lost_datagrams() - lost}", flush=True)
 
 
-def measure(cluster, kinds, seconds):
-    leader = cluster.wait_formed()
-    token = ask(leader, None, "POST", "/v1/tokens", {"name": "bench", "may": "manage"})["token"]
-    ask(leader, token, "PUT", "/v1/tokens/anyone", {"may": "nothing"})
-    ask(leader, token, "PUT", "/v1/collections/items/kept", {"n": 0})
-    followers = [node for node in cluster.nodes if node is not leader]
-    clients = {"reads": Client(leader, token, "GET"), "writes": Client(leader, token, "PUT")}
-    heartbeats = [Heartbeats(node, token) for node in followers]
-    for kind in kinds:
-        term = ask(followers[0], token, "GET", "/v1/cluster")["term"]
-        for seen in (*clients.values(), *heartbeats):
-            seen.take()
-        time.sleep(QUIET_S)
-        before = {what: client.take() for what, client in clients.items()}
-        quiet_ms = max(each.take() for each in heartbeats)
-        target = Target(leader, cluster.election)
-        lost = target.lost_datagrams()
-        process = multiprocessing.Process(target=KINDS[kind], args=(target, seconds), daemon=True)
-        process.start()
-        process.join(seconds + DEADLINE_S)
-        print(f"{kind}, for {seconds} s")
-        for what, client in clients.items():
-            print(f"  {what:7} before {before[what]}\n          during {client.take()}")
-        terms = ask(followers[0], token, "GET", "/v1/cluster")["term"] - term
-        longest_ms = max(each.take() for each in heartbeats)
-        print(f"  longest without a heartbeat: {longest_ms} ms, before {quiet_ms} ms; elections: {terms}")
-        print(f"  datagrams that found no room: {target.lost_datagrams() - lost}", flush=True)
-    for each in (*clients.values(), *heartbeats):
-        each.stopping = True
-        each.join()
-
-
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("binary")
-    parser.add_argument("--seconds", type=int, default=30)
-    parser.add_argument("--only", choices=KINDS, help="one kind of abuse")
-    options = parser.parse_args()
+def measure(make_cluster, options):
     for tool in ("slowhttptest", "wrk"):
         if shutil.which(tool) is None:
-            print(f"{tool} is missing: apt install {tool}", file=sys.stderr)
-            return 1
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    folder = new_folder(options.binary, "abuse")
-    cluster = Cluster(options.binary, folder, 3)
-    certificate, key = Authority(folder).certify(LOCALHOST)
+            raise Failure(f"{tool} is missing: apt install {tool}")
+    allow_many_files()
+    leader, followers = make_cluster(3, Authority(make_cluster.folder).options(LOOPBACK)).start().wait_formed()
+    token = ask(leader, "POST", "/v1/tokens", {"name": "bench", "may": "manage"})["token"]
+    bearer = {"Authorization": f"Bearer {token}"}
+    ask(leader, "PUT", "/v1/tokens/anyone", {"may": "nothing"}, bearer)
+    ask(leader, "PUT", "/v1/collections/items/kept", {"n": 0}, bearer)
+    clients = {"reads": Client(leader, token, "GET"), "writes": Client(leader, token, "PUT")}
+    heartbeats = [Heartbeats(node, token) for node in followers]
 
-    def work():
-        for node in cluster.nodes:
-            node.arguments += ["--tls-cert", certificate, "--tls-key", key]
-            node.start()
-        measure(cluster, [options.only] if options.only else list(KINDS), options.seconds)
+    def look_at_term():
+        return ask(followers[0], "GET", "/v1/cluster", None, bearer)["term"]
 
-    return conclude(cluster.nodes, folder, work)
+    with Background([each.step for each in (*clients.values(), *heartbeats)], PAUSE_S):
+        for kind in [options.only] if options.only else KINDS:
+            measure_kind(kind, options.seconds, leader, clients, heartbeats, look_at_term)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    parser = parser_of(__doc__, seconds=30)
+    parser.add_argument("--only", choices=KINDS, help="one kind of abuse")
+    run_benchmark(measure, parser.parse_args())

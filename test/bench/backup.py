@@ -10,115 +10,62 @@ the followers are asked every few milliseconds how old their state is: a heartbe
 the resident one of the node that is asked, beyond what it had before, and the most that the command had. The exit
 status is 1 if other documents come back than were saved."""
 
-import argparse
 import filecmp
-import http.client
+import itertools
 import os
-import shutil
 import subprocess
-import sys
-import threading
+import time
 
-from nodes import NDJSON, Cluster, Failure, Watch, body_of, conclude, curl, new_folder, view_of
+from measure import Failure, import_documents, parser_of, print_watch, run_benchmark, write_documents
 
-
-class Writer:
-    """Replaces a few documents, one after the other, and counts how many that were."""
-
-    def __init__(self, node):
-        self.node, self.written = node, 0
-        self.stopping = threading.Event()
-        self.thread = threading.Thread(target=self._run, daemon=True)
-
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.stopping.set()
-        self.thread.join()
-
-    def _run(self):
-        connection = http.client.HTTPConnection("127.0.0.1", self.node.port, timeout=30)
-        while not self.stopping.is_set():
-            path = f"/v1/collections/load/{self.written % 100}"
-            connection.request("PUT", path, '{"x":1}', {"Content-Type": "application/json"})
-            answer = connection.getresponse()
-            answer.read()
-            if answer.status >= 300:
-                raise Failure(f"a write was refused: {answer.status}")
-            self.written += 1
+from background import Background
+from lines import NDJSON, Watch, curl, wait_settled
 
 
-def run(what, binary, arguments, leader, asked, others, documents, size):
-    """Runs a command under load, and tells what it took."""
-    with Watch(asked, others) as watch, Writer(leader) as writer:
-        command = subprocess.Popen([binary, *map(str, arguments)], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+def run(what, arguments, leader, asked, others, documents, size):
+    """Runs a command at the node `asked`, while a client replaces documents one by one, and prints what it took."""
+    connection, written = leader.connect(), itertools.count()
+
+    def write():
+        answer = connection.request("PUT", f"/v1/collections/load/{next(written) % 100}", '{"x":1}')
+        if answer.status >= 300:
+            raise Failure(f"a write was refused: {answer}")
+
+    with Watch(asked, others) as watch, Background([write]):
+        begin = time.perf_counter()
+        words = [asked.binary, *map(str, arguments), "--node", asked.address]
+        command = subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
         error = command.stderr.read()
         _, status, usage = os.wait4(command.pid, 0)
         command.returncode = os.waitstatus_to_exitcode(status)
+    took_s = time.perf_counter() - begin
     if command.returncode != 0:
         raise Failure(f"{what}: {error.decode()}")
-    watch.tell(what, documents, size)
-    cpu_s = usage.ru_utime + usage.ru_stime
+    print_watch(watch, what, documents, size, took_s)
     print(
-        f"    the command had {usage.ru_maxrss / 1024:.1f} MiB and took {cpu_s:.2f} s of CPU; "
-        f"{writer.written / watch.took_s:.0f} writes a second beside it",
+        f"    the command had {usage.ru_maxrss / 1024:.1f} MiB and took {usage.ru_utime + usage.ru_stime:.2f} s of "
+        f"CPU; {next(written) / took_s:.0f} writes a second beside it",
         flush=True,
     )
 
 
-def start(bench):
-    for node in bench.nodes:
-        node.start()
-    leader = bench.wait_formed()
-    return leader, [n for n in bench.nodes if n is not leader]
-
-
-def url(node):
-    return f"http://127.0.0.1:{node.port}/v1/collections"
-
-
-def measure(binary, folder, old, new, documents):
-    with open(folder / "in", "w") as lines:
-        lines.writelines(body_of(n, 1) + "\n" for n in range(documents))
-    size = (folder / "in").stat().st_size
-    leader, others = start(old)
-    curl(
-        "-X", "POST", "-T", str(folder / "in"),
-        "-H", f"Content-Type: {NDJSON}", "-H", "Prefer: return=minimal", url(leader) + "/d",
-    )  # fmt: skip
-    old.wait("all is applied", lambda: len({view_of(n)["applied"] for n in old.nodes}) == 1)
+def measure(make_cluster, options):
+    folder, documents = make_cluster.folder, options.documents
+    size = write_documents(folder / "in", documents)
+    old = make_cluster().start()
+    leader, others = old.wait_formed()
+    import_documents(leader, folder / "in")
+    wait_settled(old.nodes)
     print(f"{documents} documents, {size / 1e6:.0f} MB", flush=True)
-    for node, name in ((leader, "leader"), (others[0], "follower")):
-        asked = others if node is leader else [others[1]]
-        arguments = ["backup", "--overwrite", "--node", f"127.0.0.1:{node.port}", folder / "all"]
-        run(f"backup from the {name}", binary, arguments, leader, node, asked, documents, size)
-    for node in old.nodes:
-        node.end()
-    leader, others = start(new)
-    arguments = ["restore", "--existing=replace", "--node", f"127.0.0.1:{leader.port}", folder / "all"]
-    run("restore", binary, arguments, leader, leader, others, documents, size)
-    curl("-o", str(folder / "out"), "-H", f"Accept: {NDJSON}", url(others[0]) + "/d")
+    for role, node, asked in (("leader", leader, others), ("follower", others[0], others[1:])):
+        run(f"backup from the {role}", ["backup", "--overwrite", folder / "all"], leader, node, asked, documents, size)
+    old.kill_all()
+    leader, others = make_cluster().start().wait_formed()
+    run("restore", ["restore", "--existing=replace", folder / "all"], leader, leader, others, documents, size)
+    curl("-o", str(folder / "out"), "-H", f"Accept: {NDJSON}", f"{others[0].url}/v1/collections/d")
     if not filecmp.cmp(folder / "in", folder / "out", shallow=False):
         raise Failure("what came back is not what was saved")
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("binary")
-    parser.add_argument("--documents", type=int, default=1_000_000)
-    options = parser.parse_args()
-    binary = os.path.abspath(options.binary)
-    folder = new_folder(binary, "backup")
-    clusters = []
-    for name in ("old", "new"):
-        (folder / name).mkdir()
-        shutil.copy(folder / "secret", folder / name)
-        clusters.append(Cluster(binary, folder / name, 3))
-    nodes = [node for cluster in clusters for node in cluster.nodes]
-    return conclude(nodes, folder, lambda: measure(binary, folder, *clusters, options.documents))
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    run_benchmark(measure, parser_of(__doc__, documents=1_000_000).parse_args())

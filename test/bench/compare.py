@@ -7,30 +7,30 @@ Each contestant is three processes on this machine, with their data in $TMPDIR. 
 and every other round reverses their order, so a machine that changes its speed affects all of them. A refused or
 failed request ends the run with status 1; only a failover may refuse writes. A missed target does not fail the run.
 
-contestants.py has the servers, load.py the clients, and report.py the tables and the picture. This file has the parts
-of a run."""
+contestants.py has the servers, load_clients.py the clients, and report.py the tables and the picture. This file has the
+parts of a run."""
 
 import argparse
 import bisect
-import http.client
 import math
 import os
 import shutil
 import signal
 import statistics
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import TypeVar
 
+from measure import DEADLINE_S, DOCUMENT_BYTES, ClusterMaker, Failure, parser_of, receive_until, run_benchmark, wait
+
 import report
+from client import NETWORK_ERRORS
 from contestants import Ceiling, Contestant, Coracle, Etcd, Redis
 from failover import quantile
-from load import Load, receive_until, write_until
-from nodes import DEADLINE_S, DOCUMENT_BYTES, Failure, conclude, memory_bytes, processor_s, wait
+from load_clients import Load, write_until
 from report import CONNECTIONS, MILLION, Figures
 
 LONG_ROUNDS_MAX = 3  # of imports and snapshots, where a round takes many seconds
@@ -76,13 +76,13 @@ class Run:
     def measure(self, row: str, contestant: Contestant, kind: str, work: Callable[[], Load]) -> None:
         """Records the rate and latency of the work, and the processor time that it takes of the servers."""
         leader, followers = contestant.roles(kind)
-        before = [processor_s(node) for node in (leader, *followers)]
+        before = [node.processor_s() for node in (leader, *followers)]
         try:
             load = work()
         except Failure as failure:
             raise Failure(f"{contestant.name}, {row}: {failure}") from None
         contestant.settle()
-        spent_s = [processor_s(node) - start for node, start in zip((leader, *followers), before)]
+        spent_s = [node.processor_s() - start for node, start in zip((leader, *followers), before)]
         requests = load.requests or math.nan
         self.figures.add(row, contestant.name, rate=requests / load.seconds, median_ms=load.median_ms)
         self.figures.add(row, contestant.name, leader_us=spent_s[0] * 1e6 / requests)
@@ -171,9 +171,9 @@ class Run:
         self.figures.add(
             row,
             contestant.name,
-            leader_mib=memory_bytes(leader) / 2**20,
-            follower_mib=max(memory_bytes(node) for node in followers) / 2**20,
-            peak_mib=max(memory_bytes(node, "VmHWM") for node in contestant.nodes) / 2**20,
+            leader_mib=leader.memory_bytes() / 2**20,
+            follower_mib=max(node.memory_bytes() for node in followers) / 2**20,
+            peak_mib=max(node.memory_bytes("VmHWM") for node in contestant.nodes) / 2**20,
         )
 
     def overwrite(self) -> None:
@@ -303,9 +303,8 @@ def duration(text: str) -> float:
 
 
 def read_options() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
+    parser = parser_of(__doc__)
     add = parser.add_argument
-    add("binary", help="the program coracle")
     add("ceiling", help="the program coracle-ceiling")
     add("--only", type=names_of(tuple(PARTS)), default=list(PARTS), metavar="PART,...",
         help=f"of {', '.join(PARTS)}; import measures memory too")
@@ -354,7 +353,8 @@ def leave_out_missing(options: argparse.Namespace) -> list[str]:
     return versions
 
 
-def measure(options: argparse.Namespace, folder: Path) -> None:
+def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    folder = make_cluster.folder
     versions = leave_out_missing(options)
     run = Run(options)
     try:
@@ -362,7 +362,7 @@ def measure(options: argparse.Namespace, folder: Path) -> None:
             begin = time.perf_counter()
             PARTS[name](run)
             print(f"{name} took {time.perf_counter() - begin:.0f} s", file=sys.stderr, flush=True)
-    except (OSError, http.client.HTTPException) as error:
+    except NETWORK_ERRORS as error:
         raise Failure(f"{name}: {error!r}") from error
     finally:
         # A failure in a late part leaves the figures of the earlier ones.
@@ -374,11 +374,5 @@ def measure(options: argparse.Namespace, folder: Path) -> None:
         report.write(options.write, text, picture)
 
 
-def main() -> int:
-    options = read_options()
-    folder = Path(tempfile.mkdtemp(prefix="coracle-bench-"))
-    return conclude([], folder, lambda: measure(options, folder))
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    run_benchmark(measure, read_options())

@@ -6,7 +6,6 @@ A contestant is a context manager. Its processes run inside the `with`, and noth
 import base64
 import http.client
 import json
-import os
 import shutil
 import socket
 import subprocess
@@ -18,12 +17,15 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
-import failover
-from load import Load, connect, receive_until, redis_benchmark, wrk
-from nodes import (
-    DEADLINE_S, DOCUMENT_BYTES, NDJSON, Cluster, Failure, Process, body_of, curl, free_ports, get, identifier,
-    new_folder, processor_s, view_of, wait,
+from measure import (
+    DEADLINE_S, DOCUMENT_BYTES, FAILURES, ClusterMaker, Failure, body_of, identifier, import_documents, logs_of,
+    receive_until, wait, write_documents,
 )  # fmt: skip
+
+import failover
+from lines import NDJSON
+from load_clients import Load, connect, redis_benchmark, wrk
+from process import Process, free_port
 
 # The document of reads and writes. It has members of several types, since checking JSON is part of a write.
 DOCUMENT = '{"name":"a thing on a shelf","price":12.5,"left":3,"tags":["a","b"],"note":"' + "x" * 62 + '"}'
@@ -66,7 +68,7 @@ class Contestant:
         self.documents = 1  # that load() cycles through
 
     def __enter__(self) -> "Contestant":
-        self.folder = self.make_folder()
+        self.folder = Path(tempfile.mkdtemp(prefix="coracle-bench-"))
         try:
             self.start()
         except BaseException as error:
@@ -75,15 +77,11 @@ class Contestant:
         return self
 
     def __exit__(self, _type: type | None, error: BaseException | None, _traceback: TracebackType | None) -> None:
-        if isinstance(error, Failure):
-            logs = [node.log_tail() for node in self.nodes if node.process is not None]
-            error.args = ("\n".join([str(error), f"==== {self.name}", *logs]),)
+        if isinstance(error, FAILURES):
+            error.args = ("\n".join([str(error), f"==== {self.name}", *logs_of(self.nodes)]),)
         for node in self.nodes:
-            node.end()
+            node.kill()
         shutil.rmtree(self.folder)
-
-    def make_folder(self) -> Path:
-        return Path(tempfile.mkdtemp(prefix="coracle-bench-"))
 
     def start(self) -> None:
         """Returns when the servers take requests."""
@@ -112,20 +110,13 @@ class Coracle(Contestant):
         self.binary = binary
         self.options: list[str] = []
 
-    def make_folder(self) -> Path:
-        return new_folder(self.binary, "bench")
-
     def start(self) -> None:
-        self.cluster = Cluster(self.binary, self.folder, 3)
+        self.cluster = ClusterMaker(self.folder, self.binary)(3, self.options)
         self.nodes = self.cluster.nodes
-        for node in self.nodes:
-            node.arguments += self.options
-            node.start()
-        self.cluster.wait_formed()
+        self.cluster.start().wait_formed()
 
     def roles(self, kind: str) -> tuple[Process, list[Process]]:
-        leader = self.cluster.wait_formed()
-        return leader, [node for node in self.nodes if node is not leader]
+        return self.cluster.wait_formed(deadline_s=DEADLINE_S)
 
     def fill(self, documents: int) -> None:
         super().fill(documents)
@@ -135,9 +126,9 @@ class Coracle(Contestant):
                 raise Failure(f"lines failed: {said[:300]!r}")
 
     def load(self, kind: str, connections: int, seconds: float) -> Load:
-        term = view_of(self.nodes[0])["term"]
+        term = self.nodes[0].get("/v1/cluster").json()["term"]
         load = super().load(kind, connections, seconds)
-        if view_of(self.nodes[0])["term"] != term:
+        if self.nodes[0].get("/v1/cluster").json()["term"] != term:
             raise Failure("the leader changed under load, and wrk takes a redirect for a success")
         return load
 
@@ -146,7 +137,7 @@ class Coracle(Contestant):
         leader, followers = self.roles("write")
 
         def total(node: Process, histogram: str, label: str = "") -> tuple[float, float]:
-            lines = [line for line in get(node, "/metrics")[1].decode().splitlines() if label in line]
+            lines = [line for line in node.get("/metrics").body.decode().splitlines() if label in line]
             seconds, count = (
                 sum(float(line.split()[-1]) for line in lines if line.startswith(f"coracle_{histogram}_seconds_{part}"))
                 for part in ("sum", "count")
@@ -161,27 +152,18 @@ class Coracle(Contestant):
         }
 
     def settle(self) -> None:
-        commit = view_of(self.roles("write")[0])["commit"]
+        commit = self.roles("write")[0].get("/v1/cluster").json()["commit"]
         wait(
             "all nodes are ready and have applied everything",
-            lambda: all(get(node, "/readyz")[0] == 200 and view_of(node)["applied"] >= commit for node in self.nodes),
+            lambda: all(node.get("/readyz").status == 200 and node.view()["applied"] >= commit for node in self.nodes),
         )
 
     def prepare_import(self, documents: int) -> Callable[[], None]:
         """Encodes the documents, which is not measured. The returned function sends them."""
         path = self.folder / "import"
-        with open(path, "w") as lines:
-            lines.writelines(body_of(number, 1) + "\n" for number in range(documents))
-            lines.flush()
-            os.fsync(lines.fileno())  # else the kernel would write it during a measurement
-        url = f"http://127.0.0.1:{self.roles('write')[0].port}/v1/collections/d?existing=replace"
-
-        def send() -> None:
-            headers = ["-H", f"Content-Type: {NDJSON}", "-H", "Prefer: return=minimal"]
-            if said := curl("-X", "POST", "-T", str(path), *headers, url):
-                raise Failure(f"lines failed: {said[:300]!r}")
-
-        return send
+        write_documents(path, documents)
+        leader = self.roles("write")[0]
+        return lambda: import_documents(leader, path, query="existing=replace")
 
     @contextmanager
     def changes(self) -> Iterator[tuple[socket.socket, Change]]:
@@ -202,7 +184,7 @@ class Coracle(Contestant):
         return failover.Bench(self.nodes)
 
     def snapshot_files(self) -> list[list[str]]:
-        return [sorted(path.name for path in (self.folder / node.name / "snapshot").iterdir()) for node in self.nodes]
+        return [sorted(path.name for path in (node.data_dir / "snapshot").iterdir()) for node in self.nodes]
 
 
 class Ceiling(Contestant):
@@ -215,19 +197,19 @@ class Ceiling(Contestant):
         self.binary, self.reserved_mib = binary, reserved_mib
 
     def start(self) -> None:
-        ports = dict(zip(("reader", "b", "c", "a"), free_ports(4, socket.SOCK_STREAM)))
+        ports = {name: free_port() for name in ("reader", "b", "c", "a")}
         for name, port in ports.items():
-            file = [str(self.folder / name), str(self.reserved_mib)]
+            file = [str(self.folder / name / "log"), str(self.reserved_mib)]
             if name == "reader":
                 arguments = ["read", str(port)]
             elif name == "a":
                 arguments = ["lead", str(port), *file, str(ports["b"]), str(ports["c"])]
             else:
                 arguments = ["follow", str(port), *file]
-            node = Process(self.folder, name, port, [self.binary, *arguments])
+            node = Process(self.folder / name, name, port, [self.binary, *arguments])
             self.nodes.append(node)
             node.start()
-            wait("the ceiling listens", lambda node=node: "listening" in node.log_tail())
+            wait("the ceiling listens", lambda node=node: "listening" in "".join(logs_of([node])))
 
     def roles(self, kind: str) -> tuple[Process, list[Process]]:
         reader, *followers, leader = self.nodes
@@ -255,15 +237,14 @@ class Redis(Contestant):
         return subprocess.check_output(["redis-server", "--version"], text=True).split("v=")[1].split()[0]
 
     def start(self) -> None:
-        ports = free_ports(3, socket.SOCK_STREAM)
+        ports = [free_port() for _ in range(3)]
         for name, port in zip("abc", ports):
-            (self.folder / name).mkdir()
             arguments = [
                 "redis-server", "--bind", "127.0.0.1", "--port", str(port), "--dir", str(self.folder / name),
                 "--appendonly", "yes", "--appendfsync", "always", "--save", "", "--repl-diskless-sync-delay", "0",
                 *(["--replicaof", "127.0.0.1", str(ports[0])] if self.nodes else []),
             ]  # fmt: skip
-            self.nodes.append(Process(self.folder, name, port, arguments))
+            self.nodes.append(Process(self.folder / name, name, port, arguments))
             self.nodes[-1].start()
             wait("Redis answers", lambda: self.info(self.nodes[-1]))
         self.settle()
@@ -370,17 +351,17 @@ class Etcd(Contestant):
         return subprocess.check_output(["etcd", "--version"], text=True).split()[2]
 
     def start(self) -> None:
-        ports = free_ports(6, socket.SOCK_STREAM)
+        ports = [free_port() for _ in range(6)]
         peers = {name: f"http://127.0.0.1:{port}" for name, port in zip("abc", ports[3:])}
         for (name, peer), port in zip(peers.items(), ports):
             url = f"http://127.0.0.1:{port}"
             arguments = [
-                "etcd", "--name", name, "--data-dir", str(self.folder / name),
+                "etcd", "--name", name, "--data-dir", str(self.folder / name / "data"),
                 "--listen-client-urls", url, "--advertise-client-urls", url,
                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
                 "--initial-cluster", ",".join(f"{member}={address}" for member, address in peers.items()),
             ]  # fmt: skip
-            self.nodes.append(Process(self.folder, name, port, arguments))
+            self.nodes.append(Process(self.folder / name, name, port, arguments))
             self.nodes[-1].start()
         self.roles("write")
 
@@ -405,9 +386,9 @@ class Etcd(Contestant):
         wait("etcd has applied everything", lambda: len({self.status(n)["raftAppliedIndex"] for n in self.nodes}) == 1)
 
         def is_idle() -> bool:
-            before_s = sum(map(processor_s, self.nodes))
+            before_s = sum(map(Process.processor_s, self.nodes))
             time.sleep(self.IDLE_S)
-            return sum(map(processor_s, self.nodes)) - before_s < self.IDLE_S / 5
+            return sum(map(Process.processor_s, self.nodes)) - before_s < self.IDLE_S / 5
 
         wait("etcd is done with the requests that wrk abandoned", is_idle)
 

@@ -8,28 +8,27 @@ some seconds before the drop, which shows the machine's own delays, and then fro
 long enough for the nodes to free the documents and to take the snapshot that follows."""
 
 import argparse
-import http.client
 import os
 import statistics
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from nodes import NDJSON, Cluster, Failure, body_of, conclude, curl, new_folder, view_of
+from measure import ClusterMaker, Failure, ask, import_documents, parser_of, run_benchmark, write_documents
+
+from lines import wait_settled
+from node import Node
 
 PERIOD_S = 10.0
 
 
-def time_writes(port: int) -> list[tuple[float, float]]:
+def time_writes(leader: Node) -> list[tuple[float, float]]:
     """Returns the duration of each write in milliseconds, with the second of the period at which it began."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+    connection = leader.connect()
     writes, start = [], time.perf_counter()
     while (begin := time.perf_counter()) < start + PERIOD_S:
-        connection.request("PUT", "/v1/collections/other/one", "{}", {"Content-Type": "application/json"})
-        response = connection.getresponse()
-        text = response.read()
-        if response.status not in (200, 201):
-            raise Failure(f"a write got {response.status}: {text[:300]!r}")
+        answer = connection.request("PUT", "/v1/collections/other/one", "{}")
+        if answer.status not in (200, 201):
+            raise Failure(f"a write got {answer}")
         writes.append(((time.perf_counter() - begin) * 1000, begin - start))
     return writes
 
@@ -39,37 +38,22 @@ def report(period: str, writes: list[tuple[float, float]]) -> None:
     print(f"  {period}: {len(writes)} writes, median {statistics.median_low(writes)[0]:.2f} ms; slowest {slowest}")
 
 
-def measure(cluster: Cluster, documents: int) -> None:
-    with open(cluster.folder / "in", "w") as lines:
-        lines.writelines(body_of(n, 1) + "\n" for n in range(documents))
-    for node in cluster.nodes:
-        node.start()
-    leader = cluster.wait_formed()
-    url = f"http://127.0.0.1:{leader.port}/v1/collections/d"
-    headers = ["-H", f"Content-Type: {NDJSON}", "-H", "Prefer: return=minimal"]
-    if failed := curl("-X", "POST", "-T", str(cluster.folder / "in"), *headers, url):
-        raise Failure(f"the import failed: {failed[:300]!r}")
-    (cluster.folder / "in").unlink()
-    cluster.wait("all is applied", lambda: len({view_of(n)["applied"] for n in cluster.nodes}) == 1)
+def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
+    lines = make_cluster.folder / "in"
+    write_documents(lines, options.documents)
+    leader, followers = make_cluster().start().wait_formed()
+    import_documents(leader, lines)
+    lines.unlink()
+    wait_settled([leader, *followers])
     os.sync()  # the import's own snapshots are not to be measured
-    print(f"{documents} documents", flush=True)
+    print(f"{options.documents} documents", flush=True)
 
-    report("before the drop", time_writes(leader.port))
+    report("before the drop", time_writes(leader))
     with ThreadPoolExecutor(1) as pool:
-        writes = pool.submit(time_writes, leader.port)
-        curl("-X", "DELETE", url)
+        writes = pool.submit(time_writes, leader)
+        ask(leader, "DELETE", "/v1/collections/d")
         report("from the drop on", writes.result())
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("binary")
-    parser.add_argument("--documents", type=int, default=1_000_000)
-    options = parser.parse_args()
-    binary = os.path.abspath(options.binary)
-    cluster = Cluster(binary, new_folder(binary, "drop"), 3)
-    return conclude(cluster.nodes, cluster.folder, lambda: measure(cluster, options.documents))
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    run_benchmark(measure, parser_of(__doc__, documents=1_000_000).parse_args())

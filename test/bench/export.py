@@ -10,59 +10,38 @@ every few milliseconds how old their state is: a heartbeat that is late shows th
 the node that imports or exports, beyond what it had before; an import's also beyond what it has when everything is
 at rest again, the documents and their log. The exit status is 1 if the bytes differ."""
 
-import argparse
 import filecmp
-import os
-import sys
 import time
 
-from nodes import NDJSON, Cluster, Failure, Watch, body_of, conclude, curl, memory_bytes, new_folder, view_of
+from measure import Failure, import_documents, parser_of, print_watch, run_benchmark, write_documents
+
+from lines import NDJSON, Watch, curl, wait_settled
 
 REST_S = 2.0
 
 
-def measure(bench, documents):
-    folder = bench.folder
-    with open(folder / "in", "w") as lines:
-        lines.writelines(body_of(n, 1) + "\n" for n in range(documents))
-    size = (folder / "in").stat().st_size
-    for node in bench.nodes:
-        node.start()
-    leader = bench.wait_formed()
-    others = [n for n in bench.nodes if n is not leader]
-    url = f"http://127.0.0.1:{leader.port}/v1/collections/d"
+def measure(make_cluster, options):
+    folder, documents = make_cluster.folder, options.documents
+    size = write_documents(folder / "in", documents)
+    leader, others = make_cluster().start().wait_formed()
     print(f"{documents} documents, {size / 1e6:.0f} MB", flush=True)
 
     with Watch(leader, others) as watch:
-        said = curl(
-            "-X", "POST", "-T", str(folder / "in"),
-            "-H", f"Content-Type: {NDJSON}", "-H", "Prefer: return=minimal", url,
-        )  # fmt: skip
-    if said:
-        raise Failure(f"lines failed: {said[:300]}")
-    watch.tell("import", documents, size)
-    bench.wait("all is applied", lambda: len({view_of(n)["applied"] for n in bench.nodes}) == 1)
+        begin = time.perf_counter()
+        import_documents(leader, folder / "in")
+    print_watch(watch, "import", documents, size, time.perf_counter() - begin)
+    wait_settled([leader, *others])
     time.sleep(REST_S)
-    print(f"    of that {(watch.peak - memory_bytes(leader)) / 2**20:.1f} MiB more than at rest afterwards")
+    print(f"    of that {(watch.memory_peak - leader.memory_bytes()) / 2**20:.1f} MiB more than at rest afterwards")
 
-    for node in (leader, others[0]):
-        with Watch(node, others if node is leader else [others[1]]) as watch:
-            curl("-o", str(folder / "out"), "-H", f"Accept: {NDJSON}", url.replace(str(leader.port), str(node.port)))
-        watch.tell(f"export from the {'leader' if node is leader else 'follower'}", documents, size)
+    for role, node, asked in (("leader", leader, others), ("follower", others[0], others[1:])):
+        with Watch(node, asked) as watch:
+            begin = time.perf_counter()
+            curl("-o", str(folder / "out"), "-H", f"Accept: {NDJSON}", f"{node.url}/v1/collections/d")
+        print_watch(watch, f"export from the {role}", documents, size, time.perf_counter() - begin)
         if not filecmp.cmp(folder / "in", folder / "out", shallow=False):
             raise Failure("what came out is not what went in")
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("binary")
-    parser.add_argument("--documents", type=int, default=1_000_000)
-    options = parser.parse_args()
-    binary = os.path.abspath(options.binary)
-    folder = new_folder(binary, "export")
-    cluster = Cluster(binary, folder, 3)
-    return conclude(cluster.nodes, folder, lambda: measure(cluster, options.documents))
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    run_benchmark(measure, parser_of(__doc__, documents=1_000_000).parse_args())

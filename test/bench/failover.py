@@ -13,7 +13,6 @@ together again.
 Everything happens in one loop over non-blocking sockets, so that the client costs the nodes little of the
 machine."""
 
-import argparse
 import collections
 import json
 import math
@@ -22,10 +21,11 @@ import random
 import selectors
 import signal
 import socket
-import sys
 import time
 
-from nodes import Cluster, Failure, Process, conclude, new_folder
+from measure import Failure, parser_of, run_benchmark
+
+from process import Process
 
 STEADY_S = 0.005  # between writes while there is a leader
 RETRY_S = 0.0002  # between a refusal and the next try at the same node, after the kill
@@ -74,7 +74,7 @@ class Wire:
 
     def _send(self):
         try:
-            self.unsent = self.unsent[self.socket.send(self.unsent) :]
+            self.unsent = self.unsent[self.socket.send(self.unsent):]
         except BlockingIOError:
             pass
         except OSError:
@@ -253,14 +253,14 @@ class Bench:
         self.connect(survivors)
 
         killed_at = time.perf_counter()
-        os.kill(leader.process.pid, signal_number)
+        os.kill(leader.pid, signal_number)
         self.targets, self.pause_s = survivors, RETRY_S
         self.run_until("a write is accepted", lambda: self.last[1] in survivors and self.last[0] > killed_at)
         accepted_at, successor = self.last
 
         self.writers[leader].fail()
         self.lookers[leader].fail()
-        leader.end()
+        leader.kill()
         self.targets, self.pause_s = [successor], STEADY_S
         restarted_at = time.perf_counter()
         leader.start()
@@ -319,9 +319,10 @@ def quantile(values, part):
     return sorted(values)[max(0, math.ceil(part * len(values)) - 1)]
 
 
-def measure(bench, rounds):
-    for node in bench.nodes:
-        node.start()
+def measure(make_cluster, options):
+    if (rounds := options.rounds) < 1:
+        raise Failure("--rounds must be at least 1")
+    bench = Bench(make_cluster().start().nodes)
     took_ms = []
     for i in range(rounds):
         failover_s, return_s = bench.round()
@@ -342,18 +343,5 @@ def measure(bench, rounds):
         raise Failure("acknowledged writes are missing")
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("binary")
-    parser.add_argument("--rounds", type=int, default=20)
-    options = parser.parse_args()
-    if options.rounds < 1:
-        parser.error("--rounds must be at least 1")
-    binary = os.path.abspath(options.binary)
-    folder = new_folder(binary, "failover")
-    bench = Bench(Cluster(binary, folder, 3).nodes)
-    return conclude(bench.nodes, folder, lambda: measure(bench, options.rounds))
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    run_benchmark(measure, parser_of(__doc__, rounds=20).parse_args())

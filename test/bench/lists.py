@@ -11,23 +11,21 @@ requests wait for the end of one. Up to 100,000 documents json-server is asked t
 installed it. Writes are an import, and PUTs over one connection that change all three members. The exit status is 1
 if node and SQLite answer with other documents."""
 
-import argparse
 import http.client
 import json
 import math
-import os
 import re
 import socket
 import sqlite3
 import statistics
-import subprocess
-import sys
 import threading
 import time
-import urllib.request
 from pathlib import Path
 
-from nodes import Cluster, Failure, conclude, free_ports, new_folder
+from measure import Failure, ask, import_documents, parser_of, put_request, run_benchmark, wait
+
+from client import request
+from process import Process, free_port
 
 CITIES = ["Oslo", "Lima", "Turin", "Quito", "Porto", "Accra", "Hanoi"]
 PAGE = "select body from d where {} order by id limit 10"
@@ -75,11 +73,7 @@ def median_ms(runs, call):
 def import_lines(leader, collection, lines):
     """Seconds."""
     begin = time.perf_counter()
-    subprocess.run(
-        ["curl", "-sS", "--fail-with-body", "-T", str(lines), "-X", "POST", "-H", "Content-Type: application/x-ndjson",
-         "-H", "Prefer: return=minimal", f"http://127.0.0.1:{leader.port}{collection}"],
-        check=True,
-    )  # fmt: skip
+    import_documents(leader, lines, collection)
     return time.perf_counter() - begin
 
 
@@ -88,11 +82,7 @@ def put_rate(leader, collection, number):
     requests = []
     for n, body in enumerate(make_documents(PUTS)):
         path = f"{collection}/d{(n * 7919 + 1) % number:07d}"
-        body = body.replace(f'"id":"d{n:07d}",', "")
-        requests.append(
-            f"PUT {path} HTTP/1.1\r\nHost: 127.0.0.1:{leader.port}\r\nContent-Type: application/json\r\n"
-            f"Prefer: return=minimal\r\nContent-Length: {len(body)}\r\n\r\n{body}"
-        )
+        requests.append(put_request(path, body.replace(f'"id":"d{n:07d}",', "")))
     everything = "".join(requests).encode()
     with socket.create_connection(("127.0.0.1", leader.port), timeout=60) as connection:
         begin, done = time.perf_counter(), 0
@@ -110,15 +100,9 @@ def put_rate(leader, collection, number):
         return PUTS / (time.perf_counter() - begin)
 
 
-def resident_mib(leader):
-    status = Path(f"/proc/{leader.process.pid}/status").read_text()
-    return int(status.split("VmRSS:")[1].split()[0]) // 1024
-
-
-def turns(connection):
+def turns(leader):
     """How many turns of the loop took no longer than so many milliseconds, by that number."""
-    connection.request("GET", "/metrics")
-    text = connection.getresponse().read().decode()
+    text = leader.get("/metrics").body.decode()
     found = re.findall(r'^coracle_loop_turn_duration_seconds_bucket\{le="([^"]+)"\} (\d+)$', text, re.M)
     return {float(bound) * 1000: int(count) for bound, count in found}
 
@@ -135,95 +119,72 @@ def ask_json_server(folder, documents, runs):
         return {}
     database = folder / "db.json"
     database.write_text('{"d":[' + ",".join(documents) + "]}")
-    (port,) = free_ports(1, socket.SOCK_STREAM)
-    process = subprocess.Popen(
-        ["node", str(JSON_SERVER), "--quiet", "--host", "127.0.0.1", "--port", str(port), str(database)],
-        stdout=subprocess.DEVNULL, cwd=folder,
-    )  # fmt: skip
-
-    def ask(query):
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/d?{query}", timeout=60) as answer:
-            return answer.read()
-
+    port = free_port()
+    command = ["node", str(JSON_SERVER), "--quiet", "--host", "127.0.0.1", "--port", str(port), str(database)]
+    server = Process(folder / "json-server", "json-server", port, command).start()
     try:
-        end = time.monotonic() + 120
-        while True:
-            try:
-                ask("_limit=1")
-                break
-            except OSError:
-                if time.monotonic() > end or process.poll() is not None:
-                    raise Failure("json-server does not begin") from None
-                time.sleep(0.1)
-        return {query: median_ms(runs, lambda q=query: ask(q))[0] for *_, query in QUERIES if query}
+        wait("json-server answers", lambda: request(port, "GET", "/d?_limit=1"), every_s=0.1)
+        queries = [query for *_, query in QUERIES if query]
+        return {query: median_ms(runs, lambda: request(port, "GET", f"/d?{query}"))[0] for query in queries}
     finally:
-        process.terminate()
-        process.wait()
+        server.kill()
 
 
-def declare_indexes(connection, collection):
+def declare_indexes(leader, collection):
     """Seconds until all are ready."""
     begin = time.perf_counter()
     for member in INDEXES:
-        connection.request("PUT", f"{collection}/indexes/{member}")
-        answer = connection.getresponse()
-        if answer.status != 201:
-            raise Failure(f"no index: {answer.read()}")
-        answer.read()
-    while True:
-        connection.request("GET", "/v1/indexes")
-        found = json.loads(connection.getresponse().read())
-        if all(index["state"] == "ready" for index in found):
-            return time.perf_counter() - begin
+        ask(leader, "PUT", f"/v1/collections/{collection}/indexes/{member}")
+    while any(index["state"] != "ready" for index in ask(leader, "GET", "/v1/indexes")):
         time.sleep(0.05)
+    return time.perf_counter() - begin
 
 
-def measure_writes(leader, connection, number, import_s, lines):
-    collection = f"/v1/collections/written{number}"
-    declare_indexes(connection, collection)
+def measure_writes(leader, number, import_s, lines):
+    collection = f"written{number}"
+    declare_indexes(leader, collection)
     indexed_s = import_lines(leader, collection, lines)
     indexed = put_rate(leader, collection, number)
     for member in INDEXES:
-        connection.request("DELETE", f"{collection}/indexes/{member}")
-        connection.getresponse().read()
+        ask(leader, "DELETE", f"/v1/collections/{collection}/indexes/{member}")
     print(f"  imported a second: {number / import_s:8.0f}   with indexes {number / indexed_s:8.0f}")
     print(f"  PUTs a second:     {put_rate(leader, collection, number):8.0f}   with indexes {indexed:8.0f}", flush=True)
 
 
-def measure(bench, leader, number, runs):
+def measure_size(folder, leader, number, runs):
     documents = list(make_documents(number))
-    collection = f"/v1/collections/d{number}"
-    lines = bench.folder / "lines"
+    collection = f"d{number}"
+    lines = folder / "lines"
     lines.write_text("\n".join(documents))
     import_s = import_lines(leader, collection, lines)
     table = sqlite3.connect(":memory:")
     table.execute("create table d (id text primary key, body text) without rowid")
     table.executemany("insert into d values (?, ?)", ((f"d{n:07d}", body) for n, body in enumerate(documents)))
     print(f"{number} documents, {sum(map(len, documents)) // number} bytes each", flush=True)
-    others_ms = ask_json_server(bench.folder, documents, runs)
+    others_ms = ask_json_server(folder, documents, runs)
     del documents
     connection = http.client.HTTPConnection("127.0.0.1", leader.port, timeout=60)
 
-    def ask(query):
-        connection.request("GET", f"{collection}?{query}")
+    def ask_node(query):
+        connection.request("GET", f"/v1/collections/{collection}?{query}")
         return connection.getresponse().read()
 
     def ask_table(statements):
         return [table.execute(statement).fetchall() for statement in statements]
 
-    before = turns(connection)
-    plain_ms = {query: median_ms(runs, lambda q=query: ask(q)) for _, query, *_ in QUERIES}
-    print(f"  longest turn meanwhile: below {longest_turn_ms(before, turns(connection)):.0f} ms", flush=True)
+    before = turns(leader)
+    plain_ms = {query: median_ms(runs, lambda q=query: ask_node(q)) for _, query, *_ in QUERIES}
+    print(f"  longest turn meanwhile: below {longest_turn_ms(before, turns(leader)):.0f} ms", flush=True)
     tables_ms = {query: median_ms(runs, lambda s=statements: ask_table(s)) for _, query, statements, _ in QUERIES}
     for member in SQLITE_INDEXES:
         table.execute(f"create index by_{member} on d (json_extract(body, '$.{member}'))")
-    mib, built_s = resident_mib(leader), declare_indexes(connection, collection)
-    more_mib = resident_mib(leader) - mib
+    mib, built_s = leader.memory_bytes() >> 20, declare_indexes(leader, collection)
+    more_mib = (leader.memory_bytes() >> 20) - mib
     print(f"  indexes on {', '.join(INDEXES)}: built in {built_s:.1f} s, {more_mib} MiB more than {mib}", flush=True)
     print(f"  {'milliseconds':20}{'node':>10}{'indexed':>10}{'SQLite':>10}{'indexed':>10}{'json-server':>13}")
-    before = turns(connection)
+    before = turns(leader)
     for what, query, statements, other in QUERIES:
-        ours_ms, page = median_ms(runs, lambda q=query: ask(q))
+        ours_ms, page = median_ms(runs, lambda q=query: ask_node(q))
         if page != plain_ms[query][1]:
             raise Failure(f"{what}: with indexes {page[:500]}, without {plain_ms[query][1][:500]}")
         its_ms, rows = median_ms(runs, lambda s=statements: ask_table(s))
@@ -232,29 +193,18 @@ def measure(bench, leader, number, runs):
         times = [plain_ms[query][0], ours_ms, tables_ms[query][0], its_ms]
         others = f"{others_ms[other]:13.1f}" if other in others_ms else f"{'-':>13}"
         print(f"  {what:20}" + "".join(f"{ms:10.1f}" for ms in times) + others, flush=True)
-    print(f"  longest turn with indexes: below {longest_turn_ms(before, turns(connection)):.0f} ms", flush=True)
-    measure_writes(leader, connection, number, import_s, lines)
+    print(f"  longest turn with indexes: below {longest_turn_ms(before, turns(leader)):.0f} ms", flush=True)
+    measure_writes(leader, number, import_s, lines)
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("binary")
-    parser.add_argument("--documents", type=int, nargs="+", default=[100_000, 1_000_000])
-    parser.add_argument("--runs", type=int, default=5)
-    options = parser.parse_args()
-    binary = os.path.abspath(options.binary)
-    folder = new_folder(binary, "lists")
-    cluster = Cluster(binary, folder, 1)
-
-    def measure_all():
-        cluster.nodes[0].start()
-        leader = cluster.wait_formed()
-        print(f"SQLite {sqlite3.sqlite_version}")
-        for number in options.documents:
-            measure(cluster, leader, number, options.runs)
-
-    return conclude(cluster.nodes, folder, measure_all)
+def measure(make_cluster, options):
+    leader = make_cluster(1).start().wait_leader()
+    print(f"SQLite {sqlite3.sqlite_version}")
+    for number in options.documents:
+        measure_size(make_cluster.folder, leader, number, options.runs)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    parser = parser_of(__doc__, runs=5)
+    parser.add_argument("--documents", type=int, nargs="+", default=[100_000, 1_000_000])
+    run_benchmark(measure, parser.parse_args())

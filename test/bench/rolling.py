@@ -14,77 +14,53 @@ A write waits for the disks, which are busy with the megabytes. So two more figu
 the requests that were under way while a node ended, and how long the same disk takes at most to sync 4 KiB of another
 process."""
 
-import argparse
 import http.client
 import json
 import multiprocessing
 import os
 import random
-import signal
-import sys
-import threading
 import time
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
-from nodes import Cluster, Failure, conclude, get, new_folder, view_of
+from measure import DEADLINE_S, Failure, parser_of, run_benchmark, wait
+
+from background import Background
+from client import JSON, NETWORK_ERRORS
 
 RETRY_S = 0.002
 PROBE_S = 0.02
-DEADLINE_S = 60.0
 DOCUMENT_BYTES = 1_000_000
 WRITERS = 2
-JSON = {"Content-Type": "application/json"}
 
 
 def is_ready(node):
     try:
-        return get(node, "/readyz", 1)[0] == 200
-    except (OSError, http.client.HTTPException):
+        return node.get("/readyz", timeout_s=1).status == 200
+    except NETWORK_ERRORS:
         return False
-
-
-def wait(what, look):
-    end = time.perf_counter() + DEADLINE_S
-    while not look():
-        if time.perf_counter() > end:
-            raise Failure(f"{what}: not within {DEADLINE_S:.0f} s")
-        time.sleep(PROBE_S)
 
 
 def leader_of(nodes):
     for node in nodes:
         try:
-            if json.loads(get(node, "/", 1)[1])["role"] == "leader":
+            if node.about()["role"] == "leader":
                 return node
-        except (OSError, http.client.HTTPException, ValueError):
+        except (*NETWORK_ERRORS, ValueError):
             continue
     return None
 
 
-def are_voters(nodes):
-    leader = leader_of(nodes)
-    members = view_of(leader)["members"] if leader is not None else []
-    return [member["role"] for member in members] == ["voter"] * len(nodes)
-
-
-class Rotation:
+class Rotation(Background):
     """The nodes that clients are sent to, as a load balancer has them: whose last probe said 200."""
 
     def __init__(self, nodes):
+        super().__init__([self._probe], PROBE_S)
         self.nodes, self.ready = nodes, list(nodes)
-        self.ended = False
-        self.thread = threading.Thread(target=self._probe, daemon=True)
-        self.thread.start()
 
     def _probe(self):
-        while not self.ended:
-            self.ready = [node for node in self.nodes if is_ready(node)] or self.ready
-            time.sleep(PROBE_S)
-
-    def end(self):
-        self.ended = True
-        self.thread.join()
+        self.ready = [node for node in self.nodes if is_ready(node)] or self.ready
 
 
 def sync_again_and_again(path, ended, longest_s):
@@ -112,28 +88,24 @@ class Disk:
         return self.longest_s.value
 
 
-class Client(threading.Thread):
+class Client:
     """Writes a number and reads it again, over and over."""
 
     def __init__(self, number, rotation):
-        super().__init__(daemon=True)
         self.path = f"/v1/collections/clients/c{number}"
         self.rotation = rotation
         self.dice = random.Random(number)
         self.connection = None
-        self.ended = False
+        self.value = 0
         self.pauses = []  # when each request began and ended
         self.noticed, self.failures = Counter(), []
 
-    def run(self):
-        value = 0
-        while not self.ended:
-            value += 1
-            self.succeed("PUT", json.dumps({"n": value}))
-            body = self.succeed("GET", None)
-            if body is not None and json.loads(body)["n"] != value:
-                self.failures.append(f"GET gave {body!r}, not {value}")
-        self.leave()
+    def step(self):
+        self.value += 1
+        self.succeed("PUT", json.dumps({"n": self.value}))
+        body = self.succeed("GET", None)
+        if body and json.loads(body)["n"] != self.value:
+            self.failures.append(f"GET gave {body!r}, not {self.value}")
 
     def leave(self):
         if self.connection is not None:
@@ -168,7 +140,7 @@ class Client(threading.Thread):
             self.connection.request(method, self.path, body, JSON if body else {})
             response = self.connection.getresponse()
             received = response.read()
-        except (OSError, http.client.HTTPException) as error:
+        except NETWORK_ERRORS as error:
             self.failures.append(f"{method}: {error!r}")
             self.leave()
             return b""
@@ -189,46 +161,26 @@ class Client(threading.Thread):
 
 def write_much(nodes, megabytes):
     """Replaces so many documents of a megabyte each."""
-    numbers = iter(range(megabytes))
-    lock = threading.Lock()
 
-    def write():
-        while True:
-            with lock:
-                number = next(numbers, None)
-            if number is None:
-                return
-            body = json.dumps({"x": random.randbytes(DOCUMENT_BYTES // 2 - 50).hex()})
-            while True:
-                leader = leader_of(nodes)
-                if leader is None:
-                    continue
-                connection = http.client.HTTPConnection("127.0.0.1", leader.port, timeout=DEADLINE_S)
-                connection.request("PUT", f"/v1/collections/large/d{number}", body, JSON)
-                status = connection.getresponse().status
-                connection.close()
-                if status in (200, 201):
-                    break
-                time.sleep(RETRY_S)
+    def write(number):
+        body = json.dumps({"x": random.randbytes(DOCUMENT_BYTES // 2 - 50).hex()})
+        while not (leader := leader_of(nodes)) or leader.put(f"d{number}", body, "large").status not in (200, 201):
+            time.sleep(RETRY_S)
 
-    writers = [threading.Thread(target=write) for _ in range(WRITERS)]
-    for writer in writers:
-        writer.start()
-    for writer in writers:
-        writer.join()
+    with ThreadPoolExecutor(WRITERS) as pool:
+        list(pool.map(write, range(megabytes)))
 
 
 def restart(node, others, megabytes):
     """When it was told to end, and when it had."""
     begin = time.perf_counter()
-    node.process.send_signal(signal.SIGTERM)
-    if node.process.wait(DEADLINE_S) != 0:
+    if node.stop() != 0:
         raise Failure(f"{node.name} ended with {node.process.returncode}")
     ended = time.perf_counter()
     write_much(others, megabytes)
     written = time.perf_counter()
     node.start()
-    wait(f"{node.name} is ready", lambda: is_ready(node))
+    wait(f"{node.name} is ready", lambda: is_ready(node), every_s=PROBE_S)
     ready = time.perf_counter()
     print(
         f"{node.name}: ended in {ended - begin:.2f} s, {megabytes} MB written in {written - ended:.1f} s, "
@@ -242,24 +194,18 @@ def longest_ms(pauses):
     return 1000 * max((end - begin for begin, end in pauses), default=0.0)
 
 
-def measure(nodes, folder, arguments):
-    for node in nodes:
-        node.start()
-    wait("three nodes are voters", lambda: are_voters(nodes) and all(is_ready(node) for node in nodes))
-    rotation, disk, ends = Rotation(nodes), Disk(folder), []
+def measure(make_cluster, arguments):
+    cluster = make_cluster().start()
+    cluster.wait_formed()
+    nodes = [node.wait_ready() for node in cluster.nodes]
+    rotation, disk, ends = Rotation(nodes), Disk(cluster.folder), []
     clients = [Client(number, rotation) for number in range(arguments.clients)]
-    for client in clients:
-        client.start()
-    for _ in range(arguments.rounds):
-        leader = leader_of(nodes)
-        for node in [*(n for n in nodes if n is not leader), leader]:
-            ends.append(restart(node, [n for n in nodes if n is not node], arguments.megabytes))
-    time.sleep(1)
-    for client in clients:
-        client.ended = True
-    for client in clients:
-        client.join()
-    rotation.end()
+    with rotation, Background([client.step for client in clients]):
+        for _ in range(arguments.rounds):
+            leader = leader_of(nodes)
+            for node in [*(n for n in nodes if n is not leader), leader]:
+                ends.append(restart(node, [n for n in nodes if n is not node], arguments.megabytes))
+        time.sleep(1)
     pauses = [pause for client in clients for pause in client.pauses]
     disturbed = [(b, e) for b, e in pauses if any(b < ended and e > told for told, ended in ends)]
     failures = [failure for client in clients for failure in client.failures]
@@ -272,17 +218,5 @@ def measure(nodes, folder, arguments):
         raise Failure("; ".join(failures[:5]))
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("binary")
-    parser.add_argument("--megabytes", type=int, default=400)
-    parser.add_argument("--clients", type=int, default=20)
-    parser.add_argument("--rounds", type=int, default=1)
-    arguments = parser.parse_args()
-    folder = new_folder(arguments.binary, "rolling")
-    nodes = Cluster(arguments.binary, folder, 3).nodes
-    return conclude(nodes, folder, lambda: measure(nodes, folder, arguments))
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    run_benchmark(measure, parser_of(__doc__, megabytes=400, clients=20, rounds=1).parse_args())

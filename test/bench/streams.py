@@ -10,18 +10,15 @@ stream, and how many writes a second the leader takes as fast as they come: with
 silent, and with an event for each write, by turns. The client that reads shares the two cores, as does the one that
 writes. The exit status is 1 if an event is missing."""
 
-import argparse
 import multiprocessing
-import os
-import resource
 import selectors
 import socket
 import statistics
-import sys
 import time
-from pathlib import Path
 
-from nodes import DEADLINE_S, Cluster, Failure, Pipe, conclude, get, new_folder
+from measure import (
+    DEADLINE_S, Failure, Pipe, allow_many_files, parser_of, put_request, receive_until, run_benchmark, wait,
+)  # fmt: skip
 
 BATCH = 250  # writes that are sent at once where they go as fast as they can
 FAST_WRITES = 20_000
@@ -32,28 +29,11 @@ SETTLED_S = 1  # after the fast ones
 OPENED_AT_ONCE = 100
 
 
-def put(collection, document, body):
-    return (
-        f"PUT /v1/collections/{collection}/{document} HTTP/1.1\r\nHost: localhost\r\nPrefer: return=minimal\r\n"
-        f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}"
-    )
-
-
 def follow(port, query):
     stream = socket.create_connection(("127.0.0.1", port), DEADLINE_S)
     request = f"GET /v1/changes{query} HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n"
     stream.sendall(request.encode())
     return stream
-
-
-def read_until_position(stream):
-    """The first one comes when the reader is up to date."""
-    received = b""
-    while b'"position"' not in received:
-        piece = stream.recv(4096)
-        if not piece:
-            raise Failure(f"a stream ended: {received}")
-        received += piece
 
 
 def read_streams(port, number, orders):
@@ -62,7 +42,7 @@ def read_streams(port, number, orders):
     for first in range(0, number, OPENED_AT_ONCE):
         opened = [follow(port, f"?collection=s{n}") for n in range(first, min(first + OPENED_AT_ONCE, number))]
         for stream in opened:
-            read_until_position(stream)
+            receive_until(stream, b'"position"')  # the reader is up to date
             selector.register(stream, selectors.EVENT_READ)
         streams += opened
     orders.send("open")
@@ -113,7 +93,8 @@ def write_fast(leader, collections, prefix):
     pipe, begin = Pipe(leader.port), time.perf_counter()
     for first in range(0, FAST_WRITES, BATCH):
         now = time.perf_counter_ns()
-        pipe.send([put(f"{prefix}{n % collections}", "a", f'{{"sent":{now}}}') for n in range(first, first + BATCH)])
+        numbers = range(first, first + BATCH)
+        pipe.send([put_request(f"{prefix}{n % collections}/a", f'{{"sent":{now}}}') for n in numbers])
         pipe.finish()
     pipe.socket.close()
     return FAST_WRITES / (time.perf_counter() - begin)
@@ -124,8 +105,8 @@ def write_paced(leader, collections, a_second, seconds):
     pipe, begin, done = Pipe(leader.port), time.perf_counter(), 0
     while (passed := time.perf_counter() - begin) < seconds:
         due = int(passed * a_second)
-        numbers = range(done, due)
-        pipe.send([put(f"s{n * 7919 % collections}", "a", f'{{"sent":{time.perf_counter_ns()}}}') for n in numbers])
+        paths = [f"s{n * 7919 % collections}/a" for n in range(done, due)]
+        pipe.send([put_request(path, f'{{"sent":{time.perf_counter_ns()}}}') for path in paths])
         pipe.finish()
         done = due
         time.sleep(TICK_S)
@@ -133,71 +114,45 @@ def write_paced(leader, collections, a_second, seconds):
     return done
 
 
-def resident_kib(node):
-    status = Path(f"/proc/{node.process.pid}/status").read_text()
-    return int(status.split("VmRSS:")[1].split()[0])
-
-
 def connections(node):
-    text = get(node, "/metrics")[1].decode()
+    text = node.get("/metrics").body.decode()
     return int(text.split("\ncoracle_connections ")[1].split()[0])
 
 
-def measure(bench, options):
+def measure(make_cluster, options):
+    allow_many_files()
     number = options.streams
-    leader = bench.wait_formed()
-    follower = next(node for node in bench.nodes if node is not leader)
+    cluster = make_cluster(3, ["--max-connections", str(number + CONNECTIONS_BESIDE)])
+    leader, (follower, _) = cluster.start().wait_formed()
     write_fast(leader, number, "s")
     rates = {"without streams": [], "streams that are silent": [], "an event for each write": []}
     for turn in range(ROUNDS):
         rates["without streams"].append(write_fast(leader, number, "other"))
-        before = resident_kib(follower)
+        before = follower.memory_bytes() // 1024
         readers = Readers(follower.port, number)
         if turn == 0:
-            each = (resident_kib(follower) - before) / number
+            each = (follower.memory_bytes() // 1024 - before) / number
             print(f"{number} event streams at one follower: {each:.1f} KiB of its memory each", flush=True)
         rates["streams that are silent"].append(write_fast(leader, number, "other"))
         rates["an event for each write"].append(write_fast(leader, number, "s"))
         readers.wait(min(number, FAST_WRITES))  # of two writes to one document the first may be left out
         if turn < ROUNDS - 1:
             readers.end()
-            bench.wait("the streams are closed", lambda: connections(follower) < CONNECTIONS_BESIDE)
+            wait("the streams are closed", lambda: connections(follower) < CONNECTIONS_BESIDE)
     for what, found in rates.items():
         print(f"  writes a second, {what}: {statistics.median(found):.0f}", flush=True)
     time.sleep(SETTLED_S)
     readers.take()
-    before = resident_kib(follower)
+    before = follower.memory_bytes() // 1024
     idler = follow(follower.port, "?since=0")
     took_ms = sorted(readers.wait(write_paced(leader, number, options.writes, options.seconds)))
     print(f"  {len(took_ms)} events at {options.writes} writes a second: p50 {took_ms[len(took_ms) // 2]:.1f} ms, "
           f"p99 {took_ms[len(took_ms) * 99 // 100]:.1f} ms, at most {took_ms[-1]:.1f} ms")  # fmt: skip
-    more = resident_kib(follower) - before
+    more = follower.memory_bytes() // 1024 - before
     print(f"  memory of the follower meanwhile: {more:+} KiB, with a reader that reads nothing")
     idler.close()
     readers.end()
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("binary")
-    parser.add_argument("--streams", type=int, default=10_000)
-    parser.add_argument("--writes", type=int, default=1000, help="a second")
-    parser.add_argument("--seconds", type=float, default=20)
-    options = parser.parse_args()
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    binary = os.path.abspath(options.binary)
-    folder = new_folder(binary, "streams")
-    cluster = Cluster(binary, folder, 3)
-
-    def start_and_measure():
-        for node in cluster.nodes:
-            node.arguments += ["--max-connections", str(options.streams + CONNECTIONS_BESIDE)]
-            node.start()
-        measure(cluster, options)
-
-    return conclude(cluster.nodes, folder, start_and_measure)
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    run_benchmark(measure, parser_of(__doc__, streams=10_000, writes=1000, seconds=20.0).parse_args())

@@ -9,23 +9,16 @@ request. Shown are the medians, and the median of the ratios
 of each round with the lowest and the highest. Then the memory of an idle node without a certificate and with one, and
 what it takes for each of so many streams of changes."""
 
-import argparse
-import http.client
 import os
 import re
-import resource
-import shutil
 import socket
 import ssl
 import statistics
 import subprocess
-import sys
-from pathlib import Path
 
-from nodes import DEADLINE_S, Cluster, Failure, conclude, new_folder
+from measure import DEADLINE_S, Failure, allow_many_files, parser_of, receive_until, run_benchmark
 
-sys.path.insert(0, str(Path(__file__).parents[1] / "harness"))
-from certificates import Authority  # noqa: E402
+from certificates import Authority
 
 PATH = "/v1/collections/bench/a"
 DOCUMENT = '{"name":"abcdefgh","price":12.5,"text":"%s"}' % ("x" * 80)
@@ -58,10 +51,6 @@ def compare(node, options):
         )
 
 
-def resident_kib(node):
-    return int(Path(f"/proc/{node.process.pid}/status").read_text().split("VmRSS:")[1].split()[0])
-
-
 def open_streams(node, number, context):
     """So many event streams, of which each has come to its position."""
     streams = []
@@ -70,58 +59,32 @@ def open_streams(node, number, context):
         if context:
             stream = context.wrap_socket(stream, server_hostname="127.0.0.1")
         stream.sendall(b"GET /v1/changes HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n")
-        received = b""
-        while b'"position"' not in received:
-            piece = stream.recv(4096)
-            if not piece:
-                raise Failure(f"a stream ended: {received}")
-            received += piece
+        receive_until(stream, b'"position"')
         streams.append(stream)
     return streams
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("binary")
-    parser.add_argument("--rounds", type=int, default=7)
-    parser.add_argument("--seconds", type=int, default=2)
-    parser.add_argument("--connections", type=int, default=64)
-    parser.add_argument("--streams", type=int, default=10_000)
-    options = parser.parse_args()
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+def measure(make_cluster, options):
+    allow_many_files()
     os.environ["OPENSSL_CONF"] = "/dev/null"
-    folder, other = new_folder(options.binary, "tls"), new_folder(options.binary, "plain")
-    authority = Authority(folder)
-    certificate, key = authority.certify("127.0.0.1")
+    authority = Authority(make_cluster.folder)
     context = ssl.create_default_context(cafile=authority.file)
-    plain, sealed = Cluster(options.binary, other, 1), Cluster(options.binary, folder, 1)
-    nodes = [*plain.nodes, *sealed.nodes]
-
-    def work():
-        for node in nodes:
-            node.arguments += ["--max-connections", str(options.streams + 200)]
-        nodes[1].arguments += ["--tls-cert", certificate, "--tls-key", key]
-        for cluster, node in zip((plain, sealed), nodes):
-            node.start()
-            cluster.wait_formed()
-        print(f"KiB of an idle node: {resident_kib(nodes[0])} without a certificate, {resident_kib(nodes[1])} with one")
-        connection = http.client.HTTPConnection("127.0.0.1", nodes[1].port, timeout=DEADLINE_S)
-        connection.request("PUT", PATH, DOCUMENT, {"Content-Type": "application/json"})
-        connection.getresponse().read()
-        compare(nodes[1], options)
-        for node, what, how in zip(nodes, ("without TLS", "with it"), (None, context)):
-            before = resident_kib(node)
-            streams = open_streams(node, options.streams, how)
-            each = (resident_kib(node) - before) / options.streams
-            print(f"KiB for each of {options.streams} streams of changes, {what}: {each:.1f}", flush=True)
-            for stream in streams:
-                stream.close()
-
-    status = conclude(nodes, folder, work)
-    shutil.rmtree(other)
-    return status
+    limit = ["--max-connections", str(options.streams + 200)]
+    plain, secure = (
+        make_cluster(1, limit + more).start().wait_leader() for more in ([], authority.options("127.0.0.1"))
+    )
+    plain_kib, secure_kib = (node.memory_bytes() // 1024 for node in (plain, secure))
+    print(f"KiB of an idle node: {plain_kib} without a certificate, {secure_kib} with one")
+    secure.request("PUT", PATH, DOCUMENT)
+    compare(secure, options)
+    for node, what, how in ((plain, "without TLS", None), (secure, "with it", context)):
+        before = node.memory_bytes()
+        streams = open_streams(node, options.streams, how)
+        each = (node.memory_bytes() - before) / 1024 / options.streams
+        print(f"KiB for each of {options.streams} streams of changes, {what}: {each:.1f}", flush=True)
+        for stream in streams:
+            stream.close()
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_benchmark(measure, parser_of(__doc__, rounds=7, seconds=2, connections=64, streams=10_000).parse_args())

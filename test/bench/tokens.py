@@ -8,17 +8,13 @@ without a token and with one for a few collections. Shown are the medians, and t
 with the lowest and the highest; then the same for the leader's processor time for each request, which other work on
 the machine disturbs less."""
 
-import argparse
-import http.client
-import json
-import os
 import re
 import statistics
 import subprocess
-import sys
-from pathlib import Path
 
-from nodes import DEADLINE_S, Cluster, Failure, conclude, new_folder
+from measure import Failure, ask, parser_of, run_benchmark
+
+from lines import import_lines
 
 # wrk asks for 10,000 documents in turn.
 REQUESTS = """
@@ -35,25 +31,10 @@ BODY = """'{"name":"abcdefgh","price":12.5,"n":' .. n .. ',"text":"%s"}'""" % ("
 METHODS = {"writes": ("PUT", BODY), "reads": ("GET", "nil")}
 
 
-def ask(node, method, path, body):
-    connection = http.client.HTTPConnection("127.0.0.1", node.port, timeout=DEADLINE_S)
-    connection.request(method, path, json.dumps(body), {"Content-Type": "application/json"})
-    answer = connection.getresponse()
-    text = answer.read()
-    if answer.status // 100 != 2:
-        raise Failure(f"{method} {path}: {answer.status} {text}")
-    return json.loads(text)
-
-
-def processor_s(node):
-    fields = Path(f"/proc/{node.process.pid}/stat").read_text().rsplit(")")[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-def measure(folder, node, what, token, options):
+def load(folder, node, what, token, options):
     """(requests a second, microseconds of the node's processor time for each)"""
     method, body = METHODS[what]
-    before = processor_s(node)
+    before = node.processor_s()
     script = folder / "requests.lua"
     script.write_text(REQUESTS % (f'"Bearer {token}"' if token else "nil", method, body))
     command = ["wrk", "-t1", f"-c{options.connections}", f"-d{options.seconds}s", "-s", str(script)]
@@ -62,16 +43,22 @@ def measure(folder, node, what, token, options):
         raise Failure(shown.stdout)
     requests = int(re.search(r"(\d+) requests in", shown.stdout).group(1))
     rate = float(re.search(r"Requests/sec: *([\d.]+)", shown.stdout).group(1))
-    return rate, 1e6 * (processor_s(node) - before) / requests
+    return rate, 1e6 * (node.processor_s() - before) / requests
 
 
-def compare(folder, leader, token, options):
+def measure(make_cluster, options):
+    folder = make_cluster.folder
+    leader, _ = make_cluster().start().wait_formed()
+    import_lines(leader, "bench", b"".join(b'{"id":"%d"}\n' % n for n in range(10_000)))  # so that no read gets 404
+    for i in range(options.tokens):
+        rights = {"name": f"t{i}", "may": "write", "collections": ["items", f"carts-{i}-*", "bench"]}
+        token = ask(leader, "POST", "/v1/tokens", rights)["token"]
     for what in METHODS:
         found = {"": [], token: []}
-        measure(folder, leader, what, "", options)  # the first of its kind finds colder caches
+        load(folder, leader, what, "", options)  # the first of its kind finds colder caches
         for turn in range(options.rounds):
             for each in ("", token) if turn % 2 == 0 else (token, ""):
-                found[each].append(measure(folder, leader, what, each, options))
+                found[each].append(load(folder, leader, what, each, options))
         for i, shown in enumerate((f"{what} a second", "microseconds for each")):
             without, with_it = [[figures[i] for figures in found[each]] for each in ("", token)]
             ratios = [b / a for a, b in zip(without, with_it)]
@@ -83,28 +70,5 @@ def compare(folder, leader, token, options):
             )
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("binary")
-    parser.add_argument("--rounds", type=int, default=11)
-    parser.add_argument("--seconds", type=int, default=3)
-    parser.add_argument("--connections", type=int, default=64)
-    parser.add_argument("--tokens", type=int, default=20)
-    options = parser.parse_args()
-    folder = new_folder(options.binary, "tokens")
-    cluster = Cluster(options.binary, folder, 3)
-
-    def work():
-        for node in cluster.nodes:
-            node.start()
-        leader = cluster.wait_formed()
-        for i in range(options.tokens):
-            rights = {"name": f"t{i}", "may": "write", "collections": ["items", f"carts-{i}-*", "bench"]}
-            token = ask(leader, "POST", "/v1/tokens", rights)["token"]
-        compare(folder, leader, token, options)
-
-    return conclude(cluster.nodes, folder, work)
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    run_benchmark(measure, parser_of(__doc__, rounds=11, seconds=3, connections=64, tokens=20).parse_args())

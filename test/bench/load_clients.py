@@ -16,7 +16,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from nodes import DEADLINE_S, LIBC, PR_SET_PDEATHSIG, Failure, put, wait
+from measure import DEADLINE_S, Failure, put, receive_until, wait
+
+from process import die_with_parent
 
 ANSWER_S_MAX = 30  # wrk counts a slower answer as an error
 LOOK_S = 0.005  # between two calls of is_done() in write_until()
@@ -42,10 +44,6 @@ class Load(NamedTuple):
     median_ms: float
 
 
-def end_with_parent() -> None:
-    LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
-
-
 def catches_interrupt(process: subprocess.Popen) -> bool:
     lines = Path(f"/proc/{process.pid}/status").read_text().splitlines()
     caught = next(int(line.split()[1], 16) for line in lines if line.startswith("SigCgt:"))
@@ -62,7 +60,7 @@ def wrk(folder: Path, port: int, request: str, documents: int, connections: int,
         "-s", str(script), f"http://127.0.0.1:{port}/",
     ]  # fmt: skip
     with subprocess.Popen(
-        arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, preexec_fn=end_with_parent
+        arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent
     ) as process:
         try:
             wait("wrk starts", lambda: process.poll() is not None or catches_interrupt(process))
@@ -94,7 +92,7 @@ def redis_benchmark(port: int, command: list[str], documents: int, connections: 
     arguments = ["-p", str(port), "-c", str(connections), "-n", str(requests), "-r", str(documents), "--csv"]
     done = subprocess.run(
         ["redis-benchmark", *arguments, *command],
-        capture_output=True, text=True, check=False, timeout=10 * DEADLINE_S, preexec_fn=end_with_parent,
+        capture_output=True, text=True, check=False, timeout=10 * DEADLINE_S, preexec_fn=die_with_parent,
     )  # fmt: skip
     if done.returncode != 0 or "Error" in done.stderr:
         raise Failure(f"redis-benchmark ended with {done.returncode}: {done.stderr}")
@@ -108,16 +106,6 @@ def connect(port: int) -> socket.socket:
     connection = socket.create_connection(("127.0.0.1", port), DEADLINE_S)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return connection
-
-
-def receive_until(connection: socket.socket, marker: bytes) -> bytes:
-    received = b""
-    while marker not in received:
-        piece = connection.recv(1 << 16)
-        if not piece:
-            raise Failure(f"a connection was closed before {marker!r} came: {received[-300:]!r}")
-        received += piece
-    return received
 
 
 def write_until(port: int, documents: int, connections: int, is_done: Callable[[float], bool]) -> tuple[array, array]:
