@@ -166,7 +166,7 @@ def test_a_start_without_a_good_pair(make_cluster, authority):
         (["--tls-cert", certificate], "contains no private key: pass --tls-key"),
         (["--tls-cert", certificate, "--tls-key", other_key], "does not match the certificate"),
         (["--tls-cert", certificate + "x", "--tls-key", key], "No such file"),
-        (["--tls-key", key], "--tls-key is the key of a certificate: pass --tls-cert too"),
+        (["--tls-key", key], "--tls-key needs a certificate: pass --tls-cert too"),
     ):
         node = make_cluster(1, options).nodes[0]
         assert node.start_to_fail() != 0

@@ -79,7 +79,7 @@ def run(home, *arguments, wrapper=(), status=None, **settings):
     variables; the others go to subprocess.run()."""
     variables = {name: settings.pop(name) for name in list(settings) if name.isupper()}
     defaults = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True, "timeout": DEADLINE_S}
-    defaults |= {} if "input" in settings else {"stdin": subprocess.DEVNULL}
+    defaults |= {"preexec_fn": die_with_parent} | ({} if "input" in settings else {"stdin": subprocess.DEVNULL})
     command = [*wrapper, BINARY, *map(str, arguments)]
     done = subprocess.run(command, env=clean_environment(home) | variables, check=False, **(defaults | settings))
     assert status in (None, done.returncode), done
