@@ -153,7 +153,7 @@ async function survey(place) {
   else if (strangers.get(place.url) !== 0) strangers.set(place.url, Date.now());
   if (!answer || !isNode) return undefined;
   const ready = await askNode(place.url, '/readyz');
-  if (ready?.body?.status !== 'ok') answer.unready = ready?.body?.detail ?? 'its readiness check (/readyz) did not answer';
+  if (ready?.body?.status !== 'ok') answer.unready = ready?.body?.detail ?? 'GET /readyz got no response';
   return answer;
 }
 
@@ -200,7 +200,9 @@ async function look() {
     wasWell = isWell;
     latest = now;
   } else if (refusal) {
-    const [advice, notes] = token() ? ['this token may not see the cluster', [refusal.detail]] : ['sign in with a token', []];
+    const [advice, notes] = token()
+      ? ['this token may not see the cluster', [refusal.detail]]
+      : ['sign in with a token', []];
     const health = { verdict: 'closed', summary: advice, notes };
     wasWell = false;
     latest = { ...latest, leader: undefined, answers: true, health, refusal, members: [], at: Date.now() };

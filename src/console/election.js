@@ -16,12 +16,6 @@ let refusal;
 /** Why this token does not get them; '' if it does. */
 export const refusalOfEvents = () => refusal?.detail ?? '';
 
-/** Whom it is about; of the steps only the sentence says that. @param {any} event @returns {string | null} */
-const peerOf = ({ peer, text }) =>
-  peer ??
-  /^step [4-7]: (?:(?:sent )?[A-Z]+ (?:from|to) |saved )?([\w.-]+)/.exec(text)?.[1].replace(/\.$/, '') ??
-  null;
-
 /** Asks the nodes that answer for what is new. @returns {Promise<boolean>} whether anything was */
 export async function collect() {
   const known = events.length;
@@ -31,7 +25,7 @@ export async function collect() {
     for (const event of answer?.body?.events ?? []) {
       if (event.number <= (last.get(url) ?? 0)) continue;
       last.set(url, event.number);
-      events.push({ ...event, peer: peerOf(event), node: answer?.body.node, at: Date.parse(event.time) });
+      events.push({ ...event, node: answer?.body.node, at: Date.parse(event.time) });
     }
   };
   await Promise.all(places().filter(({ url }) => isReached(url)).map(ask));

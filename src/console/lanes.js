@@ -33,12 +33,17 @@ function live(lives, { name, nodes, peer }) {
 /** Its middle. @param {number} lane @param {string[]} names */
 const middle = (lane, names) => `${((lane + 0.5) * 100) / names.length}%`;
 
-/** From whom to whom a message went, as lanes. @param {Moment} moment @param {string[]} names */
-function ways({ nodes, peer, name, text }, names) {
+/** The sender and the receiver of each message, as lanes. @param {Moment} moment @param {string[]} names
+ * @param {Map<string, Life>} lives */
+function ways({ nodes, peer, name }, names, lives) {
   const other = names.indexOf(peer ?? '');
-  if (other < 0 || !/^step|vote/.test(name)) return [];
-  const isReceived = name === 'got_vote' || / from /.test(text);
-  return nodes.map((node) => (isReceived ? [other, names.indexOf(node)] : [names.indexOf(node), other]));
+  if (other < 0 || !/^step_|vote/.test(name)) return [];
+  return nodes.map((node) => {
+    // Both sides report a step. Steps 4 and 6 go to the leader, steps 5 and 7 to the follower.
+    const received = lives.get(node) === 'leader' ? ['step_4', 'step_6'] : ['step_5', 'step_7'];
+    const way = [names.indexOf(node), other];
+    return name === 'got_vote' || received.includes(name) ? way.reverse() : way;
+  });
 }
 
 /** @param {number[]} way @param {string[]} names */
@@ -67,7 +72,7 @@ export function lanes(moments, names, lives) {
     const dots = moment.nodes.map((node) =>
       draw('circle', { class: lives.get(node), cx: middle(names.indexOf(node), names), cy: DOT, r: 4.5 }),
     );
-    const arrows = ways(moment, names).flatMap((way) => arrow(way, names));
+    const arrows = ways(moment, names, lives).flatMap((way) => arrow(way, names));
     return make(
       'div',
       { class: 'lanes', 'aria-hidden': true },
