@@ -220,7 +220,8 @@ test('seven windows, and one that nobody sees', { timeout: LIMIT_MS }, async (t)
   await put(9);
   await all('9');
   await sleep(2000); // in which any other window asks several times
-  assert.deepEqual(asked, []);
+  // A poll that had begun before the window was hidden may still end with /readyz.
+  assert.deepEqual(asked.filter((url) => !url.endsWith('/readyz')), []);
   assert.ok(await row(page, 'oar').getByText('8', { exact: true }).isVisible());
   await turn(false);
   await row(page, 'oar').getByText('9', { exact: true }).waitFor();

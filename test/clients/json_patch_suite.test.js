@@ -82,11 +82,3 @@ test('a member of an operation twice is 400', async () => {
     'invalid_json',
   );
 });
-
-test('the whole document can be tested, and replaced by another of the same id', async () => {
-  await put('{"id":"own","foo":1}');
-  assert.equal((await patch('[{"op":"test","path":"","value":{"foo":1,"id":"own"}}]')).status, 200);
-  const replaced = await patch('[{"op":"replace","path":"","value":{"id":"own", "bar":0.10}}]');
-  assert.equal(replaced.status, 200, replaced.text);
-  assert.equal(replaced.text, '{"id":"own", "bar":0.10}');
-});

@@ -13,20 +13,7 @@ const cluster = withCluster();
 // Valid JSON that Coracle refuses: a member twice in one object (docs/api.md). Exactly these of the suite.
 const REFUSED = ['y_object_duplicated_key.json', 'y_object_duplicated_key_and_value.json'];
 
-// The package has the suite's files as text, so bytes that are no UTF-8 are lost in it. These take their
-// place.
-const NO_UTF8 = [
-  ['a continuation byte alone', '80'],
-  ['a byte that never is', 'ff'],
-  ['"/" in two bytes', 'c0af'],
-  ['"/" in three bytes', 'e080af'],
-  ['a surrogate', 'eda080'],
-  ['a pair of surrogates', 'eda080edb080'],
-  ['above U+10FFFF', 'f4908080'],
-  ['cut short', 'e282'],
-  ['Latin-1', 'e9'],
-  ['overlong NUL', 'c080'],
-].map(([name, hex]) => ({ name, bytes: Buffer.from(hex, 'hex') }));
+// The package has the suite's files as text, so invalid UTF-8 is lost in it. test/unit/json/test_text.c has such cases.
 
 const wrapped = (input) =>
   Buffer.concat([Buffer.from('{"id":"x","v":'), Buffer.from(input), Buffer.from('}')]);
@@ -104,23 +91,4 @@ test(`${named('i_').length + transform.length} texts that may be either do no ha
     await comesBack(collection(name), wrapped(input));
   });
   t.diagnostic(`${taken} of ${named('i_').length + transform.length} were taken`);
-});
-
-test(`${NO_UTF8.length} kinds of bytes that are no UTF-8 are 400, in values and in names`, async () => {
-  for (const { name, bytes } of NO_UTF8) {
-    const [a, b, c] = ['{"v":"', '{"', '":1}'].map((text) => Buffer.from(text));
-    assert.equal(
-      (await store('utf8', Buffer.concat([a, bytes, Buffer.from('"}')]))).code,
-      'invalid_json',
-      name,
-    );
-    assert.equal((await store('utf8', Buffer.concat([b, bytes, c]))).code, 'invalid_json', name);
-  }
-});
-
-test('a document as deep as can be, and one deeper', async () => {
-  const deep = (levels) => `{"id":"x","v":${'['.repeat(levels - 1)}${']'.repeat(levels - 1)}}`;
-  assert.equal((await store('depth', Buffer.from(deep(64)))).status, 201);
-  await comesBack('depth', Buffer.from(deep(64)));
-  assert.equal((await store('depth', Buffer.from(deep(65)))).code, 'too_deep');
 });

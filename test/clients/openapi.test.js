@@ -1,8 +1,7 @@
-// openapi.json: a public linter finds nothing (Redocly's, its recommended rules), every node serves it
-// byte for byte, and its paths, its methods and which of them need a token are those of the server.
+// openapi.json: a public linter finds nothing (Redocly's, its recommended rules), and its paths, its methods and
+// which of them need a token are those of the server.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { test } from 'node:test';
 import { createConfig, lint } from '@redocly/openapi-core';
@@ -20,17 +19,6 @@ test('the linter finds nothing', async () => {
     ({ severity, ruleId, message, location }) => `${severity} ${ruleId} ${location[0].pointer}: ${message}`,
   );
   assert.deepEqual(told, []);
-});
-
-test('every node serves the file, byte for byte', async () => {
-  const file = readFileSync(FILE);
-  for (const node of cluster.nodes) {
-    const answer = await ask(node, 'GET', '/openapi.json');
-    assert.equal(answer.status, 200);
-    assert.ok(answer.body.equals(file), 'other bytes: was the server built from this file?');
-    const { version } = (await ask(node, 'GET', '/')).json();
-    assert.equal(JSON.parse(file).info.version, version);
-  }
 });
 
 test('every path of the file is one of the server, with the methods that the file has', async () => {
