@@ -149,13 +149,15 @@ static bool ends_in_number(const char *name, size_t n) {
  * gives to services. A dot at the end is fine: the resolver then tries no search domains. */
 static const char *fault_of(const char *name, size_t n) {
   size_t label = 0;
-  if (n - (n > 0 && name[n - 1] == '.') > HOST_NAME_BYTES_MAX) return "has a name of more than 253 bytes";
+  if (n - (n > 0 && name[n - 1] == '.') > HOST_NAME_BYTES_MAX)
+    return "has a host name of more than 253 bytes";
   for (size_t i = 0; i < n; i++) {
-    if (name[i] == '.' && label == 0) return "has an empty label: two dots, or one in front";
+    if (name[i] == '.' && label == 0)
+      return "has a host name that begins with a dot, or has two dots in a row";
     if (name[i] != '.' && !isalnum((unsigned char)name[i]) && name[i] != '-' && name[i] != '_')
-      return "has a character that no name has";
+      return "has a character that is not allowed in a host name";
     label = name[i] == '.' ? 0 : label + 1;
-    if (label > HOST_LABEL_BYTES_MAX) return "has a label of more than 63 bytes";
+    if (label > HOST_LABEL_BYTES_MAX) return "has a host name with more than 63 bytes between two dots";
   }
   return NULL;
 }
@@ -165,7 +167,7 @@ int host_name_parse(const char *text, struct host_names *names, struct address *
   uint64_t port;
   *fault = NULL;
   if (strstr(text, "://") != NULL) {
-    *fault = "has a scheme in front: leave it out";
+    *fault = "has a scheme such as http:// in front: give only HOST:PORT";
     return CORACLE_EMALFORMED;
   }
   const char *colon = strrchr(text, ':');
@@ -176,7 +178,7 @@ int host_name_parse(const char *text, struct host_names *names, struct address *
   if (*fault == NULL && colon == NULL) *fault = "has no port";
   if (*fault != NULL) return CORACLE_EMALFORMED;
   if (strlen(colon + 1) > 5 || !slice_to_u64(slice_of(colon + 1), &port) || port > UINT16_MAX) {
-    *fault = "has a port that is none";
+    *fault = "has an invalid port: give a number up to 65535";
     return CORACLE_EMALFORMED;
   }
   if (n > HOST_NAME_BYTES_MAX) n--; /* the dot at the end */

@@ -74,7 +74,7 @@ struct host_names {
 };
 
 /* Parses NAME:PORT, enters the name in the table, and sets *key. Otherwise CORACLE_EMALFORMED, and *fault
- * says why ("has an empty label"), or is NULL where the text is no name at all: a mistyped IP address,
+ * says why ("has no port"), or is NULL where the text is no name at all: a mistyped IP address,
  * say. */
 MUST_CHECK int host_name_parse(const char *text, struct host_names *, struct address *key,
                                const char **fault);

@@ -3,7 +3,11 @@
  * A node's protocol version says which frames, commands and snapshot formats it can read. Each side of a
  * replication stream announces its version in a header: the leader in its upgrade request, the follower in
  * its 101 response. A node sends a newer frame only if the other side's version has it. So nodes can be
- * upgraded and downgraded one at a time. */
+ * upgraded and downgraded one at a time.
+ *
+ * A cluster has a protocol version too: the oldest version that can read its log. A command is proposed only
+ * if the cluster has the version that the command needs, or every member is known to have it. The leader
+ * turns away nodes that are older than the cluster. replica/protocol.c has the details. */
 #ifndef CORACLE_BASE_PROTOCOL_H
 #define CORACLE_BASE_PROTOCOL_H
 
@@ -30,11 +34,18 @@ enum {
 
   PROTOCOL_HTTPS = 9, /* a configuration says which members serve HTTPS */
 
-  PROTOCOL_CSV_IMPORT = 10,           /* a node accepts an import in CSV */
+  PROTOCOL_RAISE = 10,       /* commands and snapshots hold the cluster's protocol version */
+  PROTOCOL_SCOPED_KEYS = 10, /* a token that is limited to some collections has its own idempotency keys */
+  PROTOCOL_CSV_IMPORT = 10,  /* a node accepts an import in CSV */
   PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader allows for the headers that forwarding adds to a request */
 
   PROTOCOL_VERSION = 10, /* the version of this program */
 };
+
+/* Whether a cluster gets this version by a command, and this program can read the version. */
+static inline bool protocol_is_raisable(uint64_t version) {
+  return version >= PROTOCOL_RAISE && version <= PROTOCOL_VERSION;
+}
 
 /* The header in which a node announces its protocol version. */
 #define PROTOCOL_HEADER "Coracle-Level"

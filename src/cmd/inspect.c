@@ -54,31 +54,6 @@ static void append_member_name(const struct inspection *inspection, const struct
   for (size_t i = 0; i < member->data_bytes; i++) bytes_printf(out, "%02x", member->data[i]);
 }
 
-static const char *operation_name(const struct command *command) {
-  switch (command->type) {
-  case COMMAND_PUT:
-    return "put";
-  case COMMAND_DELETE:
-    return "delete";
-  case COMMAND_TRANSACTION:
-    return "transaction";
-  case COMMAND_BATCH:
-    return "batch";
-  case COMMAND_DROP:
-    return "drop";
-  case COMMAND_DECLARE_INDEX:
-    return "declare-index";
-  case COMMAND_REMOVE_INDEX:
-    return "remove-index";
-  case COMMAND_CLOCK:
-    return "clock";
-  case COMMAND_ONCE:
-  case COMMAND_LASTING:
-    break; /* these only wrap another operation */
-  }
-  return "?";
-}
-
 static const char *condition_name(const struct command *command) {
   switch (command->condition) {
   case COMMAND_ALWAYS:
@@ -264,13 +239,13 @@ static void print_command(const struct log_record *record, FILE *out) {
     fprintf(out, "command      of %zu bytes, unknown to this version", record->data.n);
     return;
   }
-  fprintf(out, "%-12s ", operation_name(&command));
+  fprintf(out, "%-12s ", command_name(&command));
   if (command.operations_n > 0) {
     struct slice left = command.encoded_operations;
     const char *before = ": ";
     fprintf(out, "%zu operation%s", command.operations_n, command.operations_n == 1 ? "" : "s");
     for (struct command operation; command_next(&left, &operation); before = "; ") {
-      fprintf(out, "%s%s ", before, operation_name(&operation));
+      fprintf(out, "%s%s ", before, command_name(&operation));
       print_target(&operation, out);
     }
   } else {
@@ -279,6 +254,7 @@ static void print_command(const struct log_record *record, FILE *out) {
   if (command.type == COMMAND_DROP)
     fprintf(out, ", the whole collection ('coracle recover --until %" PRIu64 "' restores the state before)",
             record->index - 1);
+  if (command.protocol != 0) fprintf(out, "to version %" PRIu64, command.protocol);
   if (command.type == COMMAND_CLOCK)
     fprintf(out, "%" PRIu64 " ms", command.clock_ms);
   else if (command.clock_ms != 0)
@@ -517,7 +493,7 @@ static void inspect_json(const struct inspection *inspection, FILE *out) {
 }
 
 static void set_operation(json_t *object, const struct command *command) {
-  set(object, "operation", string(operation_name(command)));
+  set(object, "operation", string(command_name(command)));
   if (command->collection.n > 0)
     set(object, "collection", text(command->collection.at, command->collection.n));
   if (command->id.n == 0) return;
@@ -551,6 +527,7 @@ static void set_command(json_t *object, const struct log_record *record) {
     }
     set(object, "operations", operations);
   }
+  if (command.protocol != 0) set(object, "protocol_version", number(command.protocol));
   if (command.clock_ms != 0) set(object, "clock_ms", number(command.clock_ms));
   if (has_once) {
     json_t *about = json_object();

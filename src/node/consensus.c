@@ -63,11 +63,10 @@ static void log_own_copy(struct node *node) {
   node_status(node, &status);
   if (status.acknowledged.index == 0) return;
   put_lost(status.acknowledged.index, status.last_index, &lost);
-  outbox_log(
-      &node->outbox, NODE_LOG_WARN,
-      "the data directory of this node is an old copy: it lacks %.*s that it had acknowledged. It takes "
-      "them from the leader, and leads nobody until it has them",
-      (int)lost.n, (const char *)lost.data);
+  outbox_log(&node->outbox, NODE_LOG_WARN,
+             "the data directory of this node is an old copy: it lacks %.*s that it had acknowledged. The "
+             "node fetches them from the leader, and cannot become leader until then",
+             (int)lost.n, (const char *)lost.data);
   bytes_close(&lost);
 }
 
@@ -88,8 +87,8 @@ static void log_followers_copy(struct node *node, const struct coracle_raft_mess
     if (name == NULL) name = "?";
     put_lost(peer->match, message->append_reply.conflict_index - 1, &lost);
     outbox_log(&node->outbox, NODE_LOG_WARN,
-               "the data directory of %s is an old copy: it lacks %.*s that it had acknowledged, and gets "
-               "them again",
+               "the data directory of %s is an old copy: it lacks %.*s that it had acknowledged. The leader "
+               "sends them again",
                name, (int)lost.n, (const char *)lost.data);
     outbox_log_text(&node->outbox, "peer", name);
     bytes_close(&lost);
@@ -140,8 +139,8 @@ static void carry_out(struct node *node, const struct coracle_raft_effects *effe
                installed->bytes);
   if (persist->acknowledged_changed && persist->acknowledged.index == 0)
     outbox_log(&node->outbox, NODE_LOG_INFO,
-               "this node has everything again that it had acknowledged before its data directory was "
-               "replaced by an old copy");
+               "this node has recovered all log entries that were lost when its data directory was replaced "
+               "by an old copy");
   else if (persist->acknowledged_changed)
     log_own_copy(node);
 
@@ -210,8 +209,8 @@ static void log_drop(struct node *node, const struct replica_result *result) {
   const struct coracle_raft_entry *entry = coracle_raft_entry_at(replica_raft(node->replica), result->index);
   if (entry == NULL || command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0) return;
   outbox_log(&node->outbox, NODE_LOG_INFO,
-             "collection %.*s was dropped at revision %" PRIu64 ": 'coracle recover DATA --until %" PRIu64
-             " --into DIR' has it as it was",
+             "collection %.*s was dropped at revision %" PRIu64
+             ": to get its documents back, run 'coracle recover DATA --until %" PRIu64 " --into DIR'",
              (int)command.collection.n, command.collection.at, result->index, result->index - 1);
   outbox_log_number(&node->outbox, "revision", result->index);
 }
@@ -265,7 +264,10 @@ void consensus_restore(struct node *node, const struct node_restored *restored) 
   const int error = replica_restore(node->replica, &restored->raft, &image, node->outbox.now_ms, &effects);
   if (error == CORACLE_RAFT_ENOMEM) memory_exhausted();
   if (error != 0) {
-    fprintf(stderr, "coracle: what storage holds does not fit together: %s\n", coracle_raft_strerror(error));
+    fprintf(stderr,
+            "coracle: cannot start, because the log, snapshot and vote in the data directory are "
+            "inconsistent: %s\n",
+            coracle_raft_strerror(error));
     _exit(1);
   }
   node->member = true;
@@ -316,7 +318,9 @@ static void tend_order(struct node *node, const struct join_situation *s) {
   } else if (older != NULL) {
     order->too_old = true;
     snprintf(order->why, sizeof order->why,
-             "%s is of an older version, which cannot read the size of a cluster: upgrade it first", older);
+             "%s is of an older version of Coracle, which does not support setting the cluster size. Upgrade "
+             "that node first",
+             older);
     verdict = JOIN_REFUSED_ORDER;
   } else {
     verdict = join_resize(node->join, s, order->size);
@@ -352,6 +356,41 @@ static void name_older_members(struct node *node, const struct join_situation *s
   if (n > 0) snprintf(text + n, SENTENCE_BYTES_MAX - n, ".");
 }
 
+/* Returns the lowest protocol version among the members, or 0 if this node does not lead. A member that is
+ * out of contact counts as 0, since it may come back with any version. */
+static uint64_t members_protocol(struct node *node, const struct join_situation *s) {
+  uint64_t lowest = s->raft.role == CORACLE_RAFT_LEADER ? node->options.level : 0;
+  for (uint32_t i = 0; i < s->configuration->members_n; i++) {
+    const uint64_t id = s->configuration->members[i].id;
+    const uint64_t version = id == join_id(node->join) ? lowest : peers_follower_level(node->peers, id);
+    if (version < lowest) lowest = version;
+  }
+  return lowest;
+}
+
+/* A new cluster starts at its founder's protocol version, so that no feature has to wait for an absent member
+ * later. A cluster that 0.1.0 has founded is raised only on demand, so that it can be downgraded until then.
+ *
+ * A sole voter only assumes the version, because a command in its log would keep it from joining another
+ * cluster. The log gets the version with the second voter. Older nodes can still be among the first voters
+ * that a founder waits for. The version is then raised once they are upgraded; meanwhile the first clock
+ * entry proves PROTOCOL_EXPIRY. */
+static void establish_founding_protocol(struct node *node, const struct join_situation *s) {
+  uint64_t founder = cluster_id_protocol(join_cluster(node->join));
+  if (node->options.founded_by_older && founder >= PROTOCOL_RAISE) founder = PROTOCOL_RAISE - 1;
+  const bool can_raise = protocol_is_raisable(founder);
+  const bool takes_writes = s->member && join_writes_stopped(node->join, s) == NULL;
+  const uint32_t voters = coracle_raft_configuration_voters(s->configuration);
+  const uint64_t members = takes_writes && s->raft.configuration_committed ? members_protocol(node, s) : 0;
+  if (can_raise && voters > 1 && s->raft.role == CORACLE_RAFT_LEADER &&
+      (members >= founder || replica_protocol(node->replica) >= founder))
+    replica_raise_protocol(node->replica, founder);
+  replica_assume_protocol(node->replica, can_raise && voters == 1 && takes_writes ? founder : 0);
+  replica_begin_clock(node->replica, founder >= PROTOCOL_FOUNDER_IN_ID && voters > 1 &&
+                                         members >= PROTOCOL_EXPIRY &&
+                                         replica_protocol(node->replica) < PROTOCOL_RAISE);
+}
+
 void consensus_changed(struct node *node) {
   struct join_situation s;
   peers_situation(node->peers, &s);
@@ -360,19 +399,9 @@ void consensus_changed(struct node *node) {
   coracle_raft_want_voters(replica_raft(node->replica), join_voters_wanted(node->join, &s));
   coracle_raft_hold_back(replica_raft(node->replica), s.lacks_room);
 
-  /* A node ends at an entry that it does not know. So indexes and expiring documents wait until all members
-   * know them. A count of milliseconds in the log (store/expiring.c) then says so for good, since no older
-   * node is let in any more. A cluster that this version has founded gets the count while all members are in
-   * contact. So an index or a lock can be had later, even if one of them is not. A cluster of one does not:
-   * it may yet join another, but not once its log has a command. A cluster that an older version has founded
-   * gets the count with its first lock, so people can go back to that version until then. */
   name_older_members(node, &s, PROTOCOL_EXPIRY, node->older_members);
   name_older_members(node, &s, PROTOCOL_TOKENS, node->tokens_too_old);
-  const bool may_begin_clock = cluster_id_protocol(join_cluster(node->join)) >= PROTOCOL_FOUNDER_IN_ID &&
-                               s.raft.configuration_committed &&
-                               coracle_raft_configuration_voters(s.configuration) > 1 &&
-                               node->older_members[0] == '\0' && join_writes_stopped(node->join, &s) == NULL;
-  replica_begin_clock(node->replica, may_begin_clock);
+  establish_founding_protocol(node, &s);
   tend_order(node, &s);
 }
 

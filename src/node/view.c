@@ -94,8 +94,8 @@ static const char *shortage_of_disks(struct node *node, const struct coracle_raf
   node->disk_full[0] = '\0';
   if (integrity_blocks_writes(node)) {
     snprintf(node->disk_full, sizeof node->disk_full,
-             "The data directory of %s is gone, and no other node would have the write. Put the folder back "
-             "where it was, or save the documents with 'coracle backup' before you start the node again.",
+             "The data directory of %s is gone, and no other node can store writes. Move the directory back, "
+             "or save the documents with 'coracle backup' before you restart the node.",
              node->name);
     return node->disk_full;
   }
@@ -108,11 +108,11 @@ static const char *shortage_of_disks(struct node *node, const struct coracle_raf
     if (!is_full && (member->self || !is_away(node, status, &status->peers[i]))) roomy++;
     if (!is_full) continue;
     n += (size_t)snprintf(node->disk_full + n, sizeof node->disk_full - n, "%s%s",
-                          full++ == 0 ? "There is no room for writes on the disk of " : ", ", member->name);
+                          full++ == 0 ? "The disk is full on " : ", ", member->name);
   }
   if (full == 0 || (!self_full && roomy > voters / 2)) return NULL;
   snprintf(node->disk_full + n, sizeof node->disk_full - n,
-           "; make some there. Reads go on, and so do writes by themselves when there is room.");
+           ". Free some disk space there. Reads still work, and writes resume automatically.");
   return node->disk_full;
 }
 
@@ -147,8 +147,7 @@ static enum storage_condition shortage_of_memory(struct node *node,
   const bool is_full = writes_meet(node, status, STORAGE_MEMORY_FULL);
   for (size_t i = 0; i < status->peers_n; i++) {
     if (memory_of(node, status->peers[i].id) == STORAGE_FINE) continue;
-    n += (size_t)snprintf(text + n, size - n, "%s%s",
-                          named++ == 0 ? "There is no room for more in the memory of " : ", ",
+    n += (size_t)snprintf(text + n, size - n, "%s%s", named++ == 0 ? "Memory is low on " : ", ",
                           node->texts[i].name);
   }
   /* Voters out of contact could take the place of those without memory. */
@@ -158,11 +157,11 @@ static enum storage_condition shortage_of_memory(struct node *node,
     away++;
   }
   snprintf(text + n, size - n, "%s",
-           away > 0  ? "; start what is away, or make room. Reads and deletes go on."
-           : is_full ? " until a snapshot has taken the place of the log; try again in a moment. Reads and "
-                       "deletes go on."
-                     : "; delete documents, or give the process more. Reads and deletes go on, and so do "
-                       "replacements that are no larger.");
+           away > 0  ? ". Start the missing nodes, or free some memory. Reads and deletes still work."
+           : is_full ? ". Writes pause until a snapshot has compacted the log; try again in a moment. Reads "
+                       "and deletes still work."
+                     : ". Delete documents, or give the process more memory. Reads, deletes, and updates "
+                       "that do not enlarge a document still work.");
   return is_full ? STORAGE_MEMORY_FULL : STORAGE_MEMORY_SHORT;
 }
 
@@ -174,9 +173,9 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
   view->has_older_follower = peers_level(node->peers) < PROTOCOL_WRITE_STREAMS;
   view->writes_begin = join_begins(node->join, situation);
   /* A count of milliseconds in the log says that all members know what expires, and indexes. */
-  if (node->older_members[0] != '\0' && store_clock_ms(replica_store(node->replica)) == 0)
+  if (node->older_members[0] != '\0' && replica_protocol(node->replica) < PROTOCOL_EXPIRY)
     view->older_members = node->older_members;
-  if (node->tokens_too_old[0] != '\0' && !replica_has_tokens(node->replica))
+  if (node->tokens_too_old[0] != '\0' && replica_protocol(node->replica) < PROTOCOL_TOKENS)
     view->tokens_too_old = node->tokens_too_old;
   if (node->handover.stays[0] != '\0') view->stays = node->handover.stays;
   if (view->hands_on) return; /* writes wait: the next leader may have room */
@@ -265,7 +264,7 @@ const struct api_view *node_view(struct node *node) {
   }
   if (view->leader == NULL || (!view->leader->self && !view->leader_linked))
     view->no_leader_reason = node->stopping
-                                 ? "this node is stopping; ask another one"
+                                 ? "this node is shutting down; send the request to another node"
                                  : join_no_leader_reason(node->join, &situation, node->outbox.now_ms);
   return view;
 }

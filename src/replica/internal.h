@@ -1,10 +1,11 @@
-/* The files of the replica share these types and functions. No other room sees them.
+/* The files of the replica share these types and functions. No other module sees them.
  *
  *   replica.c   proposals, steps of the core, applying the log, and comparing states with the leader
  *   reads.c     reads that wait until the store may be read for them; how old the store is
  *   snapshot.c  images of the store: taking, sending and receiving them, and compacting the log
  *   evicted.c   applied entries leave the memory, and come back from the disk
- *   expiry.c    the count of milliseconds by which documents expire, and their deletion */
+ *   expiry.c    the count of milliseconds by which documents expire, and their deletion
+ *   protocol.c  the cluster's protocol version */
 #ifndef CORACLE_REPLICA_INTERNAL_H
 #define CORACLE_REPLICA_INTERNAL_H
 
@@ -183,6 +184,20 @@ void expiry_answered(struct replica *, enum replica_verdict);
 /* To be called after each step of the core, when followers may have got further. */
 void expiry_watch(struct replica *);
 
+/* ---- The cluster's protocol version (protocol.c) ---- */
+
+/* Each field is a version from PROTOCOL_RAISE on, or 0. */
+struct cluster_protocol {
+  uint64_t logged;  /* the highest version in the store and the log, committed or not */
+  uint64_t queued;  /* the version of a raise that waits for replica_flush() */
+  uint64_t assumed; /* see replica_assume_protocol() */
+};
+
+/* To be called for each entry that is appended to the log. */
+void protocol_note_entry(struct replica *, const struct coracle_raft_entry *);
+/* To be called after the log was truncated, or the store was replaced. */
+void protocol_rescan_log(struct replica *);
+
 /* ---- States, compared (replica.c) ---- */
 
 /* Notes the state of the store at exactly that index, which is greater than any before. */
@@ -223,6 +238,7 @@ struct replica {
   struct states states;
   struct fresh fresh;
   struct expiry expiry;
+  struct cluster_protocol protocol;
   uint64_t now_ms;                   /* of the last event */
   uint64_t restored_index;           /* the node had applied at least this before its restart */
   bool restored_to_end;              /* that is only the end of its log, for want of a better number */

@@ -5,7 +5,6 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "base/node.h"
-#include "base/protocol.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -30,7 +29,7 @@ struct replica *replica_new(const struct replica_options *options) {
   int error = coracle_raft_new(&raft, &r->raft);
   if (error == CORACLE_RAFT_ENOMEM) memory_exhausted();
   if (error != 0) {
-    fprintf(stderr, "coracle: cannot make the consensus core: %s\n", coracle_raft_strerror(error));
+    fprintf(stderr, "coracle: cannot initialize Raft: %s\n", coracle_raft_strerror(error));
     abort();
   }
   r->deletions_max = options->deletions_max;
@@ -88,6 +87,7 @@ static void lose_waiting(struct replica *r) {
 
 static void refuse_queued(struct replica *r, enum replica_verdict verdict) {
   r->queued_bytes = 0;
+  r->protocol.queued = 0;
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL;) {
     coracle_raft_entry_unref(waiter->entry);
     answer(r, &r->queued, &(struct replica_result){.verdict = verdict});
@@ -170,6 +170,7 @@ void replica_flush(struct replica *r, uint64_t now_ms, const struct coracle_raft
     return;
   }
   r->queued_bytes = 0;
+  r->protocol.queued = 0;
   r->flushed_index = r->batch[n - 1]->index;
   r->flushed_ms = now_ms;
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL; queue_pop(&r->queued)) {
@@ -182,8 +183,6 @@ void replica_flush(struct replica *r, uint64_t now_ms, const struct coracle_raft
   replica_carry_out(r);
   *effects = &r->effects;
 }
-
-/* ---- Applying the log ---- */
 
 /* ---- Tokens ---- */
 
@@ -214,6 +213,8 @@ bool replica_knows_tokens(const struct replica *r) {
   return r->applied >= r->tokens_until || r->fresh.ms != 0;
 }
 
+/* ---- Applying the log ---- */
+
 /* When all nodes were restarted, a log of a million entries may become committed at once. Applied in one go,
  * it would keep this node from answering for seconds. So a turn applies only a part. */
 static void apply_committed(struct replica *r) {
@@ -231,7 +232,8 @@ static void apply_committed(struct replica *r) {
         /* Another version wrote it. If this node continued without it, it would differ from the others for
          * good. */
         fprintf(stderr,
-                "coracle: log entry %llu holds a command this version does not know: upgrade this node\n",
+                "coracle: log entry %llu holds a command that this version of Coracle cannot read. Upgrade "
+                "this node.\n",
                 (unsigned long long)entry->index);
         _exit(1);
       }
@@ -314,6 +316,7 @@ static void replace_store(struct replica *r, struct store *store) {
   snapshots_keep(r, snapshot);
   states_note(&r->states, r->applied, store);
   note_tokens(r);
+  protocol_rescan_log(r);
   r->expiry.applied_term = snapshot->term;
   if (store_clock_ms(store) != 0) expiry_follow(r, snapshot->index, snapshot->term);
 }
@@ -322,6 +325,8 @@ void replica_carry_out(struct replica *r) {
   const struct coracle_raft_effects *effects = &r->effects;
   const struct coracle_raft_persist *persist = &effects->persist;
   note_established(r, persist->truncate_from, persist->entries, persist->entries_n);
+  if (persist->truncate_from != 0) protocol_rescan_log(r);
+  for (size_t i = 0; i < persist->entries_n; i++) protocol_note_entry(r, persist->entries[i]);
   r->committed = effects->commit_index;
   if (effects->role_changed) {
     struct coracle_raft_status status;
@@ -380,6 +385,7 @@ int replica_restore(struct replica *r, const struct coracle_raft_restored *resto
     }
   }
   note_established(r, 0, entries, n);
+  if (restored->snapshot == NULL) protocol_rescan_log(r); /* otherwise replace_store() has done it */
 
   const uint64_t last = n > 0 ? entries[n - 1]->index : r->applied;
   r->restored_to_end = restored->commit_index == 0 && last > r->applied;
@@ -531,7 +537,7 @@ void replica_expect_state(struct replica *r, const struct replica_state *state) 
   states_expect(&r->states, state);
 }
 
-/* ---- For other rooms ---- */
+/* ---- For other modules ---- */
 
 const struct store *replica_store(const struct replica *r) {
   return r->store;
@@ -560,13 +566,6 @@ const struct coracle_raft_entry *replica_applied_entry(const struct replica *r, 
   if (index > r->applied) return NULL;
   const struct coracle_raft_entry *entry = coracle_raft_entry_at(r->raft, index);
   return entry != NULL ? entry : evicted_entry(r, index);
-}
-
-uint64_t replica_level(const struct replica *r) {
-  struct store_index index;
-  const bool has_clock = store_clock_ms(r->store) != 0 || r->expiry.is_proposed;
-  if (r->has_tokens) return PROTOCOL_TOKENS;
-  return has_clock || store_index_at(r->store, 0, &index) ? PROTOCOL_EXPIRY : PROTOCOL_FIRST;
 }
 
 bool replica_give_order(struct replica *r, struct replica_order *order) {

@@ -144,8 +144,19 @@ uint64_t replica_expiry_wakeup_ms(const struct replica *);
 void replica_expire(struct replica *, uint64_t now_ms, bool takes_writes);
 /* The same for a leader whose disk is full: only tokens may use its reserve. */
 void replica_expire_tokens(struct replica *, uint64_t now_ms);
-/* The level (base/protocol.h) that a node needs to read the log and images of this one. */
-uint64_t replica_level(const struct replica *);
+
+/* ---- The cluster's protocol version ---- */
+
+/* Returns the oldest protocol version that a member may have. Commands of this version can always be
+ * proposed, even while members are out of contact. */
+uint64_t replica_protocol(const struct replica *);
+#define replica_level replica_protocol
+/* To be called by a leader before it proposes a command of that version. The cluster must have the version
+ * already, or every member must be known to have it. Queues a raise if the log needs one. */
+void replica_raise_protocol(struct replica *, uint64_t version);
+bool replica_has_queued_raise(const struct replica *);
+/* Makes replica_protocol() return at least this version, without a log entry. 0 takes that back. */
+void replica_assume_protocol(struct replica *, uint64_t version);
 
 /* ---- Tokens ---- */
 

@@ -309,7 +309,8 @@ void replica_tend(struct replica *r, uint64_t now_ms, const struct coracle_raft_
 static void check(bool good, uint64_t index) {
   if (good) return;
   fprintf(stderr,
-          "coracle: the snapshot of index %llu is none that this version can read: upgrade this node\n",
+          "coracle: cannot load the snapshot of log index %llu: it is damaged, or a newer version of Coracle "
+          "wrote it. If the other nodes are newer, upgrade this node.\n",
           (unsigned long long)index);
   _exit(1);
 }
@@ -367,7 +368,7 @@ struct store *snapshots_restore(struct replica *r, const struct coracle_raft_sna
   struct slice piece;
   for (;;) {
     if (!image->next(image->context, &piece)) {
-      fprintf(stderr, "coracle: the snapshot of index %llu cannot be read from storage\n",
+      fprintf(stderr, "coracle: cannot read the snapshot of log index %llu from the data directory\n",
               (unsigned long long)snapshot->index);
       _exit(1);
     }

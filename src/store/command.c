@@ -6,7 +6,6 @@
 #include "json/paths.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 enum {
   DOCUMENT_FIXED_BYTES = 1 + 1 + 8 + 1 + 2, /* all but the collection, the id and the body */
@@ -17,6 +16,47 @@ enum {
   CLOCK_BYTES = 1 + 8,
 };
 _Static_assert(sizeof(struct command_once) == ONCE_BYTES - 1, "it is copied as a whole");
+
+/* ---- The table of types ---- */
+
+enum layout {
+  LAYOUT_PREFIX,
+  LAYOUT_DOCUMENT,
+  LAYOUT_OPERATIONS,
+  LAYOUT_COLLECTION,
+  LAYOUT_INDEX,
+  LAYOUT_PROTOCOL
+};
+
+/* Any byte of a log entry can index this table. Unknown types get LAYOUT_PREFIX, which is no whole command.
+ */
+static const struct {
+  enum layout layout;
+  uint32_t protocol;
+  const char *name;
+} types[UINT8_MAX + 1] = {
+#define X(type, number, layout, protocol, name) [number] = {layout, protocol, name},
+    COMMAND_TYPES(X)
+#undef X
+};
+
+const char *command_name(const struct command *c) {
+  return types[c->type].name;
+}
+
+static uint64_t at_least(uint64_t version, uint64_t minimum) {
+  return version > minimum ? version : minimum;
+}
+
+uint64_t command_protocol(const struct command *c) {
+  uint64_t version = at_least(types[c->type].protocol, c->protocol);
+  if (c->lasts_ms != 0) version = at_least(version, PROTOCOL_EXPIRY);
+  if (collection_is_tokens(c->collection)) version = at_least(version, PROTOCOL_TOKENS);
+  if (c->shared_key != NULL) version = at_least(version, PROTOCOL_SCOPED_KEYS);
+  for (size_t i = 0; i < c->operations_n; i++)
+    version = at_least(version, command_protocol(&c->operations[i]));
+  return version;
+}
 
 /* ---- Rules: the encoder asserts them, and the decoder checks the log against them ---- */
 
@@ -56,24 +96,26 @@ static bool carries_clock(const struct command *c) {
 
 size_t command_size(const struct command *c) {
   size_t size = c->once != NULL ? ONCE_BYTES : 0;
+  if (c->shared_key != NULL) size += COMMAND_DIGEST_BYTES;
   if (carries_clock(c)) size += CLOCK_BYTES;
-  switch (c->type) {
-  case COMMAND_TRANSACTION:
-  case COMMAND_BATCH:
+  switch (types[c->type].layout) {
+  case LAYOUT_DOCUMENT:
+    return size + document_command_size(c);
+  case LAYOUT_OPERATIONS:
     size += SEVERAL_FIXED_BYTES;
     for (size_t i = 0; i < c->operations_n; i++)
       size += OPERATION_FIXED_BYTES + document_command_size(&c->operations[i]);
     return size;
-  case COMMAND_DROP:
+  case LAYOUT_COLLECTION:
     return size + 1 + c->collection.n;
-  case COMMAND_DECLARE_INDEX:
-  case COMMAND_REMOVE_INDEX:
+  case LAYOUT_INDEX:
     return 1 + 1 + c->collection.n + c->id.n;
-  case COMMAND_CLOCK:
-    return size;
-  default:
-    return size + document_command_size(c);
+  case LAYOUT_PROTOCOL:
+    return 1 + 8;
+  case LAYOUT_PREFIX:
+    break;
   }
+  return size;
 }
 
 static uint8_t *write_slice(uint8_t *out, struct slice s) {
@@ -97,21 +139,21 @@ static uint8_t *write_document_command(uint8_t *out, const struct command *c) {
 void command_encode(const struct command *c, uint8_t *out) {
   const uint8_t *start = out;
   if (c->once != NULL) {
-    out = write_uint(out, COMMAND_ONCE, 1);
+    out = write_uint(out, c->shared_key != NULL ? COMMAND_SCOPED_ONCE : COMMAND_ONCE, 1);
     out = write_slice(out, (struct slice){(const char *)c->once, sizeof *c->once});
+    if (c->shared_key != NULL)
+      out = write_slice(out, (struct slice){(const char *)c->shared_key, COMMAND_DIGEST_BYTES});
   }
   if (carries_clock(c)) {
     assert(c->clock_ms != 0 && (c->type != COMMAND_CLOCK || c->once == NULL));
     out = write_uint(write_uint(out, COMMAND_CLOCK, 1), c->clock_ms, 8);
   }
 
-  switch (c->type) {
-  case COMMAND_PUT:
-  case COMMAND_DELETE:
+  switch (types[c->type].layout) {
+  case LAYOUT_DOCUMENT:
     out = write_document_command(out, c);
     break;
-  case COMMAND_TRANSACTION:
-  case COMMAND_BATCH:
+  case LAYOUT_OPERATIONS:
     assert(count_is_valid(c));
     out = write_uint(out, c->type, 1);
     out = write_uint(out, c->operations_n, 2);
@@ -122,23 +164,24 @@ void command_encode(const struct command *c, uint8_t *out) {
       out = write_document_command(out, operation);
     }
     break;
-  case COMMAND_DROP:
+  case LAYOUT_COLLECTION:
     assert(collection_name_is_valid(c->collection));
     out = write_uint(out, c->type, 1);
     out = write_slice(out, c->collection);
     break;
-  case COMMAND_DECLARE_INDEX:
-  case COMMAND_REMOVE_INDEX:
+  case LAYOUT_INDEX:
     assert(c->once == NULL && collection_name_is_valid(c->collection) && index_member_is_valid(c->id));
     out = write_uint(out, c->type, 1);
     out = write_uint(out, c->collection.n, 1);
     out = write_slice(out, c->collection);
     out = write_slice(out, c->id);
     break;
-  case COMMAND_CLOCK: /* the count is all that it has */
+  case LAYOUT_PROTOCOL:
+    assert(c->once == NULL && protocol_is_raisable(c->protocol));
+    out = write_uint(write_uint(out, c->type, 1), c->protocol, 8);
     break;
-  default:
-    abort(); /* the other types exist in log entries only */
+  case LAYOUT_PREFIX:
+    assert(c->type == COMMAND_CLOCK); /* the only prefix that is a command by itself */
   }
   assert((size_t)(out - start) == command_size(c));
 }
@@ -203,9 +246,10 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   bool is_valid = false;
 
   read_type(&r, &c);
-  const bool is_once = c.type == COMMAND_ONCE;
+  const bool is_once = c.type == COMMAND_ONCE || c.type == COMMAND_SCOPED_ONCE;
   if (is_once) {
     digests = get_raw(&r, sizeof *once);
+    if (c.type == COMMAND_SCOPED_ONCE) c.shared_key = get_raw(&r, COMMAND_DIGEST_BYTES);
     read_type(&r, &c);
   }
   if (c.type == COMMAND_CLOCK) {
@@ -220,27 +264,28 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   /* A command carries the clock if a document expires, and only then. */
   const bool has_clock = c.clock_ms != 0;
   bool lasts = c.lasts_ms != 0;
-  switch (c.type) {
-  case COMMAND_PUT:
-  case COMMAND_DELETE:
+  switch (types[c.type].layout) {
+  case LAYOUT_DOCUMENT:
     is_valid = read_document_command(&r, &c) && document_command_is_valid(&c) && lasts == has_clock;
     break;
-  case COMMAND_TRANSACTION:
-  case COMMAND_BATCH:
+  case LAYOUT_OPERATIONS:
     is_valid = read_operations(&r, &c, &lasts) && lasts == has_clock;
     break;
-  case COMMAND_DROP:
+  case LAYOUT_COLLECTION:
     c.collection = read_slice(&r, reader_left(&r));
     is_valid = !has_clock && collection_name_is_valid(c.collection);
     break;
-  case COMMAND_DECLARE_INDEX:
-  case COMMAND_REMOVE_INDEX:
+  case LAYOUT_INDEX:
     c.collection = get_string8(&r);
     c.id = read_slice(&r, reader_left(&r));
     is_valid =
         !is_once && !has_clock && collection_name_is_valid(c.collection) && index_member_is_valid(c.id);
     break;
-  default:
+  case LAYOUT_PROTOCOL:
+    c.protocol = get_u64(&r);
+    is_valid = !is_once && !has_clock && reader_left(&r) == 0 && protocol_is_raisable(c.protocol);
+    break;
+  case LAYOUT_PREFIX:
     break;
   }
   if (!reader_ok(&r) || !is_valid) return CORACLE_EMALFORMED;

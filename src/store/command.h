@@ -2,7 +2,7 @@
  * that applying them needs nothing but the store. The first byte is the version of the layout. Integers are
  * little-endian.
  *
- * To one document (COMMAND_PUT, COMMAND_DELETE):
+ * LAYOUT_DOCUMENT, for one document:
  *
  *   offset  bytes
  *   0       1      enum command_type
@@ -14,7 +14,7 @@
  *   13+n    m      id
  *   13+n+m  rest   the document's bytes, at least one (COMMAND_PUT); nothing (COMMAND_DELETE)
  *
- * To several documents, all or none of them (COMMAND_TRANSACTION), or each by itself (COMMAND_BATCH):
+ * LAYOUT_OPERATIONS, for several documents, atomically (COMMAND_TRANSACTION) or one by one (COMMAND_BATCH):
  *
  *   0       1      enum command_type
  *   1       2      k = operations, 1 to COMMAND_TRANSACTION_MAX or COMMAND_BATCH_MAX
@@ -24,19 +24,24 @@
  *
  * The collection may be TOKENS_COLLECTION, from PROTOCOL_TOKENS on.
  *
- * To a whole collection (COMMAND_DROP):
+ * LAYOUT_COLLECTION, for a whole collection:
  *
  *   0       1      enum command_type
  *   1       rest   the collection's name
  *
- * To the indexes on members (COMMAND_DECLARE_INDEX, COMMAND_REMOVE_INDEX), known from PROTOCOL_INDEXES on:
+ * LAYOUT_INDEX, for the index on one field:
  *
  *   0       1      enum command_type
  *   1       1      n = length of the collection's name, 1 to 128
  *   2       n      collection
- *   2+n     rest   the member, 1 to MEMBER_BYTES_MAX bytes
+ *   2+n     rest   the field, 1 to MEMBER_BYTES_MAX bytes
  *
- * A document that expires, known from PROTOCOL_EXPIRY on, like the next one (COMMAND_LASTING):
+ * LAYOUT_PROTOCOL, for the cluster's protocol version:
+ *
+ *   0       1      enum command_type
+ *   1       8      the version, at least PROTOCOL_RAISE
+ *
+ * The other types are prefixes. COMMAND_LASTING gives a document a time to live:
  *
  *   0       1      enum command_type
  *   1       8      milliseconds that it lasts, at least 1; all bits set: as long as the one that it replaces
@@ -49,19 +54,26 @@
  *   1       8      the proposer's count, at least 1
  *   9       rest   a LASTING, or a TRANSACTION or BATCH with one; or nothing
  *
- * A command that takes effect once, however often it is proposed (COMMAND_ONCE); not for indexes, nor for a
- * CLOCK by itself:
+ * A command that takes effect once, however often it is proposed (COMMAND_ONCE); only for documents and
+ * collections:
  *
  *   0       1      enum command_type
  *   1       16     digest of the client's idempotency key
  *   17      16     digest of the request
  *   33      16     note of the proposer, given back when the same request comes again
- *   49      rest   the command, of another type than this */
+ *   49      rest   the command, of another type than this
+ *
+ * COMMAND_SCOPED_ONCE does the same for a key that belongs to one token:
+ *
+ *   0       49     as COMMAND_ONCE; the key's digest includes the token's name
+ *   49      16     digest of the key without the name, under which a first try may have been written
+ *   65      rest   the command */
 #ifndef CORACLE_STORE_COMMAND_H
 #define CORACLE_STORE_COMMAND_H
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "base/protocol.h"
 
 enum { COLLECTION_BYTES_MAX = 128, DOCUMENT_ID_BYTES_MAX = 512, MEMBER_BYTES_MAX = 255 };
 
@@ -71,17 +83,27 @@ enum {
   COMMAND_DIGEST_BYTES = 16,
 };
 
+/* All types of commands: the name, the number in the log, the layout, the protocol version that a node needs
+ * to read it, and the name that 'coracle inspect' prints. A new command needs a row here and a case in
+ * apply.c. The row is enough to keep the command out of clusters with older members. */
+#define COMMAND_TYPES(X)                                                                                     \
+  X(PUT, 1, LAYOUT_DOCUMENT, PROTOCOL_FIRST, "put")                                                          \
+  X(DELETE, 2, LAYOUT_DOCUMENT, PROTOCOL_FIRST, "delete")                                                    \
+  X(TRANSACTION, 3, LAYOUT_OPERATIONS, PROTOCOL_FIRST, "transaction")                                        \
+  X(BATCH, 4, LAYOUT_OPERATIONS, PROTOCOL_FIRST, "batch")                                                    \
+  X(DROP, 5, LAYOUT_COLLECTION, PROTOCOL_FIRST, "drop")                                                      \
+  X(ONCE, 6, LAYOUT_PREFIX, PROTOCOL_FIRST, "once")                                                          \
+  X(DECLARE_INDEX, 7, LAYOUT_INDEX, PROTOCOL_INDEXES, "declare-index")                                       \
+  X(REMOVE_INDEX, 8, LAYOUT_INDEX, PROTOCOL_INDEXES, "remove-index")                                         \
+  X(CLOCK, 9, LAYOUT_PREFIX, PROTOCOL_EXPIRY, "clock")                                                       \
+  X(LASTING, 10, LAYOUT_PREFIX, PROTOCOL_EXPIRY, "lasting")                                                  \
+  X(RAISE_PROTOCOL, 11, LAYOUT_PROTOCOL, PROTOCOL_RAISE, "raise-protocol")                                   \
+  X(SCOPED_ONCE, 12, LAYOUT_PREFIX, PROTOCOL_SCOPED_KEYS, "scoped-once")
+
 enum command_type {
-  COMMAND_PUT = 1,
-  COMMAND_DELETE = 2,
-  COMMAND_TRANSACTION = 3,
-  COMMAND_BATCH = 4,
-  COMMAND_DROP = 5,
-  COMMAND_ONCE = 6, /* in log entries only: see struct command_once */
-  COMMAND_DECLARE_INDEX = 7,
-  COMMAND_REMOVE_INDEX = 8,
-  COMMAND_CLOCK = 9,    /* nothing but the count; other commands carry it too: see clock_ms */
-  COMMAND_LASTING = 10, /* in log entries only: see lasts_ms */
+#define X(type, number, layout, protocol, name) COMMAND_##type = (number),
+  COMMAND_TYPES(X)
+#undef X
 };
 
 enum command_condition {
@@ -106,7 +128,7 @@ struct command_once {
 };
 
 struct command {
-  enum command_type type;           /* not ONCE, LASTING */
+  enum command_type type;           /* never a prefix, except for a CLOCK by itself */
   enum command_condition condition; /* PUT, DELETE */
   uint64_t revision;                /* COMMAND_IF_REVISION, COMMAND_IF_BASE */
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
@@ -124,7 +146,16 @@ struct command {
   size_t operations_n;
   struct slice encoded_operations; /* decoded TRANSACTION, BATCH: not owned; all of it is checked */
   const struct command_once *once; /* to encode: owned by the caller; NULL: there is no key */
+  /* If the key belongs to one token: the COMMAND_DIGEST_BYTES of the same key without the token's name, not
+   * owned. Otherwise NULL. */
+  const uint8_t *shared_key;
+  uint64_t protocol; /* RAISE_PROTOCOL: the cluster's new protocol version */
 };
+
+/* Returns the name of the command's type, such as "put". */
+const char *command_name(const struct command *);
+/* Returns the protocol version that a node needs to read a command that is about to be encoded. */
+uint64_t command_protocol(const struct command *);
 
 /* The number of bytes that command_encode() will write. */
 size_t command_size(const struct command *);

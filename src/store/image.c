@@ -56,13 +56,19 @@ struct image_encoder *image_encoder_new(const struct store_view *view) {
   e->keys_offset = IMAGE_HEADER_BYTES + RECORD_HEAD_BYTES * view->numbers.documents + view->numbers.bytes;
   e->rest_offset = e->keys_offset + KEY_BYTES * view->keys.n;
   const bool has_tokens = index_count(&view->index, slice_of(TOKENS_COLLECTION)) > 0;
-  if (view->clock_ms != 0 || has_tokens) put_u64(&e->rest, view->clock_ms);
+  const bool has_protocol = view->protocol.version != 0;
+  if (view->clock_ms != 0 || has_tokens || has_protocol) put_u64(&e->rest, view->clock_ms);
+  if (has_protocol) {
+    raised_protocol_encode(&view->protocol, bytes_reserve(&e->rest, RAISED_PROTOCOL_BYTES));
+    e->rest.n += RAISED_PROTOCOL_BYTES;
+  }
   for (size_t i = 0; i < view->indexes.n; i++) declaration_write(view->indexes.all[i].declaration, &e->rest);
   e->bytes = e->rest_offset + e->rest.n;
 
   uint32_t version = e->rest.n > 0 ? IMAGE_VERSION_INDEXES : IMAGE_VERSION;
   if (view->clock_ms != 0) version = IMAGE_VERSION_EXPIRY;
   if (has_tokens) version = IMAGE_VERSION_TOKENS;
+  if (has_protocol) version = IMAGE_VERSION_PROTOCOL;
   memcpy(e->header, "CRCI", 4);
   uint8_t *at = write_uint(e->header + 4, version, 4);
   at = write_uint(at, view->numbers.revision, 8);
@@ -183,6 +189,7 @@ struct image_decoder {
   bool has_header, failed;
   bool has_clock;                   /* the version has documents that expire */
   bool has_tokens;                  /* the version has tokens */
+  bool has_protocol;                /* the version has the cluster's protocol version */
   uint8_t head[IMAGE_HEADER_BYTES]; /* of the image or of a record, or a key, as it comes */
   size_t head_bytes;
   struct store_record *record;     /* owned: the record whose data is coming; NULL: none is */
@@ -225,16 +232,18 @@ static int read_header(struct image_decoder *d) {
   d->state_hash.high = get_u64(&r);
   d->keys = get_u32(&r);
   d->rest_bytes = get_u32(&r);
-  d->has_tokens = version == IMAGE_VERSION_TOKENS;
+  d->has_protocol = version == IMAGE_VERSION_PROTOCOL;
+  d->has_tokens = version == IMAGE_VERSION_TOKENS || d->has_protocol;
   d->has_clock = version == IMAGE_VERSION_EXPIRY || d->has_tokens;
   d->has_header = true;
   d->head_bytes = 0;
   if (!is_image || get_u64(&r) != XXH3_64bits(d->head, IMAGE_HEADER_BYTES - 8)) return CORACLE_EMALFORMED;
 
-  const size_t clock_bytes = d->has_clock ? EXPIRY_BYTES : 0;
+  const size_t fixed_bytes =
+      (d->has_clock ? EXPIRY_BYTES : 0u) + (d->has_protocol ? RAISED_PROTOCOL_BYTES : 0u);
   if (!d->has_clock && version != (d->rest_bytes > 0 ? IMAGE_VERSION_INDEXES : IMAGE_VERSION))
     return CORACLE_EMALFORMED;
-  if (d->rest_bytes < clock_bytes || d->rest_bytes > clock_bytes + INDEXES_BYTES_MAX)
+  if (d->rest_bytes < fixed_bytes || d->rest_bytes > fixed_bytes + INDEXES_BYTES_MAX)
     return CORACLE_EMALFORMED;
   return d->keys <= STORE_KEYS_MAX ? 0 : CORACLE_EMALFORMED;
 }
@@ -293,6 +302,12 @@ static int read_clock_and_indexes(struct image_decoder *d) {
   if (d->has_clock) {
     store_set_clock(d->store, get_u64(&r));
     if (store_clock_ms(d->store) == 0 && !d->has_tokens) return CORACLE_EMALFORMED;
+  }
+  if (d->has_protocol) {
+    const uint64_t version = get_u64(&r), revision = get_u64(&r);
+    if (!protocol_is_raisable(version) || revision == 0 || revision > d->store->revision)
+      return CORACLE_EMALFORMED;
+    store_raise_protocol(d->store, version, revision);
   }
   while (reader_left(&r) > 0) {
     const size_t collection_bytes = get_u8(&r), member_bytes = get_u8(&r);

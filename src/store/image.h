@@ -2,17 +2,19 @@
  *
  * The image of a state is always the same bytes, on every node and every time: a header, then the documents
  * in the order of (collection, id), then the idempotency keys in log order, then the clock by which documents
- * expire, if there is one, then the indexes that are declared. Integers are little-endian.
+ * expire and the cluster's protocol version, if there are any, then the indexes that are declared. Integers
+ * are little-endian.
  *
  *   offset  bytes
  *   0       4      "CRCI"
- *   4       4      version of the format: 5 with tokens; else 4 with a clock; else 3 with indexes; else 2
+ *   4       4      version of the format: 6 with a raised protocol version; else 5 with tokens; else 4 with a
+ *                  clock; else 3 with indexes; else 2
  *   8       8      revision: log index of the last command that was applied; 0: none was
  *   16      8      d = documents
  *   24      8      b = bytes of all documents (collections + ids + bodies + times)
  *   32      16     state hash (store.h), low half first
  *   48      4      e = idempotency keys
- *   52      4      i = bytes of the clock and the indexes
+ *   52      4      i = bytes of the clock, the protocol version and the indexes
  *   56      8      XXH3-64 of the 56 bytes before: the tag of the image
  *   64             d records, 15 * d + b bytes:
  *             8      revision of the document, 1 to that of the header
@@ -29,8 +31,10 @@
  *             1      enum store_outcome
  *             1      enum store_outcome of the operation that failed, if that is REFUSED, else 0
  *             2      the operation that failed, if that is REFUSED, else 0
- *                  clock and indexes, i bytes:
+ *                  clock, protocol version and indexes, i bytes:
  *             8      the clock, at least 1; 0 if there is none; only from version 4 on
+ *             8      the cluster's protocol version, at least 10; only from version 6 on
+ *             8      revision of the command that first raised it; only from version 6 on
  *                  and of each index, in the order of (collection, member):
  *             1      n = length of the collection's name
  *             1      m = length of the member
@@ -51,6 +55,7 @@ enum {
   IMAGE_VERSION_INDEXES = 3,
   IMAGE_VERSION_EXPIRY = 4,
   IMAGE_VERSION_TOKENS = 5,
+  IMAGE_VERSION_PROTOCOL = 6,
   IMAGE_HEADER_BYTES = 64,
   IMAGE_KEY_BYTES = 60,
   IMAGE_RECORD_BYTES = 15,                /* of a document, beside its collection, id and body */

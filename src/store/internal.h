@@ -1,7 +1,9 @@
-/* The files of the store share these types and functions. No other room sees them.
+/* The files of the store share these types and functions. No other module sees them.
  *
  *   command.c       log entries: encoding, decoding, the rules for names
- *   apply.c         carries commands out; the idempotency keys and deletions that it remembers
+ *   apply.c         applies commands
+ *   keys.c          idempotency keys, and the outcomes of their commands
+ *   deletions.c     recent deletions, for clients that follow changes
  *   store.c         the documents: records, changes, reading, dropping
  *   table.c         the hash table that finds a record
  *   index.c         the tree in which records lie in order
@@ -213,7 +215,7 @@ uint64_t expiring_time(uint64_t clock_ms, uint64_t lasts_ms);
 /* 0: none. */
 void store_set_clock(struct store *, uint64_t clock_ms);
 
-/* ---- Idempotency keys (apply.c) ---- */
+/* ---- Idempotency keys (keys.c) ---- */
 
 /* Keys lie in log order in chunks, each in the very bytes that an image has of it: an image copies them, and
  * the hash of the state hashes them as they are. Chunks are counted references. A view holds those that there
@@ -243,6 +245,9 @@ MUST_CHECK bool keys_free_some(struct keys *, size_t chunks);
 MUST_CHECK bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *);
 /* Remembers a key that is not there yet, and forgets the oldest if that makes one too many. */
 void store_remember(struct store *, const uint8_t bytes[KEY_BYTES]);
+void keys_remember_result(struct store *, const struct command_once *, const struct store_result *);
+/* Whether an operation with this outcome makes its transaction fail. */
+bool outcome_is_failure(enum store_outcome);
 
 /* The keys as of one moment. All zero: none. */
 struct keys_view {
@@ -257,13 +262,23 @@ MUST_CHECK bool keys_view_free_some(struct keys_view *, size_t chunks);
 /* The bytes of the i-th key from the oldest. */
 const uint8_t *keys_view_at(const struct keys_view *, uint64_t i);
 
-/* ---- Deletions (apply.c) ---- */
+/* ---- Deletions (deletions.c) ---- */
 
 void deletions_close(struct deletions *);
 /* The revision is at least that of the last deletion. An empty id: the collection was dropped. */
 void deletions_add(struct deletions *, uint64_t revision, struct slice collection, struct slice id);
 
 /* ---- The store and its views ---- */
+
+/* The cluster's protocol version, as raised by COMMAND_RAISE_PROTOCOL. All zero until the first raise. */
+struct raised_protocol {
+  uint64_t version;
+  uint64_t first_raise_revision; /* log index from which limited tokens have their own idempotency keys */
+};
+enum { RAISED_PROTOCOL_BYTES = 8 + 8 }; /* its size in an image */
+void raised_protocol_encode(const struct raised_protocol *, uint8_t bytes[RAISED_PROTOCOL_BYTES]);
+/* Does nothing if the store has that version already, or a higher one. */
+void store_raise_protocol(struct store *, uint64_t version, uint64_t revision);
 
 struct store {
   struct table table;
@@ -273,11 +288,12 @@ struct store {
   struct keys keys;
   struct member_indexes indexes;
   struct expiring expiring;
+  struct raised_protocol protocol;
   uint64_t revision;             /* log index of the last command */
   uint64_t documents;            /* in `index` */
   uint64_t bytes;                /* of all documents */
   uint64_t outdated_bytes;       /* of all documents that were replaced or deleted */
-  struct state_hash state_hash;  /* of all documents, keys, declarations and the clock */
+  struct state_hash state_hash; /* of all documents, keys, declarations, the clock and the protocol version */
   struct state_hash tokens_hash; /* the part of the tokens in it */
   struct deletions deletions; /* this node's own */
 };
@@ -288,6 +304,7 @@ struct store_view {
   struct member_indexes indexes;
   struct store_numbers numbers;
   uint64_t clock_ms;
+  struct raised_protocol protocol;
 };
 
 /* As store_get(). Here and below, `hash` is table_hash() of the collection and id. */

@@ -110,6 +110,33 @@ void state_hash_subtract(struct state_hash *sum, struct state_hash part) {
   sum->low -= part.low;
 }
 
+/* ---- The cluster's protocol version ---- */
+
+void raised_protocol_encode(const struct raised_protocol *protocol, uint8_t bytes[RAISED_PROTOCOL_BYTES]) {
+  write_uint(write_uint(bytes, protocol->version, 8), protocol->first_raise_revision, 8);
+}
+
+static struct state_hash protocol_state_hash(const struct raised_protocol *protocol) {
+  uint8_t bytes[RAISED_PROTOCOL_BYTES];
+  raised_protocol_encode(protocol, bytes);
+  return state_hash_of(bytes, sizeof bytes);
+}
+
+void store_raise_protocol(struct store *store, uint64_t version, uint64_t revision) {
+  struct raised_protocol *protocol = &store->protocol;
+  if (version <= protocol->version) return;
+  if (protocol->version == 0)
+    protocol->first_raise_revision = revision;
+  else
+    state_hash_subtract(&store->state_hash, protocol_state_hash(protocol));
+  protocol->version = version;
+  state_hash_add(&store->state_hash, protocol_state_hash(protocol));
+}
+
+uint64_t store_protocol(const struct store *store) {
+  return store->protocol.version;
+}
+
 /* ---- Changing documents ---- */
 
 /* The sums over the documents of one collection. A drop subtracts them from those of the store. */

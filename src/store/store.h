@@ -156,13 +156,15 @@ uint64_t store_bytes(const struct store *);     /* of all documents: collection,
 /* The bytes of all documents that were replaced or deleted so far. Views may still hold some of them. */
 uint64_t store_outdated_bytes(const struct store *);
 uint64_t store_revision(const struct store *); /* log index of the last command applied; 0: none was */
+/* The cluster's protocol version, as last raised by a command; 0 if it was never raised. */
+uint64_t store_protocol(const struct store *);
 
-/* The hash of the state. Two nodes with the same documents, idempotency keys, declared indexes and clock have
- * the same hash; nodes that differ have different ones, as good as always. It is the sum modulo 2^128 of the
- * hashes of all these parts. The hash of a document is XXH3-128 of its collection, id, bytes and time, seeded
- * with XXH3-64 of its revision and lengths, as an image has them (store/image.h). The hash of a key, index or
- * clock is XXH3-128 of its bytes in an image. It guards against our own mistakes and broken machines, not
- * against malice. */
+/* The hash of the state. Two nodes with the same documents, idempotency keys, declared indexes, clock and
+ * protocol version have the same hash; nodes that differ almost always have different ones. It is the sum
+ * modulo 2^128 of the hashes of all these parts. The hash of a document is XXH3-128 of its collection, id,
+ * bytes and time, seeded with XXH3-64 of its revision and lengths, as an image has them (store/image.h). The
+ * hash of any other part is XXH3-128 of its bytes in an image. It guards against our own mistakes and broken
+ * machines, not against malice. */
 struct state_hash {
   uint64_t low, high;
 };
@@ -240,6 +242,10 @@ struct store_key {
 };
 /* False: the key is not remembered. */
 bool store_find_key(const struct store *, const uint8_t key[COMMAND_DIGEST_BYTES], struct store_key *);
+/* Returns whether a command with this key was applied before. If so, *result gets the original outcome, or
+ * STORE_KEY_REUSED if the request differs. `shared_key` is as in struct command, and may be NULL. */
+bool store_replay(const struct store *, const struct command_once *, const uint8_t *shared_key,
+                  struct store_result *result);
 uint64_t store_keys(const struct store *);
 
 /* ---- Deletions ---- */

@@ -15,7 +15,8 @@ static struct store_view *take(const struct store *store, bool with_member_entri
                                           .keys = store_keys(store),
                                           .bytes = store->bytes,
                                           .state_hash = store->state_hash},
-                              .clock_ms = store->expiring.clock_ms};
+                              .clock_ms = store->expiring.clock_ms,
+                              .protocol = store->protocol};
   return view;
 }
 

@@ -186,7 +186,7 @@ def test_an_image_of_another_version(stopped):
     found = inspect_json(node, status=1)
     assert "cannot read its snapshot format" in found["next_start"]["sentence"]
     assert node.start_to_fail() == 1
-    assert "none that this version can read" in node.log()
+    assert "cannot load the snapshot" in node.log()
     assert digest(node.data_dir) == before
 
 

@@ -30,6 +30,7 @@ struct world *world_new(const struct world_options *options) {
   if (w->options.disk_us == 0) w->options.disk_us = 300;
   if (w->options.segment_bytes == 0) w->options.segment_bytes = 32 * 1024;
   w->random.state = options->seed;
+  w->options.founded_by_older |= options->older != 0;
   w->holder = HOLDER_NOBODY;
   w->trace_at_once = getenv("WORLD_TRACE") != NULL;
   w->spells = w->trace_at_once && strcmp(getenv("WORLD_TRACE"), "2") == 0;

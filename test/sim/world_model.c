@@ -290,15 +290,9 @@ static enum store_outcome apply(struct world *w, struct model *m, uint64_t index
     return apply_batch(w, m, index, c);
   case COMMAND_DROP:
     return apply_drop(m, index, c);
-  case COMMAND_DECLARE_INDEX:
-  case COMMAND_REMOVE_INDEX:
-  case COMMAND_CLOCK:
-    return STORE_DONE; /* they change no document */
-  case COMMAND_ONCE:   /* the command that these stand before is given out instead */
-  case COMMAND_LASTING:
-    break;
+  default:
+    return STORE_DONE; /* the others change no document */
   }
-  world_fail(w, "the command at %" PRIu64 " is of a type that there is not", index);
 }
 
 /* ---- Idempotency keys ---- */

@@ -290,6 +290,7 @@ static void fill_options(struct world *w, int node, struct node_options *options
                                    .resident_bytes = w->options.resident_bytes,
                                    .wall_ms = world_wall_ms(w),
                                    .level = (w->options.older >> node & 1) != 0 ? PROTOCOL_EXPIRY : 0,
+                                   .founded_by_older = w->options.founded_by_older,
                                    .durable = w->options.durable};
   options->settings = (struct node_settings){.election = world_election(),
                                              .expect = voters_expected(w),

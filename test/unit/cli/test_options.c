@@ -277,10 +277,11 @@ static void test_names(void **state) {
   "; allowed: 1 to 16 names or IP addresses with ports from 1 to 65535, such as "                            \
   "a.example:8000,b.example:8000 or 192.0.2.1:8000,192.0.2.2:8000"
   expect_error("--there 127.0.0.256", "coracle try: --there 127.0.0.256 is not " THERE);
-  expect_error("--there a..b", "coracle try: --there a..b has an empty label: two dots, or one in front; "
-                               "allowed: " THERE);
-  expect_error("--there http://a:1",
-               "coracle try: --there http://a:1 has a scheme in front: leave it out; allowed: " THERE);
+  expect_error("--there a..b",
+               "coracle try: --there a..b has a host name that begins with a dot, or has two dots in a row; "
+               "allowed: " THERE);
+  expect_error("--there http://a:1", "coracle try: --there http://a:1 has a scheme such as http:// in front: "
+                                     "give only HOST:PORT; allowed: " THERE);
   expect_error("--anywhere a:1,b", "coracle try: --anywhere a:1,b: b has no port" ANYWHERE);
   expect_error("--anywhere a:1,A:1", "coracle try: --anywhere a:1,A:1: A:1 is listed twice");
   expect_error("--anywhere a:0",

@@ -1,6 +1,7 @@
 #include "node_impostor.h"
 
 #include "store/command.h"
+#include "world_core.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +18,7 @@ void impostor_open(struct impostor *b, struct world *w, int number) {
                          .start = 1,
                          .http = local((uint16_t)(16000 + number))};
   uint8_t entropy[SEAL_ENTROPY_BYTES] = {(uint8_t)number};
+  w->options.founded_by_older = true; /* a new cluster would turn the impostor away */
   seal_keys_derive(world_secret(), &b->keys);
   seal_source_init(&b->source, entropy);
   memset(b->token, 0xb0 + number, sizeof b->token);

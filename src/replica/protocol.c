@@ -1,0 +1,68 @@
+/* The cluster's protocol version: the oldest version that can read this replica's log and snapshots.
+ *
+ * From PROTOCOL_RAISE on, the log states the version. The leader puts a COMMAND_RAISE_PROTOCOL before the
+ * first command that needs a newer version, and snapshots keep it. Versions below PROTOCOL_RAISE have no such
+ * command, because their nodes could not read it. They are derived from the features that are in use.
+ *
+ * A raise counts as soon as it is queued or appended, not only when it is committed. A new leader commits all
+ * entries that it finds in its log, so it must turn older nodes away before it has applied them. If the raise
+ * is refused or truncated, all commands behind it go with it, and the version falls back. */
+#include "replica/internal.h"
+
+#include "base/memory.h"
+
+static uint64_t higher(uint64_t a, uint64_t b) {
+  return a > b ? a : b;
+}
+
+static uint64_t raised_version(const struct replica *r) {
+  return higher(r->protocol.logged, r->protocol.queued);
+}
+
+static uint64_t derived_version(const struct replica *r) {
+  struct store_index index;
+  if (r->has_tokens) return PROTOCOL_TOKENS;
+  if (store_clock_ms(r->store) != 0 || r->expiry.is_proposed) return PROTOCOL_EXPIRY;
+  return store_index_at(r->store, 0, &index) ? PROTOCOL_INDEXES : PROTOCOL_FIRST;
+}
+
+uint64_t replica_protocol(const struct replica *r) {
+  const uint64_t version = higher(raised_version(r), r->protocol.assumed);
+  return version != 0 ? version : derived_version(r);
+}
+
+void replica_assume_protocol(struct replica *r, uint64_t version) {
+  r->protocol.assumed = version;
+}
+
+void replica_raise_protocol(struct replica *r, uint64_t version) {
+  if (version < PROTOCOL_RAISE || version <= raised_version(r)) return;
+  const struct command raise = {.type = COMMAND_RAISE_PROTOCOL, .protocol = version};
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&raise));
+  if (entry == NULL) memory_exhausted();
+  command_encode(&raise, entry->data);
+  replica_propose(r, entry, 0, NULL);
+  r->protocol.queued = version;
+}
+
+bool replica_has_queued_raise(const struct replica *r) {
+  return r->protocol.queued != 0;
+}
+
+void protocol_note_entry(struct replica *r, const struct coracle_raft_entry *entry) {
+  struct command command;
+  struct command_once once;
+  bool has_once;
+  /* Every appended entry passes here, so only the first byte of other commands is read. */
+  if (entry->type != CORACLE_RAFT_COMMAND || entry->bytes == 0 || entry->data[0] != COMMAND_RAISE_PROTOCOL)
+    return;
+  if (command_decode(entry->data, entry->bytes, &command, &once, &has_once) == 0)
+    r->protocol.logged = higher(r->protocol.logged, command.protocol);
+}
+
+void protocol_rescan_log(struct replica *r) {
+  const struct coracle_raft_entry *entry;
+  r->protocol.logged = store_protocol(r->store);
+  for (uint64_t index = r->applied + 1; (entry = coracle_raft_entry_at(r->raft, index)) != NULL; index++)
+    protocol_note_entry(r, entry);
+}

@@ -1,0 +1,120 @@
+/* Recent deletions. A deleted document leaves no trace in the store, so each node keeps the newest deletions
+ * in a ring buffer for clients that follow changes. The buffer is not replicated. */
+#include "store/internal.h"
+
+#include "base/memory.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct deletion_entry {
+  uint64_t revision;
+  uint64_t names_offset; /* where the collection name and id begin, counted over all names ever written */
+  uint16_t id_bytes;
+  uint8_t collection_bytes;
+};
+_Static_assert(sizeof(struct deletion_entry) <= 24, "DELETIONS_BYTES assumes this size");
+
+static struct deletion_entry *deletion_entry_at(const struct deletions *d, uint64_t number) {
+  const uint64_t position = number % DELETIONS_MAX;
+  return &d->entries[position / DELETIONS_PER_CHUNK][position % DELETIONS_PER_CHUNK];
+}
+
+void deletions_close(struct deletions *d) {
+  for (size_t i = 0; i < DELETIONS_CHUNKS; i++) free(d->entries[i]);
+  for (size_t i = 0; i < DELETIONS_NAMES_CHUNKS; i++) free(d->names[i]);
+  *d = (struct deletions){.max = d->max};
+}
+
+void deletions_add(struct deletions *d, uint64_t revision, struct slice collection, struct slice id) {
+  const size_t n = collection.n + id.n, max = d->max != 0 ? d->max : DELETIONS_MAX;
+  assert(d->first == d->end || deletion_entry_at(d, d->end - 1)->revision <= revision);
+
+  /* A deletion's collection name and id never cross a chunk boundary. */
+  const uint64_t left = DELETIONS_NAMES_CHUNK_BYTES - d->names_end % DELETIONS_NAMES_CHUNK_BYTES;
+  const uint64_t at = left >= n ? d->names_end : d->names_end + left;
+  while (d->first < d->end) {
+    const struct deletion_entry *oldest = deletion_entry_at(d, d->first);
+    if (d->end - d->first < max && at + n - oldest->names_offset <= DELETIONS_NAMES_BYTES) break;
+    d->since = oldest->revision;
+    d->first++;
+  }
+
+  struct deletion_entry **entries = &d->entries[d->end % DELETIONS_MAX / DELETIONS_PER_CHUNK];
+  char **names = &d->names[at % DELETIONS_NAMES_BYTES / DELETIONS_NAMES_CHUNK_BYTES];
+  if (*entries == NULL) *entries = memory_alloc(DELETIONS_PER_CHUNK * sizeof **entries);
+  if (*names == NULL) *names = memory_alloc(DELETIONS_NAMES_CHUNK_BYTES);
+  *deletion_entry_at(d, d->end++) = (struct deletion_entry){.revision = revision,
+                                                            .names_offset = at,
+                                                            .id_bytes = (uint16_t)id.n,
+                                                            .collection_bytes = (uint8_t)collection.n};
+  char *name = *names + at % DELETIONS_NAMES_CHUNK_BYTES;
+  memcpy(name, collection.at, collection.n);
+  if (id.n > 0) memcpy(name + collection.n, id.at, id.n);
+  d->names_end = at + n;
+}
+
+uint64_t deletions_after(const struct deletions *d, uint64_t revision) {
+  uint64_t low = d->first, high = d->end;
+  while (low < high) {
+    const uint64_t middle = low + (high - low) / 2;
+    if (deletion_entry_at(d, middle)->revision > revision)
+      high = middle;
+    else
+      low = middle + 1;
+  }
+  return low;
+}
+
+bool deletions_at(const struct deletions *d, uint64_t number, struct deletion *deletion) {
+  if (number < d->first || number >= d->end) return false;
+  const struct deletion_entry *entry = deletion_entry_at(d, number);
+  const uint64_t position = entry->names_offset % DELETIONS_NAMES_BYTES;
+  const char *names =
+      d->names[position / DELETIONS_NAMES_CHUNK_BYTES] + position % DELETIONS_NAMES_CHUNK_BYTES;
+  *deletion = (struct deletion){.revision = entry->revision,
+                                .collection = {names, entry->collection_bytes},
+                                .id = {names + entry->collection_bytes, entry->id_bytes}};
+  return true;
+}
+
+bool deletions_have(const struct deletions *d, uint64_t revision, struct slice collection, struct slice id) {
+  struct deletion deletion;
+  for (uint64_t number = deletions_after(d, revision - 1);
+       deletions_at(d, number, &deletion) && deletion.revision == revision; number++)
+    if (slice_equal(deletion.id, id) && slice_equal(deletion.collection, collection)) return true;
+  return false;
+}
+
+const struct deletions *store_deletions(const struct store *store) {
+  return &store->deletions;
+}
+
+void store_limit_deletions(struct store *store, size_t max) {
+  assert(max <= DELETIONS_MAX);
+  store->deletions.max = max;
+}
+
+void store_recall_from(struct store *store, uint64_t revision) {
+  deletions_close(&store->deletions);
+  store->deletions.since = revision;
+}
+
+void store_recall(struct store *store, uint64_t index, const void *command, size_t bytes) {
+  struct command c;
+  struct command_once once;
+  bool has_once;
+  struct store_result first = {0};
+  if (command_decode(command, bytes, &c, &once, &has_once) != 0) return;
+  if (has_once && !store_replay(store, &once, c.shared_key, &first)) {
+    /* The key was evicted, so it is unknown whether this entry took effect. */
+    store_recall_from(store, index);
+    return;
+  }
+  if (has_once && first.revision != index) return; /* this entry was a retry, and deleted nothing */
+  if (c.type == COMMAND_DROP) deletions_add(&store->deletions, index, c.collection, (struct slice){0});
+  struct slice operations = c.encoded_operations;
+  do {
+    if (c.type == COMMAND_DELETE) deletions_add(&store->deletions, index, c.collection, c.id);
+  } while (command_next(&operations, &c));
+}

@@ -1,0 +1,227 @@
+/* Idempotency keys: the store remembers the outcomes of the newest commands that had a key, so that a retry
+ * gets the original outcome and has no second effect. internal.h describes the data structure. */
+#include "store/internal.h"
+
+#include "base/codec.h"
+#include "base/memory.h"
+
+#include <assert.h>
+#include <sodium.h>
+#include <stdlib.h>
+
+/* ---- The table ---- */
+
+bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *key) {
+  struct reader r = reader_of(bytes + sizeof key->once, KEY_BYTES - sizeof key->once);
+  memcpy(&key->once, bytes, sizeof key->once);
+  key->revision = get_u64(&r);
+  key->outcome = get_u8(&r);
+  key->failed_outcome = get_u8(&r);
+  key->failed = get_u16(&r);
+  if (key->outcome == STORE_REFUSED)
+    return outcome_is_failure(key->failed_outcome) && key->failed < COMMAND_TRANSACTION_MAX;
+  if (key->failed != 0 || (int)key->failed_outcome != 0) return false;
+  return key->outcome < STORE_REFUSED && key->outcome != STORE_BASE_MOVED;
+}
+
+/* A key's slot is its sequence number modulo SLOTS. Fewer than SLOTS keys are kept, so slots are unique. */
+enum { KEYS_CHUNKS = 1024, SLOTS = KEYS_CHUNKS * KEYS_PER_CHUNK, BUCKETS = SLOTS, BLOCK_BUCKETS = 512 };
+_Static_assert(STORE_KEYS_MAX <= SLOTS - KEYS_PER_CHUNK, "the oldest and the newest chunk must not overlap");
+_Static_assert((BUCKETS & (BUCKETS - 1)) == 0, "a bucket is taken from the low bits");
+
+struct keys_chunk {
+  uint32_t references; /* the table holds one reference, and each view holds one */
+  struct key_entry {
+    uint8_t bytes[KEY_BYTES];
+    uint32_t next; /* 1 + the slot of the next older key in the same bucket; 0 ends the chain */
+  } entries[KEYS_PER_CHUNK];
+};
+_Static_assert(sizeof(struct key_entry) == 64, "an entry fills one cache line");
+
+struct keys_table {
+  struct keys_chunk *chunks[KEYS_CHUNKS]; /* indexed by slot / KEYS_PER_CHUNK */
+  /* The hash buckets, in blocks that are allocated on first use. A bucket holds 1 + the slot of its newest
+   * key. */
+  uint32_t *blocks[BUCKETS / BLOCK_BUCKETS];
+};
+
+static struct key_entry *entry_at(const struct keys *keys, uint64_t number) {
+  const uint64_t slot = number % SLOTS;
+  return &keys->table->chunks[slot / KEYS_PER_CHUNK]->entries[slot % KEYS_PER_CHUNK];
+}
+
+static uint32_t bucket_of(const struct keys *keys, const uint8_t digest[COMMAND_DIGEST_BYTES]) {
+  uint8_t hash[crypto_shorthash_BYTES];
+  uint32_t low;
+  crypto_shorthash(hash, digest, COMMAND_DIGEST_BYTES, keys->hash_key);
+  memcpy(&low, hash, sizeof low);
+  return low & (BUCKETS - 1);
+}
+
+static void chunk_unref(struct keys_chunk *chunk) {
+  assert(chunk->references > 0);
+  if (--chunk->references == 0) free(chunk);
+}
+
+bool store_find_key(const struct store *store, const uint8_t key[COMMAND_DIGEST_BYTES],
+                    struct store_key *found) {
+  const struct keys *keys = &store->keys;
+  if (keys->table == NULL) return false;
+  const uint32_t bucket = bucket_of(keys, key);
+  const uint32_t *block = keys->table->blocks[bucket / BLOCK_BUCKETS];
+  if (block == NULL) return false;
+  for (uint32_t at = block[bucket % BLOCK_BUCKETS]; at != 0;) {
+    const struct key_entry *entry = entry_at(keys, at - 1);
+    if (memcmp(entry->bytes, key, COMMAND_DIGEST_BYTES) == 0) {
+      bool is_valid = key_decode(entry->bytes, found);
+      assert(is_valid);
+      return is_valid;
+    }
+    at = entry->next;
+  }
+  return false;
+}
+
+uint64_t store_keys(const struct store *store) {
+  return store->keys.end - store->keys.first;
+}
+
+/* The oldest key is the last in its bucket's chain, because new keys are inserted at the front. */
+static void forget_oldest_key(struct keys *keys) {
+  const uint32_t slot = (uint32_t)(keys->first % SLOTS);
+  const uint32_t bucket = bucket_of(keys, entry_at(keys, slot)->bytes);
+  uint32_t *link = &keys->table->blocks[bucket / BLOCK_BUCKETS][bucket % BLOCK_BUCKETS];
+  while (*link != slot + 1) {
+    assert(*link != 0);
+    link = &entry_at(keys, *link - 1)->next;
+  }
+  *link = 0;
+  keys->first++;
+  if (keys->first % KEYS_PER_CHUNK == 0) chunk_unref(keys->table->chunks[slot / KEYS_PER_CHUNK]);
+}
+
+void store_remember(struct store *store, const uint8_t bytes[KEY_BYTES]) {
+  struct keys *keys = &store->keys;
+  if (store_keys(store) == STORE_KEYS_MAX) {
+    state_hash_subtract(&store->state_hash, state_hash_of(entry_at(keys, keys->first)->bytes, KEY_BYTES));
+    forget_oldest_key(keys);
+  }
+  state_hash_add(&store->state_hash, state_hash_of(bytes, KEY_BYTES));
+
+  const uint32_t slot = (uint32_t)(keys->end % SLOTS);
+  if (keys->table == NULL) keys->table = memory_zalloc(sizeof *keys->table);
+  if (slot % KEYS_PER_CHUNK == 0) {
+    struct keys_chunk *chunk = memory_alloc(sizeof *chunk);
+    chunk->references = 1;
+    keys->table->chunks[slot / KEYS_PER_CHUNK] = chunk;
+  }
+  struct key_entry *entry = entry_at(keys, slot);
+  const uint32_t bucket = bucket_of(keys, bytes);
+  uint32_t **block = &keys->table->blocks[bucket / BLOCK_BUCKETS];
+  if (*block == NULL) *block = memory_zalloc(BLOCK_BUCKETS * sizeof **block);
+  memcpy(entry->bytes, bytes, KEY_BYTES);
+  entry->next = (*block)[bucket % BLOCK_BUCKETS];
+  (*block)[bucket % BLOCK_BUCKETS] = slot + 1;
+  keys->end++;
+}
+
+/* Gives the sequence numbers of the allocated chunks as the range [*from, *to). */
+static void chunk_range(const struct keys *keys, uint64_t *from, uint64_t *to) {
+  *from = keys->first / KEYS_PER_CHUNK;
+  *to = (keys->end + KEYS_PER_CHUNK - 1) / KEYS_PER_CHUNK;
+}
+
+bool keys_free_some(struct keys *keys, size_t chunks) {
+  uint64_t from, to;
+  if (keys->table == NULL) return true;
+  for (chunk_range(keys, &from, &to); from < to; from++) {
+    if (chunks-- == 0) return false;
+    chunk_unref(keys->table->chunks[from % KEYS_CHUNKS]);
+    keys->first = (from + 1) * KEYS_PER_CHUNK;
+  }
+  for (size_t i = 0; i < BUCKETS / BLOCK_BUCKETS; i++) free(keys->table->blocks[i]);
+  free(keys->table);
+  keys->table = NULL;
+  keys->first = keys->end = 0;
+  return true;
+}
+
+/* ---- Views of the keys, for snapshots ---- */
+
+struct keys_view keys_share(const struct keys *keys) {
+  struct keys_view view = {0};
+  uint64_t from, to;
+  if (keys->first == keys->end) return view;
+  chunk_range(keys, &from, &to);
+  view.chunks = memory_alloc((size_t)(to - from) * sizeof(struct keys_chunk *));
+  for (; from < to; from++) {
+    struct keys_chunk *chunk = keys->table->chunks[from % KEYS_CHUNKS];
+    assert(chunk->references > 0 && chunk->references < UINT32_MAX);
+    chunk->references++;
+    view.chunks[view.chunks_n++] = chunk;
+  }
+  view.skipped = (size_t)(keys->first % KEYS_PER_CHUNK);
+  view.n = keys->end - keys->first;
+  return view;
+}
+
+bool keys_view_free_some(struct keys_view *view, size_t chunks) {
+  while (view->chunks_n > 0) {
+    if (chunks-- == 0) return false;
+    chunk_unref(view->chunks[--view->chunks_n]);
+  }
+  free(view->chunks);
+  *view = (struct keys_view){0};
+  return true;
+}
+
+const uint8_t *keys_view_at(const struct keys_view *view, uint64_t i) {
+  assert(i < view->n);
+  const size_t at = view->skipped + (size_t)i;
+  return view->chunks[at / KEYS_PER_CHUNK]->entries[at % KEYS_PER_CHUNK].bytes;
+}
+
+/* ---- Retries ---- */
+
+void keys_remember_result(struct store *store, const struct command_once *once,
+                          const struct store_result *result) {
+  uint8_t key[KEY_BYTES];
+  memcpy(key, once, sizeof *once);
+  uint8_t *at = write_uint(key + sizeof *once, result->revision, 8);
+  at = write_uint(at, result->outcome, 1);
+  at = write_uint(at, result->failed_outcome, 1);
+  write_uint(at, result->failed, 2);
+  store_remember(store, key);
+}
+
+static bool is_same_request(const struct store_key *first, const struct command_once *once) {
+  return memcmp(first->once.request, once->request, sizeof once->request) == 0;
+}
+
+/* Before the protocol version was first raised, all tokens wrote under shared keys. A shared key from that
+ * time belongs to this client if the request is the same, and to another client if it differs. A later shared
+ * key always belongs to another client. */
+static bool find_first_try(const struct store *store, const struct command_once *once,
+                           const uint8_t *shared_key, struct store_key *first) {
+  if (store_find_key(store, once->key, first)) return true;
+  if (shared_key == NULL || !store_find_key(store, shared_key, first)) return false;
+  const uint64_t raised_at = store->protocol.first_raise_revision;
+  return (raised_at == 0 || first->revision < raised_at) && is_same_request(first, once);
+}
+
+bool store_replay(const struct store *store, const struct command_once *once, const uint8_t *shared_key,
+                  struct store_result *result) {
+  struct store_key first;
+  if (!find_first_try(store, once, shared_key, &first)) return false;
+  if (!is_same_request(&first, once)) {
+    result->outcome = STORE_KEY_REUSED;
+    return true;
+  }
+  result->outcome = first.outcome;
+  result->revision = first.revision;
+  result->replayed = true;
+  memcpy(result->note, first.once.note, COMMAND_DIGEST_BYTES);
+  result->failed = first.failed;
+  result->failed_outcome = first.failed_outcome;
+  return true;
+}
