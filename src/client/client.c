@@ -181,8 +181,7 @@ static bool request(struct client *client, const char *method, const char *path,
     struct http_url next;
     char node[HTTP_NODE_MAX];
     if (redirects == REDIRECTS_MAX) {
-      client_fail(client, "too many redirects: %s redirected the request after %d earlier redirects",
-                  client->current, redirects);
+      client_fail(client, "%s redirected the request again after %d redirects", client->current, redirects);
       break;
     }
     if (reply->location[0] == '/') {

@@ -18,10 +18,11 @@
 
 enum client_output { CLIENT_TEXT, CLIENT_JSON };
 
-/* The options that say how to reach the cluster. Each command's options have them as the field `client`. */
+/* The options that all these commands share. Each command's options have them as the field `client`. */
 struct client_options {
   const char *node;             /* the value of --node, as the user typed it */
   const char *ca, *secret_file; /* file paths; NULL if the option was not given */
+  enum client_output output;
 };
 
 /* Rows for the option tables of these commands; `type` is the command's struct of options. */
@@ -39,21 +40,27 @@ struct client_options {
       .refuse = client_validate_node,                                                                        \
       .help = "The HTTP address of any node of the cluster. Prefix it with https:// to use TLS.",            \
   },                                                                                                         \
-      CLIENT_OPTION_CA(type, client.ca), {                                                                   \
-    .name = "secret-file", .kind = OPTION_PATH, .offset = offsetof(type, client.secret_file),                \
-    .value = "PATH", .initial_help = "/etc/coracle/secret, or ~/.config/coracle/secret",                     \
-    .help = "The file with the cluster secret, which gives a command all rights. A token in CORACLE_TOKEN, " \
-            "or in the file that CORACLE_TOKEN_FILE names, takes precedence.",                               \
-  }
+      CLIENT_OPTION_CA(type, client.ca),                                                                     \
+      {                                                                                                      \
+          .name = "secret-file",                                                                             \
+          .kind = OPTION_PATH,                                                                               \
+          .offset = offsetof(type, client.secret_file),                                                      \
+          .value = "PATH",                                                                                   \
+          .initial_help = "/etc/coracle/secret, or ~/.config/coracle/secret",                                \
+          .help = "The file with the cluster secret, which gives a command all rights. A token in "          \
+                  "CORACLE_TOKEN, "                                                                          \
+                  "or in the file that CORACLE_TOKEN_FILE names, takes precedence.",                         \
+      },                                                                                                     \
+      CLIENT_OPTION_OUTPUT(type, client.output)
 #define CLIENT_OPTION_CA(type, member)                                                                       \
   {                                                                                                          \
     .name = "ca", .kind = OPTION_PATH, .offset = offsetof(type, member), .value = "FILE",                    \
     .initial_help = TRANSPORT_CA ", or the system's trusted certificates",                                   \
     .help = "The CA certificates, in PEM, with which the nodes' certificates are verified.",                 \
   }
-#define CLIENT_OPTION_OUTPUT(type)                                                                           \
+#define CLIENT_OPTION_OUTPUT(type, member)                                                                   \
   {                                                                                                          \
-    .name = "output", .kind = OPTION_CHOICE, .offset = offsetof(type, output), .choices = "text|json",       \
+    .name = "output", .kind = OPTION_CHOICE, .offset = offsetof(type, member), .choices = "text|json",       \
     .initial = "text", .help = "The output format: text for people, or one JSON object for programs.",       \
   }
 

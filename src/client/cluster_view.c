@@ -85,8 +85,7 @@ static void read_option(const char *name, const json_t *json, struct cluster_opt
   qsort(texts, n, sizeof *texts, by_text);
   for (size_t i = 0; i < n; i++) bytes_printf(&value, "%s%s", i > 0 ? "," : "", texts[i]);
   if (value.n == 0) bytes_append_string(&value, scalar != NULL ? scalar : "none");
-  bytes_append(&value, "", 1);
-  option->value = printable_copy((const char *)value.data);
+  option->value = printable_copy(bytes_text(&value));
   bytes_close(&value);
   free(scalar);
   free(texts);

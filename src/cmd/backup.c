@@ -285,7 +285,6 @@ static bool may_replace(struct client *client, const struct file *file) {
 
 struct backup_options {
   struct client_options client;
-  enum client_output output;
   bool overwrite;
   bool tokens;
   const char *file;
@@ -293,7 +292,6 @@ struct backup_options {
 
 static const struct option OPTIONS[] = {
     CLIENT_OPTIONS(struct backup_options),
-    CLIENT_OPTION_OUTPUT(struct backup_options),
     {
         .name = "overwrite",
         .kind = OPTION_FLAG,
@@ -399,7 +397,7 @@ static bool save(struct client *client, const void *values) {
           "pass --tokens to save them\n",
           stderr);
   FILE *out = to_output ? stderr : stdout;
-  if (options->output == CLIENT_JSON)
+  if (options->client.output == CLIENT_JSON)
     fprintf(out, "{\"documents\":%" PRIu64 ",\"revision\":%" PRIu64 ",\"bytes\":%" PRIu64 "%s}\n",
             text->documents, text->revision, text->bytes, text->is_partial ? ",\"partial\":true" : "");
   else if (!to_output || isatty(STDERR_FILENO))

@@ -15,7 +15,6 @@ enum {
 
 struct lead_options {
   struct client_options client;
-  enum client_output output;
   const char *name; /* the name or id of the next leader; NULL lets the leader choose */
 };
 
@@ -83,7 +82,7 @@ static void print_leader(const struct lead_options *options, const struct cluste
                          uint64_t took_ms, bool is_new) {
   const struct cluster_member *leader = cluster_view_member(view, view->leader);
   const char *name = leader != NULL ? leader->name : view->leader;
-  if (options->output == CLIENT_JSON) {
+  if (options->client.output == CLIENT_JSON) {
     json_t *object = json_pack("{s:s,s:I,s:I}", "leader", name, "term", (json_int_t)view->term.n, "took_ms",
                                (json_int_t)took_ms);
     json_dumpf(object, stdout, JSON_COMPACT);
@@ -118,10 +117,7 @@ static bool transfer_leadership(struct client *client, const void *values) {
 }
 
 int lead_command(int argc, char **argv) {
-  static const struct option table[] = {
-      CLIENT_OPTIONS(struct lead_options),
-      CLIENT_OPTION_OUTPUT(struct lead_options),
-  };
+  static const struct option table[] = {CLIENT_OPTIONS(struct lead_options)};
   static const struct option_command command = {
       .name = "lead",
       .summary = "Transfers leadership to the member with the given name or id, or by default to the most "

@@ -15,7 +15,6 @@ enum {
 
 struct membership_options {
   struct client_options client;
-  enum client_output output;
   uint64_t wait_ms;
   bool yes;
   const char *argument;
@@ -28,7 +27,7 @@ static bool list_members(struct client *client, const void *values) {
   struct cluster_view view;
   struct bytes text = {0};
   const bool has_view = client_find_leader(client, &view);
-  if (has_view && options->output == CLIENT_JSON)
+  if (has_view && options->client.output == CLIENT_JSON)
     client_print_json(slice_of_bytes(&view.body));
   else if (has_view)
     cluster_text_members(&view, &text);
@@ -39,10 +38,7 @@ static bool list_members(struct client *client, const void *values) {
 }
 
 int members_command(int argc, char **argv) {
-  static const struct option table[] = {
-      CLIENT_OPTIONS(struct membership_options),
-      CLIENT_OPTION_OUTPUT(struct membership_options),
-  };
+  static const struct option table[] = {CLIENT_OPTIONS(struct membership_options)};
   static const struct option_command command = {
       .name = "members",
       .summary = "Lists the members of a cluster: name, id, role, HTTP address, contact with the leader, and "
@@ -57,7 +53,6 @@ int members_command(int argc, char **argv) {
 
 static const struct option CHANGE_OPTIONS[] = {
     CLIENT_OPTIONS(struct membership_options),
-    CLIENT_OPTION_OUTPUT(struct membership_options),
     {
         .name = "wait-ms",
         .kind = OPTION_NUMBER,
@@ -92,7 +87,7 @@ static void print_progress(struct change *change, struct cluster_view *view) {
   cluster_text_awaited(view, &awaited);
   if (!slice_equal(slice_of_bytes(&awaited), slice_of_bytes(&change->awaited)))
     bytes_append(&text, awaited.data, awaited.n);
-  if (change->options->output == CLIENT_TEXT) client_print(&text);
+  if (change->options->client.output == CLIENT_TEXT) client_print(&text);
   bytes_close(&text);
   bytes_close(&change->awaited);
   change->awaited = awaited;
@@ -139,7 +134,7 @@ static bool change_members(struct client *client, const struct membership_option
     text.n = 0;
     print_progress(&change, &view);
     const bool is_done = wait_for_voters(client, &change);
-    if (options->output == CLIENT_JSON)
+    if (options->client.output == CLIENT_JSON)
       client_print_json(slice_of_bytes(&change.view.body));
     else if (is_done)
       cluster_text_summary(&change.view, &text);

@@ -21,7 +21,6 @@ enum existing { EXISTING_FAIL, EXISTING_REPLACE };
 
 struct restore_options {
   struct client_options client;
-  enum client_output output;
   enum existing existing;
   bool without_tokens;
   bool yes;
@@ -30,7 +29,6 @@ struct restore_options {
 
 static const struct option OPTIONS[] = {
     CLIENT_OPTIONS(struct restore_options),
-    CLIENT_OPTION_OUTPUT(struct restore_options),
     {
         .name = "existing",
         .kind = OPTION_CHOICE,
@@ -231,7 +229,7 @@ static bool restore(struct client *client, const void *values) {
   if (source.text.is_partial)
     fputs("coracle restore: this backup is partial: it has only the collections that its token could read\n",
           stderr);
-  print_summary(client, options->output);
+  print_summary(client, options->client.output);
   return true;
 }
 

@@ -156,7 +156,6 @@ void status_json(const struct survey *survey, const struct health *health, struc
 
 struct status_options {
   struct client_options client;
-  enum client_output output;
   bool watch;
 };
 
@@ -229,7 +228,6 @@ static void watch(struct observation *seen, enum client_output output, struct sc
 int status_command(int argc, char **argv) {
   static const struct option table[] = {
       CLIENT_OPTIONS(struct status_options),
-      CLIENT_OPTION_OUTPUT(struct status_options),
       {
           .name = "watch",
           .kind = OPTION_FLAG,
@@ -242,8 +240,7 @@ int status_command(int argc, char **argv) {
       .summary = "Shows a cluster's health: whether it accepts writes, the state of each node as seen from "
                  "this host and by the leader, and any problems with their fixes. The exit status is 0 if "
                  "the cluster accepts writes, otherwise 1. For ids and addresses, see 'coracle members'.",
-      .options = table,
-      .options_n = sizeof table / sizeof *table,
+      OPTION_TABLE(table),
   };
   struct status_options options = {0};
   struct observation seen = {0};
@@ -266,13 +263,13 @@ int status_command(int argc, char **argv) {
     goto done;
   }
   if (options.watch) {
-    watch(&seen, options.output, &text);
+    watch(&seen, options.client.output, &text);
   } else {
     for (int looks = 1; seen.health.may_pass && looks < PASSING_LOOKS; looks++) {
       clock_pause_ms(PASSING_MS);
       look(&seen, -1);
     }
-    describe(&seen, options.output, &text);
+    describe(&seen, options.client.output, &text);
     screen_print(&text);
   }
   status = seen.health.verdict == HEALTH_NO_WRITES ? 1 : 0;

@@ -34,7 +34,6 @@ static const char *const rights[] = {
 
 struct token_options {
   struct client_options client;
-  enum client_output output;
   size_t action; /* enum action */
   const char *name;
   enum right may;
@@ -180,7 +179,6 @@ static const struct option OPTIONS[] = {
         .help = "Cancel a renewal: revoke the new token and keep the old one.",
     },
     CLIENT_OPTIONS(struct token_options),
-    CLIENT_OPTION_OUTPUT(struct token_options),
     {
         .name = "yes",
         .kind = OPTION_FLAG,
@@ -508,7 +506,7 @@ static bool change(struct client *client, const struct token_options *options) {
     bytes_append_string(&line, "\n");
     protect_output();
   }
-  if (options->output == CLIENT_TEXT)
+  if (options->client.output == CLIENT_TEXT)
     client_print(&line);
   else if (body.n > 0)
     client_print_json(body);
@@ -516,7 +514,7 @@ static bool change(struct client *client, const struct token_options *options) {
   if (!is_done) {
     client_print_error(client);
     tell_unseen(options);
-  } else if (options->output == CLIENT_TEXT) {
+  } else if (options->client.output == CLIENT_TEXT) {
     explain(options, after, text_of(json_array_get(tokens, 0), "may"));
   }
 done:
@@ -533,7 +531,7 @@ static bool run(struct client *client, const void *values) {
   if (options->action != LIST) return change(client, options);
   if (!client_request(client, "GET", LIST_PATH, NULL)) return false;
   const struct slice body = slice_of_bytes(&client->reply.body);
-  if (options->output == CLIENT_JSON) {
+  if (options->client.output == CLIENT_JSON) {
     client_print_json(body);
   } else {
     json_t *answer = json_loadb(body.at, body.n, 0, NULL);

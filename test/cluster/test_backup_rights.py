@@ -39,7 +39,7 @@ def test_bad_credentials_give_no_backup(news, tmp_path):
     assert (done.returncode, done.stderr) == (0, "") and len(collections_in(file)) == 4
     whole = file.read_bytes()
     assert run(tmp_path, "secret", "generate", str(other)).returncode == 0
-    for wrong, why in (({"CORACLE_SECRET_FILE": str(other)}, "another"), ({"CORACLE_TOKEN": "x" * 40}, "not known")):
+    for wrong, why in (({"CORACLE_SECRET_FILE": str(other)}, "not match"), ({"CORACLE_TOKEN": "x" * 40}, "not known")):
         for words in ((file, "--overwrite"), (tmp_path / "new",)):
             done = news("backup", *words, **wrong)
             assert done.returncode == 1 and why in done.stderr, done

@@ -108,7 +108,7 @@ def test_certificates(host, tmp_path):
     host.options |= {"tls-cert": certificate, "tls-key": key}
     assert host.examine()[1]["certificate"][0] == "ok"
     host.options["advertise"] = "192.0.2.2"
-    host.check_wrong("certificate", f"{certificate} is not valid for 192.0.2.2, the name by which others reach this node")
+    host.check_wrong("certificate", f"{certificate} is not valid for 192.0.2.2, the name by which others reach")
     os.chmod(key, 0o644)
     host.check_wrong("certificate", f"{key} has mode 644")
     authority.certify("192.0.2.2", ends_in_s=-60, name="127.0.0.2")
@@ -142,7 +142,7 @@ def test_a_host_with_its_own_name_at_loopback(host, tmp_path):
         assert (code, found["name"][0]) == (0, "look"), found
         assert "db3.test resolves to the loopback address 127.0.1.1, so the node would look" in found["name"][1]
         host.options["http"] = f"db1.test:{port}"
-        host.check_wrong("addresses", f"--http db1.test:{port} is 127.0.1.1 on this host")
+        host.check_wrong("addresses", f"--http db1.test:{port} resolves to 127.0.1.1 on this host")
     finally:
         mounts.command("umount", "/etc/hosts")
 

@@ -207,7 +207,7 @@ def test_at_a_terminal(shared_trio, tmp_path):
     text, status = converse(command, ["1", "", "n"], tmp_path)
     assert status == 1 and "nothing was stored" in text and "“1.234” is 1234" in text and "[SKU]" in text
     assert "\x1b" not in text
-    preview = text[text.index("Into the collection asked"):].splitlines()[1:4]
+    preview = text[text.index("Importing into the collection asked"):].splitlines()[1:4]
     assert all(len(line) <= 60 for line in preview) and "Größe" in preview[0] and "…" in preview[1], text
     assert leader.get("/v1/collections/asked").json() == []
     text, status = converse(command, ["2", "-", ""], tmp_path)

@@ -54,7 +54,7 @@ def test_another_cluster_at_the_leaders_address(a, b, tmp_path):
     a.replies["GET", VIEW] = ok(a.view([a.member(), b.member()], leader=b))
     b.replies["GET", VIEW] = ok(b.view([b.member()], cluster_id="d" * 32))
     done = run(tmp_path, "members", "--node", a.address)
-    assert done.stdout.splitlines()[-1].startswith("as a sees it: the leader b")
+    assert done.stdout.splitlines()[-1].startswith("this is the view of the node a; the leader b")
 
 
 def test_a_leader_that_cannot_be_reached(a, b, tmp_path):
@@ -62,7 +62,7 @@ def test_a_leader_that_cannot_be_reached(a, b, tmp_path):
     b.close()
     done = run(tmp_path, "members", "--node", a.address)
     assert done.returncode == 0
-    assert done.stdout.splitlines()[-1].startswith("as a sees it: the leader b")
+    assert done.stdout.splitlines()[-1].startswith("this is the view of the node a; the leader b")
 
 
 def test_nobody_answers(tmp_path):
@@ -153,12 +153,12 @@ def test_refusals(a, tmp_path):
         (problem(503, "no_leader", "need 2 of 3 voters, reached 1"), "need 2 of 3 voters, reached 1"),
         (problem(404, "not_found", "There is nothing."), f"the node at {a.address} is too old for this command"),
         ((502, "<html>", {}), f"{a.address} responded with status 502 Bad Gateway"),
-        ((200, "[]", {}), f"the server at {a.address} does not respond like a Coracle node"),
+        ((200, "[]", {}), f"the server at {a.address} does not respond like a Coracle node; check --node"),
         (
             (307, "", {"Location": "ftp://x/"}),
             f"{a.address} redirected the request to ftp://x/, which is not an http:// or https:// URL",
         ),
-        ((307, "", {"Location": "/v1/cluster/size"}), f"too many redirects: {a.address} redirected the request after 5"),
+        ((307, "", {"Location": "/v1/cluster/size"}), f"{a.address} redirected the request again after 5 redirects"),
     ):
         a.replies["PUT", "/v1/cluster/size"] = reply
         check(run(tmp_path, "resize", "4", "--node", a.address), 1, "", f"coracle resize: {why}\n")
@@ -217,7 +217,7 @@ def test_a_node_that_runs_is_removed_only_if_people_mean_it(a, tmp_path):
 def test_a_leader_is_not_removed(a, tmp_path):
     a.replies["GET", VIEW] = ok(a.view([a.member(), member("b")], size=2))
     done = run(tmp_path, "remove", "a", "--node", a.address)
-    why = "a leads the cluster. Have another node lead first, with 'coracle lead'"
+    why = "a is the leader. Transfer leadership first, with 'coracle lead'"
     check(done, 1, "", f"coracle remove: {why}\n")
 
 
@@ -225,7 +225,7 @@ def test_a_member_that_is_none(a, b, tmp_path):
     """The leader knows all members, and a follower may not know the newest."""
     a.replies["GET", VIEW] = ok(a.view([a.member()], size=1))
     done = run(tmp_path, "remove", "x", "--node", a.address)
-    check(done, 1, "", "coracle remove: the cluster has no member x; it has a\n")
+    check(done, 1, "", "coracle remove: the cluster has no member x; its members are a\n")
     a.replies["GET", VIEW] = ok(a.view([a.member()], leader=b))
     path = "/v1/cluster/members/%2Fx%20%3F%C3%A4"
     a.replies["DELETE", path] = problem(404, "member_not_found", "There is no such node.")

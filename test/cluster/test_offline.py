@@ -371,7 +371,7 @@ def test_a_closed_cluster_stays_closed(make_cluster):
     assert node.stop() == 0
     found = inspect_json(node)
     assert (found["tokens"], found["anyone"]) == (1, "nothing")
-    assert "tokens        1; requests without a token may do nothing, so the cluster is closed\n" in inspect(node).stdout
+    assert "tokens        1; requests without a token may do nothing, so" in inspect(node).stdout
     into = node.folder / "copy"
     done = coracle(node, "recover", node.data_dir, "--into", into)
     assert done.returncode == 0 and "tokens     1; requests without a token may do nothing" in done.stdout, done

@@ -20,7 +20,7 @@ def coracle(node, *arguments, status=0):
 def drop_revision(node):
     """As a person finds it: the revision before the last drop in the log."""
     log = coracle(node, "inspect", node.data_dir, "--log").stdout
-    return int(re.findall(r"^\d+ .* drop +items, the whole collection \('coracle recover --until (\d+)'", log, re.MULTILINE)[-1])
+    return int(re.findall(r"^\d+ .* drop +items, .*'coracle recover --until (\d+)'", log, re.MULTILINE)[-1])
 
 
 def serve_alone(make_cluster, data_dir):

@@ -80,7 +80,7 @@ def test_leadership_is_handed_on(make_cluster, patience, tmp_path):
     assert next_leader in {leader.name, followers[0].name}
     assert cluster.wait_leader().name == next_leader
     done = run(tmp_path, "lead", "zoe", *node)
-    check(done, 1, "", "coracle lead: the cluster has no member zoe; it has a, b, c\n")
+    check(done, 1, "", "coracle lead: the cluster has no member zoe; its members are a, b, c\n")
 
 
 # ---- the terminal
@@ -214,7 +214,7 @@ def test_who_cannot_lead(a, tmp_path):
     for name, why in (
         ("b", f"{behind} b is 4 log entries behind: try again when it has caught up."),
         ("c", "c is a learner: only a voter can lead. 3 of 3 members vote."),
-        ("d", "d is out of contact with the leader; start it, or take another"),
+        ("d", "d is out of contact with the leader; start it, or choose another node"),
     ):
         check(run(tmp_path, "lead", name, "--node", a.address), 1, "", f"coracle lead: {why}\n")
     assert [request for request in a.asked if "POST" in request] == ['POST /v1/cluster/leader {"name":"b"}']

@@ -54,7 +54,7 @@ def shop(shell):
     assert made.stderr.splitlines() == [
         "shop may read in items,carts-*, and expires in 90d.",
         "The token is shown only this once.",
-        "Requests without a token may still manage: 'coracle token set anyone --may nothing' ends that.",
+        "Requests without a token may still manage. To reject them, run 'coracle token set anyone --may nothing'.",
     ]
     assert "are rejected from now on" in shell("token", "set", "anyone", "--may", "nothing").stderr
     return made.stdout.strip()

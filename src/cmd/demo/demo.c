@@ -163,7 +163,7 @@ static void show(struct demo_cluster *cluster, struct demo_line *line) {
 static void show_due(struct demo_cluster *cluster, uint64_t now) {
   for (struct demo_line *line; (line = demo_log_next(&cluster->log, now)) != NULL;) show(cluster, line);
   if (cluster->log.dropped > 0)
-    narrator_print(cluster->narrator, NARRATOR_TEXT, "... and %" PRIu64 " lines before, too many to show",
+    narrator_print(cluster->narrator, NARRATOR_TEXT, "... %" PRIu64 " earlier log lines were skipped",
                    cluster->log.dropped);
   cluster->log.dropped = 0;
 }
@@ -230,7 +230,7 @@ static bool open_cluster(struct demo_cluster *cluster, size_t nodes_n, struct na
       snprintf(path, sizeof path, "%s/coracle-demo-XXXXXX", base != NULL && *base == '/' ? base : "/tmp");
   if ((size_t)path_n >= sizeof path) errno = ENAMETOOLONG;
   if ((size_t)path_n >= sizeof path || mkdtemp(path) == NULL)
-    return cannot(cluster, "make a directory for the nodes' data");
+    return cannot(cluster, "create a directory for the nodes' data");
   memcpy(cluster->directory, path, (size_t)path_n + 1);
 
   set_environment(cluster);
@@ -276,8 +276,8 @@ static bool end_nodes(struct demo_cluster *cluster) {
     const bool is_well = WIFSIGNALED(status) ? WTERMSIG(status) == SIGTERM : WEXITSTATUS(status) == 0;
     if (!asked[i] || is_well) continue;
     process_describe_end(process, how, sizeof how);
-    narrator_print(cluster->narrator, NARRATOR_PROBLEM, "%s did not end as SIGTERM asked it to%s: %s",
-                   cluster->nodes[i].name, hangs ? " in time" : "", how);
+    narrator_print(cluster->narrator, NARRATOR_PROBLEM, "node %s did not exit cleanly after SIGTERM%s: %s",
+                   cluster->nodes[i].name, hangs ? " (timed out)" : "", how);
     is_fine = false;
   }
   /* The news may have a sanitizer's report. When all went well, they only say that the others are leaving. */
@@ -312,16 +312,15 @@ static const struct option OPTIONS[] = {
     {.name = "once",
      .kind = OPTION_FLAG,
      .offset = offsetof(struct demo_options, once),
-     .help = "End after the tour, with status 0, or 1 if a part of it failed."},
+     .help = "Exit after the demonstration, with status 0, or 1 if a part of it failed."},
 };
 
 static const struct option_command COMMAND = {
     .name = "demo",
-    .summary = "Starts a cluster on free ports of this machine, shows how it elects a leader, takes and "
-               "replicates documents and survives the death of its leader, and leaves it running to be tried "
-               "until Ctrl-C, which stops all of it and removes its data.",
-    .options = OPTIONS,
-    .options_n = sizeof OPTIONS / sizeof OPTIONS[0],
+    .summary = "Starts a cluster on free ports of this machine, and shows how it elects a leader, replicates "
+               "documents and survives the loss of its leader. The cluster then keeps running for you to "
+               "try. Ctrl-C stops it and removes its data.",
+    OPTION_TABLE(OPTIONS),
 };
 
 int demo_command(int argc, char **argv) {
@@ -368,7 +367,8 @@ int demo_command(int argc, char **argv) {
   if (!has_ended || !is_removed)
     status = 1;
   else if (cluster.directory[0] != '\0')
-    narrator_print(&narrator, NARRATOR_TEXT, "All nodes have ended, and %s is removed.", cluster.directory);
+    narrator_print(&narrator, NARRATOR_TEXT, "All nodes have stopped, and %s was removed.",
+                   cluster.directory);
   http_client_free(cluster.http);
   demo_log_close(&cluster.log);
   free(cluster.environment);

@@ -10,6 +10,7 @@
 #include "base/address.h"
 #include "base/error.h"
 #include "base/event.h"
+#include "client/cluster_view.h"
 #include "client/http_client.h"
 
 #include <sys/types.h>
@@ -217,30 +218,8 @@ size_t demo_cluster_show_step(struct demo_cluster *, int step);
  * addresses and lines to try on them. Ends early, false, when the user stops the demo. */
 bool demo_tour(struct demo_cluster *, bool goes_on);
 
-enum {
-  DEMO_ID_MAX = 40,      /* bytes of a node's or cluster's id in text, with the NUL */
-  DEMO_MEMBERS_MAX = 16, /* more than a demo can have */
-};
-
-/* A node's answer to GET /v1/cluster, as far as the tour needs it. */
-struct demo_view {
-  bool known;                   /* false: the node gave no such answer, and nothing else here counts */
-  char cluster_id[DEMO_ID_MAX]; /* empty: it belongs to no cluster yet */
-  char self[DEMO_ID_MAX];       /* id of the node itself */
-  char leader[DEMO_ID_MAX];     /* id; empty: it knows none */
-  char voters[DEMO_MEMBERS_MAX][DEMO_ID_MAX];
-  size_t voters_n;
-};
-
-/* CORACLE_EMALFORMED when the body is not such an answer; the view is then not `known`. */
-MUST_CHECK int demo_view_parse(struct demo_view *, struct slice body);
-
-bool demo_view_is_leader(const struct demo_view *);
-
-/* Whether each of views[0..n) knows the same cluster and leader, and exactly those n nodes as its voters. */
-bool demo_views_agree(const struct demo_view *views, size_t n);
-
-/* Appends "2 voters, no leader" and the like. */
-void demo_view_describe(const struct demo_view *, struct bytes *out);
+/* Tells whether all n views name the same cluster and leader, and exactly these n nodes as voters. A node
+ * that did not respond has an empty view. */
+bool demo_views_agree(const struct cluster_view *views, size_t n);
 
 #endif

@@ -4,7 +4,6 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <jansson.h>
 #include <signal.h>
 #include <stdio.h>
 #include <time.h>
@@ -37,7 +36,8 @@ struct tour {
   size_t leader; /* index of the node that leads */
   size_t killed; /* index of the leader before */
   bool has_killed;
-  char ids[DEMO_NODES_MAX][DEMO_ID_MAX]; /* of the nodes, as they formed the cluster */
+  struct cluster_view views[DEMO_NODES_MAX]; /* the last response of each node to GET /v1/cluster */
+  char ids[DEMO_NODES_MAX][TEXT_MAX];        /* of the nodes, as they formed the cluster */
   struct http_client_reply reply;        /* to the last request */
   struct kept document;                  /* that is written, changed and deleted */
   struct kept kept[DOCUMENTS_KEPT];      /* that must survive the leader */
@@ -47,70 +47,6 @@ struct tour {
   size_t achievements_n;
   bool failed;
 };
-
-/* ---- The nodes' views ---- */
-
-/* False when the value is not an id. */
-static bool get_id(const json_t *value, char id[DEMO_ID_MAX]) {
-  if (!json_is_string(value) || json_string_length(value) >= DEMO_ID_MAX) return false;
-  memcpy(id, json_string_value(value), json_string_length(value) + 1);
-  return true;
-}
-
-int demo_view_parse(struct demo_view *view, struct slice body) {
-  json_t *root = body.n > 0 ? json_loadb(body.at, body.n, 0, NULL) : NULL;
-  const json_t *cluster_id = json_object_get(root, "cluster_id"), *leader = json_object_get(root, "leader"),
-               *members = json_object_get(root, "members");
-  *view = (struct demo_view){0};
-  bool is_valid = (json_is_null(cluster_id) || get_id(cluster_id, view->cluster_id)) &&
-                  get_id(json_object_get(root, "self"), view->self) &&
-                  (json_is_null(leader) || get_id(json_object_get(leader, "id"), view->leader)) &&
-                  json_is_array(members);
-  for (size_t i = 0; is_valid && i < json_array_size(members); i++) {
-    const json_t *member = json_array_get(members, i);
-    const char *role = json_string_value(json_object_get(member, "role"));
-    is_valid = role != NULL && view->voters_n < DEMO_MEMBERS_MAX;
-    if (is_valid && strcmp(role, "voter") == 0)
-      is_valid = get_id(json_object_get(member, "id"), view->voters[view->voters_n++]);
-  }
-  json_decref(root);
-  view->known = is_valid;
-  return is_valid ? 0 : CORACLE_EMALFORMED;
-}
-
-bool demo_view_is_leader(const struct demo_view *view) {
-  return view->known && view->self[0] != '\0' && strcmp(view->self, view->leader) == 0;
-}
-
-bool demo_views_agree(const struct demo_view *views, size_t n) {
-  for (size_t i = 0; i < n; i++) {
-    const struct demo_view *view = &views[i];
-    if (!view->known || view->cluster_id[0] == '\0' || view->leader[0] == '\0' || view->voters_n != n)
-      return false;
-    if (strcmp(view->cluster_id, views[0].cluster_id) != 0 || strcmp(view->leader, views[0].leader) != 0)
-      return false;
-    for (size_t j = 0; j < n; j++) {
-      bool has_vote = false;
-      for (size_t v = 0; v < n; v++) has_vote = has_vote || strcmp(view->voters[v], views[j].self) == 0;
-      if (!has_vote) return false;
-    }
-  }
-  return true;
-}
-
-void demo_view_describe(const struct demo_view *view, struct bytes *out) {
-  if (!view->known) {
-    bytes_append_string(out, "no answer");
-    return;
-  }
-  bytes_printf(out, "%zu voter%s, ", view->voters_n, view->voters_n == 1 ? "" : "s");
-  if (view->leader[0] == '\0')
-    bytes_append_string(out, "no leader");
-  else if (demo_view_is_leader(view))
-    bytes_append_string(out, "leading");
-  else
-    bytes_printf(out, "leader %s", view->leader);
-}
 
 /* ---- Results ---- */
 
@@ -142,7 +78,7 @@ static bool failed(struct tour *tour, const char *expected, const char *seen) {
   demo_cluster_relay(tour->cluster);
   narrator_print(tour->narrator, NARRATOR_PROBLEM, "expected: %s\nseen:     %s", expected, seen);
   for (size_t i = 0; i < tour->nodes_n; i++) {
-    narrator_print(tour->narrator, NARRATOR_TEXT, "the last lines of %s:", tour->nodes[i].name);
+    narrator_print(tour->narrator, NARRATOR_TEXT, "the last log lines of node %s:", tour->nodes[i].name);
     for (size_t j = 0; (line = demo_log_tail(&tour->cluster->log, i, j)) != NULL; j++)
       narrator_print(tour->narrator, NARRATOR_TEXT, "   %s", line);
   }
@@ -162,8 +98,7 @@ static bool failed_reply(struct tour *tour, size_t node, const char *what, const
                  reply->etag[0] != '\0' ? reply->etag : "none", reply->revision,
                  (int)(reply->body.n < NARRATOR_BODY_BYTES_MAX ? reply->body.n : NARRATOR_BODY_BYTES_MAX),
                  (const char *)reply->body.data);
-  bytes_append(&seen, "", 1);
-  (void)failed(tour, wanted, (const char *)seen.data);
+  (void)failed(tour, wanted, bytes_text(&seen));
   bytes_close(&seen);
   return false;
 }
@@ -229,8 +164,25 @@ static bool is_same(const struct http_client_reply *reply, const struct kept *ke
 
 /* ---- Forming ---- */
 
+bool demo_views_agree(const struct cluster_view *views, size_t n) {
+  for (size_t i = 0; i < n; i++)
+    if (views[i].voters_n != n) return false;
+  for (size_t i = 0; i < n; i++) {
+    const struct cluster_view *view = &views[i];
+    if (view->cluster_id[0] == '\0' || view->leader[0] == '\0') return false;
+    if (strcmp(view->cluster_id, views[0].cluster_id) != 0 || strcmp(view->leader, views[0].leader) != 0)
+      return false;
+    for (size_t j = 0; j < n; j++) {
+      const struct cluster_member *member = cluster_view_member(view, views[j].self);
+      if (member == NULL || !member->votes) return false;
+    }
+  }
+  return true;
+}
+
 /* Waits until every node says that all of them are voters and which one leads. */
-static bool wait_until_formed(struct tour *tour, struct demo_view views[DEMO_NODES_MAX]) {
+static bool wait_until_formed(struct tour *tour) {
+  struct cluster_view *views = tour->views;
   const uint64_t start_us = clock_now_us();
   const unsigned surprises = tour->cluster->surprises;
   for (;;) {
@@ -238,10 +190,9 @@ static bool wait_until_formed(struct tour *tour, struct demo_view views[DEMO_NOD
       struct request request;
       prepare(tour, &request, i, "GET", "/v1/cluster", NULL);
       request.call.timeout_ms = POLL_TIMEOUT_MS;
-      views[i] = (struct demo_view){0};
-      if (demo_cluster_request(tour->cluster, i, &request.call, &tour->reply) && tour->reply.status == 200 &&
-          demo_view_parse(&views[i], slice_of_bytes(&tour->reply.body)) != 0)
-        views[i] = (struct demo_view){0};
+      cluster_view_close(&views[i]);
+      if (demo_cluster_request(tour->cluster, i, &request.call, &tour->reply) && tour->reply.status == 200)
+        (void)!cluster_view_parse(&views[i], slice_of_bytes(&tour->reply.body)); /* stays empty on failure */
     }
     if (is_stopped(tour)) return false;
     if (demo_views_agree(views, tour->nodes_n)) break;
@@ -250,21 +201,25 @@ static bool wait_until_formed(struct tour *tour, struct demo_view views[DEMO_NOD
     demo_cluster_pause(tour->cluster, POLL_PAUSE_MS);
   }
   for (size_t i = 0; i < tour->nodes_n; i++)
-    if (demo_view_is_leader(&views[i])) tour->leader = i;
+    if (cluster_view_is_leaders(&views[i])) tour->leader = i;
   return true;
 }
 
-static bool failed_to_form(struct tour *tour, const struct demo_view *views) {
+static bool failed_to_form(struct tour *tour) {
   char expected[TEXT_MAX];
   struct bytes seen = {0};
-  snprintf(expected, sizeof expected, "all %zu nodes voters under the same leader within %d s", tour->nodes_n,
-           FORM_DEADLINE_MS / 1000);
+  snprintf(expected, sizeof expected, "all %zu nodes are voters with the same leader within %d s",
+           tour->nodes_n, FORM_DEADLINE_MS / 1000);
   for (size_t i = 0; i < tour->nodes_n; i++) {
+    const struct cluster_view *view = &tour->views[i];
     bytes_printf(&seen, "%s%s: ", i > 0 ? "; " : "", tour->nodes[i].name);
-    demo_view_describe(&views[i], &seen);
+    if (view->self == NULL)
+      bytes_append_string(&seen, "no response");
+    else
+      bytes_printf(&seen, "%zu voters, leader %s", view->voters_n,
+                   view->leader[0] != '\0' ? view->leader : "unknown");
   }
-  bytes_append(&seen, "", 1);
-  (void)failed(tour, expected, (const char *)seen.data);
+  (void)failed(tour, expected, bytes_text(&seen));
   bytes_close(&seen);
   return false;
 }
@@ -272,15 +227,14 @@ static bool failed_to_form(struct tour *tour, const struct demo_view *views) {
 static bool show_election(struct tour *tour) {
   static const char *const headings[DEMO_STEPS] = {
       "every node tries to bind the election address",
-      "the one that wins it becomes the leader",
+      "the node that binds the address becomes the leader",
       "the others become followers",
-      "each follower sends the leader its ACCEPT",
-      "the leader answers with its HTTP credentials",
-      "each follower sends its own",
-      "the leader keeps them",
+      "each follower accepts the leader with an ACCEPT message",
+      "the leader responds with its HTTP address (CREDENTIALS)",
+      "each follower sends its own HTTP address to the leader",
+      "the leader stores the followers' addresses",
       "the HTTP servers open",
   };
-  struct demo_view views[DEMO_NODES_MAX];
   char missing[TEXT_MAX] = "";
   size_t missing_n = 0;
   narrator_print(tour->narrator, NARRATOR_HEADING, "%zu nodes, started at the same moment, elect a leader",
@@ -290,7 +244,7 @@ static bool show_election(struct tour *tour) {
                    tour->nodes[i].url, (int)tour->nodes[i].process.pid);
   narrator_print(tour->narrator, NARRATOR_TEXT, "election address: %s (UDP)\ndata: %s",
                  tour->cluster->election, tour->cluster->directory);
-  const bool is_formed = wait_until_formed(tour, views);
+  const bool is_formed = wait_until_formed(tour);
   const double took_ms = ms_since(tour->cluster->opened_us);
   if (is_stopped(tour)) return false;
 
@@ -304,12 +258,13 @@ static bool show_election(struct tour *tour) {
                                     missing_n > 0 ? ", " : "", step);
   }
   narrator_print(tour->narrator, NARRATOR_STEP,
-                 "Meanwhile the leader lets them into the cluster, one at a time");
+                 "Meanwhile the leader adds the followers to the cluster, one at a time");
   (void)demo_cluster_show_step(tour->cluster, 0);
 
-  if (!is_formed) return failed_to_form(tour, views);
-  if (missing_n > 0) (void)failed(tour, "a log line for each of the eight steps; there is none for", missing);
-  for (size_t i = 0; i < tour->nodes_n; i++) memcpy(tour->ids[i], views[i].self, DEMO_ID_MAX);
+  if (!is_formed) return failed_to_form(tour);
+  if (missing_n > 0)
+    (void)failed(tour, "a log line for each of the eight steps (the missing steps follow)", missing);
+  for (size_t i = 0; i < tour->nodes_n; i++) snprintf(tour->ids[i], TEXT_MAX, "%s", tour->views[i].self);
   /* All nodes agree, so one follower is enough to show the leader. */
   (void)exchange(tour, (tour->leader + 1) % tour->nodes_n, "GET", "/", NULL, 200);
   achieved(tour, "%zu voters, all following %s, %.0f ms after the start", tour->nodes_n,
@@ -356,7 +311,7 @@ static void show_document(struct tour *tour) {
       const char *target = host != NULL ? strchr(host + 3, '/') : location;
       snprintf(path, sizeof path, "%s", target != NULL ? target : "/");
       if (strncmp(path, collection, strlen(collection)) != 0) {
-        (void)failed_reply(tour, tour->leader, "POST", "a Location in the collection");
+        (void)failed_reply(tour, tour->leader, "POST", "a Location header that points into the collection");
         return;
       }
     }
@@ -364,21 +319,21 @@ static void show_document(struct tour *tour) {
     if (!is_deleted) keep(tour, &tour->document, path);
     if (!read_at_followers(tour, path, is_deleted ? NULL : &tour->document)) return;
   }
-  achieved(tour, "a document created, updated and deleted through %s, and the same on every node each time",
+  achieved(tour, "a document was created, updated and deleted through %s, and every node showed each change",
            leader);
 }
 
 static void show_refusal(struct tour *tour) {
   const char *path = "/v1/collections/boats/refused", *leader_url = tour->nodes[tour->leader].url;
   const size_t follower = (tour->leader + 1) % tour->nodes_n;
-  narrator_print(tour->narrator, NARRATOR_HEADING, "A follower refuses to write");
+  narrator_print(tour->narrator, NARRATOR_HEADING, "A follower redirects writes to the leader");
   if (!exchange(tour, follower, "PUT", path, "{\"name\":\"Nobody\"}", 307)) return;
   if (strncmp(tour->reply.location, leader_url, strlen(leader_url)) != 0) {
-    (void)failed_reply(tour, follower, "PUT", "a Location at the leader");
+    (void)failed_reply(tour, follower, "PUT", "a Location header that points to the leader");
     return;
   }
   if (exchange(tour, tour->leader, "GET", path, NULL, 404))
-    achieved(tour, "%s takes no writes, and says where to go (curl -L goes there)",
+    achieved(tour, "the follower %s redirects writes to the leader (curl -L follows the redirect)",
              tour->nodes[follower].name);
 }
 
@@ -450,12 +405,11 @@ static void check_documents(struct tour *tour, size_t node) {
 
 static void show_failover(struct tour *tour) {
   demo_cluster_relay(tour->cluster);
-  narrator_print(tour->narrator, NARRATOR_HEADING, "The leader %s dies without a word",
-                 tour->nodes[tour->leader].name);
+  narrator_print(tour->narrator, NARRATOR_HEADING, "The leader %s crashes", tour->nodes[tour->leader].name);
   if (!keep_documents(tour)) return;
   tour->killed = tour->leader;
   struct demo_node *killed = &tour->nodes[tour->killed];
-  narrator_print(tour->narrator, NARRATOR_TEXT, "kill -9 %d, which is %s.", (int)killed->process.pid,
+  narrator_print(tour->narrator, NARRATOR_TEXT, "kill -9 %d (node %s)", (int)killed->process.pid,
                  killed->name);
   const uint64_t start_us = clock_now_us();
   killed->wanted = false;
@@ -467,11 +421,10 @@ static void show_failover(struct tour *tour) {
 }
 
 static void show_return(struct tour *tour) {
-  struct demo_view views[DEMO_NODES_MAX];
   const size_t back = tour->killed;
   struct demo_node *node = &tour->nodes[back];
   demo_cluster_relay(tour->cluster);
-  narrator_print(tour->narrator, NARRATOR_HEADING, "The old leader %s comes back, with what is on its disk",
+  narrator_print(tour->narrator, NARRATOR_HEADING, "The old leader %s comes back, with the data on its disk",
                  node->name);
   const uint64_t start_us = clock_now_us();
   node->retries = 0;
@@ -479,19 +432,19 @@ static void show_return(struct tour *tour) {
     (void)failed(tour, "a process for the node", "none");
     return;
   }
-  narrator_print(tour->narrator, NARRATOR_TEXT, "%s again: %s, process %d", node->name, node->url,
+  narrator_print(tour->narrator, NARRATOR_TEXT, "%s restarted: %s, process %d", node->name, node->url,
                  (int)node->process.pid);
-  const bool is_formed = wait_until_formed(tour, views);
+  const bool is_formed = wait_until_formed(tour);
   const double took_ms = ms_since(start_us);
   demo_cluster_relay(tour->cluster);
   if (!is_formed) {
-    (void)failed_to_form(tour, views);
+    (void)failed_to_form(tour);
   } else if (tour->leader == back) {
-    (void)failed(tour, "the restarted node as a follower", "it leads");
-  } else if (strcmp(views[back].self, tour->ids[back]) != 0) {
-    (void)failed(tour, tour->ids[back], views[back].self);
+    (void)failed(tour, "the restarted node as a follower", "the restarted node is the leader");
+  } else if (strcmp(tour->views[back].self, tour->ids[back]) != 0) {
+    (void)failed(tour, tour->ids[back], tour->views[back].self);
   } else {
-    achieved(tour, "%s is the member it was before, and follows %s, %.0f ms after its start", node->name,
+    achieved(tour, "%s has rejoined with its old id and follows %s, %.0f ms after its start", node->name,
              tour->nodes[tour->leader].name, took_ms);
     check_documents(tour, back);
   }
@@ -501,7 +454,8 @@ static void show_return(struct tour *tour) {
 
 static void show_summary(struct tour *tour) {
   demo_cluster_relay(tour->cluster);
-  if (tour->cluster->surprises > 0) (void)failed(tour, "no node ends by itself", "one did, see above");
+  if (tour->cluster->surprises > 0)
+    (void)failed(tour, "no node exits unexpectedly", "a node exited, see above");
   narrator_print(tour->narrator, NARRATOR_HEADING, "Summary");
   for (size_t i = 0; i < tour->achievements_n; i++)
     narrator_print(tour->narrator, NARRATOR_CHECK, "%s", tour->achievements[i]);
@@ -515,17 +469,15 @@ static void invite(struct tour *tour) {
   const struct demo_node *leader = &tour->nodes[tour->leader];
   const char *url = tour->nodes[(tour->leader + 1) % tour->nodes_n].url;
 
-  narrator_print(tour->narrator, NARRATOR_HEADING, "The cluster goes on running");
+  narrator_print(tour->narrator, NARRATOR_HEADING, "The cluster keeps running");
   for (size_t i = 0; i < tour->nodes_n; i++)
     narrator_print(tour->narrator, NARRATOR_TEXT, "%s: %s, process %d%s", tour->nodes[i].name,
                    tour->nodes[i].url, (int)tour->nodes[i].process.pid, i == tour->leader ? ", leader" : "");
   narrator_print(tour->narrator, NARRATOR_TEXT,
-                 "Any node will do for these; -L follows a follower to the leader:\n"
-                 "  curl %s/v1/cluster\n"
-                 "  curl -L --json '{\"name\":\"Mary\",\"seats\":3}' %s/v1/collections/boats\n"
-                 "  curl -L -X PUT --json '{\"name\":\"Mary\",\"seats\":4}' %s/v1/collections/boats/mary\n"
-                 "  curl %s/v1/collections/boats\n"
-                 "  curl -L -X DELETE %s/v1/collections/boats/mary",
+                 "Try these on any node; -L follows a redirect to the leader:\n  curl %s/v1/cluster\n  curl "
+                 "-L --json '{\"name\":\"Mary\",\"seats\":3}' %s/v1/collections/boats\n  curl -L -X PUT "
+                 "--json '{\"name\":\"Mary\",\"seats\":4}' %s/v1/collections/boats/mary\n"
+                 "  curl %s/v1/collections/boats\n  curl -L -X DELETE %s/v1/collections/boats/mary",
                  url, url, url, url, url);
   narrator_print(tour->narrator, NARRATOR_TEXT,
                  "Kill the leader and watch the others here, then start it again from another terminal:");
@@ -534,7 +486,7 @@ static void invite(struct tour *tour) {
                  "  %s serve --election %s --http %s --name %s --data-dir %s --secret-file %s",
                  cluster->program, cluster->election, leader->url + strlen("http://"), leader->name,
                  leader->data_dir, cluster->secret_file);
-  narrator_print(tour->narrator, NARRATOR_TEXT, "Ctrl-C stops all of it and removes %s.", cluster->directory);
+  narrator_print(tour->narrator, NARRATOR_TEXT, "Ctrl-C stops all nodes and removes %s.", cluster->directory);
   /* This is a follower's address, so the page stays there when the user kills the leader. */
   narrator_print(tour->narrator, NARRATOR_TEXT, "See it all in a browser: %s/", url);
 }
@@ -553,6 +505,7 @@ bool demo_tour(struct demo_cluster *cluster, bool goes_on) {
   if (is_fine && goes_on) invite(&tour);
   http_client_reply_close(&tour.reply);
   bytes_close(&tour.document.body);
+  for (size_t i = 0; i < tour.nodes_n; i++) cluster_view_close(&tour.views[i]);
   for (size_t i = 0; i < tour.kept_n; i++) bytes_close(&tour.kept[i].body);
   return is_fine;
 }

@@ -274,7 +274,7 @@ static const struct option OPTIONS[] = {
      .value = "PATH",
      .initial_help = "$XDG_DATA_HOME/coracle, or ~/.local/share/coracle",
      .help = "The node's data directory. A small test file is written there and removed again."},
-    CLIENT_OPTION_OUTPUT(struct doctor_options),
+    CLIENT_OPTION_OUTPUT(struct doctor_options, output),
 };
 
 static const struct option_command COMMAND = {

@@ -24,7 +24,7 @@ static bool gets_unopened(const struct examination *e, const struct survey_node 
   const uint64_t until_ms = clock_now_ms() + LOOKS_MS;
   struct client client;
   bool is_more = false;
-  const struct client_options options = {node->address.text, e->ca, e->secret_file};
+  const struct client_options options = {node->address.text, e->ca, e->secret_file, CLIENT_TEXT};
   client_open(&client, "doctor", &options);
   while (!is_more && clock_now_ms() < until_ms) {
     struct cluster_view view;

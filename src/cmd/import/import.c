@@ -25,7 +25,6 @@ enum {
 
 struct import_options {
   struct client_options client;
-  enum client_output output;
   const char *collection;
   enum import_existing existing;
   struct csv_options csv; /* its id is that of all files */
@@ -58,7 +57,6 @@ static bool check(const void *values, struct bytes *why) {
 
 static const struct option OPTIONS[] = {
     CLIENT_OPTIONS(struct import_options),
-    CLIENT_OPTION_OUTPUT(struct import_options),
     {
         .name = "collection",
         .kind = OPTION_NAME,
@@ -541,7 +539,7 @@ static void tell_rest(const struct import *import) {
 }
 
 static void print_summary(const struct import *import) {
-  const bool is_json = import->options.output == CLIENT_JSON;
+  const bool is_json = import->options.client.output == CLIENT_JSON;
   const char *replaced = import->options.existing == IMPORT_MERGE && !is_json ? "merged" : "replaced";
   const char *const names[] = {[IMPORT_CREATED] = "created",
                                [IMPORT_REPLACED] = replaced,

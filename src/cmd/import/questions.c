@@ -112,13 +112,14 @@ static bool ask_question(const struct csv_question *question, struct import_read
     bytes_printf(&text, "%*s", width < ANSWER_COLUMNS ? (int)(ANSWER_COLUMNS - width) : 2, "");
     bytes_append_slice(&text, slice_of_bytes(&answer->effect));
   }
-  bytes_append_string(&text, "\nEnter a number, or nothing to skip: ");
+  bytes_append_string(&text, "\nWhich number (or Enter to skip)? ");
   bool is_answered = read_answer(bytes_text(&text), &typed) &&
                      slice_to_u64(slice_of_bytes(&typed), &chosen) && chosen > 0 &&
                      chosen <= question->answers_n;
   if (is_answered) {
     const struct csv_answer *answer = &question->answers[chosen - 1];
-    if (answer->kind == CSV_ASKS) is_answered = read_answer("Value for this option: ", &typed) && typed.n > 0;
+    if (answer->kind == CSV_ASKS)
+      is_answered = read_answer("Which value should the option have? ", &typed) && typed.n > 0;
     is_answered = is_answered &&
                   apply(reading, answer, slice_of_bytes(answer->kind == CSV_ASKS ? &typed : &answer->value));
   }
