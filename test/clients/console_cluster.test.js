@@ -111,7 +111,7 @@ test('nodes that stand still', { timeout: LIMIT_MS }, async (t) => {
   await page.getByText(`${home.name} does not answer any more. The console now uses`).waitFor();
   await put(2);
   await row(page, 'oar').getByText('2', { exact: true }).waitFor();
-  await page.getByRole('link', { name: 'Show problems' }).waitFor();
+  await page.getByRole('link', { name: 'Show details' }).waitFor();
 
   signal(cluster.nodes, 'SIGSTOP');
   await page.getByText(STANDS).waitFor();
