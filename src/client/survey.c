@@ -144,7 +144,6 @@ static void *ask_node(void *argument) {
   }
 
 done:
-  if (node->version == NULL) node->version = printable_copy("");
   http_client_free(inquiry.http);
   http_client_reply_close(&inquiry.reply);
   finish(task);
@@ -184,7 +183,6 @@ static bool ask_all(struct survey *survey, const struct survey_address *addresse
           task->node.says_remedy
               ? "the node has no TLS, unlike the others, so it was not contacted. Give it a certificate."
               : strerror(error));
-      task->node.version = printable_copy("");
       finish(task);
     }
   }
@@ -207,9 +205,9 @@ static bool ask_all(struct survey *survey, const struct survey_address *addresse
     } else {
       *node = (struct survey_node){.address = task->node.address,
                                    .fault = printable_copy("the DNS lookup of the host name timed out"),
-                                   .is_unresolved = true,
-                                   .version = printable_copy("")};
+                                   .is_unresolved = true};
     }
+    if (node->version == NULL) node->version = printable_copy("");
   }
   let_go(round);
   return is_complete;
@@ -441,13 +439,10 @@ static void note_option(const struct survey *survey, struct health *health, cons
 }
 
 static void note_options(const struct survey *survey, struct health *health) {
-  const struct survey_node *most = NULL; /* newer versions may tell more options */
-  for (size_t i = 0; i < health->view->members_n; i++) {
-    const struct survey_node *node = survey_find(survey, health->view->members[i].id);
-    if (node != NULL && (most == NULL || node->view.options_n > most->view.options_n)) most = node;
-  }
-  for (size_t i = 0; most != NULL && i < most->view.options_n; i++)
-    note_option(survey, health, most->view.options[i].name);
+  /* Newer nodes may report more options, so every node's list is used. note() drops the repetitions. */
+  for (size_t i = 0; i < survey->n; i++)
+    for (size_t o = 0; o < survey->nodes[i].view.options_n; o++)
+      note_option(survey, health, survey->nodes[i].view.options[o].name);
 }
 
 /* Two nodes run different programs, as far as is known. A build without git does not know its commit. */

@@ -97,7 +97,6 @@ function memberOf(told, own) {
     silent_since: up ? 0 : (heard.get(told.id) ?? 0),
     log: log ?? null,
     storage: self?.storage ?? told.storage,
-    why_not: told.why_not,
     waits_for: told.waits_for,
   };
 }

@@ -4,18 +4,8 @@ import { onCluster } from './cluster.js';
 import { make, renew, say } from './dom.js';
 import { ElectionView } from './election_view.js';
 import { entriesShown, logCells } from './log_cells.js';
-import { timeOf, written } from './written.js';
+import { MINUTE, SECOND, timeOf, written } from './written.js';
 
-const SECOND = 1000;
-const MINUTE = 60 * SECOND;
-const ROLES = { leader: 'leader', follower: 'follower', candidate: 'candidate' };
-const LACKS = {
-  disk_full : 'disk full',
-  disk_hangs : 'disk not responding',
-  memory_short : 'short of memory',
-  stands_still : 'replication stalled',
-  catching_up : 'catching up',
-};
 const DISKS = { ok: 'disk ok', full: 'disk full', hangs: 'disk not responding', memory: 'in memory only' };
 
 /** @param {number} since by this machine's clock */
@@ -26,9 +16,6 @@ function silence(since) {
   const span = ms < MINUTE ? `${Math.round(ms / SECOND)} s` : `${written(Math.round(ms / MINUTE))} min`;
   return `silent for ${span}, since ${time}`;
 }
-
-/** Why a voter that is there does not count. @param {Member} member */
-const lackOf = ({ up, why_not }) => (up && /** @type {Record<string, string>} */ (LACKS)[why_not ?? '']) || '';
 
 export class ClusterView {
   constructor() {
@@ -63,11 +50,9 @@ export class ClusterView {
 
   /** @param {Member} member @param {Cluster} cluster @param {{first: number, last: number}} shown */
   row(member, { commit, leader }, shown) {
-    const role =
-      /** @type {Record<string, string>} */ (ROLES)[member === leader ? 'leader' : member.role] ?? '';
+    const role = member === leader ? 'leader' : member.role || 'running';
     const vote = member.votes ? '' : ', without a vote';
-    const lack = lackOf(member) && `, ${lackOf(member)}`;
-    const state = member.up ? (role || 'running') + vote + lack : silence(member.silent_since);
+    const state = member.up ? role + vote : silence(member.silent_since);
     const behind =
       member.log === null
         ? ''

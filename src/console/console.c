@@ -2,8 +2,6 @@
 
 #include <assert.h>
 
-#include "console/embedded.h"
-
 /* Of the endings that CMakeLists.txt looks for. */
 static const char *type_of(const char *name) {
   static const struct {
@@ -22,8 +20,8 @@ static const char *type_of(const char *name) {
 }
 
 bool console_file(struct slice name, struct console_file *file) {
-  for (size_t i = 0; i < embedded_files_n; i++) {
-    const struct embedded_file *e = &embedded_files[i];
+  for (size_t i = 0; i < console_embedded_n; i++) {
+    const struct console_embedded_file *e = &console_embedded[i];
     if (!slice_is(name, e->name)) continue;
     *file = (struct console_file){{(const char *)e->at, *e->n}, type_of(e->name), e->hash};
     return true;

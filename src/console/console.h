@@ -17,7 +17,16 @@ struct console_file {
   const char *hash; /* of the bytes, in hexadecimal: another version of the file has another */
 };
 
-/* All of it is static. False: there is no file of that name. */
+/* Returns false if there is no file of that name. The result points to static memory. */
 bool console_file(struct slice name, struct console_file *);
+
+/* The table behind console_file(), which CMake generates from embedded.c.in. */
+extern const struct console_embedded_file {
+  const char *name;
+  const unsigned char *at;
+  const size_t *n;  /* size in bytes */
+  const char *hash; /* of the bytes, in hexadecimal */
+} console_embedded[];
+extern const size_t console_embedded_n;
 
 #endif

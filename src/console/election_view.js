@@ -4,7 +4,7 @@ import { collect, refusalOfEvents, stories } from './election.js';
 import { fill, make, say } from './dom.js';
 import { fold } from './fold.js';
 import { lanes } from './lanes.js';
-import { timeOf } from './written.js';
+import { MINUTE, SECOND, timeOf } from './written.js';
 
 const STEPS = [
   'Every node tries to bind the same UDP port, the election address.',
@@ -17,8 +17,6 @@ const STEPS = [
   'The nodes serve HTTP. The leader accepts writes; followers answer reads and forward writes to the leader.',
 ];
 const LABEL_MAX = 4; // letters over a lane; longer names stand upright
-const SECOND = 1000;
-const MINUTE = 60 * SECOND;
 
 /** @param {number} ms */
 function span(ms) {

@@ -60,8 +60,6 @@ interface Member extends Place {
   /** The last entry that it is known to have. */
   log: number | null;
   storage: string | null;
-  /** Why the leader does not count it as a voter, though it hears it. */
-  why_not?: string;
   /** Why it has no vote. */
   waits_for?: string;
 }

@@ -1,6 +1,9 @@
 // Numbers, times and names as people write them. Intl does the same, but its first use would hold up the first
 // view.
 
+export const SECOND = 1000;
+export const MINUTE = 60 * SECOND;
+
 /** 1234567 as "1,234,567". @param {number} n not below 0, whole */
 export const written = (n) => String(n).replace(/\B(?=(\d{3})+$)/g, ',');
 

@@ -69,7 +69,6 @@ test('an older leader, which reports no health', { timeout: LIMIT_MS }, async (t
   });
   await page.getByRole('heading', { name: /^attention: .*; 0 may fail$/ }).waitFor();
   await page.getByText(`Node ${lacking.name} has a problem (memory_short).`).waitFor();
-  await page.getByText('follower, short of memory').waitFor();
 });
 
 test('the findings of the nodes, and those that only a client can make', { timeout: LIMIT_MS }, async (t) => {
