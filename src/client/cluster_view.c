@@ -208,12 +208,6 @@ uint64_t cluster_view_may_fail(const struct cluster_view *view, const struct clu
   return counting > majority ? counting - majority : 0;
 }
 
-const char *cluster_view_option(const struct cluster_view *view, const char *name) {
-  for (size_t i = 0; i < view->options_n; i++)
-    if (strcmp(view->options[i].name, name) == 0) return view->options[i].value;
-  return NULL;
-}
-
 bool cluster_view_is_leaders(const struct cluster_view *view) {
   return view->leader[0] != '\0' && strcmp(view->self, view->leader) == 0;
 }

@@ -93,9 +93,6 @@ const struct cluster_member *cluster_view_member(const struct cluster_view *, co
 /* How many of the voters that count can fail once the member is out of the cluster. NULL: now. */
 uint64_t cluster_view_may_fail(const struct cluster_view *, const struct cluster_member *removed);
 
-/* The value of the node's option, or NULL. */
-const char *cluster_view_option(const struct cluster_view *, const char *name);
-
 /* Whether the node that answered leads: of the others it knows more than any follower. */
 bool cluster_view_is_leaders(const struct cluster_view *);
 

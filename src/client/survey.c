@@ -404,11 +404,13 @@ static void note_member(const struct survey *survey, struct health *health,
     note(health, true, "Node %s is running, but is not ready: %s", member->name, node->unready);
 }
 
-/* The value that the member's node has told, or NULL. */
+/* Returns the member's value of the option, or NULL if the member has not reported it. */
 static const char *option_of(const struct survey *survey, const struct cluster_member *member,
                              const char *name) {
   const struct survey_node *node = survey_find(survey, member->id);
-  return node != NULL ? cluster_view_option(&node->view, name) : NULL;
+  for (size_t i = 0; node != NULL && i < node->view.options_n; i++)
+    if (strcmp(node->view.options[i].name, name) == 0) return node->view.options[i].value;
+  return NULL;
 }
 
 /* "--heartbeat-ms differs: 50 on a, c; 2000 on b". Older nodes do not tell their options. */
@@ -475,7 +477,7 @@ static void note_versions(const struct survey *survey, struct health *health) {
   bytes_close(&text);
 }
 
-void health_judge(const struct survey *survey, struct health *health) {
+void health_merge(const struct survey *survey, struct health *health) {
   *health = (struct health){.view = choose_view(survey)};
   const struct cluster_view *view = health->view;
   if (view == NULL) {

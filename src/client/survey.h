@@ -3,7 +3,7 @@
  *
  *     struct survey survey = {.credentials = &credentials, .ca = options.ca};
  *     survey_take(&survey, addresses, addresses_n, -1);
- *     health_judge(&survey, &health);
+ *     health_merge(&survey, &health);
  *     health_close(&health);
  *     survey_close(&survey);
  *
@@ -84,7 +84,7 @@ struct health {
 
 /* Merges the findings of the nodes, and adds what only a client knows: which nodes it cannot reach, and how
  * the nodes differ. The survey must outlive the result, which is to be closed. */
-void health_judge(const struct survey *, struct health *);
+void health_merge(const struct survey *, struct health *);
 void health_close(struct health *);
 
 /* "healthy", "attention", "no writes" */

@@ -190,7 +190,7 @@ static bool look(struct observation *seen, int interrupt_fd) {
   health_close(&seen->health);
   survey_close(&seen->survey);
   seen->survey = survey;
-  health_judge(&seen->survey, &seen->health);
+  health_merge(&seen->survey, &seen->health);
 
   const struct cluster_view *view = seen->health.view;
   if (view == NULL || view->members_n == 0) return true;

@@ -145,7 +145,7 @@ static void check_cluster(struct examination *e) {
       [HEALTH_WELL] = VERDICT_OK, [HEALTH_ATTENTION] = VERDICT_LOOK, [HEALTH_NO_WRITES] = VERDICT_WRONG};
   struct health health;
   if (e->survey.n == 0 || e->survey.nodes[0].fault != NULL) return;
-  health_judge(&e->survey, &health);
+  health_merge(&e->survey, &health);
   const struct cluster_view *view = health.view;
   findings_add(&e->findings, verdicts[health.verdict], "cluster", NULL, "%s: %.*s",
                health_verdict_text(health.verdict), (int)health.summary.n, (const char *)health.summary.data);

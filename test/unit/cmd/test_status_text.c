@@ -41,7 +41,7 @@ static void assert_page(struct survey *survey, enum health_verdict verdict, cons
   struct health health;
   struct bytes text = {0};
   snprintf(survey->cluster_id, sizeof survey->cluster_id, "f");
-  health_judge(survey, &health);
+  health_merge(survey, &health);
   status_text(survey, &health, &text);
   bytes_append(&text, "", 1);
   assert_string_equal((const char *)text.data, expected);
@@ -54,7 +54,7 @@ static void assert_page(struct survey *survey, enum health_verdict verdict, cons
 static void assert_notes(struct survey *survey, enum health_verdict verdict, const char *expected) {
   struct health health;
   snprintf(survey->cluster_id, sizeof survey->cluster_id, "f");
-  health_judge(survey, &health);
+  health_merge(survey, &health);
   bytes_append(&health.notes, "", 1);
   assert_string_equal((const char *)health.notes.data, expected);
   assert_int_equal(health.verdict, verdict);
@@ -136,7 +136,7 @@ static void a_follower_vouches_for_the_leader(void **state) {
   add(&survey, "h1:8001", NULL, "timed out", NULL);
   struct health health;
   snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
-  health_judge(&survey, &health);
+  health_merge(&survey, &health);
   assert_int_equal(health.verdict, HEALTH_ATTENTION);
   assert_non_null(memmem(health.summary.data, health.summary.n, "a leads but cannot be reached", 29));
   health_close(&health);
@@ -152,7 +152,7 @@ static void an_election(void **state) {
   add(&survey, "h2:8001", VIEW("2", "null", "", MEMBERS), NULL, "There is no leader.");
   add(&survey, "h3:8001", VIEW("3", "null", "", MEMBERS), NULL, "There is no leader.");
   snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
-  health_judge(&survey, &health);
+  health_merge(&survey, &health);
   assert_int_equal(health.verdict, HEALTH_NO_WRITES);
   assert_true(health.may_pass);
   assert_memory_equal(health.summary.data, "There is no leader.", health.summary.n);
@@ -170,7 +170,7 @@ static void another_cluster_at_a_members_address(void **state) {
   struct health health;
   snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
   assert_null(survey_find(&survey, "2"));
-  health_judge(&survey, &health);
+  health_merge(&survey, &health);
   assert_non_null(memmem(health.notes.data, health.notes.n, "another node answers at its address", 35));
   health_close(&health);
   survey_close(&survey);
