@@ -32,7 +32,8 @@ void bind_found(struct join *j) {
   if (j->has_names) self.host = j->host; /* nodes that have this list can read names ... */
   self.host.has_tls = false;             /* ... and may be too old to read this */
   snprintf(self.name, sizeof self.name, "%s", j->name);
-  join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: founded cluster %s in term 1; leading",
+  join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
+             "step 2: founded cluster %s; this node is its leader in term 1",
              cluster_id_text(j->cluster, cluster));
   struct join_action *action = join_act(j, JOIN_DO_FOUND);
   memcpy(action->cluster, j->cluster, CLUSTER_ID_BYTES);
@@ -115,14 +116,14 @@ void join_bound(struct join *j, const struct join_situation *s, uint64_t now_ms)
     bind_release(j);
   } else if (join_is_fresh(j)) {
     join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
-               "step 2: won the election address %s; listening for a cluster for %u ms", address,
+               "step 2: bound the election address %s; listening %u ms for an existing cluster", address,
                (unsigned)(LISTEN_HEARTBEATS * j->options.heartbeat_ms));
   } else if (join_leads(s)) {
-    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: holding the election address %s as the leader",
-               address);
+    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
+               "step 2: bound the election address %s, so that new nodes can find this leader", address);
   } else if (!is_asking_for_votes(s)) {
-    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL, "step 2: won the election address %s; asking for votes",
-               address);
+    join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
+               "step 2: bound the election address %s; asking for votes", address);
     join_act(j, JOIN_DO_CAMPAIGN);
     j->campaign_pending = true;
   }
@@ -137,7 +138,8 @@ void join_taken(struct join *j, const struct join_situation *s, uint64_t now_ms)
   if (j->taken_since_ms == 0) j->taken_since_ms = now_ms;
   if (!j->taken_announced && !join_leads(s) && !join_hears_leader(s)) {
     j->taken_announced = true;
-    join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL, "step 3: %s is taken; following",
+    join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL,
+               "step 3: the election address %s is taken, so this node becomes a follower",
                address_format(&j->options.election, address));
     j->accept_next_ms = now_ms;
   }
@@ -154,8 +156,8 @@ bool bind_hears_foreign_cluster(const struct join *j) {
 void bind_yield(struct join *j, const char *why) {
   char cluster[CLUSTER_ID_TEXT_BYTES];
   join_event(j, EVENT_LEFT_CLUSTER, NODE_LOG_WARN, NULL,
-             "leaving unestablished cluster %s: %s; starting afresh", cluster_id_text(j->cluster, cluster),
-             why);
+             "leaving cluster %s, which was still forming, and starting over as a new node: %s",
+             cluster_id_text(j->cluster, cluster), why);
   bind_release(j);
   memset(j->cluster, 0, sizeof j->cluster);
   do j->options.id = random_next(&j->random);
@@ -196,9 +198,8 @@ void bind_hear_card(struct join *j, const struct join_situation *s, const struct
     const bool is_news = !bind_hears_foreign_cluster(j);
     j->foreign_heard_ms = j->now_ms;
     snprintf(j->foreign, sizeof j->foreign,
-             card->leader
-                 ? "joining cluster %s, which %s leads"
-                 : "not founding: cluster %s, which %s belongs to, exists; no leader of it has answered",
+             card->leader ? "joining cluster %s, whose leader is %s"
+                          : "waiting for the leader of the existing cluster %s, of which %s is a member",
              cluster_id_text(datagram->cluster, other), card->name);
     if (is_news) join_log(j, NODE_LOG_INFO, "%s", j->foreign);
     return;
@@ -211,18 +212,18 @@ void bind_hear_card(struct join *j, const struct join_situation *s, const struct
      * a leader it first finds out whether its vote is needed (orphan.c). */
     if (s->member && !s->raft.voter && (join_hears_leader(s) || orphan_waits(j, s))) return;
     if (card->established)
-      bind_yield(j, "an established cluster was met");
+      bind_yield(j, "an established cluster uses the same election address");
     else if (card->leader && gives_way(j, s, datagram))
-      bind_yield(j, "another has the election address, or a lower one");
+      bind_yield(j, "another new cluster was founded at the same time and takes priority");
   } else if (card->established) {
     j->rival_heard_ms = j->now_ms;
     memcpy(j->rival, card->name, sizeof j->rival);
     if (j->rival_logged_ms != 0 && !join_elapsed(j, j->rival_logged_ms, RIVAL_MS)) return;
     j->rival_logged_ms = j->now_ms;
-    join_log(
-        j, NODE_LOG_WARN,
-        "two established clusters at one election address: %s here, %s at %s. They never merge: look at what "
-        "each has, then stop the nodes of one and keep its data directories, or give it another --election",
-        cluster_id_text(j->cluster, own), cluster_id_text(datagram->cluster, other), card->name);
+    join_log(j, NODE_LOG_WARN,
+             "two established clusters use the same election address: this node is in %s, and %s has node "
+             "%s. Clusters never merge. Check the data of both, then stop one (keep its data directories) or "
+             "give it a different --election address",
+             cluster_id_text(j->cluster, own), cluster_id_text(datagram->cluster, other), card->name);
   }
 }

@@ -35,7 +35,7 @@ static void send_accept(struct join *j, const struct join_situation *s, const st
   join_send(j, to, id, &accept);
   if (!j->accept_announced)
     join_event(j, EVENT_STEP_4, level_of_step(j, s->raft.leader, s->raft.term), NULL,
-               "step 4: sent ACCEPT to %s", address_format(to, address));
+               "step 4: sent ACCEPT to %s, offering to follow the leader", address_format(to, address));
   j->accept_announced = true;
 }
 
@@ -56,7 +56,7 @@ static void send_accept_around(struct join *j, const struct join_situation *s) {
   if (j->across_hosts) {
     if (!j->accept_announced && peers->n > 1)
       join_event(j, EVENT_STEP_4, level_of_step(j, s->raft.leader, s->raft.term), NULL,
-                 "step 4: sent ACCEPT to every other peer");
+                 "step 4: sent ACCEPT to all other --peers, offering to follow the leader");
     j->accept_announced = true;
     for (size_t i = 0; i < peers->n; i++)
       if (probes_address(j, i) != NULL) join_send(j, probes_address(j, i), 0, &accept);
@@ -175,9 +175,9 @@ static void receive_leader_credentials(struct join *j, const struct join_situati
     const enum node_log_level level = level_of_step(j, datagram->from, datagram->term);
     j->handshake = HANDSHAKE_CREDENTIALS;
     join_event(j, EVENT_STEP_5, level, message->card.name,
-               "step 5: CREDENTIALS from %s: http %s, term %" PRIu64, message->card.name,
+               "step 5: received CREDENTIALS from leader %s: http %s, term %" PRIu64, message->card.name,
                address_format(&message->card.http, http), datagram->term);
-    join_event(j, EVENT_STEP_6, level, message->card.name, "step 6: sent CREDENTIALS to %s: http %s",
+    join_event(j, EVENT_STEP_6, level, message->card.name, "step 6: sent CREDENTIALS to leader %s: http %s",
                message->card.name, address_format(&j->options.http, http));
   }
   j->accept_next_ms = j->now_ms + j->options.heartbeat_ms;
@@ -202,11 +202,10 @@ static void receive_rejection(struct join *j, const struct join_situation *s,
   j->removed = true;
   j->answered_ms = j->now_ms;
   bind_release(j);
-  join_log(
-      j, NODE_LOG_WARN,
-      "this node was removed from cluster %s and stays out: to join again as a new one, stop it, move its "
-      "data directory away and start it",
-      cluster_id_text(j->cluster, cluster));
+  join_log(j, NODE_LOG_WARN,
+           "this node was removed from cluster %s. To rejoin as a new member, stop the node, move its data "
+           "directory away and start it again",
+           cluster_id_text(j->cluster, cluster));
 }
 
 /* ---- The leader's side ---- */
@@ -215,11 +214,10 @@ static void refuse_name(struct join *j, const struct join_datagram *datagram,
                         const struct join_member *holder) {
   char http[ADDRESS_TEXT_MAX];
   struct join_message refusal = {.type = JOIN_REFUSED};
-  snprintf(
-      refusal.text, sizeof refusal.text,
-      "name_taken: the name %.64s or the address %s belongs to a member that is not known to be dead; if it "
-      "has ended, wait a moment",
-      holder->name, address_format(&holder->http, http));
+  snprintf(refusal.text, sizeof refusal.text,
+           "name_taken: the name %.64s or the address %s belongs to a member that may still be running; if "
+           "it has stopped, wait a moment",
+           holder->name, address_format(&holder->http, http));
   join_send(j, &datagram->source, datagram->from, &refusal);
 }
 
@@ -229,7 +227,7 @@ static bool is_old(const struct table_entry *entry) {
 }
 
 static void put_old(const struct table_entry *entry, char *text, size_t n) {
-  snprintf(text, n, "%.64s is of an older version, which cannot read what this cluster has: upgrade it",
+  snprintf(text, n, "%.64s runs an older version that cannot read this cluster's data: upgrade it",
            entry->card.name);
 }
 
@@ -268,10 +266,10 @@ static void lead_accept(struct join *j, const struct join_situation *s,
   }
   members_note(j, s, datagram);
   if (entry == NULL) {
-    join_event(j, EVENT_STEP_4, NODE_LOG_INFO, card->name, "step 4: ACCEPT from %s (%016" PRIx64 ")",
-               card->name, datagram->from);
+    join_event(j, EVENT_STEP_4, NODE_LOG_INFO, card->name,
+               "step 4: received ACCEPT from follower %s (%016" PRIx64 ")", card->name, datagram->from);
     join_event(j, EVENT_STEP_5, NODE_LOG_INFO, card->name,
-               "step 5: sent CREDENTIALS to %s: http %s, term %" PRIu64, card->name,
+               "step 5: sent CREDENTIALS to follower %s: http %s, term %" PRIu64, card->name,
                address_format(&j->options.http, http), s->raft.term);
   }
   send_credentials(j, s, &datagram->source, datagram->from, true);
@@ -322,10 +320,11 @@ static void receive_follower_credentials(struct join *j, const struct join_situa
   }
   struct table_entry *entry = members_note(j, s, datagram);
   if (!entry->has_token) {
-    join_event(j, EVENT_STEP_6, NODE_LOG_INFO, entry->card.name, "step 6: CREDENTIALS from %s: http %s",
-               entry->card.name, address_format(&entry->card.http, http));
-    join_event(j, EVENT_STEP_7, NODE_LOG_INFO, entry->card.name, "step 7: saved %s's credentials",
-               entry->card.name);
+    join_event(j, EVENT_STEP_6, NODE_LOG_INFO, entry->card.name,
+               "step 6: received CREDENTIALS from follower %s: http %s", entry->card.name,
+               address_format(&entry->card.http, http));
+    join_event(j, EVENT_STEP_7, NODE_LOG_INFO, entry->card.name,
+               "step 7: saved the credentials of follower %s", entry->card.name);
   } else if (memcmp(entry->token, message->token, WRITE_TOKEN_BYTES) != 0) {
     entry->token_is_new = true;
     entry->has_host = false; /* it was restarted, and says so if clients reach it in another way now */
@@ -386,7 +385,7 @@ void handshake_receive(struct join *j, const struct join_situation *s, const str
     if (j->handshake != HANDSHAKE_CREDENTIALS || datagram->from != j->handshake_leader) return;
     j->handshake = HANDSHAKE_SAVED;
     join_event(j, EVENT_STEP_7, level_of_step(j, j->handshake_leader, j->handshake_term), j->handshake_name,
-               "step 7: %s saved our credentials", j->handshake_name);
+               "step 7: leader %s saved this node's credentials", j->handshake_name);
     j->told_leader = j->handshake_leader;
     j->told_term = j->handshake_term;
     return;
@@ -431,7 +430,7 @@ void handshake_receive(struct join *j, const struct join_situation *s, const str
 
 static const char *const fault_texts[] = {[JOIN_STREAM_UNANSWERED] = "does not answer",
                                           [JOIN_STREAM_CLOSED] = "refuses connections",
-                                          [JOIN_STREAM_STRANGE] = "does not answer as a node does",
+                                          [JOIN_STREAM_STRANGE] = "does not answer like a Coracle node",
                                           [JOIN_STREAM_OLD] = "does not answer"};
 
 /* The node's datagrams come, and yet no stream to it opens. */
@@ -454,10 +453,10 @@ static void log_fault(struct join *j, const struct join_situation *s, struct tab
     put_old(entry, text, sizeof text);
     join_log(j, NODE_LOG_WARN, "%s", text);
   } else if (is_unreachable(j, s, entry)) {
-    join_log(
-        j, NODE_LOG_WARN,
-        "no stream to %s: its HTTP address %s %s, though its datagrams come. Is TCP blocked by a firewall?",
-        entry->card.name, address_format(&entry->card.http, http), fault_texts[entry->fault]);
+    join_log(j, NODE_LOG_WARN,
+             "cannot replicate to %s: its HTTP address %s %s, although its UDP messages arrive. Is TCP "
+             "blocked by a firewall?",
+             entry->card.name, address_format(&entry->card.http, http), fault_texts[entry->fault]);
   } else {
     return;
   }
@@ -547,8 +546,8 @@ bool links_reason(const struct join *j, const struct join_situation *s, char *te
     const struct table_entry *entry = &j->table[i];
     const struct coracle_raft_peer_status *status = members_status(s, entry->id);
     if (entry->id == 0 || (status != NULL && status->link) || !is_unreachable(j, s, entry)) continue;
-    snprintf(text, n, "%.64s is here, but its HTTP address %s %s: open that TCP port", entry->card.name,
-             address_format(&entry->card.http, http), fault_texts[entry->fault]);
+    snprintf(text, n, "%.64s is reachable over UDP, but its HTTP address %s %s: open that TCP port",
+             entry->card.name, address_format(&entry->card.http, http), fault_texts[entry->fault]);
     return true;
   }
   return false;

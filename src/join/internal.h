@@ -25,7 +25,7 @@ enum {
   BIND_EAGER_MS = 1,     /* between attempts in the first heartbeat after a stream ended */
   RIVAL_MS = 10000,      /* how long another established cluster is remembered; between complaints about it */
   REASON_BYTES_MAX = 2048, /* of a reason with its NUL: room for every member's name */
-  SENTENCE_BYTES_MAX = 256,
+  SENTENCE_BYTES_MAX = 384,
 };
 
 /* The place where a node was last heard. */

@@ -220,25 +220,24 @@ const char *join_writes_stopped(struct join *j, const struct join_situation *s) 
   if ((awaits_first_voters(j, s) || !s->raft.committed_own_term) &&
       links_reason(j, s, j->writes_stopped, sizeof j->writes_stopped))
     return j->writes_stopped;
-  if (join_begins(j, s))
-    return "all the voters that this cluster begins with are here: it takes writes in a moment";
+  if (join_begins(j, s)) return "all initial voters have joined; the cluster will accept writes in a moment";
   if (awaits_first_voters(j, s)) {
-    snprintf(
-        j->writes_stopped, sizeof j->writes_stopped,
-        "%u of the %u voters that this cluster begins with are here: start the others, or this node with a "
-        "smaller --expect",
-        (unsigned)size_present(s), (unsigned)size_awaited(j, s));
+    snprintf(j->writes_stopped, sizeof j->writes_stopped,
+             "only %u of the %u initial voters have joined: start the other nodes, or restart this node with "
+             "a smaller --expect",
+             (unsigned)size_present(s), (unsigned)size_awaited(j, s));
     return j->writes_stopped;
   }
   if (j->rival_heard_ms == 0 || join_elapsed(j, j->rival_heard_ms, RIVAL_MS) ||
       coracle_raft_configuration_voters(s->configuration) != 1)
     return NULL;
-  return "another established cluster uses the same election address, and two never merge: stop one of them";
+  return "another established cluster uses the same election address, and clusters never merge: stop one of "
+         "them";
 }
 
 /* ---- Why there is no leader ---- */
 
-enum { ADVICE_BYTES_MAX = 200 };
+enum { ADVICE_BYTES_MAX = 256 };
 
 void join_heard_other_secret(struct join *j, const struct address *from, uint64_t now_ms) {
   j->other_secret_from = *from;
@@ -250,11 +249,10 @@ void join_heard_other_secret(struct join *j, const struct address *from, uint64_
 static const char *secret_advice(const struct join *j, uint64_t heard_ms, char *text, size_t n) {
   char address[ADDRESS_TEXT_MAX];
   if (j->other_secret_from.family == ADDRESS_NONE || j->other_secret_ms < heard_ms) return NULL;
-  snprintf(
-      text, n,
-      ". The node at %s has another secret: give all nodes the same secret file and reload them, or start "
-      "those that do not run",
-      address_format(&j->other_secret_from, address));
+  snprintf(text, n,
+           ". The node at %s has a different secret: give all nodes the same secret file and reload them, or "
+           "start the nodes that are down",
+           address_format(&j->other_secret_from, address));
   return text;
 }
 
@@ -281,7 +279,7 @@ static void voters_reason(struct join *j, const struct join_situation *s) {
     if (member == NULL || join_member_decode(member, &info) != 0) info = (struct join_member){.name = "?"};
     on_disks += !info.memory_storage;
     if (heard_ms > last_heard_ms) last_heard_ms = heard_ms;
-    bytes_printf(&silent, "; %s silent for %u.%u s", info.name, (unsigned)(silent_ms / 1000),
+    bytes_printf(&silent, "; no message from %s for %u.%u s", info.name, (unsigned)(silent_ms / 1000),
                  (unsigned)(silent_ms % 1000 / 100));
   }
   const unsigned majority = voters / 2 + 1;
@@ -292,14 +290,14 @@ static void voters_reason(struct join *j, const struct join_situation *s) {
   else if (about_secret != NULL)
     advice = about_secret;
   else if (reached < voters && reached + on_disks >= majority)
-    advice = ". What they have is on their disks: start them again (if the "
-             "disks are lost for good, see 'coracle recover --help')";
+    advice = ". Start the missing nodes again; their data is on their disks (if the disks are lost, see "
+             "'coracle recover --help')";
   else if (reached < voters && j->options.memory_storage) /* this node may have the last copy there is */
-    advice = ". Processes that ended took their memory storage with them, and this one will: save what is "
-             "here, with ?consistency=stale, before you restart it for a new, empty cluster";
+    advice = ". Nodes with --storage=memory lose their data when they stop. Save this node's documents with "
+             "?consistency=stale before you restart it as a new, empty cluster";
   else if (reached < voters)
-    advice = ". Processes that ended took their memory storage with them. What is here is on this node's "
-             "disk: 'coracle recover' makes it the first node of a new cluster";
+    advice = ". Nodes with --storage=memory lose their data when they stop. This node's data is on disk: run "
+             "'coracle recover' to start a new cluster from it";
 
   if (j->rival_heard_ms != 0 && !join_elapsed(j, j->rival_heard_ms, RIVAL_MS))
     bytes_printf(&silent, "; %s, at the same election address, belongs to another cluster", j->rival);
@@ -315,7 +313,8 @@ static void stream_reason(struct join *j, uint64_t leader) {
   char http[ADDRESS_TEXT_MAX];
   const bool is_known = j->handshake >= HANDSHAKE_CREDENTIALS && j->handshake_leader == leader;
   snprintf(j->reason, sizeof j->reason,
-           "the leader%s%s lives, but its stream to this node is not open: it must reach %s over TCP",
+           "the leader%s%s is running, but has no replication connection to this node: it must be able to "
+           "reach %s over TCP",
            is_known ? " " : "", is_known ? j->handshake_name : "", address_format(&j->options.http, http));
 }
 
@@ -325,10 +324,9 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
   address_format(&j->options.election, address);
   j->now_ms = now_ms > j->now_ms ? now_ms : j->now_ms;
   if (j->removed) {
-    snprintf(
-        j->reason, sizeof j->reason,
-        "this node was removed from its cluster and stays out: to join again as a new one, stop it, move "
-        "its data directory away and start it");
+    snprintf(j->reason, sizeof j->reason,
+             "this node was removed from its cluster. To rejoin as a new member, stop the node, move its "
+             "data directory away and start it again");
   } else if (join_hears_leader(s)) {
     stream_reason(j, s->raft.leader);
   } else if (!join_is_fresh(j) && s->member && s->raft.voter) {
@@ -340,30 +338,33 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
   } else if (orphan_waits(j, s)) {
     orphan_reason(j, s);
   } else if (join_lost_members(s)) {
-    snprintf(
-        j->reason, sizeof j->reason,
-        "the snapshot on this node's disk has lost the list of members, and a leader has to send it "
-        "again: start the other nodes. If their data is gone for good, 'coracle recover' makes this node "
-        "the first of a new cluster, with all documents");
+    snprintf(j->reason, sizeof j->reason,
+             "this node's snapshot has lost the list of members, and a leader must send the list again: "
+             "start the other nodes. If their data is lost, run 'coracle recover' to start a new cluster "
+             "with this node's documents");
   } else if (!join_is_fresh(j) && j->handshake >= HANDSHAKE_CREDENTIALS &&
              !join_elapsed(j, j->answered_ms, timeout_ms)) {
     stream_reason(j, j->handshake_leader);
   } else if (!join_is_fresh(j)) {
     char text[ADVICE_BYTES_MAX];
     const char *advice = secret_advice(j, book_heard_ms(j, j->handshake_leader), text, sizeof text);
-    snprintf(j->reason, sizeof j->reason, "this node is a learner and has not heard the leader for a while%s",
+    snprintf(j->reason, sizeof j->reason,
+             "this node is a learner (non-voting member) and has lost contact with the leader%s",
              advice != NULL ? advice : "");
   } else if (j->across_hosts) {
     probes_reason(j);
   } else if (j->holding) {
-    snprintf(j->reason, sizeof j->reason, "this node holds %s and listens for a cluster before it founds one",
+    snprintf(j->reason, sizeof j->reason,
+             "this node has bound the election address %s and listens for an existing cluster before it "
+             "founds one",
              address);
   } else if (join_elapsed(j, j->answered_ms, timeout_ms)) {
     snprintf(j->reason, sizeof j->reason,
-             "%s is held but its holder does not answer: a hung process, another secret, or another program",
+             "the process that has bound the election address %s does not answer: it may hang, use a "
+             "different secret, or be another program",
              address);
   } else {
-    snprintf(j->reason, sizeof j->reason, "waiting for an answer from %s", address);
+    snprintf(j->reason, sizeof j->reason, "waiting for an answer from the election address %s", address);
   }
   return j->reason;
 }
@@ -433,7 +434,8 @@ static bool find_voteless_reason(const struct join *j, const struct join_situati
   if (voters < size) {
     const uint32_t here = size_present(s);
     if (voters > 1 || here >= size) return false;
-    snprintf(text, n, "the cluster goes from one voter to %u in one step, when %u more node%s here",
+    snprintf(text, n,
+             "the cluster will grow from one voter to %u in one step, as soon as %u more node%s running",
              (unsigned)size, (unsigned)(size - here), size - here == 1 ? " is" : "s are");
     return true;
   }
@@ -443,16 +445,15 @@ static bool find_voteless_reason(const struct join *j, const struct join_situati
     if (!member->voter || !members_is_dead(j, s, member->id)) continue;
     if (!join_elapsed(j, members_heard_ms(j, s, member->id), GONE_MS)) continue;
     const char *name = join_member_name(member, &info);
-    snprintf(
-        text, n,
-        "%.64s has not been heard for a minute and keeps its vote: if it is gone for good, 'coracle remove "
-        "%.64s' gives that to another",
-        name, name);
+    snprintf(text, n,
+             "voter %.64s has been unreachable for over a minute: if it is gone permanently, run 'coracle "
+             "remove %.64s' so that a learner can replace it",
+             name, name);
     return true;
   }
   /* An even number survives no more losses than the odd one below. */
   const uint32_t more = voters + 1 + voters % 2;
-  snprintf(text, n, "the cluster has the %u voter%s that it is to have; 'coracle resize %u' makes it %u",
+  snprintf(text, n, "the cluster already has its configured %u voter%s; run 'coracle resize %u' to have %u",
            (unsigned)voters, voters == 1 ? "" : "s", (unsigned)more, (unsigned)more);
   return true;
 }
@@ -479,7 +480,7 @@ static void size_tick(struct join *j, const struct join_situation *s) {
   if (j->voteless_ms == 0 || !join_elapsed(j, j->voteless_ms, j->options.election_timeout_ms)) return;
   j->voteless_ms = 0;
   if (join_leads(s))
-    join_event(j, EVENT_MEMBERS, NODE_LOG_INFO, NULL, "membership: %u without a vote: %s",
+    join_event(j, EVENT_MEMBERS, NODE_LOG_INFO, NULL, "membership: %u learner(s) cannot become voters: %s",
                (unsigned)(s->configuration->members_n - voters), text);
   else if (!s->raft.voter)
     join_event(j, EVENT_MEMBERS, NODE_LOG_INFO, NULL, "membership: this node has no vote: %s", text);
@@ -509,7 +510,7 @@ bool size_shrink(const struct join *j, const struct join_situation *s,
   if (chosen == NULL) return false;
   struct join_member info;
   chosen->voter = false;
-  bytes_printf(text, "membership: %s has no vote any more: %u are to have one",
+  bytes_printf(text, "membership: %s is now a learner, because the cluster size is %u",
                join_member_name(chosen, &info), (unsigned)logged);
   return true;
 }
@@ -537,7 +538,8 @@ enum join_verdict join_remove(struct join *j, const struct join_situation *s, ui
   if (member == NULL) return join_can_change(s) ? JOIN_DONE : JOIN_PENDING;
   const char *name = join_member_name(member, &info);
   if (id == j->options.id) {
-    snprintf(why, n, "%s leads the cluster: have another node lead first, with POST /v1/cluster/leader",
+    snprintf(why, n,
+             "%s is the leader: transfer leadership to another node first, with POST /v1/cluster/leader",
              name);
     return JOIN_REFUSED_ORDER;
   }
@@ -551,7 +553,8 @@ enum join_verdict join_remove(struct join *j, const struct join_situation *s, ui
     }
     bytes_append(&silent, "", 1);
     snprintf(why, n,
-             "Without %s the cluster would have no majority, for %s does not answer: start it again first",
+             "Without %s the cluster would have no majority, because %s does not answer: start the missing "
+             "nodes first",
              name, (const char *)silent.data);
     bytes_close(&silent);
     return JOIN_REFUSED_ORDER;
@@ -562,7 +565,7 @@ enum join_verdict join_remove(struct join *j, const struct join_situation *s, ui
   if (entry != NULL) *entry = (struct table_entry){0}; /* or it would be taken in again when it is heard */
   *member = next.members[--next.members_n];
   if (may_set_size) set_size(&next, size); /* the vacancy stays, under every later leader */
-  snprintf(text, sizeof text, "membership: removing %s (%016" PRIx64 "), as was asked for", name, id);
+  snprintf(text, sizeof text, "membership: removing %s (%016" PRIx64 "), as requested", name, id);
   join_change(j, s, &next, slice_of(text));
   return JOIN_PENDING;
 }
@@ -573,8 +576,8 @@ enum join_verdict join_resize(struct join *j, const struct join_situation *s, ui
   if (!join_can_change(s)) return JOIN_PENDING;
   if (next.members_n > 0 && join_member_size(&next.members[0]) == size) return JOIN_DONE;
   set_size(&next, size);
-  snprintf(text, sizeof text, "membership: %u member%s to vote, as was asked for", (unsigned)size,
-           size == 1 ? " is" : "s are");
+  snprintf(text, sizeof text, "membership: setting the cluster size to %u voter%s, as requested",
+           (unsigned)size, size == 1 ? "" : "s");
   join_change(j, s, &next, slice_of(text));
   return JOIN_PENDING;
 }

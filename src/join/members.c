@@ -263,8 +263,8 @@ static bool end_waiting(const struct join *j, const struct join_situation *s,
     info.waiting = false;
     join_member_encode(&info, &next->members[i]);
   }
-  bytes_printf(text, "membership: %u voters are in, %u were waited for: taking writes", (unsigned)voters,
-               (unsigned)wanted);
+  bytes_printf(text, "membership: %u voters have joined (%u expected), so the cluster now accepts writes",
+               (unsigned)voters, (unsigned)wanted);
   return true;
 }
 
@@ -293,8 +293,8 @@ static bool remove_dead(struct join *j, const struct join_situation *s,
     if (!others_are_majority(j, s, &next->members[i], dead_since_ms)) continue;
     if (may_come_back && !has_answered(j, s, successor)) continue;
     if (successor != NULL) successor->succeeds = next->members[i].voter;
-    bytes_printf(text, "membership: removing %s (%016" PRIx64 "): it is dead%s", info.name, id,
-                 info.memory_storage ? ", and its memory storage with it" : " and replaced");
+    bytes_printf(text, "membership: removing %s (%016" PRIx64 "): it is down, %s", info.name, id,
+                 info.memory_storage ? "and its in-memory data is lost" : "and a new node replaces it");
     next->members[i] = next->members[--next->members_n];
     return true;
   }
@@ -313,7 +313,9 @@ static bool make_room(struct join *j, const struct join_situation *s, struct cor
     struct join_member info;
     const uint64_t id = next->members[i].id;
     if (next->members[i].voter || !members_is_dead(j, s, id) || !has_answered(j, s, waiting)) continue;
-    bytes_printf(text, "membership: removing %s (%016" PRIx64 "): it is gone, and its place is needed",
+    bytes_printf(text,
+                 "membership: removing %s (%016" PRIx64
+                 "): this learner is down, and the member list is too full for a new node",
                  join_member_name(&next->members[i], &info), id);
     next->members[i] = next->members[--next->members_n];
     return true;
@@ -393,11 +395,11 @@ static bool update_members(const struct join *j, const struct join_situation *s,
         memcmp(former.data, next->members[i].data, former.data_bytes) == 0)
       continue;
     bytes_append_string(text, text->n > 0    ? "; "
-                              : is_for_older ? "membership: a node of an older version knows no https, so "
+                              : is_for_older ? "membership: a node runs an older version without HTTPS, so "
                                              : "membership: ");
     if (strcmp(is->name, was->name) != 0 || !address_equal(&is->http, &was->http) ||
         !address_equal(&is->udp, &was->udp))
-      bytes_printf(text, "%s is %s now, http %s, udp %s",
+      bytes_printf(text, "updating member %s: name %s, http %s, udp %s",
                    was->name[0] != '\0' ? was->name : "a recovered node", is->name,
                    address_format(&is->http, http), address_format(&is->udp, udp));
     else if (is->host.name[0] != '\0')
@@ -479,5 +481,6 @@ void members_tick(struct join *j, const struct join_situation *s) {
   struct join_member info;
   if (member != NULL && join_member_decode(member, &info) == 0)
     join_event(j, EVENT_MEMBERS, NODE_LOG_INFO, NULL,
-               "membership: a learner waits for its vote until %s is in contact or removed", info.name);
+               "membership: a learner cannot become a voter until %s is reachable again or is removed",
+               info.name);
 }

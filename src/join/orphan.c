@@ -52,14 +52,14 @@ void orphan_tick(struct join *j, const struct join_situation *s) {
         j->cluster_heard_ms > j->leaderless_since_ms ? j->cluster_heard_ms : j->leaderless_since_ms;
     if (j->awake_ms > since_ms) since_ms = j->awake_ms;
     if (join_elapsed(j, since_ms, j->options.election_timeout_ms))
-      bind_yield(j, "its leader vanished before it had any followers");
+      bind_yield(j, "the leader disappeared before any other node became a voter");
     return;
   }
 
   uint32_t open = 0;
   for (uint32_t i = 0; i < s->configuration->members_n; i++) open += is_open(j, s, i);
   if (open == 0 && !probes_round_is_over(j)) {
-    bind_yield(j, "its founder has lost it, and nobody else knows more");
+    bind_yield(j, "the founding node has lost its data, and no other node has a newer log");
     return;
   }
   probes_begin_round(j);
@@ -128,9 +128,8 @@ void orphan_help(struct join *j, const struct join_situation *s, const struct jo
 void orphan_reason(struct join *j, const struct join_situation *s) {
   struct join_member founder = {.name = "?"};
   (void)find_founder(s, &founder);
-  snprintf(
-      j->reason, sizeof j->reason,
-      "this node is a learner and waits for %s, which founded the cluster: start it again, and all others "
-      "that were there; if their data is gone for good, start this node anew, without its data",
-      founder.name);
+  snprintf(j->reason, sizeof j->reason,
+           "this node is a learner and waits for %s, which founded the cluster: start that node and all "
+           "other members again. If their data is lost, restart this node with an empty data directory",
+           founder.name);
 }

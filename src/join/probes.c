@@ -85,27 +85,29 @@ static bool check_list(struct join *j, const struct join_datagram *datagram) {
   const char *name = datagram->message->card.name;
   address_format(&datagram->source, source);
   if (own->n == 0)
-    snprintf(j->other_list, sizeof j->other_list, "%s at %s has --peers, and this node has none", name,
-             source);
+    snprintf(j->other_list, sizeof j->other_list, "%s at %s was started with --peers, but this node was not",
+             name, source);
   else if (other->n == 0)
-    snprintf(j->other_list, sizeof j->other_list, "%s at %s has no --peers", name, source);
+    snprintf(j->other_list, sizeof j->other_list, "%s at %s was started without --peers", name, source);
   else if (extra != NULL && !address_is_name(extra)) /* the text of a name is known only to the other node */
-    snprintf(j->other_list, sizeof j->other_list, "%s at %s has another --peers: %s is not in this node's",
-             name, source, address_format(extra, text));
+    snprintf(j->other_list, sizeof j->other_list,
+             "%s at %s has a different --peers list: %s is missing from this node's list", name, source,
+             address_format(extra, text));
   else if (missing != NULL)
-    snprintf(j->other_list, sizeof j->other_list, "%s at %s has another --peers: %s is in this node's only",
-             name, source, host_name_format(&j->options.names, missing, text));
+    snprintf(j->other_list, sizeof j->other_list,
+             "%s at %s has a different --peers list: %s is only in this node's list", name, source,
+             host_name_format(&j->options.names, missing, text));
   else
     snprintf(j->other_list, sizeof j->other_list,
-             "%s at %s has another --peers: it has %zu addresses, this node's %zu", name, source, other->n,
-             own->n);
+             "%s at %s has a different --peers list: %zu addresses, where this node has %zu", name, source,
+             other->n, own->n);
   j->other_list_ms = j->now_ms;
 
   const size_t at = probes_find(j, &datagram->source);
   uint64_t *logged_ms = at < own->n ? &j->peers[at].other_list_logged_ms : &j->strangers_list_logged_ms;
   if (*logged_ms != 0 && !join_elapsed(j, *logged_ms, RIVAL_MS)) return false;
   *logged_ms = j->now_ms;
-  join_log(j, NODE_LOG_WARN, "%s. The list must be the same on all nodes: no cluster is founded until it is",
+  join_log(j, NODE_LOG_WARN, "%s. No cluster is founded until all nodes have the same --peers list",
            j->other_list);
   return false;
 }
@@ -216,14 +218,16 @@ void probes_tick(struct join *j, const struct join_situation *s) {
   if (!j->peers_announced) {
     j->peers_announced = true;
     join_event(j, EVENT_STEP_1, NODE_LOG_INFO, NULL,
-               "step 1: the election address %s is this node's own, one of %zu",
+               "step 1: bound this node's election address %s, one of %zu in --peers",
                host_name_format(names, &j->options.election, text), j->options.peers.n);
     if (join_is_fresh(j) && is_lowest)
       join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
-                 "step 2: it is the lowest: asking the others whether they are fresh");
+                 "step 2: this node has the lowest address in --peers; it founds a cluster if no other node "
+                 "has one");
     else if (join_is_fresh(j))
       join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL,
-                 "step 3: only %s, the lowest, may found a cluster; following",
+                 "step 3: only %s, the lowest address in --peers, may found a cluster, so this node becomes "
+                 "a follower",
                  host_name_format(names, &j->options.peers.at[0], text));
   }
 
@@ -255,14 +259,14 @@ void probes_name_unresolved(const struct join *j, struct bytes *text) {
   char name[HOST_TEXT_MAX];
   for (size_t i = 0; i < j->options.peers.n; i++)
     if (!j->peers[i].is_own && probes_address(j, i) == NULL)
-      bytes_printf(text, "; the name %s has no address: is it spelled right, and its host there?",
+      bytes_printf(text, "; cannot resolve the host name %s: check its spelling, and that the host is up",
                    host_name_format(&j->options.names, &j->options.peers.at[i], name));
 }
 
 void probes_reason(struct join *j) {
-  static const char *const answers[] = {[PEER_MEMBER] = "has a cluster",
-                                        [PEER_OTHER_LIST] = "has another --peers",
-                                        [PEER_TWICE] = "is at another name of --peers, too"};
+  static const char *const answers[] = {[PEER_MEMBER] = "already belongs to a cluster",
+                                        [PEER_OTHER_LIST] = "has a different --peers list",
+                                        [PEER_TWICE] = "is listed twice in --peers, under different names"};
   const uint64_t recent_ms = 2 * (uint64_t)j->options.election_timeout_ms;
   const struct address_list *peers = &j->options.peers;
   char address[HOST_TEXT_MAX];
@@ -272,20 +276,20 @@ void probes_reason(struct join *j) {
       snprintf(j->reason, sizeof j->reason, "%s", j->other_list);
     else if (probes_address(j, 0) == NULL)
       snprintf(j->reason, sizeof j->reason,
-               "%s, which alone may found a cluster, has no address: is the name spelled right, and its host "
-               "there?",
+               "only %s may found the cluster, and its name cannot be resolved: check the spelling, and that "
+               "the host is up",
                address);
     else if (j->lowest_said_ms == 0 || join_elapsed(j, j->lowest_said_ms, recent_ms))
-      snprintf(j->reason, sizeof j->reason, "%s, which alone may found a cluster, does not answer", address);
+      snprintf(j->reason, sizeof j->reason, "only %s may found the cluster, and it does not answer", address);
     else
-      snprintf(j->reason, sizeof j->reason, "%s, which alone may found a cluster, says: %s", address,
+      snprintf(j->reason, sizeof j->reason, "only %s may found the cluster, and it reports: %s", address,
                j->lowest_said);
     return;
   }
 
   /* "founding a cluster when every peer has answered that it is fresh; b at ... has a cluster" */
   struct bytes text = {0};
-  bytes_append_string(&text, "founding a cluster when every peer has answered that it is fresh");
+  bytes_append_string(&text, "this node will found a cluster once all --peers confirm that they have none");
   for (size_t i = 0; i < peers->n; i++) {
     const struct peer *peer = &j->peers[i];
     if (is_fresh_in_round(j, i) || probes_address(j, i) == NULL) continue;

@@ -49,7 +49,7 @@ static void tell_expiry(struct shell *shell) {
                tls_date(until, date));
   else
     log_printf(&shell->log, NODE_LOG_ERROR,
-               "certificate %s has expired on %s, so clients refuse this node: renew it", c->file,
+               "certificate %s expired on %s, so clients reject this node: renew it", c->file,
                tls_date(until, date));
 }
 
@@ -61,12 +61,12 @@ static void take(struct shell *shell, struct tls_identity *identity, const char 
   c->expiry_told = 0;
   shell->measures.certificate_until_s = (uint64_t)tls_identity_until(identity);
   shell->measures.certificate_life_s = (uint64_t)(tls_identity_until(identity) - tls_identity_from(identity));
-  log_printf(&shell->log, NODE_LOG_INFO, "certificate %s %s: good until %s", c->file, verb,
+  log_printf(&shell->log, NODE_LOG_INFO, "certificate %s %s: valid until %s", c->file, verb,
              tls_date(tls_identity_until(identity), date));
   if (c->host != NULL && !tls_identity_is_for(identity, c->host))
     log_printf(&shell->log, NODE_LOG_WARN,
-               "certificate %s is not for %s, by which others reach this node, so clients refuse it: get one "
-               "with that name, or pass --advertise with the certificate's",
+               "certificate %s is not valid for this node's host name %s, so clients reject it: get a "
+               "certificate for that name, or set --advertise to a name in the certificate",
                c->file, c->host);
   const struct tls_flaw *flaw = tls_identity_flaw(identity, now_s());
   if (flaw != NULL)
@@ -106,7 +106,7 @@ static void on_looked(void *argument) {
     return;
   }
   if (found != NULL && tls_identity_equal(found, c->identity)) {
-    if (is_asked) log_printf(&shell->log, NODE_LOG_INFO, "certificate %s is the same", c->file);
+    if (is_asked) log_printf(&shell->log, NODE_LOG_INFO, "certificate %s is unchanged", c->file);
     c->told[0] = '\0';
   } else if (found != NULL) {
     take(shell, found, "has changed");
@@ -115,7 +115,8 @@ static void on_looked(void *argument) {
   }
   tls_identity_free(found);
   if (c->why[0] != '\0' && (is_asked || strcmp(c->why, c->told) != 0)) {
-    log_printf(&shell->log, NODE_LOG_ERROR, "the certificate stays as it was: %s", c->why);
+    log_printf(&shell->log, NODE_LOG_ERROR, "cannot reload the certificate, so the old one stays in use: %s",
+               c->why);
     memcpy(c->told, c->why, sizeof c->told);
   }
   tell_expiry(shell);
@@ -131,7 +132,7 @@ void certificate_look(struct shell *shell, bool is_asked) {
   const int error = job_start(&shell->loop, look, on_looked, shell);
   if (error == 0) return;
   snprintf(c->why, sizeof c->why,
-           "no thread can be started to read %s (%s): raise the limit on memory or tasks", c->file,
+           "cannot start a thread to read %s (%s): raise the process's memory or task limit", c->file,
            uv_strerror(error));
   on_looked(shell);
 }
@@ -155,7 +156,7 @@ int certificate_open(struct shell *shell, const char *file, const char *key_file
     return CORACLE_EMALFORMED;
   }
   shell->certificate = c;
-  take(shell, identity, "is shown to clients");
+  take(shell, identity, "is loaded");
   uv_timer_init(&shell->loop, &c->timer);
   uv_timer_start(&c->timer, on_minute, LOOK_MS, LOOK_MS);
   return 0;

@@ -102,8 +102,8 @@ struct disk_thread {
 /* Does nothing that could block: the disk may hang now, or the reader of the log. */
 static _Noreturn void end_process(struct disk_thread *t, const struct disk_fault *fault) {
   log_printf(&t->log, NODE_LOG_ERROR,
-             "ends: %s; what failed is never tried again, since the system may take for written what is not: "
-             "look at the disk and the system's log, then start again",
+             "exiting: %s. A failed disk operation is not retried, because the kernel may have discarded the "
+             "data. Check the disk and the system log, then restart the node",
              fault->text);
   _exit(1);
 }
@@ -205,9 +205,8 @@ static void load_entries(struct disk_thread *t) {
   if (first.index == 0) return;
   if (!t->forgets && disk_load(t->disk, first, bytes_max, &loaded, &fault) != 0)
     log_printf(&t->log, NODE_LOG_WARN,
-               "cannot read entry %" PRIu64
-               " of the log back: %s. The documents are whole, and followers get "
-               "a snapshot instead; look at the disk and the system's log",
+               "cannot read log entry %" PRIu64 " from disk: %s. The documents are intact, and followers get "
+               "a snapshot instead. Check the disk and the system log",
                first.index, fault.text);
   uv_mutex_lock(&t->mutex);
   t->loaded = loaded;

@@ -193,7 +193,7 @@ static int on_entry(void *argument, const char *name) {
   memcpy(folder->cluster, owner.cluster, sizeof folder->cluster);
   /* The note is "NAME ELECTION", as open_chosen() writes it. It is missing if the last node had an older
    * version, or was given its --data-dir. */
-  static_assert(NODE_NAME_BYTES_MAX == 64 && ADDRESS_TEXT_MAX == 56, "the widths below");
+  static_assert(NODE_NAME_BYTES_MAX == 64 && ADDRESS_TEXT_MAX == 56, "the sscanf widths below must match");
   folder->election_is_known = sscanf(owner.note, "%64s %55s", folder->user, election) == 2 &&
                               address_parse(election, &folder->election) == 0;
   if (!folder->election_is_known) {
@@ -238,7 +238,9 @@ static void explain_choice(const struct search *search, const struct folder *tak
   if (taken == NULL || cluster_id_is_none(taken->cluster)) {
     home->is_warning = wish->keeps_data && tell_unused(search, NULL, &unused);
     if (home->is_warning)
-      bytes_printf(&home->told, " is new, and data beside it is not used: %.*s. To use that, pass --data-dir",
+      bytes_printf(&home->told,
+                   " is new; these existing data directories next to it are not used: %.*s. To use one, pass "
+                   "--data-dir",
                    (int)unused.n, (const char *)unused.data);
     bytes_close(&unused);
     return;
@@ -246,10 +248,10 @@ static void explain_choice(const struct search *search, const struct folder *tak
 
   const struct folder *own = find_folder(search->folders, search->n, wish->name);
   if (taken != own)
-    bytes_printf(&home->told, ", since %s %s", wish->name,
+    bytes_printf(&home->told, " was chosen because directory %s %s", wish->name,
                  own == NULL || cluster_id_is_none(own->cluster) ? "has no data"
                  : own->in_use                                   ? "is in use"
-                                                                 : "is of another cluster");
+                                                                 : "belongs to another cluster");
   if (wish->name_is_given || wish->port_is_given) return; /* the user has chosen */
   home->is_warning = true;
   if (taken == own && taken->election_is_known && !address_equal(&taken->election, &wish->election))
@@ -258,7 +260,7 @@ static void explain_choice(const struct search *search, const struct folder *tak
                  address_is_name(&taken->election) ? "(a name)" : address_format(&taken->election, election));
   else if (tell_unused(search, taken, &unused))
     bytes_printf(&home->told,
-                 "; data of another cluster beside it is not used: %.*s. To use that, pass --data-dir",
+                 "; these data directories of other clusters are not used: %.*s. To use one, pass --data-dir",
                  (int)unused.n, (const char *)unused.data);
   else
     home->is_warning = false;
@@ -288,8 +290,8 @@ static int open_chosen(struct search *search, struct home *home, char *why, size
     struct bytes unused = {0};
     (void)!tell_unused(search, NULL, &unused);
     snprintf(why, why_bytes,
-             "%s has data of several clusters, and none of it in %s: pass --data-dir with one of %.*s; or "
-             "--name, to begin without data",
+             "%s holds data directories of several clusters, and %s is not one of them: pass --data-dir with "
+             "one of %.*s, or pass --name to start without data",
              search->place, wish.name, (int)unused.n, (const char *)unused.data);
     bytes_close(&unused);
     return CORACLE_ENOTFOUND;
@@ -367,7 +369,7 @@ static bool next_image(void *argument, struct slice *piece) {
   struct recovery *recovery = argument;
   struct disk_fault fault = {0};
   if (snapshot_reader_next(recovery->found.image, piece, &fault) != 0) {
-    log_printf(recovery->log, NODE_LOG_ERROR, "ends: %s", fault.text);
+    log_printf(recovery->log, NODE_LOG_ERROR, "exiting: %s", fault.text);
     _exit(1);
   }
   recovery->loaded_bytes += piece->n;
@@ -419,15 +421,15 @@ void recovery_log(const struct recovery *recovery, struct log *log) {
   char cluster[CLUSTER_ID_TEXT_BYTES], snapshot[SNAPSHOT_TEXT_BYTES] = "no snapshot";
   if (found->members_lost)
     log_printf(log, NODE_LOG_WARN,
-               "the snapshot has lost the list of members, by a fault that version 0.1.0 had. %s, and "
-               "another snapshot is written then",
+               "the snapshot has lost the list of members because of a bug in version 0.1.0. %s, and then a "
+               "new snapshot is written",
                found->snapshot.configuration.members_n > 0
-                   ? "The members are taken from elsewhere in the directory"
-                   : "The leader is asked for the members");
+                   ? "The list is restored from other files in the data directory"
+                   : "The list is requested from the leader");
   if (found->cut[0] != '\0') log_printf(log, NODE_LOG_WARN, "%s", found->cut);
   if (found->damaged_n > 0)
     log_printf(log, NODE_LOG_WARN,
-               "%d damaged %s in the meta files did no harm, since there is another: look at the disk",
+               "found %d damaged %s of the node's metadata and used an intact one instead: check the disk",
                found->damaged_n, found->damaged_n == 1 ? "copy" : "copies");
 
   if (found->made) {
@@ -435,13 +437,14 @@ void recovery_log(const struct recovery *recovery, struct log *log) {
     return;
   }
   if (cluster_id_is_none(found->cluster)) {
-    log_printf(log, NODE_LOG_INFO, "node %016" PRIx64 " again, of no cluster yet", found->id);
+    log_printf(log, NODE_LOG_INFO, "restarting as node %016" PRIx64 ", which has not joined a cluster yet",
+               found->id);
     return;
   }
-  log_printf(log, NODE_LOG_INFO, "node %016" PRIx64 " of cluster %s again, in term %" PRIu64, found->id,
-             cluster_id_text(found->cluster, cluster), found->raft.term);
+  log_printf(log, NODE_LOG_INFO, "restarting as node %016" PRIx64 " of cluster %s, in term %" PRIu64,
+             found->id, cluster_id_text(found->cluster, cluster), found->raft.term);
   if (found->snapshot.index > 0)
-    snprintf(snapshot, sizeof snapshot, "a snapshot up to %" PRIu64 " (%.1f MB)", found->snapshot.index,
+    snprintf(snapshot, sizeof snapshot, "a snapshot up to index %" PRIu64 " (%.1f MB)", found->snapshot.index,
              (double)found->snapshot.bytes / 1e6);
   log_printf(log, NODE_LOG_INFO, "recovered in %" PRIu64 " ms: %s, and %zu entries in %.1f MB of log",
              recovery->took_ms, snapshot, found->entries_n, (double)found->log_bytes / 1e6);

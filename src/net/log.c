@@ -201,10 +201,11 @@ static bool print_line(const struct log *log, enum node_log_level level, const c
 }
 
 void log_print(struct log *log, enum node_log_level level, const char *text, const char *fields) {
-  char dropped[64];
+  char dropped[80];
   if (level > log->level) return;
   if (log->dropped > 0) { /* first, since the reader may miss one of them */
-    snprintf(dropped, sizeof dropped, "%" PRIu64 " log lines dropped: nobody read them", log->dropped);
+    snprintf(dropped, sizeof dropped, "%" PRIu64 " log lines dropped because stderr was blocked",
+             log->dropped);
     if (print_line(log, NODE_LOG_WARN, dropped, NULL)) log->dropped = 0;
   }
   if (log->dropped > 0 || !print_line(log, level, text, fields)) log->dropped++;

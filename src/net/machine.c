@@ -305,8 +305,8 @@ uint64_t descriptors_provide(struct log *log, uint64_t connections_max) {
   if (places == 0) places = 1;
   if (places >= connections_max) return connections_max;
   log_printf(log, NODE_LOG_WARN,
-             "open files are limited to %" PRIu64 ", so there are places for %" PRIu64
-             " connections, not for %" PRIu64 " (--max-connections). For all, raise the limit to %" PRIu64
+             "open files are limited to %" PRIu64 ", which allows only %" PRIu64
+             " connections instead of %" PRIu64 " (--max-connections). Raise the limit to %" PRIu64
              ": ulimit -n, or LimitNOFILE= in a systemd unit",
              allowed, places, connections_max, wanted);
   return places;

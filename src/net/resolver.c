@@ -162,7 +162,8 @@ static void take_result(struct lookup *lookup, const struct addrinfo *found, con
   const struct address now = choose(found, &before, family, lookup->name.port);
   if (now.family != ADDRESS_NONE) {
     if (lookup->is_failing || (before.family != ADDRESS_NONE && !address_equal(&now, &before)))
-      log_printf(log, NODE_LOG_INFO, "the name %s leads to %s now", lookup->text, address_format(&now, text));
+      log_printf(log, NODE_LOG_INFO, "the name %s now resolves to %s", lookup->text,
+                 address_format(&now, text));
     lookup->is_failing = false;
     lookup->resolved = now;
   } else if (!lookup->is_failing) {
@@ -171,8 +172,8 @@ static void take_result(struct lookup *lookup, const struct addrinfo *found, con
       log_printf(log, NODE_LOG_WARN, "cannot resolve the name %s yet: %s. Trying again every second",
                  lookup->text, why);
     else
-      log_printf(log, NODE_LOG_WARN, "cannot resolve the name %s any more: %s. Going on with %s",
-                 lookup->text, why, address_format(&before, text));
+      log_printf(log, NODE_LOG_WARN, "cannot resolve the name %s any more: %s. Still using %s", lookup->text,
+                 why, address_format(&before, text));
   }
   tell(r);
 }
@@ -205,8 +206,7 @@ static void on_timer(uv_timer_t *timer) {
     if (lookup->is_running || (lookup->looked_ms != 0 && now_ms < lookup->looked_ms + wait_ms)) continue;
     lookup->looked_ms = now_ms;
     lookup->is_running = job_start(&r->shell->loop, resolve, on_resolved, lookup) == 0;
-    if (!lookup->is_running)
-      take_result(lookup, NULL, "no thread can be started, for a limit on memory or tasks");
+    if (!lookup->is_running) take_result(lookup, NULL, "a memory or task limit prevents starting a thread");
   }
 }
 

@@ -96,8 +96,8 @@ static int open_http(struct start *start, struct serve_options *options) {
   if (start->http_name.family != ADDRESS_NONE && !is_on_one_host && address_is_loopback(&options->http)) {
     const char *name = host_name_find(&settings->names, &start->http_name);
     snprintf(start->why, sizeof start->why,
-             "--http: the name %s is %s on this host, which others cannot reach: pass --http 0.0.0.0:%u "
-             "--advertise %s",
+             "--http: the name %s resolves to %s on this host, which other hosts cannot reach: pass --http "
+             "0.0.0.0:%u --advertise %s",
              name, address_format(&options->http, text), (unsigned)options->http.port, name);
     return -1;
   }
@@ -168,20 +168,22 @@ static void log_start(struct shell *shell, const struct start *start) {
   char http[ADDRESS_TEXT_MAX], election[HOST_TEXT_MAX], udp[ADDRESS_TEXT_MAX], reached[HOST_TEXT_MAX];
   const struct host_names *names = &start->options->settings.names;
   const struct address own = udp_address(shell);
-  log_printf(&shell->log, NODE_LOG_INFO, "coracle %s: http %s, election %s, own udp %s", CORACLE_VERSION,
-             address_format(&start->http, http), host_name_format(names, &shell->election, election),
-             address_format(&own, udp));
+  log_printf(&shell->log, NODE_LOG_INFO, "coracle %s: HTTP address %s, election address %s, UDP address %s",
+             CORACLE_VERSION, address_format(&start->http, http),
+             host_name_format(names, &shell->election, election), address_format(&own, udp));
   const struct address *advertised =
       start->http_name.family != ADDRESS_NONE ? &start->http_name : &start->advertised;
   if (!address_equal(&start->http, advertised))
-    log_printf(&shell->log, NODE_LOG_INFO, "others reach this node's http at %s",
+    log_printf(&shell->log, NODE_LOG_INFO, "this node's advertised HTTP address is %s",
                host_name_format(names, advertised, reached));
   const char *told = start->home.told.n > 0 ? (const char *)start->home.told.data : "";
   log_printf(&shell->log, start->home.is_warning ? NODE_LOG_WARN : NODE_LOG_INFO, "data directory %s%s",
              (const char *)start->home.path.data,
-             start->is_durable ? told : ", not used: storage is memory, which ends with the process");
+             start->is_durable
+                 ? told
+                 : " is not used: with --storage=memory, all data is lost when the process exits");
   log_printf(&shell->log, NODE_LOG_INFO, "secret file %s%s", (const char *)start->secret_file.data,
-             start->secret_made ? ", made just now" : "");
+             start->secret_made ? " (newly created)" : "");
   for (const char *warning = start->options->warnings; warning != NULL && *warning != '\0';
        warning += strlen(warning) + 1)
     log_printf(&shell->log, NODE_LOG_WARN, "%s", warning);
@@ -194,7 +196,8 @@ static void explain_udp_failure(struct start *start, int error) {
   host_name_format(&settings->names, &settings->election, text);
   if (error == UV_EADDRINUSE && settings->peers.n > 0)
     snprintf(start->why, sizeof start->why,
-             "election address %s (udp) is taken by another process: with --peers it is this node's alone",
+             "election address %s (udp) is taken by another process: with --peers, each node needs its own "
+             "election address",
              text);
   else if (error == UV_EADDRNOTAVAIL && settings->peers.n == 0)
     snprintf(start->why, sizeof start->why,
@@ -274,8 +277,8 @@ static int run(struct start *start, int listener) {
     disk_found_close(&recovery->found); /* the node has it */
     if (shell_start_disk(shell, recovery->disk, recovery->data_dir, start->home.lock) != 0) {
       snprintf(start->why, sizeof start->why,
-               "cannot start a thread for the disk, with %" PRIu64 " of %" PRIu64
-               " MiB of memory left: raise the limit of memory, or that of processes",
+               "cannot start the disk thread, with %" PRIu64 " of %" PRIu64
+               " MiB of memory left: raise the process's memory or task limit",
                memory_left_bytes() >> 20, memory_limit_bytes() >> 20);
       goto close_shell;
     }
@@ -357,7 +360,7 @@ int serve(const struct serve_options *given) {
   coracle_raft_entry_memory(allocate_entry, release_entry);
 
   if (sodium_init() < 0) {
-    snprintf(start.why, sizeof start.why, "cannot start libsodium");
+    snprintf(start.why, sizeof start.why, "cannot initialise libsodium");
     goto done;
   }
   const int refused = find_secret(&start);

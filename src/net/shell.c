@@ -71,25 +71,25 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
     if (news->full)
       log_printf(&shell->log, NODE_LOG_WARN, "the disk is full: %s", news->why);
     else
-      log_printf(&shell->log, NODE_LOG_INFO, "the disk has room again");
+      log_printf(&shell->log, NODE_LOG_INFO, "the disk has free space again");
     shell_step(shell, (struct node_event){.type = NODE_STORAGE, .full = news->full});
   }
   if (news->gone != shell->folder_gone) {
     shell->folder_gone = news->gone;
     if (news->gone)
-      log_printf(
-          &shell->log, NODE_LOG_ERROR,
-          "the data directory %s was deleted, moved or unmounted: what this node stores is lost when its "
-          "process ends",
-          shell->data_dir);
+      log_printf(&shell->log, NODE_LOG_ERROR,
+                 "the data directory %s was deleted, moved or unmounted: this node's data will be lost when "
+                 "the process exits",
+                 shell->data_dir);
     shell_step(shell, (struct node_event){.type = NODE_FOLDER, .gone = news->gone});
   }
   if (!news->ended) return;
 
   /* The node has ended too. Writes that are missing were never acknowledged to a client. */
   if (news->persisted < shell->persist_asked)
-    log_printf(&shell->log, NODE_LOG_WARN,
-               "the disk is full: the newest writes, which nobody was told of, are not on it");
+    log_printf(
+        &shell->log, NODE_LOG_WARN,
+        "the disk is full: this node stops without storing its newest writes, which it has not acknowledged");
   uv_timer_stop(&shell->disk_deadline);
   uv_stop(&shell->loop);
 }
@@ -106,11 +106,10 @@ int shell_start_disk(struct shell *shell, struct disk *disk, const char *data_di
 /* The disk's thread hangs in the system, and cannot be waited for. */
 static void on_disk_deadline(uv_timer_t *timer) {
   struct shell *shell = timer->data;
-  log_printf(
-      &shell->log, NODE_LOG_ERROR,
-      "ends: the disk has not written for %d s what it was given: the newest writes, which nobody was told "
-      "of, may be missing from it",
-      DISK_END_MS / 1000);
+  log_printf(&shell->log, NODE_LOG_ERROR,
+             "exiting: the disk has not finished its pending writes within %d s. The newest writes, which "
+             "this node has not acknowledged, may be missing from it",
+             DISK_END_MS / 1000);
   _exit(1);
 }
 
@@ -304,15 +303,18 @@ static void reload_secrets(struct shell *shell) {
   uint8_t secrets[2 * NODE_SECRET_BYTES], *other = secrets + NODE_SECRET_BYTES;
   char why[1024];
   if (secret_read_both(shell->secret_file, secrets, other, why, sizeof why) != 0) {
-    log_printf(&shell->log, NODE_LOG_ERROR, "the secret stays as it was: %s", why);
+    log_printf(&shell->log, NODE_LOG_ERROR,
+               "cannot reload the secret file, so the old secret stays in use: %s", why);
   } else if (memcmp(secrets, shell->secrets, sizeof secrets) == 0) {
-    log_printf(&shell->log, NODE_LOG_INFO, "the secret is the same, and options are read at the start only");
+    log_printf(&shell->log, NODE_LOG_INFO,
+               "reload: the secret file is unchanged; changing options needs a restart");
   } else {
     const bool has_other = !sodium_is_zero(other, NODE_SECRET_BYTES);
     memcpy(shell->secrets, secrets, sizeof secrets);
     shell_step(shell, (struct node_event){.type = NODE_SECRETS, .data = secrets, .n = sizeof secrets});
-    log_printf(&shell->log, NODE_LOG_INFO, "secret file %s has changed: the first line seals%s",
-               shell->secret_file, has_other ? ", and both open" : "");
+    log_printf(&shell->log, NODE_LOG_INFO,
+               "secret file %s has changed: messages are now encrypted with the secret on its first line%s",
+               shell->secret_file, has_other ? ", and both secrets are accepted" : "");
   }
   sodium_memzero(secrets, sizeof secrets);
 }

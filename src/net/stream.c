@@ -260,7 +260,7 @@ static void log_stranger(struct stream *stream, const char *why) {
   struct address address = sockaddr_to_address((const struct sockaddr *)&sockaddr);
   address_unmap4(&address);
   shell->strangers_logged_ms = now_ms;
-  log_printf(&shell->log, NODE_LOG_INFO, "%s %s", address_format(&address, client), why);
+  log_printf(&shell->log, NODE_LOG_INFO, "client %s %s", address_format(&address, client), why);
 }
 
 /* Gives the node what a client has sent by TLS. */
@@ -277,7 +277,7 @@ static void open_and_tell(struct stream *stream, const void *data, size_t n) {
     stream->ended = true;
     tell(stream, NODE_ENDED, NULL, 0);
   } else if (state == TLS_HAS_FAILED) {
-    snprintf(why, sizeof why, "does not get in by TLS: %s", tls_why(stream->tls));
+    snprintf(why, sizeof why, "failed the TLS handshake: %s", tls_why(stream->tls));
     log_stranger(stream, why);
     stream_close(stream->node_stream); /* the other side was told why, and may still send */
   }
@@ -319,9 +319,8 @@ static void receive(struct stream *stream, const char *data, size_t n) {
     stream->tls = tls_accept(certificate_identity(shell));
     node_stream_set_encrypted(stream->node_stream);
   } else if (is_tls) {
-    log_stranger(stream,
-                 "speaks TLS, but this node has no certificate: give that client a URL with http://, or "
-                 "start the node with --tls-cert");
+    log_stranger(stream, "uses TLS, but this node has no certificate: give that client an http:// URL, or "
+                         "start the node with --tls-cert");
   }
   if (stream->tls == NULL) {
     tell(stream, NODE_RECEIVED, data, n);

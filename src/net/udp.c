@@ -58,7 +58,7 @@ enum {
   LIBUV_DATAGRAMS = 32,
   SLOT_BYTES = 2048, /* a datagram that is longer is cut off, and still too long */
 };
-_Static_assert(LIBUV_DATAGRAMS *SLOT_BYTES <= READ_BUFFER_BYTES, "there is room for as many at once");
+_Static_assert(LIBUV_DATAGRAMS *SLOT_BYTES <= READ_BUFFER_BYTES, "the read buffer must hold a full batch");
 
 static void keep_many(uv_udp_t *udp) {
   int bytes = KEPT_BYTES_MAX;

@@ -85,7 +85,8 @@ void events_on_send(struct node *node, const struct coracle_raft_message *messag
     *logged_term = message->term;
     outbox_event(
         &node->outbox, is_pre_vote ? EVENT_PRE_VOTE : EVENT_CANDIDATE, NODE_LOG_DEBUG, "%s in term %" PRIu64,
-        is_pre_vote ? "pre-vote: asking who would vote for this node" : "asking for votes", message->term);
+        is_pre_vote ? "pre-vote: checking whether a majority would elect this node" : "asking for votes",
+        message->term);
     outbox_log_number(&node->outbox, "term", message->term);
   }
 }

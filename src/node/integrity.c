@@ -63,9 +63,9 @@ bool integrity_check_hashes(struct node *node) {
   if (node->exited || diverged_index == 0) return send_hashes(node);
   /* This node may be serving wrong documents. Only an operator can find out which copy is correct. */
   outbox_log(&node->outbox, NODE_LOG_ERROR,
-             "the documents of this node differ from the leader's as of index %" PRIu64
-             ": it ends. Keep its data directory for an inquiry, and start it with an empty one: it will get "
-             "all documents from the leader",
+             "exiting: this node's documents differ from the leader's at log index %" PRIu64
+             ". Keep the data directory for investigation, and start the node with an empty one to copy all "
+             "documents from the leader",
              diverged_index);
   outbox_push(&node->outbox, NODE_EXIT, NULL)->status = EXIT_STATUS_DIVERGED;
   node->exited = true;
@@ -78,7 +78,7 @@ void integrity_set_directory_gone(struct node *node, bool is_gone) {
   if (is_gone == node->directory_is_gone) return;
   node->directory_is_gone = is_gone;
   node->next_directory_log_ms = node->outbox.now_ms + GONE_FIRST_LOG_MS;
-  if (!is_gone) outbox_log(&node->outbox, NODE_LOG_INFO, "the data directory is there again");
+  if (!is_gone) outbox_log(&node->outbox, NODE_LOG_INFO, "the missing data directory is back");
 }
 
 bool integrity_blocks_writes(const struct node *node) {
@@ -105,8 +105,8 @@ void integrity_restart_if_documents_dropped(struct node *node) {
   node_status(node, &status);
   if ((node->options.durable && !node->directory_is_gone) || node_is_spare(node))
     shut_down(node, NODE_STATUS_RESTART, NODE_LOG_WARN,
-              "starts again to get its documents back: they made room for a snapshot that was not completed. "
-              "With more memory this is not necessary");
+              "restarting to reload the documents: they were dropped to free memory for the leader's "
+              "snapshot, and its transfer did not finish. More memory would avoid this");
   else if (status.role == CORACLE_RAFT_LEADER && !replica_hands_on(node->replica, &status))
     replica_transfer(node->replica, 0);
 }
@@ -114,16 +114,14 @@ void integrity_restart_if_documents_dropped(struct node *node) {
 void integrity_exit_if_directory_gone(struct node *node) {
   if (!node->directory_is_gone || node->stop_deadline_ms != 0) return;
   if (node_is_spare(node)) {
-    shut_down(
-        node, EXIT_STATUS_DIRECTORY_GONE, NODE_LOG_ERROR,
-        "ends: the data directory of this node is gone, and the others can do without it. Started again, it "
-        "gets the documents from them");
+    shut_down(node, EXIT_STATUS_DIRECTORY_GONE, NODE_LOG_ERROR,
+              "exiting: this node's data directory is gone. Start the node again to copy the documents from "
+              "the other nodes");
   } else if (node->outbox.now_ms >= node->next_directory_log_ms) {
     node->next_directory_log_ms = node->outbox.now_ms + GONE_LOG_INTERVAL_MS;
     outbox_log(
         &node->outbox, NODE_LOG_ERROR,
-        "the data directory of this node is gone, and it goes on only because the cluster cannot do without "
-        "it: put the folder back where it was, start the nodes that are away, or save the documents "
-        "with 'coracle backup'");
+        "this node's data directory is gone; the node keeps running only because the cluster needs its vote. "
+        "Put the directory back, start the nodes that are down, or save the documents with 'coracle backup'");
   }
 }

@@ -27,11 +27,11 @@ enum {
 /* Appends why this leader cannot serve. `whose`: "its", or "this node's". */
 static void put_reason(enum handover_reason reason, const char *whose, struct bytes *out) {
   if (reason == HANDOVER_DISK)
-    bytes_printf(out, "there is no room for writes on %s disk", whose);
+    bytes_printf(out, "%s disk is full", whose);
   else if (reason == HANDOVER_MEMORY)
-    bytes_printf(out, "there is no room for writes in %s memory", whose);
+    bytes_printf(out, "%s memory is too low for writes", whose);
   else
-    bytes_printf(out, "most voters do not reach %s HTTP port", whose);
+    bytes_printf(out, "most voters cannot reach %s HTTP port", whose);
 }
 
 /* ---- Changes of leader ---- */
@@ -68,26 +68,26 @@ static void log_end(struct node *node, const struct coracle_raft_status *status)
     bytes_append_string(&why, "this node's disk hangs");
     break;
   case CORACLE_RAFT_COMMIT_STALLED:
-    bytes_append_string(&why, "the voters answer, but acknowledge nothing");
+    bytes_append_string(&why, "the voters answer heartbeats, but acknowledge no log entries");
     break;
   case CORACLE_RAFT_REMOVED:
-    bytes_append_string(&why, "this node was removed");
+    bytes_append_string(&why, "this node was removed from the cluster");
     break;
   case CORACLE_RAFT_NOT_STEPPED_DOWN: /* it started afresh */
   case CORACLE_RAFT_NEWER_TERM:
     if (node->leaders.handed_term != status->term) {
-      bytes_printf(&why, "the others have begun term %" PRIu64 " without this node", status->term);
+      bytes_printf(&why, "the other nodes have started term %" PRIu64 " without this node", status->term);
       break;
     }
     const char *name = peers_member_name(node->peers, node->leaders.handed_to, &info);
-    bytes_printf(&why, "handed leadership on to %s, ", name != NULL ? name : "another");
+    bytes_printf(&why, "transferred leadership to %s, ", name != NULL ? name : "another node");
     if (node->stop_deadline_ms != 0) {
-      bytes_append_string(&why, "since this node stops");
+      bytes_append_string(&why, "because this node is stopping");
     } else if (node->handover.is_own) {
-      bytes_append_string(&why, "since ");
+      bytes_append_string(&why, "because ");
       put_reason(node->handover.reason, "this node's", &why);
     } else {
-      bytes_append_string(&why, "as was asked for");
+      bytes_append_string(&why, "as requested");
     }
     break;
   }
@@ -109,17 +109,17 @@ static void log_leader(struct node *node, const struct coracle_raft_status *stat
   const bool leads = status->role == CORACLE_RAFT_LEADER;
   struct bytes line = {0};
   if (leads)
-    bytes_printf(&line, "leading term %" PRIu64, status->term);
+    bytes_printf(&line, "became the leader in term %" PRIu64, status->term);
   else
-    bytes_printf(&line, "following %s in term %" PRIu64, name, status->term);
+    bytes_printf(&line, "following leader %s in term %" PRIu64, name, status->term);
   if (is_change) {
     bytes_printf(&line, ", after %" PRIu64 " ms without a leader", leaderless_ms);
     if (l->cause != LOSS_SELF && was_handed_on)
-      bytes_printf(&line, ": %s handed leadership on", l->former);
+      bytes_printf(&line, ": %s transferred leadership", l->former);
     else if (l->cause == LOSS_SILENT)
       bytes_printf(&line, ": %s was silent for %" PRIu64 " ms", l->former, l->silent_ms);
     else if (l->cause == LOSS_ENDED)
-      bytes_printf(&line, ": %s ended or stepped down", l->former);
+      bytes_printf(&line, ": %s stopped or stepped down", l->former);
   }
   outbox_event(&node->outbox, leads ? EVENT_LEADING : EVENT_FOLLOWING, NODE_LOG_INFO, "%.*s", (int)line.n,
                (const char *)line.data);
@@ -212,7 +212,7 @@ void leaders_watch(struct node *node) {
   l->missed = true;
   peers_situation(node->peers, &situation);
   outbox_event(&node->outbox, EVENT_LEADERLESS, NODE_LOG_WARN,
-               "no leader for %" PRIu64 " s, so no writes: %s", span_ms / 1000,
+               "no leader for %" PRIu64 " s, so writes are unavailable: %s", span_ms / 1000,
                join_no_leader_reason(node->join, &situation, node->outbox.now_ms));
   outbox_log_number(&node->outbox, "leaderless_ms", span_ms);
 }
@@ -313,8 +313,8 @@ void handover_consider(struct node *node) {
     if (h->stays[0] != '\0') return;
     put_reason(reason, "its", &why);
     snprintf(h->stays, sizeof h->stays,
-             "%s leads on, although %.*s: it has tried %d times in vain to hand over", node->name, (int)why.n,
-             (const char *)why.data, TRIES_MAX);
+             "%s remains the leader although %.*s: %d attempts to transfer leadership have failed",
+             node->name, (int)why.n, (const char *)why.data, TRIES_MAX);
     outbox_log(&node->outbox, NODE_LOG_WARN, "%s", h->stays);
     bytes_close(&why);
     return;
@@ -374,7 +374,7 @@ uint64_t handover_choose(struct node *node) {
     if (name == NULL) name = "?";
     h->target = best->id;
     put_reason(h->reason, "this node's", &why);
-    outbox_event(&node->outbox, EVENT_HANDS_OVER, NODE_LOG_WARN, "hands leadership to %s: %.*s", name,
+    outbox_event(&node->outbox, EVENT_HANDS_OVER, NODE_LOG_WARN, "transferring leadership to %s: %.*s", name,
                  (int)why.n, (const char *)why.data);
     outbox_log_number(&node->outbox, "term", status.term);
     outbox_log_text(&node->outbox, "peer", name);

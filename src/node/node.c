@@ -234,7 +234,7 @@ void node_stop(struct node *node) {
   struct coracle_raft_status status;
   if (node->stop_deadline_ms != 0) return;
   node_status(node, &status);
-  outbox_event(&node->outbox, EVENT_STOPPING, NODE_LOG_INFO, "stopping");
+  outbox_event(&node->outbox, EVENT_STOPPING, NODE_LOG_INFO, "stopping this node");
   node->stop_deadline_ms = node->outbox.now_ms + STOP_MS;
   node->drain_deadline_ms = node->outbox.now_ms + STOP_MS / 2;
   node->deadline_check_ms = node->outbox.now_ms;
@@ -391,7 +391,7 @@ void node_step(struct node *node, const struct node_event *event) {
     /* A refused image may have been given up for one of the leader's in the meantime. */
     if (event->image_refused && node->member && replica_image_refused(node->replica))
       outbox_log(&node->outbox, NODE_LOG_WARN,
-                 "storage has no room for a snapshot: the log stays as long as it is for now");
+                 "not enough disk space for a snapshot; log compaction is postponed");
     consensus_persisted(node, event->sequence);
     break;
   case NODE_LOADED:

@@ -44,11 +44,11 @@ uint64_t memory_log_budget(uint64_t max_bytes, uint64_t left_bytes) {
 }
 
 bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) {
-  static const char *const texts[] = {[STORAGE_FINE] = "has room",
-                                      [STORAGE_MEMORY_SHORT] = "is short",
-                                      [STORAGE_MEMORY_FULL] = "is used up until the next snapshot",
-                                      [STORAGE_MEMORY_OUT] =
-                                          "is used up: nothing more is taken from the leader"};
+  static const char *const texts[] = {
+      [STORAGE_FINE] = "is no longer low",
+      [STORAGE_MEMORY_SHORT] = "is low: documents may not grow",
+      [STORAGE_MEMORY_FULL] = "is nearly exhausted: documents may not be replaced until the next snapshot",
+      [STORAGE_MEMORY_OUT] = "is exhausted: replication from the leader is paused"};
   /* A restart reads the whole log into memory, so evicted log entries count as used memory. Otherwise a node
    * could accept more data than it can restart with. */
   const uint64_t evicted_bytes = replica_evicted_bytes(node->replica);
@@ -69,11 +69,11 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   /* Near the limit the condition changes with every snapshot, so the warning is rate-limited. */
   if (memory != STORAGE_FINE && node->outbox.now_ms >= node->next_memory_warning_ms) {
     node->next_memory_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
-    outbox_log(&node->outbox, NODE_LOG_WARN,
-               "memory is short: little is left of the %" PRIu64
-               " MiB that this process may use; a leader lets "
-               "no documents grow while that is so",
-               max_bytes / 1024 / 1024);
+    outbox_log(
+        &node->outbox, NODE_LOG_WARN,
+        "memory is low: this process is close to its limit of %" PRIu64
+        " MiB. While it is the leader, it rejects writes that add data. Delete documents or add memory",
+        max_bytes / 1024 / 1024);
   } else {
     outbox_log(&node->outbox, NODE_LOG_DEBUG, "memory %s", texts[memory]);
   }
@@ -91,14 +91,15 @@ bool resources_report(struct node *node) {
   const bool changed = condition != before;
   node->logged.storage = condition;
   if (changed && condition == STORAGE_FULL)
-    outbox_log(&node->outbox, NODE_LOG_WARN,
-               "storage is full: a leader takes no writes until there is room; reads go on");
+    outbox_log(
+        &node->outbox, NODE_LOG_WARN,
+        "storage is full: as the leader, this node rejects writes until disk space is freed; reads continue");
   else if (changed && condition == STORAGE_HANGS)
-    outbox_log(&node->outbox, NODE_LOG_WARN, "storage hangs: nothing has become durable for %d ms",
+    outbox_log(&node->outbox, NODE_LOG_WARN, "storage hangs: no disk write has completed for %d ms",
                STORAGE_HANGS_MS);
   else if (changed)
     outbox_log(&node->outbox, NODE_LOG_INFO, "storage %s",
-               before == STORAGE_FULL ? "has room again" : "goes on");
+               before == STORAGE_FULL ? "has free space again" : "no longer hangs");
   /* The report holds one condition. A disk problem blocks more writes than low memory, so it wins. */
   if (condition == STORAGE_FINE)
     condition = node->memory == STORAGE_MEMORY_OUT ? STORAGE_MEMORY_FULL : node->memory;
@@ -114,7 +115,7 @@ void resources_detect_pause(struct node *node) {
   if (is_first || paused_ms < node->options.settings.election_timeout_ms) return;
   /* The other nodes only saw this node go silent, so its own log has to give the reason. */
   outbox_log(&node->outbox, NODE_LOG_INFO,
-             "this node did not run for %" PRIu64 " ms: its process was stopped, or got no processor",
+             "this node did not run for %" PRIu64 " ms: its process was suspended or got no CPU time",
              paused_ms);
   outbox_log_number(&node->outbox, "stopped_ms", paused_ms);
 }

@@ -78,12 +78,13 @@ static const char *explain_end(struct node *node, const struct coracle_raft_peer
   const bool was_heard = peer->last_contact_ms > entry->since_ms + settings->heartbeat_ms;
   if (was_heard && now_ms - peer->last_contact_ms < settings->election_timeout_ms) return NULL;
   const bool is_gone = join_is_refused(node->join, entry->id);
-  if (is_gone && entry->is_expected) return "its process has ended"; /* the first release says no farewell */
+  if (is_gone && entry->is_expected) return "its process has exited"; /* the first release says no farewell */
   if (is_gone)
-    return "its port refuses, and nobody stopped it: it crashed or was killed, or a firewall rejects what is "
-           "sent there. Look at its log, and start it if it does not run";
+    return "the node refuses connections. It crashed or was killed, or a firewall rejects the traffic. Check "
+           "its log, and start it if it is not running";
   if (now_ms - entry->since_ms < settings->election_timeout_ms) return NULL;
-  return "it ended its stream, and is silent since: look at its host and at the network";
+  return "the node closed the replication connection and has sent nothing since: check its host and the "
+         "network";
 }
 
 /* Logs that a follower is lost, when that is due. A follower that never had a stream, but whose datagrams
@@ -100,7 +101,7 @@ static void log_lost(struct node *node, const struct coracle_raft_peer_status *p
   if (entry->why == NULL) return;
   entry->is_told = true;
   outbox_event(&node->outbox, EVENT_FOLLOWER_LOST, entry->is_expected ? NODE_LOG_INFO : NODE_LOG_WARN,
-               "lost %s: %s", name, entry->why);
+               "lost follower %s: %s", name, entry->why);
   outbox_log_text(&node->outbox, "peer", name);
 }
 
@@ -129,13 +130,13 @@ static void log_back(struct node *node, const struct absent_follower *entry) {
   const bool went_on =
       was_quick && entry->why == NULL && join_start_of(node->join, entry->id) == entry->start;
   const char *why = entry->why != NULL ? entry->why
-                    : went_on          ? "it had ended its stream, and its log says why"
-                                       : "it was started anew";
+                    : went_on ? "the node had closed the replication connection; see its log for the reason"
+                              : "the node was restarted";
   if (name == NULL || (!entry->is_told && !was_quick && !led)) return;
   if (went_on && ends_again(node, entry)) return;
   outbox_event(&node->outbox, EVENT_FOLLOWER_BACK, NODE_LOG_INFO,
-               "%s is back after %" PRIu64 ".%" PRIu64 " s%s%s", name, away_ms / 1000, away_ms % 1000 / 100,
-               was_quick ? ": " : "", was_quick ? why : "");
+               "follower %s is back after %" PRIu64 ".%" PRIu64 " s%s%s", name, away_ms / 1000,
+               away_ms % 1000 / 100, was_quick ? ": " : "", was_quick ? why : "");
   outbox_log_text(&node->outbox, "peer", name);
   outbox_log_number(&node->outbox, "away_ms", away_ms);
 }
@@ -160,7 +161,7 @@ void followers_watch(struct node *node) {
                             .id = peer->id,
                             .since_ms = now_ms,
                             .due_ms = now_ms + MISSED_TIMEOUTS * node->options.settings.election_timeout_ms,
-                            .why = "it does not answer: start it, or look at its host and at the network"});
+                            .why = "the node does not answer: start it, or check its host and the network"});
     }
   }
 }
@@ -224,10 +225,12 @@ uint32_t voters_may_fail(const struct api_view *view) {
 
 /* ---- In words ---- */
 
-static const char *const state_texts[] = {
-    [API_VOTER_OUT_OF_CONTACT] = "is out of contact", [API_VOTER_DISK_FULL] = "has no room on its disk",
-    [API_VOTER_DISK_HANGS] = "has a disk that hangs", [API_VOTER_MEMORY_SHORT] = "is short of memory",
-    [API_VOTER_STANDS_STILL] = "stands still",        [API_VOTER_CATCHING_UP] = "is catching up"};
+static const char *const state_texts[] = {[API_VOTER_OUT_OF_CONTACT] = "is unreachable",
+                                          [API_VOTER_DISK_FULL] = "has a full disk",
+                                          [API_VOTER_DISK_HANGS] = "has a disk that hangs",
+                                          [API_VOTER_MEMORY_SHORT] = "is short of memory",
+                                          [API_VOTER_STANDS_STILL] = "makes no replication progress",
+                                          [API_VOTER_CATCHING_UP] = "is catching up"};
 
 /* A voter that is short of memory takes new entries for a while yet. Whether this leader has room is another
  * question, for view.c. */
@@ -250,8 +253,8 @@ const char *voters_fault(struct node *node, const struct api_view *view) {
     const struct api_member *member = &view->members[i];
     if (!member->voter || gets_entries(view, member)) continue;
     n += (size_t)snprintf(text + n, SENTENCE_BYTES_MAX - n, "%s%s %s",
-                          n == 0 ? "No majority of the voters gets new entries: " : ", ", member->name,
-                          state_texts[member->voter_state]);
+                          n == 0 ? "The leader cannot replicate to a majority of the voters: " : ", ",
+                          member->name, state_texts[member->voter_state]);
   }
   snprintf(text + n, SENTENCE_BYTES_MAX - n, ".");
   return text;
@@ -269,9 +272,8 @@ bool voters_need(const struct api_view *view, uint64_t id, char *why, size_t n) 
     if (member->up && !gets_entries(view, member)) lacking = member;
   }
   if (needed == NULL || !needed->voter || lacking == NULL || getting > voters / 2) return false;
-  snprintf(why, n,
-           "Without %s the cluster would have no majority that takes writes, for %s %s: mend that first",
-           needed->name, lacking->name, state_texts[lacking->voter_state]);
+  snprintf(why, n, "Without %s no majority could accept writes, because %s %s: fix that first", needed->name,
+           lacking->name, state_texts[lacking->voter_state]);
   return true;
 }
 
@@ -289,12 +291,14 @@ static void log_counting(struct node *node, const struct api_view *view, const s
   if (!counts) voter->uncounted_ms = now_ms;
   if (voter->is_told && counts && now_ms - voter->uncounted_ms >= STEADY_MS) {
     voter->is_told = false;
-    outbox_log(&node->outbox, NODE_LOG_INFO, "%s counts again as a voter: %" PRIu32 " may fail", member->name,
+    outbox_log(&node->outbox, NODE_LOG_INFO,
+               "voter %s is healthy again; the cluster tolerates %" PRIu32 " voter failure(s)", member->name,
                view->may_fail);
   } else if (!voter->is_told && is_to_be_told) {
     voter->is_told = true;
-    outbox_log(&node->outbox, NODE_LOG_WARN, "%s %s, and does not count as a voter now: %" PRIu32 " may fail",
-               member->name, state_texts[member->voter_state], view->may_fail);
+    outbox_log(&node->outbox, NODE_LOG_WARN,
+               "voter %s %s; the cluster now tolerates %" PRIu32 " voter failure(s)", member->name,
+               state_texts[member->voter_state], view->may_fail);
   } else {
     return;
   }

@@ -357,8 +357,8 @@ bool peers_next(struct peers *p, struct node_stream *stream, struct peers_event 
     const enum frame_verdict verdict = found == 1 ? receive_frame(p, link, &frame, event) : VERDICT_REFUSED;
     if (verdict == VERDICT_REFUSED) {
       outbox_log(p->outbox, NODE_LOG_WARN, "closing a replication stream: %s",
-                 found < 0 ? "a frame with a wrong seal (another secret?)"
-                           : "a frame that does not belong there");
+                 found < 0 ? "a frame could not be decrypted (do the nodes have different secrets?)"
+                           : "the other node sent an unexpected frame");
       return peers_end(p, stream, event);
     }
     link->used += consumed;
@@ -457,7 +457,7 @@ static bool end_follower(struct peers *p, struct link *link, const char *why, st
   event->peer = link->peer;
   event->has_lasted =
       was_open && (link->said_farewell || p->outbox->now_ms - link->opened_ms >= p->heartbeat_ms);
-  event->why = link->said_farewell ? "it was stopped" : why;
+  event->why = link->said_farewell ? "the node was shut down" : why;
   event->is_silent = false;
   event->is_expected = link->said_farewell || stream->peer_level < PROTOCOL_FAREWELL;
   return was_open && peers_node_leads(p);
@@ -473,7 +473,8 @@ bool peers_end(struct peers *p, struct node_stream *stream, struct peers_event *
     return false;
   }
   if (stream->kind == STREAM_FOLLOWER)
-    return end_follower(p, link_of(stream), "what came over it was no frame, or none that was whole", event);
+    return end_follower(p, link_of(stream),
+                        "the replication connection delivered an invalid or incomplete frame", event);
   outbox_stream_close(p->outbox, stream); /* the rest happens when a leader's stream is closed */
   return false;
 }
@@ -490,10 +491,11 @@ bool peers_ended(struct peers *p, struct node_stream *stream, bool refused, stru
   }
   link->refused = refused;
   if (stream->kind == STREAM_FOLLOWER)
-    return end_follower(
-        p, link,
-        uses_dropped_secret(p, link) ? "its stream used the former secret: give it the new one" : NULL,
-        event);
+    return end_follower(p, link,
+                        uses_dropped_secret(p, link)
+                            ? "the node still uses the old cluster secret: give it the new one"
+                            : NULL,
+                        event);
   if (link != p->leader) return false;
   p->leader = NULL;
   event->type = PEERS_LEADER_LOST;
@@ -506,7 +508,7 @@ bool peers_end_former(struct peers *p, uint64_t peer, const uint8_t *token, stru
   writes_close_former(p, peer, token);
   for (struct link *link = NULL; (link = link_next(&p->links, link)) != NULL;)
     if (is_to(link, peer) && memcmp(link->token, token, sizeof link->token) != 0 &&
-        end_follower(p, link, "it was started anew", event)) {
+        end_follower(p, link, "the node was restarted", event)) {
       event->is_expected = true;
       return true;
     }

@@ -20,7 +20,7 @@ static void drop(struct peers *p, const struct address *from, enum datagram_faul
   p->faults[fault]++;
   if (p->faults_logged_ms != 0 && now_ms - p->faults_logged_ms < FAULTS_LOG_MS) return;
   p->faults_logged_ms = now_ms > 0 ? now_ms : 1;
-  outbox_log(p->outbox, NODE_LOG_WARN, "dropped a datagram from %s: bad %s (%" PRIu64 " such so far)",
+  outbox_log(p->outbox, NODE_LOG_WARN, "dropped a datagram from %s: %s (%" PRIu64 " of this kind so far)",
              address_format(from, address), datagram_fault_text(fault), p->faults[fault]);
 }
 
@@ -47,11 +47,11 @@ static enum datagram_fault check(struct peers *p, const struct address *from,
     struct join_member info;
     const char *name = peers_member_name(p, datagram->from, &info);
     p->double_logged_ms = now_ms > 0 ? now_ms : 1;
-    outbox_log(
-        p->outbox, NODE_LOG_WARN,
-        "two processes run with the data of %s (%016" PRIx64
-        "): a copied data directory? Only the one started last is heard; the other is at %s (udp). Stop one",
-        name != NULL ? name : "one node", datagram->from, address_format(from, address));
+    outbox_log(p->outbox, NODE_LOG_WARN,
+               "two processes run with the data of %s (%016" PRIx64
+               "), probably from a copied data directory. The older process, at UDP address %s, is ignored. "
+               "Stop one of them",
+               name != NULL ? name : "one node", datagram->from, address_format(from, address));
   }
   return DATAGRAM_REPLAY;
 }

@@ -121,11 +121,11 @@ enum storage_condition peers_storage_of(struct peers *p, uint64_t peer) {
 }
 
 void peers_note_storage(struct peers *p, struct link *link, enum storage_condition condition) {
-  static const char *const texts[] = {[STORAGE_FINE] = "is fine again",
-                                      [STORAGE_FULL] = "is full",
-                                      [STORAGE_HANGS] = "hangs",
-                                      [STORAGE_MEMORY_SHORT] = "is fine, but its memory is short",
-                                      [STORAGE_MEMORY_FULL] = "is fine, but its memory is used up"};
+  static const char *const texts[] = {[STORAGE_FINE] = "reports that its disk and memory are healthy again",
+                                      [STORAGE_FULL] = "reports that its disk is full",
+                                      [STORAGE_HANGS] = "reports that its disk hangs",
+                                      [STORAGE_MEMORY_SHORT] = "reports low memory",
+                                      [STORAGE_MEMORY_FULL] = "reports that its memory is exhausted"};
   const enum storage_condition before = link->storage != STORAGE_UNKNOWN ? link->storage : STORAGE_FINE;
   struct join_member info;
   link->storage = condition;
@@ -138,7 +138,7 @@ void peers_note_storage(struct peers *p, struct link *link, enum storage_conditi
                                     : condition == STORAGE_FINE ? NODE_LOG_INFO
                                                                 : NODE_LOG_WARN;
   const char *name = peers_member_name(p, link->peer, &info);
-  outbox_log(p->outbox, level, "the storage of %s %s", name != NULL ? name : "?", texts[condition]);
+  outbox_log(p->outbox, level, "follower %s %s", name != NULL ? name : "?", texts[condition]);
 }
 
 /* ---- Silence ----
@@ -203,11 +203,12 @@ static void log_stall(struct peers *p, const struct link *link) {
   char *host = text + is_ip6; /* without brackets and port */
   address_format(&info.http, text);
   *(strrchr(text, ':') - is_ip6) = '\0';
-  outbox_log(p->outbox, NODE_LOG_WARN,
-             "the stream %s %s stands still, though its datagrams come. Are large packets lost on the way? "
-             "'ping -c 3 -M do -s %d %s' tells (-s %d with jumbo frames): without an answer, lower the MTU",
-             link->stream->kind == STREAM_FOLLOWER ? "to" : "from", name, is_ip6 ? 1452 : 1472, host,
-             is_ip6 ? 8952 : 8972);
+  outbox_log(
+      p->outbox, NODE_LOG_WARN,
+      "replication %s %s is stalled, although UDP messages arrive. The network may drop large packets. Run "
+      "'ping -c 3 -M do -s %d %s' (-s %d with jumbo frames), and lower the MTU if there is no reply",
+      link->stream->kind == STREAM_FOLLOWER ? "to" : "from", name, is_ip6 ? 1452 : 1472, host,
+      is_ip6 ? 8952 : 8972);
   outbox_log_text(p->outbox, "peer", name);
 }
 
@@ -221,7 +222,7 @@ bool peers_end_silent(struct peers *p, struct peers_event *event) {
     /* A leader's stream is over at once, not when the shell has given up the output that was still to leave.
      */
     const bool is_event = peers_ended(p, link->stream, false, event);
-    event->why = "it fell silent: look at its host and at the network";
+    event->why = "the node stopped responding: check its host and the network";
     event->is_silent = true;
     event->is_expected = false;
     outbox_stream_close(p->outbox, link->stream);

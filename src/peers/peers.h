@@ -92,18 +92,18 @@ void raft_message_close(struct coracle_raft_message *);
 /* The reasons to drop a datagram; each has a counter. */
 #define DATAGRAM_FAULTS(X)                                                                                   \
   X(NONE, "none")                                                                                            \
-  X(SHORT, "short")                                                                                          \
-  X(LONG, "long")                                                                                            \
-  X(MAGIC, "magic")                                                                                          \
-  X(VERSION, "version")                                                                                      \
-  X(SEAL, "seal")                                                                                            \
-  X(RESERVED, "reserved")                                                                                    \
-  X(SENDER, "sender")                                                                                        \
-  X(TYPE, "type")                                                                                            \
-  X(CLUSTER, "cluster")                                                                                      \
-  X(RECEIVER, "receiver")                                                                                    \
-  X(REPLAY, "replay")                                                                                        \
-  X(BODY, "body")
+  X(SHORT, "it is too short")                                                                                \
+  X(LONG, "it is too long")                                                                                  \
+  X(MAGIC, "it is not a Coracle message")                                                                    \
+  X(VERSION, "its protocol version is unknown")                                                              \
+  X(SEAL, "it cannot be decrypted, so the sender may have a different secret")                               \
+  X(RESERVED, "a reserved field is not zero")                                                                \
+  X(SENDER, "its sender id is invalid")                                                                      \
+  X(TYPE, "its message type is unknown")                                                                     \
+  X(CLUSTER, "it belongs to a different cluster")                                                            \
+  X(RECEIVER, "it is addressed to a different node")                                                         \
+  X(REPLAY, "it is a duplicate or is outdated")                                                              \
+  X(BODY, "its body is malformed")
 
 enum datagram_fault {
 #define X(name, text) DATAGRAM_##name,

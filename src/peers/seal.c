@@ -6,9 +6,12 @@
 #include <sodium.h>
 #include <string.h>
 
-static_assert(SEAL_KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "of the cipher");
-static_assert(SEAL_NONCE_BYTES == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES, "of the cipher");
-static_assert(SEAL_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABYTES, "of the cipher");
+static_assert(SEAL_KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES,
+              "the size must match the cipher's");
+static_assert(SEAL_NONCE_BYTES == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES,
+              "the size must match the cipher's");
+static_assert(SEAL_TAG_BYTES == crypto_aead_xchacha20poly1305_ietf_ABYTES,
+              "the size must match the cipher's");
 
 /* ---- Keys ---- */
 
@@ -113,7 +116,7 @@ bool replay_window_take(struct replay_window *window, uint64_t start, uint64_t c
 static struct sender *find_sender(struct senders *senders, const struct coracle_raft_configuration *members,
                                   uint64_t id) {
   struct sender *place = NULL;
-  static_assert((int)SENDERS_MAX > (int)CORACLE_RAFT_MEMBERS_MAX, "or members would have to make room");
+  static_assert((int)SENDERS_MAX > (int)CORACLE_RAFT_MEMBERS_MAX, "the sender table must hold all members");
   for (size_t i = 0; i < SENDERS_MAX; i++)
     if (senders->all[i].id == id) return &senders->all[i];
   for (size_t i = 0; i < SENDERS_MAX && (place == NULL || place->id != 0); i++) {

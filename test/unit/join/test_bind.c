@@ -84,7 +84,7 @@ static void a_fresh_winner_founds_nothing_beside_an_established_cluster(void **s
   scene_run(&s, 120);
   scene_mark(&s);
   scene_hear(&s, JOIN_ACCEPT, voter);
-  assert_logged(&s, "not founding: cluster 7878");
+  assert_logged(&s, "existing cluster 7878");
   assert_script(&s, "0 NOT_YET to b\n"
                     "0 release\n");
   /* The voter has the address now, and has no leader to name. */
@@ -130,7 +130,7 @@ static void an_unestablished_member_with_a_disk_keeps_others_from_founding(void 
   scene_run(&s, 100);
   scene_mark(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'c', .cluster = 'x'});
-  assert_logged(&s, "not founding");
+  assert_logged(&s, "existing cluster");
   assert_script(&s, "0 NOT_YET to c\n"
                     "0 release\n");
   for (int i = 0; i < 20; i++) {

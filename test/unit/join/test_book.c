@@ -137,7 +137,7 @@ static void a_replay_holds_up_no_orphan(void **state) {
     join_heard(s.join, scene_id('c'), &source, 1, 1, true, s.now_ms);
     scene_run(&s, 50);
   }
-  assert_logged(&s, "starting afresh");
+  assert_logged(&s, "starting over");
   scene_close(&s);
 }
 

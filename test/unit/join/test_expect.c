@@ -40,10 +40,9 @@ static void a_founder_waits_for_as_many_voters_as_peers(void **state) {
   scene_run(&s, 0);
   for (char node = 'b'; node <= 'c'; node++) scene_hear(&s, JOIN_PROBED, (struct voice){.node = node});
   assert_true(first_member(&s.configuration).waiting);
-  assert_string_equal(
-      join_writes_stopped(s.join, &s.situation),
-      "1 of the 3 voters that this cluster begins with are here: start the others, or this node "
-      "with a smaller --expect");
+  assert_string_equal(join_writes_stopped(s.join, &s.situation),
+                      "only 1 of the 3 initial voters have joined: start the other nodes, or restart this "
+                      "node with a smaller --expect");
   scene_hear(&s, JOIN_ACCEPT, newcomer);
   scene_mark(&s);
   struct voice credentials = newcomer;
@@ -78,7 +77,7 @@ static void once_they_have_come_writes_are_taken_for_good(void **state) {
   assert_non_null(strstr(join_writes_stopped(s.join, &s.situation), "in a moment"));
   s.situation.raft.peers[2].link = false;
   assert_false(join_begins(s.join, &s.situation));
-  assert_non_null(strstr(join_writes_stopped(s.join, &s.situation), "2 of the 3 voters"));
+  assert_non_null(strstr(join_writes_stopped(s.join, &s.situation), "2 of the 3 initial voters"));
   s.situation.raft.peers[2].link = true;
   s.configuration.members[2].voter = true;
   s.situation.raft.configuration_committed = false;
@@ -86,7 +85,7 @@ static void once_they_have_come_writes_are_taken_for_good(void **state) {
   assert_false(did(&s, "change")); /* they are not in before that is committed */
   s.situation.raft.configuration_committed = true;
   scene_tick(&s);
-  assert_logged(&s, "3 voters are in, 3 were waited for: taking writes");
+  assert_logged(&s, "3 voters have joined (3 expected)");
   assert_true(did(&s, "change\n"));
   commit(&s);
   assert_null(join_writes_stopped(s.join, &s.situation));
@@ -103,7 +102,7 @@ static void an_empty_founder_waits_once_it_has_peers(void **state) {
   open_member(&s);
   scene_configure(&s, "a", "");
   scene_lead(&s, 2);
-  assert_non_null(strstr(join_writes_stopped(s.join, &s.situation), "1 of the 3 voters"));
+  assert_non_null(strstr(join_writes_stopped(s.join, &s.situation), "1 of the 3 initial voters"));
   s.situation.established = true; /* it has documents, and its users go on writing */
   assert_null(join_writes_stopped(s.join, &s.situation));
   scene_configure(&s, "a", "bc");

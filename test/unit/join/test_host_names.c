@@ -48,14 +48,13 @@ static void a_name_without_an_address_is_waited_for_and_named(void **state) {
   open_named(&s, 'a', "cba");
   resolve(&s, 'b', 'b');
   scene_run(&s, 0);
-  assert_logged(&s, "step 1: the election address a.test:8000 is this node's own, one of 3");
-  assert_logged(&s, "step 2: it is the lowest");
+  assert_logged(&s, "step 1: bound this node's election address a.test:8000, one of 3");
+  assert_logged(&s, "step 2: this node has the lowest address");
   assert_script(&s, "0 PROBE to b\n"
                     "0 ACCEPT to b\n");
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b'});
-  assert_reason(&s,
-                "founding a cluster when every peer has answered that it is fresh; the name c.test:8000 has "
-                "no address: is it spelled right, and its host there?");
+  assert_reason(&s, "this node will found a cluster once all --peers confirm that they have none; cannot "
+                    "resolve the host name c.test:8000: check its spelling, and that the host is up");
   resolve(&s, 'c', 'c');
   scene_run(&s, HEARTBEAT_MS);
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'c', .at = 'x'}); /* a host with several addresses */
@@ -68,17 +67,16 @@ static void the_others_name_the_founder(void **state) {
   struct scene s;
   open_named(&s, 'b', "abc");
   scene_run(&s, 0);
-  assert_logged(&s, "step 3: only a.test:8000, the lowest, may found a cluster");
+  assert_logged(&s, "step 3: only a.test:8000, the lowest address in --peers, may found a cluster");
   assert_script(&s, "");
-  assert_reason(
-      &s, "a.test:8000, which alone may found a cluster, has no address: is the name spelled right, and "
-          "its host there?");
+  assert_reason(&s, "only a.test:8000 may found the cluster, and its name cannot be resolved: check the "
+                    "spelling, and that the host is up");
   resolve(&s, 'a', 'a');
-  assert_reason(&s, "a.test:8000, which alone may found a cluster, does not answer");
+  assert_reason(&s, "only a.test:8000 may found the cluster, and it does not answer");
   scene_run(&s, HEARTBEAT_MS);
   assert_script(&s, "50 ACCEPT to a\n");
   scene_hear(&s, JOIN_NOT_YET, (struct voice){.node = 'a'});
-  assert_reason(&s, "a.test:8000, which alone may found a cluster, says: need 2 of 3 voters, reached 1");
+  assert_reason(&s, "only a.test:8000 may found the cluster, and it reports: need 2 of 3 voters, reached 1");
   scene_close(&s);
 }
 
@@ -94,9 +92,8 @@ static void two_names_of_one_node_found_nothing(void **state) {
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b', .round = last});
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b', .round = last - 1});
   assert_false(founds(&s));
-  assert_reason(&s,
-                "founding a cluster when every peer has answered that it is fresh; b at b.test:8000 is at "
-                "another name of --peers, too");
+  assert_reason(&s, "this node will found a cluster once all --peers confirm that they have none; b at "
+                    "b.test:8000 is listed twice in --peers, under different names");
   scene_close(&s);
 }
 
@@ -110,7 +107,8 @@ static void lists_that_differ_are_told_by_name(void **state) {
   resolve(&s, 'b', 'b');
   scene_run(&s, 0);
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b', .peers = &other});
-  assert_logged(&s, "b at 127.0.0.1:7002 has another --peers: c.test:8000 is in this node's only");
+  assert_logged(&s,
+                "b at 127.0.0.1:7002 has a different --peers list: c.test:8000 is only in this node's list");
   scene_close(&s);
 }
 
@@ -245,8 +243,8 @@ static void the_log_says_https_while_all_can_read_it(void **state) {
   s.situation.level = PROTOCOL_HTTPS - 1;
   scene_mark(&s);
   scene_run(&s, 0);
-  assert_logged(&s, "a node of an older version knows no https, so clients reach a at http://127.0.0.1:8001; "
-                    "clients reach b at http://b.test:8001");
+  assert_logged(&s, "a node runs an older version without HTTPS, so clients reach a at "
+                    "http://127.0.0.1:8001; clients reach b at http://b.test:8001");
   assert_false(has_tls(&s, 'a') || has_tls(&s, 'b') || has_tls(&s, 'c'));
   assert_string_equal(host_of(&s, 'b', &(struct join_member){0}), "b.test");
   scene_close(&s);

@@ -47,25 +47,25 @@ static void who_cannot_be_reached_is_named_once_for_each_fault(void **state) {
   open_leader(&s, true);
   scene_link(&s, 'b', false);
   run_hearing(&s, 'b', 2 * ELECTION_TIMEOUT_MS);
-  assert_not_logged(&s, "no stream");
+  assert_not_logged(&s, "cannot replicate");
   assert_null(join_writes_stopped(s.join, &s.situation));
   run_hearing(&s, 'b', 100);
-  assert_logged(&s,
-                "no stream to b: its HTTP address 127.0.0.1:8002 does not answer, though its datagrams come");
+  assert_logged(&s, "cannot replicate to b: its HTTP address 127.0.0.1:8002 does not answer");
   scene_mark(&s);
   run_hearing(&s, 'b', 1000);
-  assert_not_logged(&s, "no stream");
+  assert_not_logged(&s, "cannot replicate");
   join_stream_refused(s.join, scene_id('b'), JOIN_STREAM_CLOSED);
   run_hearing(&s, 'b', 100);
   assert_logged(&s, "127.0.0.1:8002 refuses connections");
   scene_mark(&s);
   join_stream_refused(s.join, scene_id('b'), JOIN_STREAM_UNANSWERED);
   run_hearing(&s, 'b', 100);
-  assert_not_logged(&s, "no stream");
+  assert_not_logged(&s, "cannot replicate");
   assert_null(join_writes_stopped(s.join, &s.situation)); /* two of three are enough */
   s.situation.raft.committed_own_term = false;
-  assert_string_equal(join_writes_stopped(s.join, &s.situation),
-                      "b is here, but its HTTP address 127.0.0.1:8002 does not answer: open that TCP port");
+  assert_string_equal(
+      join_writes_stopped(s.join, &s.situation),
+      "b is reachable over UDP, but its HTTP address 127.0.0.1:8002 does not answer: open that TCP port");
   scene_link(&s, 'b', true);
   scene_tick(&s);
   assert_null(join_writes_stopped(s.join, &s.situation));

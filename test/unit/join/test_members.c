@@ -121,9 +121,8 @@ static void a_living_members_name_or_address_is_taken(void **state) {
   open_leader(&s, false);
   scene_link(&s, 'c', false); /* that alone is no death: it was heard a moment ago */
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'd', .name = "b"});
-  assert_string_equal(s.sent.text,
-                      "name_taken: the name b or the address 127.0.0.1:8002 belongs to a member that is "
-                      "not known to be dead; if it has ended, wait a moment");
+  assert_string_equal(s.sent.text, "name_taken: the name b or the address 127.0.0.1:8002 belongs to a member "
+                                   "that may still be running; if it has stopped, wait a moment");
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'd', .http_port = 8003});
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'd', .name = "a"}); /* the leader's own */
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'd', .cluster = '=', .name = "c"});
@@ -172,7 +171,7 @@ static void a_dead_memory_member_is_removed(void **state) {
   scene_run(&s, ELECTION_TIMEOUT_MS - 1);
   assert_script(&s, "");
   scene_run(&s, HEARTBEAT_MS);
-  assert_logged(&s, "membership: removing c (0000000000000003): it is dead, and its memory storage with it");
+  assert_logged(&s, "membership: removing c (0000000000000003): it is down, and its in-memory data is lost");
   assert_non_null(memmem(s.script.data, s.script.n, "change -c\n", 10));
   scene_close(&s);
 }
@@ -253,7 +252,7 @@ static void a_dead_durable_member_is_removed_for_a_successor_only(void **state) 
   assert_script(&s, "0 SAVED to e\n"
                     "0 PROBE to e\n"); /* is it alive? */
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'e', .cluster = '='});
-  assert_logged(&s, "removing c (0000000000000003): it is dead and replaced");
+  assert_logged(&s, "removing c (0000000000000003): it is down, and a new node replaces it");
   assert_script(&s, "0 change -c\n"); /* removal first, never a swap */
   /* Only when that is committed does the successor come in. */
   scene_configure(&s, "ab", "d");
@@ -346,7 +345,7 @@ static void a_member_of_a_makeshift_name_is_replaced(void **state) {
   scene_run(&s, 2 * ELECTION_TIMEOUT_MS);
   join_as(&s, (struct voice){.node = 'e', .name = "c", .http_port = 9000});
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'e', .cluster = '='});
-  assert_logged(&s, "removing c? (0000000000000003): it is dead and replaced");
+  assert_logged(&s, "removing c? (0000000000000003): it is down, and a new node replaces it");
   scene_close(&s);
 }
 
@@ -484,15 +483,15 @@ static void a_blocked_promotion_is_named_once(void **state) {
   scene_configure(&s, "abc", "d");
   s.situation.raft.blocked_by = scene_id('c');
   scene_tick(&s);
-  assert_logged(&s, "a learner waits for its vote until c is in contact or removed");
+  assert_logged(&s, "a learner cannot become a voter until c is reachable");
   scene_mark(&s);
   scene_run(&s, 200);
-  assert_not_logged(&s, "waits");
+  assert_not_logged(&s, "cannot become a voter");
   s.situation.raft.blocked_by = 0;
   scene_tick(&s);
   s.situation.raft.blocked_by = scene_id('c');
   scene_tick(&s);
-  assert_logged(&s, "waits");
+  assert_logged(&s, "cannot become a voter");
   scene_close(&s);
 }
 

@@ -26,8 +26,10 @@ static void the_lowest_founds_when_all_others_are_fresh(void **state) {
   struct scene s;
   open_peer(&s, 'a', "cab"); /* the order of the list is no matter */
   scene_run(&s, 0);
-  assert_logged(&s, "step 1: the election address 127.0.0.1:7001 is this node's own, one of 3");
-  assert_logged(&s, "step 2: it is the lowest: asking the others whether they are fresh");
+  assert_logged(&s, "step 1: bound this node's election address 127.0.0.1:7001, one of 3");
+  assert_logged(
+      &s,
+      "step 2: this node has the lowest address in --peers; it founds a cluster if no other node has one");
   assert_script(&s, "0 PROBE to b\n"
                     "0 PROBE to c\n"
                     "0 ACCEPT to b\n"
@@ -71,9 +73,8 @@ static void while_one_is_missing_nobody_founds(void **state) {
     scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b'});
   }
   assert_false(did(&s, "found"));
-  assert_reason(&s,
-                "founding a cluster when every peer has answered that it is fresh; 127.0.0.1:7003 does not "
-                "answer");
+  assert_reason(&s, "this node will found a cluster once all --peers confirm that they have none; "
+                    "127.0.0.1:7003 does not answer");
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'c'});
   assert_true(did(&s, "found"));
   scene_close(&s);
@@ -184,8 +185,9 @@ static void only_the_lowest_founds(void **state) {
   struct scene s;
   open_peer(&s, 'b', "abc");
   scene_run(&s, 60);
-  assert_logged(&s, "step 3: only 127.0.0.1:7001, the lowest, may found a cluster; following");
-  assert_logged(&s, "step 4: sent ACCEPT to every other peer");
+  assert_logged(&s, "step 3: only 127.0.0.1:7001, the lowest address in --peers, may found a cluster, so "
+                    "this node becomes a follower");
+  assert_logged(&s, "step 4: sent ACCEPT to all other --peers");
   assert_script(&s, "0 ACCEPT to a\n"
                     "0 ACCEPT to c\n"
                     "50 ACCEPT to a\n"
@@ -194,9 +196,10 @@ static void only_the_lowest_founds(void **state) {
   assert_script(&s, "0 PROBED to a\n");
   assert_int_equal(s.sent.round, 17);
   assert_int_equal(s.sent.peers.n, 3);
-  assert_reason(&s, "127.0.0.1:7001, which alone may found a cluster, does not answer");
+  assert_reason(&s, "only 127.0.0.1:7001 may found the cluster, and it does not answer");
   scene_hear(&s, JOIN_NOT_YET, (struct voice){.node = 'a'});
-  assert_reason(&s, "127.0.0.1:7001, which alone may found a cluster, says: need 2 of 3 voters, reached 1");
+  assert_reason(&s,
+                "only 127.0.0.1:7001 may found the cluster, and it reports: need 2 of 3 voters, reached 1");
   scene_run(&s, 100 * ELECTION_TIMEOUT_MS);
   assert_false(did(&s, "found"));
   scene_close(&s);
@@ -219,7 +222,7 @@ static void beside_a_cluster_nobody_founds(void **state) {
     }
     assert_false(did(&s, "found"));
     assert_non_null(strstr(join_no_leader_reason(s.join, &s.situation, s.now_ms),
-                           leader ? "joining cluster 7878" : "not founding: cluster 7878"));
+                           leader ? "joining cluster 7878" : "existing cluster 7878"));
     /* It joins as soon as that cluster's leader answers. */
     scene_mark(&s);
     scene_hear(&s, JOIN_CREDENTIALS,
@@ -242,9 +245,8 @@ static void beside_an_unestablished_cluster_nobody_founds_either(void **state) {
     scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'c', .cluster = 'x'});
   }
   assert_false(did(&s, "found"));
-  assert_reason(&s,
-                "founding a cluster when every peer has answered that it is fresh; c at 127.0.0.1:7003 has a "
-                "cluster");
+  assert_reason(&s, "this node will found a cluster once all --peers confirm that they have none; c at "
+                    "127.0.0.1:7003 already belongs to a cluster");
   scene_run(&s, HEARTBEAT_MS);
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b'});
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'c'}); /* it has yielded */
@@ -259,7 +261,7 @@ static void a_cluster_from_elsewhere_is_no_reason_to_found_either(void **state) 
   open_peer(&s, 'a', "ab");
   scene_run(&s, 0);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'e', .cluster = 'x', .established = true});
-  assert_logged(&s, "not founding: cluster 7878");
+  assert_logged(&s, "existing cluster 7878");
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b'});
   assert_false(did(&s, "found"));
   scene_run(&s, 5 * HEARTBEAT_MS); /* it is not heard any more */
@@ -280,16 +282,15 @@ static void lists_that_differ_found_nothing_and_say_so(void **state) {
     scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b'});
     scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'c', .peers = &other});
     if (i == 0)
-      assert_logged(&s, "c at 127.0.0.1:7003 has another --peers: 127.0.0.1:7005 is not in this node's. The "
-                        "list must be the same on all nodes");
+      assert_logged(&s, "c at 127.0.0.1:7003 has a different --peers list: 127.0.0.1:7005 is missing from "
+                        "this node's list. No cluster is founded until");
     else
       assert_not_logged(&s, "--peers"); /* once in ten seconds */
     assert_false(did(&s, "found"));
     scene_run(&s, HEARTBEAT_MS);
   }
-  assert_reason(&s,
-                "founding a cluster when every peer has answered that it is fresh; c at 127.0.0.1:7003 has "
-                "another --peers");
+  assert_reason(&s, "this node will found a cluster once all --peers confirm that they have none; c at "
+                    "127.0.0.1:7003 has a different --peers list");
   scene_close(&s);
 }
 
@@ -301,11 +302,14 @@ static void who_is_probed_with_another_list_says_so(void **state) {
   open_peer(&s, 'b', "abc");
   scene_run(&s, 0);
   scene_hear(&s, JOIN_PROBE, (struct voice){.node = 'a', .peers = &other});
-  assert_logged(&s, "a at 127.0.0.1:7001 has another --peers: 127.0.0.1:7002 is in this node's only");
-  assert_reason(&s, "a at 127.0.0.1:7001 has another --peers: 127.0.0.1:7002 is in this node's only");
+  assert_logged(
+      &s, "a at 127.0.0.1:7001 has a different --peers list: 127.0.0.1:7002 is only in this node's list");
+  assert_reason(
+      &s, "a at 127.0.0.1:7001 has a different --peers list: 127.0.0.1:7002 is only in this node's list");
   scene_mark(&s);
   scene_hear(&s, JOIN_PROBE, (struct voice){.node = 'f', .name = "far", .peers = &other});
-  assert_logged(&s, "far at 127.0.0.1:7006 has another --peers: 127.0.0.1:7002 is in this node's only");
+  assert_logged(
+      &s, "far at 127.0.0.1:7006 has a different --peers list: 127.0.0.1:7002 is only in this node's list");
   scene_mark(&s);
   scene_hear(&s, JOIN_PROBE, (struct voice){.node = 'f', .peers = &other});
   scene_hear(&s, JOIN_PROBE, (struct voice){.node = 'a', .peers = &other});
@@ -316,14 +320,14 @@ static void who_is_probed_with_another_list_says_so(void **state) {
   open_peer(&s, 'a', "ab");
   scene_run(&s, 0);
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b', .peers = &none});
-  assert_logged(&s, "b at 127.0.0.1:7002 has no --peers");
+  assert_logged(&s, "b at 127.0.0.1:7002 was started without --peers");
   assert_false(did(&s, "found"));
   scene_close(&s);
 
   scene_open(&s);
   scene_run(&s, 0);
   scene_hear(&s, JOIN_PROBE, (struct voice){.node = 'b', .peers = &other});
-  assert_logged(&s, "b at 127.0.0.1:7002 has --peers, and this node has none");
+  assert_logged(&s, "b at 127.0.0.1:7002 was started with --peers, but this node was not");
   scene_close(&s);
 }
 
@@ -420,7 +424,7 @@ static void a_voter_that_finds_a_leader_does_not(void **state) {
   open_member(&s, 'b', 7);
   scene_configure(&s, "b", "ac");
   scene_hear(&s, JOIN_CREDENTIALS, (struct voice){.node = 'c', .cluster = 'x', .term = 4, .leader = true});
-  assert_logged(&s, "step 5: CREDENTIALS from c");
+  assert_logged(&s, "step 5: received CREDENTIALS from leader c");
   scene_run(&s, 5 * HEARTBEAT_MS);
   assert_false(did(&s, "campaign"));
   scene_close(&s);

@@ -25,7 +25,8 @@ static void the_holder_that_listens(void **state) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 100);
-  assert_reason(&s, "this node holds 127.0.0.1:8000 and listens for a cluster before it founds one");
+  assert_reason(&s, "this node has bound the election address 127.0.0.1:8000 and listens for an existing "
+                    "cluster before it founds one");
   scene_close(&s);
 }
 
@@ -35,12 +36,12 @@ static void the_address_is_held_but_silent(void **state) {
   scene_open(&s);
   s.address = ADDRESS_TAKEN;
   scene_run(&s, 2 * ELECTION_TIMEOUT_MS - 1);
-  assert_reason(&s, "waiting for an answer from 127.0.0.1:8000");
+  assert_reason(&s, "waiting for an answer from the election address 127.0.0.1:8000");
   scene_run(&s, 1);
-  assert_reason(&s, "127.0.0.1:8000 is held but its holder does not answer: a hung process, another secret, "
-                    "or another program");
+  assert_reason(&s, "the process that has bound the election address 127.0.0.1:8000 does not answer: it may "
+                    "hang, use a different secret, or be another program");
   scene_hear(&s, JOIN_NOT_YET, (struct voice){.node = 'b'});
-  assert_reason(&s, "waiting for an answer from 127.0.0.1:8000");
+  assert_reason(&s, "waiting for an answer from the election address 127.0.0.1:8000");
   scene_close(&s);
 }
 
@@ -51,9 +52,8 @@ static void a_cluster_without_a_leader_is_waited_for(void **state) {
   s.address = ADDRESS_TAKEN;
   scene_run(&s, 100);
   scene_hear(&s, JOIN_NOT_YET, (struct voice){.node = 'b', .cluster = 'x', .established = true});
-  assert_reason(
-      &s, "not founding: cluster 78787878787878787878787878787878, which b belongs to, exists; no leader "
-          "of it has answered");
+  assert_reason(&s, "waiting for the leader of the existing cluster 78787878787878787878787878787878, of "
+                    "which b is a member");
   scene_close(&s);
 }
 
@@ -88,14 +88,13 @@ static void a_voter_counts_whom_it_reaches(void **state) {
   assert_reason(&s, "need 2 of 3 voters, reached 3; an election is under way");
   scene_run(&s, 1000);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'c', .cluster = 'x'});
-  assert_reason(&s, "need 2 of 3 voters, reached 2; b silent for 1.1 s; an election is under way");
+  assert_reason(&s, "need 2 of 3 voters, reached 2; no message from b for 1.1 s; an election is under way");
   scene_run(&s, 3100);
-  assert_reason(
-      &s, "need 2 of 3 voters, reached 1; b silent for 4.2 s; c silent for 3.1 s. Processes that ended took "
-          "their memory storage with them, and this one will: save what is here, with ?consistency=stale, "
-          "before you restart it for a new, empty cluster");
+  assert_reason(&s, "need 2 of 3 voters, reached 1; no message from b for 4.2 s; no message from c for 3.1 "
+                    "s. Nodes with --storage=memory lose their data when they stop. Save this node's "
+                    "documents with ?consistency=stale before you restart it as a new, empty cluster");
   scene_peer(&s, 'b')->last_contact_ms = s.now_ms - 100; /* the core has heard it */
-  assert_reason_has(&s, "reached 2; c silent for 3.1 s");
+  assert_reason_has(&s, "reached 2; no message from c for 3.1 s");
   scene_close(&s);
 }
 
@@ -106,7 +105,7 @@ static void nobody_is_silent_for_longer_than_this_node_lives(void **state) {
   open_member(&s, "abc", "");
   scene_peer(&s, 'b')->last_contact_ms = scene_peer(&s, 'c')->last_contact_ms = 0;
   scene_run(&s, 1990);
-  assert_reason_has(&s, "c silent for 2.0 s");
+  assert_reason_has(&s, "no message from c for 2.0 s");
   scene_close(&s);
 }
 
@@ -120,7 +119,7 @@ static void another_secret_is_named(void **state) {
     scene_run(&s, 1100);
     join_heard_other_secret(s.join, &from, s.now_ms);
     scene_run(&s, 1000);
-    assert_reason_has(&s, "The node at 10.0.0.2:8000 has another secret");
+    assert_reason_has(&s, "The node at 10.0.0.2:8000 has a different secret");
     assert_null(strstr(join_no_leader_reason(s.join, &s.situation, s.now_ms), "recover"));
     scene_close(&s);
   }
@@ -132,9 +131,9 @@ static void a_learner_says_it_is_one(void **state) {
   struct scene s;
   open_member(&s, "bc", "a");
   scene_run(&s, 100);
-  assert_reason(&s, "joining cluster 78787878787878787878787878787878, which b leads");
+  assert_reason(&s, "joining cluster 78787878787878787878787878787878, whose leader is b");
   scene_run(&s, 1000);
-  assert_reason(&s, "this node is a learner and has not heard the leader for a while");
+  assert_reason(&s, "this node is a learner (non-voting member) and has lost contact with the leader");
   scene_configure(&s, "ab", "cdef");
   assert_reason_has(&s, "need 2 of 2 voters");
   scene_close(&s);
@@ -151,8 +150,8 @@ static void the_remedy_is_there_with_long_names_too(void **state) {
     join_member_encode(&info, &s.configuration.members[i]);
   }
   scene_run(&s, 100000);
-  assert_reason_has(&s, "need 9 of 16 voters, reached 1; nnnn");
-  assert_reason_has(&s, "for a new, empty cluster");
+  assert_reason_has(&s, "need 9 of 16 voters, reached 1; no message from nnnn");
+  assert_reason_has(&s, " as a new, empty cluster");
   /* Nor does it fit in one datagram: what does is sent. */
   s.address = ADDRESS_FREE;
   scene_run(&s, 2000);

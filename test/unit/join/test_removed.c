@@ -119,9 +119,8 @@ static void a_removed_node_stays_out(void **state) {
   scene_mark(&s);
   scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'b', .cluster = 'x', .term = 7});
   assert_true(join_is_removed(s.join));
-  assert_logged(&s,
-                "this node was removed from cluster 78787878787878787878787878787878 and stays out: to join "
-                "again as a new one, stop it, move its data directory away and start it");
+  assert_logged(&s, "this node was removed from cluster 78787878787878787878787878787878. To rejoin as a new "
+                    "member, stop the node, move its data directory away and start it again");
   assert_script(&s, "0 release\n");
   scene_lose_leader(&s);
   scene_run(&s, 20 * ELECTION_TIMEOUT_MS);
@@ -129,10 +128,9 @@ static void a_removed_node_stays_out(void **state) {
   assert_false(did(&s, "campaign"));
   assert_false(did(&s, "ACCEPT"));
   assert_true(did(&s, "open http")); /* to say why */
-  assert_string_equal(
-      join_no_leader_reason(s.join, &s.situation, s.now_ms),
-      "this node was removed from its cluster and stays out: to join again as a new one, stop "
-      "it, move its data directory away and start it");
+  assert_string_equal(join_no_leader_reason(s.join, &s.situation, s.now_ms),
+                      "this node was removed from its cluster. To rejoin as a new member, stop the node, "
+                      "move its data directory away and start it again");
   scene_mark(&s);
   scene_hear(&s, JOIN_REMOVED, (struct voice){.node = 'b', .cluster = 'x', .term = 7});
   assert_not_logged(&s, "removed");

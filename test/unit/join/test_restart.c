@@ -26,7 +26,7 @@ static void a_voter_that_wins_the_address_asks_for_votes(void **state) {
   struct scene s;
   open_restored(&s, "abc", "");
   scene_run(&s, 0);
-  assert_logged(&s, "step 2: won the election address 127.0.0.1:8000; asking for votes");
+  assert_logged(&s, "step 2: bound the election address 127.0.0.1:8000; asking for votes");
   assert_script(&s, "0 bind: won\n"
                     "0 campaign\n");
   scene_close(&s);
@@ -52,7 +52,7 @@ static void a_voter_that_does_not_win_it_looks_for_the_leader(void **state) {
   assert_script(&s, "0 ACCEPT to b\n");
   scene_hear(&s, JOIN_CREDENTIALS, leader);
   scene_hear(&s, JOIN_SAVED, leader);
-  assert_logged(&s, "step 7: b saved our credentials");
+  assert_logged(&s, "step 7: leader b saved this node's credentials");
   assert_script(&s, "0 CREDENTIALS to b\n"
                     "0 open http\n");
   assert_int_equal(join_id(s.join), 1);
@@ -103,11 +103,10 @@ static void without_a_leader_http_opens_all_the_same_and_says_why(void **state) 
   assert_null(memmem(s.script.data, s.script.n, "open http", 9));
   scene_run(&s, HEARTBEAT_MS);
   assert_non_null(memmem(s.script.data, s.script.n, "open http", 9));
-  assert_string_equal(
-      join_no_leader_reason(s.join, &s.situation, s.now_ms),
-      "need 2 of 3 voters, reached 1; b silent for 1.0 s; c silent for 1.0 s. What they have "
-      "is on their disks: start them again (if the disks are lost for good, see 'coracle recover "
-      "--help')");
+  assert_string_equal(join_no_leader_reason(s.join, &s.situation, s.now_ms),
+                      "need 2 of 3 voters, reached 1; no message from b for 1.0 s; no message from c for 1.0 "
+                      "s. Start the missing nodes again; their data is on their disks (if the disks are "
+                      "lost, see 'coracle recover --help')");
   scene_close(&s);
 }
 
@@ -121,7 +120,7 @@ static void a_founder_that_was_left_alone_yields_to_an_established_cluster(void 
   scene_tick(&s);
   scene_mark(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'b', .cluster = 'y', .established = true});
-  assert_logged(&s, "starting afresh");
+  assert_logged(&s, "starting over");
   assert_int_not_equal(join_id(s.join), 1);
   assert_int_equal(join_cluster(s.join)[0], 0);
   scene_close(&s);
@@ -162,7 +161,7 @@ static void a_members_new_http_address_is_logged(void **state) {
   struct scene s;
   open_leader(&s);
   scene_hear(&s, JOIN_ACCEPT, (struct voice){.node = 'b', .cluster = '=', .http_port = 8102});
-  assert_logged(&s, "membership: b is b now, http 127.0.0.1:8102, udp 127.0.0.1:7002");
+  assert_logged(&s, "membership: updating member b: name b, http 127.0.0.1:8102, udp 127.0.0.1:7002");
   assert_script(&s, "0 CREDENTIALS to b\n"
                     "0 change\n"); /* nobody comes or goes */
   assert_int_equal(s.changed.members_n, 3);
@@ -207,7 +206,7 @@ static void a_leader_logs_where_it_is_itself(void **state) {
   scene_configure(&s, "abc", "");
   scene_lead(&s, 3);
   scene_tick(&s);
-  assert_logged(&s, "membership: a is new now, http 127.0.0.1:8111, udp 127.0.0.1:7011");
+  assert_logged(&s, "membership: updating member a: name new, http 127.0.0.1:8111, udp 127.0.0.1:7011");
   assert_string_equal(member(&s, 'a').name, "new");
   scene_close(&s);
 }

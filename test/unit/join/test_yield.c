@@ -43,7 +43,7 @@ static void yields(bool established, bool holding, bool other_established, bool 
     fail_msg("established %d, holding %d, the other established %d: %.*s", established, holding,
              other_established, (int)s.script.n, (const char *)s.script.data);
   assert_int_equal(s.situation.member, !expected);
-  if (expected) assert_logged(&s, "starting afresh");
+  if (expected) assert_logged(&s, "starting over");
   scene_close(&s);
 }
 
@@ -179,7 +179,7 @@ static void an_orphan_starts_afresh(void **state) {
   scene_run(&s, ELECTION_TIMEOUT_MS - 1);
   assert_int_equal(join_id(s.join), 1);
   scene_run(&s, HEARTBEAT_MS + 1);
-  assert_logged(&s, "its leader vanished");
+  assert_logged(&s, "the leader disappeared");
   assert_int_not_equal(join_id(s.join), 1);
   scene_close(&s);
 }

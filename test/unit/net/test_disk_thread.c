@@ -454,7 +454,7 @@ static void expect_end_of_process(int write_error, int tidy_error) {
   assert_true(WIFEXITED(status));
   assert_int_equal(WEXITSTATUS(status), 1);
   assert_true(read(ends[0], log, sizeof log - 1) > 0);
-  assert_non_null(strstr(log, "Z ERROR a: ends: cannot write log/1: a played fault; "));
+  assert_non_null(strstr(log, "Z ERROR a: exiting: cannot write log/1: a played fault. "));
   assert_ptr_equal(strchr(log, '\n'), log + strlen(log) - 1);
   close(ends[0]);
 }

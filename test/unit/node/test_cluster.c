@@ -87,12 +87,11 @@ static void the_eight_steps_are_logged(void **state) {
   (void)state;
   struct world *w = formed(1, 3);
   const int leader = world_leader(w), follower = (leader + 1) % 3;
-  static const char *const leaders[] = {"step 1: trying to bind", "step 2: won",
-                                        "step 2: founded",        "step 4: ACCEPT from",
-                                        "step 5: sent",           "step 6: CREDENTIALS from",
-                                        "step 7: saved",          "step 8: HTTP open on "};
+  static const char *const leaders[] = {
+      "step 1: trying to bind", "step 2: bound",    "step 2: founded", "step 4: received ACCEPT from",
+      "step 5: sent",           "step 6: received", "step 7: saved",   "step 8: HTTP open on "};
   static const char *const followers[] = {"step 1: trying to bind", "step 3: ",     "step 4: sent ACCEPT",
-                                          "step 5: CREDENTIALS",    "step 6: sent", "saved our credentials",
+                                          "step 5: received",       "step 6: sent", "step 7: leader",
                                           "step 8: HTTP open on ",  "following "};
   for (size_t i = 0; i < 8; i++) {
     if (!world_has_logged(w, leader, leaders[i])) fail_msg("the leader did not log: %s", leaders[i]);
@@ -165,7 +164,7 @@ static void http_opens_without_a_leader_to_say_why(void **state) {
   assert_false(world_http_is_open(w, 0));
   world_run(w, 2 * HEARTBEAT_MS);
   assert_true(world_http_is_open(w, 0));
-  static const char why[] = "127.0.0.1:8000 is held but its holder does not answer";
+  static const char why[] = "the election address 127.0.0.1:8000 does not answer";
   assert_answer(w, 0, "GET", "/livez", NULL, 200, NULL);
   assert_answer(w, 0, "GET", "/readyz", NULL, 503, why);
   assert_answer(w, 0, "GET", "/readyz?consistency=stale", NULL, 200, NULL);
@@ -432,7 +431,7 @@ static void the_last_of_three_says_what_it_lacks(void **state) {
     assert_answer(w, survivor, "PUT", "/v1/collections/c/x?wait_ms=0", "{}", 503,
                   "need 2 of 3 voters, reached 1; ");
     assert_answer(w, survivor, "GET", "/v1/collections/c/k1?wait_ms=0", NULL, 503,
-                  "before you restart it for a new, empty cluster");
+                  "before you restart it as a new, empty cluster");
     assert_has(w, survivor, 1);
 
     /* The restarted found nothing beside it, and say why. */
@@ -443,10 +442,11 @@ static void the_last_of_three_says_what_it_lacks(void **state) {
       WORLD_CHECK(w, world_leader(w) < 0);
       assert_answer(w, i, "PUT", "/v1/collections/c/x?wait_ms=0", "{}", 503, NULL);
       if (i != survivor)
-        assert_answer(w, i, "PUT", "/v1/collections/c/x", "{}", 503, "exists; no leader of it has answered");
+        assert_answer(w, i, "PUT", "/v1/collections/c/x", "{}", 503,
+                      "waiting for the leader of the existing cluster");
     }
     assert_has(w, survivor, 1);
-    snprintf(cluster, sizeof cluster, "which %c belongs to", 'a' + survivor);
+    snprintf(cluster, sizeof cluster, "of which %c is a member", 'a' + survivor);
     assert_answer(w, other, "GET", "/readyz", NULL, 503, cluster);
 
     /* The way out: the third is started anew as well, and they are one new, empty cluster. */
@@ -516,8 +516,8 @@ static void two_established_clusters_wait_for_people(void **state) {
   world_resume(w, c);
   world_run(w, 5000);
   const int first = world_has_event(w, b, EVENT_LEADING) ? b : c;
-  assert_true(world_has_logged(w, first, "two established clusters at one election address"));
-  assert_true(world_has_logged(w, second, "two established clusters at one election address"));
+  assert_true(world_has_logged(w, first, "two established clusters use the same election address"));
+  assert_true(world_has_logged(w, second, "two established clusters use the same election address"));
   assert_has(w, first, 1);
   assert_has(w, second, 2);
   put(w, first, 3); /* of two voters each, so they go on taking writes */

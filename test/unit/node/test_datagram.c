@@ -86,8 +86,8 @@ static void drops_are_logged_now_and_then(void **state) {
   world_run(w, 1);
   unsigned lines = 0;
   const char *at = (const char *)w->trace.data + before, *end = (const char *)w->trace.data + w->trace.n;
-  while ((at = memmem(at, (size_t)(end - at), "dropped a datagram from 127.0.0.1:15000: bad short", 50)) !=
-         NULL)
+  while ((at = memmem(at, (size_t)(end - at), "dropped a datagram from 127.0.0.1:15000: it is too short",
+                      56)) != NULL)
     at++, lines++;
   assert_int_equal(lines, 3); /* in 25 seconds */
   world_free(w);

@@ -70,7 +70,7 @@ static void catch_up_over_damage(bool lacks_room) {
   if (lacks_room) world_limit_disk(w, leader, 0);
   world_start(w, away);
   if (lacks_room) {
-    WORLD_UNTIL(w, world_has_logged(w, leader, "no room for a snapshot"), FORM_MS);
+    WORLD_UNTIL(w, world_has_logged(w, leader, "not enough disk space for a snapshot"), FORM_MS);
     assert_false(world_has_logged(w, leader, "storage is full"));
     world_limit_disk(w, leader, UINT64_MAX);
   }
@@ -152,11 +152,11 @@ static void evicted_entries_count_as_memory_that_a_start_needs(void **state) {
   const struct node_event memory = {.type = NODE_MEMORY, .max_bytes = 16000, .left_bytes = 4000};
   process_step(w, follower, memory);
   world_run(w, 2 * HEARTBEAT_MS);
-  assert_false(world_has_logged(w, follower, "memory is short"));
+  assert_false(world_has_logged(w, follower, "memory is low"));
   write_documents(w);
   process_step(w, follower, memory);
   world_run(w, 2 * HEARTBEAT_MS);
-  assert_true(world_has_logged(w, follower, "memory is short"));
+  assert_true(world_has_logged(w, follower, "memory is low"));
   world_free(w);
 }
 

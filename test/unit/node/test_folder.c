@@ -61,8 +61,7 @@ static void it_stays_while_another_is_away(void **state) {
     world_run(w, 1000);
     lose_folder(w, node, true);
     world_run(w, LONG_MS);
-    WORLD_CHECK(w,
-                world_is_running(w, node) && world_has_logged(w, node, "the cluster cannot do without it"));
+    WORLD_CHECK(w, world_is_running(w, node) && world_has_logged(w, node, "the cluster needs its vote"));
     assert_answer(w, leader, "PUT", TARGET, "{}", 200, NULL);
     world_start(w, away);
     WORLD_UNTIL(w, !world_is_running(w, node), LEAVE_MS);
@@ -102,7 +101,7 @@ static void the_only_voter_refuses_writes(void **state) {
   assert_answer(w, 0, "GET", TARGET, NULL, 200, "\"x\"");
   lose_folder(w, 0, false);
   assert_answer(w, 0, "PUT", TARGET, "{}", 200, NULL);
-  WORLD_CHECK(w, world_has_logged(w, 0, "the data directory is there again"));
+  WORLD_CHECK(w, world_has_logged(w, 0, "the missing data directory is back"));
   world_free(w);
 }
 

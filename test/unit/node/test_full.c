@@ -105,7 +105,7 @@ static void a_full_leader_takes_no_writes(void **state) {
   assert_refused(w, leader, detail);
   assert_readable(w);
   set_full(w, leader, false);
-  WORLD_CHECK(w, world_has_logged(w, leader, "storage has room again"));
+  WORLD_CHECK(w, world_has_logged(w, leader, "storage has free space again"));
   assert_taken(w, leader);
   assert_shown(w, leader, leader, "\"ok\"");
   world_free(w);
@@ -133,7 +133,7 @@ static void no_room_for_a_snapshot(void **state) {
   world_limit_disk(w, leader, 0); /* the spare segment is there */
   const uint64_t before = snapshot_index(w, leader);
   for (int i = 0; i < WRITES; i++) assert_taken(w, leader);
-  WORLD_CHECK(w, world_has_logged(w, leader, "storage has no room for a snapshot"));
+  WORLD_CHECK(w, world_has_logged(w, leader, "not enough disk space for a snapshot"));
   assert_int_equal(snapshot_index(w, leader), before);
   for (int i = 0; i < 3; i++)
     if (i != leader) WORLD_CHECK(w, snapshot_index(w, i) > before);
@@ -153,9 +153,9 @@ static void one_full_follower_is_no_matter(void **state) {
   assert_shown(w, leader, follower, "\"full\"");
   assert_shown(w, follower, follower, "\"full\"");
   WORLD_CHECK(w, world_has_logged(w, leader,
-                                  follower == 0   ? "the storage of a is full"
-                                  : follower == 1 ? "the storage of b is full"
-                                                  : "the storage of c is full"));
+                                  follower == 0   ? "follower a reports that its disk is full"
+                                  : follower == 1 ? "follower b reports that its disk is full"
+                                                  : "follower c reports that its disk is full"));
   set_full(w, follower, false);
   assert_shown(w, leader, follower, "\"ok\"");
   world_free(w);

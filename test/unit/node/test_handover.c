@@ -66,9 +66,9 @@ static void assert_hands_over_quietly(struct world *w, int leader, const char *w
   assert_int_equal(client_answer(&client, 0)->status, 201);
   client_close(&client);
   WORLD_CHECK(w, another_leads(w, leader));
-  snprintf(line, sizeof line, "hands leadership to %c: %s", 'a' + world_leader(w), why);
+  snprintf(line, sizeof line, "transferring leadership to %c: %s", 'a' + world_leader(w), why);
   WORLD_CHECK(w, world_has_logged(w, leader, line));
-  snprintf(line, sizeof line, "no longer leading: handed leadership on to %c, since %s",
+  snprintf(line, sizeof line, "no longer leading: transferred leadership to %c, because %s",
            'a' + world_leader(w), why);
   WORLD_CHECK(w, world_has_logged(w, leader, line));
   assert_answer(w, leader, "GET", "/v1/cluster/events", NULL, 200, "\"name\":\"hands_over\"");
@@ -82,7 +82,7 @@ static void a_full_disk_is_a_reason(void **state) {
     struct world *w = formed(seed, 3);
     const int leader = world_leader(w);
     tell_full(w, leader, true);
-    assert_hands_over_quietly(w, leader, "there is no room for writes on this node's disk");
+    assert_hands_over_quietly(w, leader, "this node's disk is full");
     world_free(w);
   }
 }
@@ -92,7 +92,7 @@ static void short_memory_is_a_reason(void **state) {
   struct world *w = formed(1, 3);
   const int leader = world_leader(w);
   tell_memory(w, leader, 5000);
-  assert_hands_over_quietly(w, leader, "there is no room for writes in this node's memory");
+  assert_hands_over_quietly(w, leader, "this node's memory is too low for writes");
   world_free(w);
 }
 
@@ -222,7 +222,7 @@ static void after_two_in_vain_it_stays(void **state) {
   }
   assert_leads_on(w, leader, 3 * APART_MS);
   assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200,
-                "leads on, although there is no room for writes on its disk: it has tried 2 times in vain");
+                "remains the leader although its disk is full: 2 attempts");
   tell_full(w, leader, false);
   world_run(w, NEWS_MS);
   assert_answer(w, leader, "PUT", TARGET, "{}", 200, NULL);
@@ -252,7 +252,7 @@ static void a_closed_port_is_a_reason(void **state) {
   const int leader = world_leader(w);
   world_close_port(w, leader, true);
   WORLD_UNTIL(w, another_leads(w, leader), 4 * PORT_MS);
-  WORLD_CHECK(w, world_has_logged(w, leader, "most voters do not reach this node's HTTP port"));
+  WORLD_CHECK(w, world_has_logged(w, leader, "most voters cannot reach this node's HTTP port"));
   world_run(w, NEWS_MS);
   assert_answer(w, world_leader(w), "PUT", TARGET, "{}", 200, NULL);
   assert_leads_on(w, world_leader(w), 8 * PORT_MS);

@@ -25,8 +25,8 @@ static void check_lines(struct world *w, int before, const char *why) {
   WORLD_UNTIL(w, world_leader(w) >= 0 && world_leader(w) != before, 4 * ELECTION_TIMEOUT_MS);
   world_run(w, 200);
   const int leader = world_leader(w);
-  WORLD_CHECK(w, world_has_logged(w, leader, "INFO  leading term 2, after "));
-  snprintf(line, sizeof line, "INFO  following %c in term 2, after ", 'a' + leader);
+  WORLD_CHECK(w, world_has_logged(w, leader, "INFO  became the leader in term 2, after "));
+  snprintf(line, sizeof line, "INFO  following leader %c in term 2, after ", 'a' + leader);
   for (int i = 0; i < 3; i++) {
     if (i == before) continue;
     WORLD_CHECK(w, world_has_logged(w, i, cause));
@@ -42,11 +42,11 @@ static void a_crash(void **state) {
     const int before = world_leader(w);
     for (int i = 0; i < 3; i++) WORLD_CHECK(w, !world_has_logged(w, i, "without a leader"));
     world_kill(w, before);
-    check_lines(w, before, "ended or stepped down");
+    check_lines(w, before, "stopped or stepped down");
     world_run(w, 1000);
     world_start(w, before);
     char back[64];
-    snprintf(back, sizeof back, "INFO  %c is back after ", 'a' + before);
+    snprintf(back, sizeof back, "INFO  follower %c is back after ", 'a' + before);
     WORLD_UNTIL(w, world_has_logged(w, world_leader(w), back), 1000);
     world_free(w);
   }
@@ -58,9 +58,9 @@ static void a_stop(void **state) {
     struct world *w = three(seed);
     const int before = world_leader(w);
     world_terminate(w, before);
-    check_lines(w, before, "handed leadership on");
-    WORLD_CHECK(w, world_has_logged(w, before, "no longer leading: handed leadership on to "));
-    WORLD_CHECK(w, world_has_logged(w, before, ", since this node stops"));
+    check_lines(w, before, "transferred leadership");
+    WORLD_CHECK(w, world_has_logged(w, before, "no longer leading: transferred leadership to "));
+    WORLD_CHECK(w, world_has_logged(w, before, ", because this node is stopping"));
     world_free(w);
   }
 }
@@ -70,8 +70,8 @@ static void a_transfer(void **state) {
   struct world *w = three(1);
   const int before = world_leader(w);
   WORLD_CHECK(w, world_transfer(w, before, (before + 1) % 3));
-  check_lines(w, before, "handed leadership on");
-  WORLD_CHECK(w, world_has_logged(w, before, ", as was asked for"));
+  check_lines(w, before, "transferred leadership");
+  WORLD_CHECK(w, world_has_logged(w, before, ", as requested"));
   WORLD_CHECK(w, !world_has_event(w, (before + 1) % 3, EVENT_FOLLOWER_BACK));
   world_free(w);
 }
@@ -84,7 +84,8 @@ static void silence(void **state) {
     world_pause(w, before);
     check_lines(w, before, "was silent for ");
     world_resume(w, before);
-    WORLD_UNTIL(w, world_has_logged(w, before, "no longer leading: the others have begun term 2"), 1000);
+    WORLD_UNTIL(w, world_has_logged(w, before, "no longer leading: the other nodes have started term 2"),
+                1000);
     WORLD_UNTIL(w, world_has_logged(w, before, "INFO  this node did not run for "), 100);
     for (int i = 0; i < 3; i++) WORLD_CHECK(w, !world_has_warned(w, i));
     world_free(w);
@@ -102,9 +103,9 @@ static void who_never_came(void **state) {
   world_kill(w, other);
   world_kill(w, before);
   WORLD_UNTIL(w, world_leader(w) >= 0 && world_leader(w) != before, 4 * ELECTION_TIMEOUT_MS);
-  snprintf(line, sizeof line, "WARN  lost %c: it does not answer", 'a' + other);
+  snprintf(line, sizeof line, "WARN  lost follower %c: the node does not answer", 'a' + other);
   WORLD_UNTIL(w, world_has_logged(w, world_leader(w), line), 5 * ELECTION_TIMEOUT_MS);
-  snprintf(line, sizeof line, "lost %c", 'a' + before);
+  snprintf(line, sizeof line, "lost follower %c", 'a' + before);
   world_run(w, 1000);
   WORLD_CHECK(w, !world_has_logged(w, world_leader(w), line)); /* which was told already */
   world_free(w);
@@ -118,8 +119,10 @@ static void no_majority(void **state) {
   world_kill(w, (leader + 1) % 3);
   world_kill(w, (leader + 2) % 3);
   WORLD_UNTIL(w, world_has_logged(w, leader, "WARN  no longer leading: 2 of 3 voters do not answer: "), 3000);
-  WORLD_UNTIL(w, world_has_logged(w, leader, "WARN  no leader for 5 s, so no writes: need 2 of 3 voters"),
-              9000);
+  WORLD_UNTIL(
+      w,
+      world_has_logged(w, leader, "WARN  no leader for 5 s, so writes are unavailable: need 2 of 3 voters"),
+      9000);
   world_start(w, (leader + 1) % 3);
   WORLD_UNTIL(w, world_leader(w) >= 0, 3000);
   world_run(w, 200);

@@ -92,7 +92,7 @@ static void documents_may_not_grow(void **state) {
   const int leader = world_leader(w);
   assert_answer(w, leader, "PUT", COLLECTION "/old", "{}", 201, NULL);
   set_left_of_all(w, SOME_LEFT);
-  WORLD_CHECK(w, world_has_logged(w, leader, "memory is short"));
+  WORLD_CHECK(w, world_has_logged(w, leader, "memory is low"));
   assert_may_not_grow(w, leader, "memory of a, ");
   assert_answer(w, leader, "PUT", TARGET, "{\"n\":2}", 200, NULL);
   assert_answer(w, leader, "DELETE", COLLECTION "/old", NULL, 204, NULL);

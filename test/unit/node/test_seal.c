@@ -243,7 +243,7 @@ static void a_token_without_the_secret(void **state) {
   impostor_hello(&thief, stolen, 9);
   world_run(b.world, 50);
   assert_true(stolen->ended);
-  assert_true(world_has_logged(b.world, 0, "a wrong seal"));
+  assert_true(world_has_logged(b.world, 0, "could not be decrypted"));
 
   stolen = upgraded(&thief); /* nor does it stay when it says nothing that could be wrong */
   impostor_greet(&thief, stolen, true);

@@ -131,7 +131,7 @@ static void a_disk_that_hangs_ends_no_stream(void **state) {
     world_hang_disk(w, slow, 1500);
     client_ask(&client, "PUT", "/v1/collections/c/x", "{\"n\":1}");
     world_run(w, 2500);
-    for (int i = 0; i < 3; i++) WORLD_CHECK(w, !world_has_logged(w, i, "it fell silent"));
+    for (int i = 0; i < 3; i++) WORLD_CHECK(w, !world_has_logged(w, i, "the node stopped responding"));
     WORLD_CHECK(w, world_leader(w) == leader && client_answers(&client) == 1);
     client_close(&client);
     world_free(w);
@@ -152,7 +152,7 @@ static void a_large_document_over_a_slow_link_ends_no_stream(void **state) {
     struct answer_seen answer = world_ask(w, leader, "PUT", "/v1/collections/c/x", document, 6000);
     WORLD_CHECK(w, answer.status == 200 && world_leader(w) == leader);
     answer_close(&answer);
-    for (int i = 0; i < 3; i++) WORLD_CHECK(w, !world_has_logged(w, i, "it fell silent"));
+    for (int i = 0; i < 3; i++) WORLD_CHECK(w, !world_has_logged(w, i, "the node stopped responding"));
     world_free(w);
   }
 }
@@ -167,7 +167,7 @@ static void who_was_stopped_blames_nobody(void **state) {
     world_run(w, SILENCE_MS * 3 / 4);
     world_resume(w, follower);
     world_run(w, 2000);
-    for (int i = 0; i < 3; i++) WORLD_CHECK(w, !world_has_logged(w, i, "it fell silent"));
+    for (int i = 0; i < 3; i++) WORLD_CHECK(w, !world_has_logged(w, i, "the node stopped responding"));
     world_free(w);
   }
 }
@@ -203,9 +203,9 @@ static void a_follower_that_is_lost_and_returns_is_two_lines(void **state) {
     void (*end)(struct world *, int node);
     const char *level, *why;
   } ways[] = {
-      {world_cut_power, "WARN", "it fell silent"},
-      {world_kill, "WARN", "its port refuses, and nobody stopped it"},
-      {world_terminate, "INFO", "it was stopped"},
+      {world_cut_power, "WARN", "the node stopped responding"},
+      {world_kill, "WARN", "the node refuses connections"},
+      {world_terminate, "INFO", "the node was shut down"},
   };
   (void)state;
   for (uint64_t seed = 0; seed < 6; seed++) {
@@ -214,11 +214,12 @@ static void a_follower_that_is_lost_and_returns_is_two_lines(void **state) {
     char line[64];
     world_run(w, ELECTION_TIMEOUT_MS); /* a stream that never lasted is not lost */
     ways[seed % 3].end(w, follower);
-    snprintf(line, sizeof line, "%s  lost %c: %s", ways[seed % 3].level, 'a' + follower, ways[seed % 3].why);
+    snprintf(line, sizeof line, "%s  lost follower %c: %s", ways[seed % 3].level, 'a' + follower,
+             ways[seed % 3].why);
     WORLD_UNTIL(w, world_has_logged(w, leader, line), 2 * SILENCE_MS);
     world_run(w, 1000);
     world_start(w, follower);
-    snprintf(line, sizeof line, "INFO  %c is back after ", 'a' + follower);
+    snprintf(line, sizeof line, "INFO  follower %c is back after ", 'a' + follower);
     WORLD_UNTIL(w, world_has_logged(w, leader, line), 1000);
     WORLD_CHECK(w, !world_has_logged(w, leader, "WARN  no "));
     WORLD_CHECK(w, seed % 3 != 2 || !world_has_warned(w, leader));
@@ -250,7 +251,7 @@ static void a_stream_that_stands_still_is_told_once(void **state) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     struct world *w = three(seed);
     const int leader = world_leader(w), follower = follower_of(w, seed);
-    const char told[] = "stands still, though its datagrams come";
+    const char told[] = "is stalled, although UDP messages arrive";
     world_run(w, ELECTION_TIMEOUT_MS);
     for (int times = 0; times < 5; times++) {
       world_block(w, leader, follower, false, true);
@@ -259,8 +260,8 @@ static void a_stream_that_stands_still_is_told_once(void **state) {
       world_run(w, 3 * ELECTION_TIMEOUT_MS);
     }
     WORLD_CHECK(w, world_has_logged(w, follower, told));
-    WORLD_CHECK(w,
-                !world_has_logged(w, leader, "crashed") && !world_has_logged(w, leader, "was started anew"));
+    WORLD_CHECK(w, !world_has_logged(w, leader, "crashed") &&
+                       !world_has_logged(w, leader, "the node was restarted"));
     world_free(w);
   }
 }
@@ -272,13 +273,15 @@ static void a_closed_tcp_port_is_named(void **state) {
     for (int k = 0; k < 3; k++)
       if (i != k) world_block(w, i, k, false, true);
   world_start_all(w);
-  WORLD_UNTIL(w, world_has_logged(w, 0, "no stream to b: its HTTP address 127.0.0.1:8002 does not answer"),
-              5000);
+  WORLD_UNTIL(
+      w, world_has_logged(w, 0, "cannot replicate to b: its HTTP address 127.0.0.1:8002 does not answer"),
+      5000);
   world_run(w, 10000);
   const int leader = world_leader(w);
   WORLD_CHECK(w, leader == 0);
-  assert_answer(w, 0, "PUT", "/v1/collections/c/x", "{}", 503, "is here, but its HTTP address 127.0.0.1:800");
-  assert_answer(w, 1, "GET", "/readyz", NULL, 503, "it must reach 127.0.0.1:8002 over TCP");
+  assert_answer(w, 0, "PUT", "/v1/collections/c/x", "{}", 503,
+                "is reachable over UDP, but its HTTP address 127.0.0.1:800");
+  assert_answer(w, 1, "GET", "/readyz", NULL, 503, "it must be able to reach 127.0.0.1:8002 over TCP");
   world_unblock_all(w);
   WORLD_UNTIL(w, world_is_formed(w), 1000);
   world_free(w);

@@ -176,9 +176,9 @@ static void who_is_gone_is_taken_out(void **state) {
     snprintf(target, sizeof target, MEMBERS "%c", 'a' + other);
     assert_answer(w, leader, "DELETE", target, NULL, 409, "no majority");
     snprintf(target, sizeof target, MEMBERS "%c", 'a' + leader);
-    assert_answer(w, leader, "DELETE", target, NULL, 409, "another node lead first");
+    assert_answer(w, leader, "DELETE", target, NULL, 409, "to another node first");
     world_run(w, 61000);
-    snprintf(remedy, sizeof remedy, "'coracle remove %c' gives that to another", 'a' + lost);
+    snprintf(remedy, sizeof remedy, "'coracle remove %c' so that a learner can replace it", 'a' + lost);
     assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200, remedy);
     WORLD_CHECK(w, world_has_logged(w, leader, remedy));
     snprintf(target, sizeof target, MEMBERS "%c", 'a' + lost);

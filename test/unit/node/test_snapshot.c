@@ -252,7 +252,7 @@ static void lost_members_are_asked_for(void **state) {
   WORLD_CHECK(w, world_lose_members(w, follower));
   world_start(w, follower);
   WORLD_UNTIL(w, knows_members(w, follower), 3000);
-  WORLD_CHECK(w, world_has_logged(w, leader, "? now, http"));
+  WORLD_CHECK(w, world_has_logged(w, leader, "?, http"));
   WORLD_UNTIL(w, !world_lacks_members(w, follower), 3000);
   WORLD_UNTIL(w, world_is_formed(w), 3000);
   assert_has_newest(w, follower, 5, number);

@@ -128,7 +128,7 @@ static void one_that_differs_ends(void **state) {
     WORLD_CHECK(w, world_is_running(w, follower));
     write_until(w, 2 * REPLICA_STATE_EVERY + 1);
     WORLD_UNTIL(w, !world_is_running(w, follower), NEWS_MS);
-    WORLD_CHECK(w, world_has_logged(w, follower, "differ from the leader's as of index 2048"));
+    WORLD_CHECK(w, world_has_logged(w, follower, "differ from the leader's at log index 2048"));
     WORLD_CHECK(w, world_is_running(w, leader) && world_leader(w) == leader);
     WORLD_UNTIL(w, agrees(w, other, 2 * REPLICA_STATE_EVERY), NEWS_MS);
     world_free(w);
@@ -147,7 +147,7 @@ static void one_that_differs_from_the_next_leader_ends(void **state) {
   WORLD_CHECK(w, world_is_running(w, follower));
   world_unblock_all(w);
   WORLD_UNTIL(w, !world_is_running(w, follower), NEWS_MS);
-  WORLD_CHECK(w, world_has_logged(w, follower, "as of index 1024"));
+  WORLD_CHECK(w, world_has_logged(w, follower, "at log index 1024"));
   world_free(w);
 }
 

@@ -96,18 +96,17 @@ static void without_memory_it_does_not_count(void **state) {
   const int leader = world_leader(w), follower = (leader + 1) % 3;
   set_memory(w, follower, false);
   assert_told(w, leader, follower, WHY_NOT("memory_short"), "0");
-  WORLD_CHECK(
-      w, world_has_logged(w, leader, "is short of memory, and does not count as a voter now: 0 may fail"));
-  WORLD_CHECK(w, !world_has_logged(w, leader, "counts again"));
+  WORLD_CHECK(w, world_has_logged(w, leader, "is short of memory; the cluster now tolerates 0"));
+  WORLD_CHECK(w, !world_has_logged(w, leader, "is healthy again"));
   set_memory(w, follower, true);
   assert_told(w, leader, follower, COUNTS, "1");
   world_run(w, LONG_MS / 2);
   set_memory(w, follower, false); /* once more, as between snapshots */
   set_memory(w, follower, true);
   world_run(w, LONG_MS - FORM_MS);
-  WORLD_CHECK(w, !world_has_logged(w, leader, "counts again"));
+  WORLD_CHECK(w, !world_has_logged(w, leader, "is healthy again"));
   world_run(w, FORM_MS);
-  WORLD_CHECK(w, world_has_logged(w, leader, "counts again as a voter: 1 may fail"));
+  WORLD_CHECK(w, world_has_logged(w, leader, "is healthy again; the cluster tolerates 1"));
   set_memory(w, leader, false); /* it hands over */
   WORLD_UNTIL(w, world_leader(w) >= 0 && world_leader(w) != leader, 1000);
   assert_told(w, world_leader(w), leader, WHY_NOT("memory_short"), "0");
@@ -126,7 +125,7 @@ static void who_is_needed_is_not_removed(void **state) {
   snprintf(target, sizeof target, "/v1/cluster/members/%c", 'a' + third);
   assert_told(w, leader, follower, WHY_NOT("memory_short"), "0");
   world_run(w, LONG_MS / 2);
-  assert_answer(w, leader, "DELETE", target, NULL, 409, "is short of memory: mend that first");
+  assert_answer(w, leader, "DELETE", target, NULL, 409, "is short of memory: fix that first");
   set_memory(w, follower, true);
   assert_told(w, leader, follower, COUNTS, "1");
   assert_answer(w, leader, "DELETE", target, NULL, 200, NULL);
@@ -190,7 +189,7 @@ static void behind_and_standing_still_it_does_not_count(void **state) {
   assert_told(w, leader, follower, WHY_NOT("catching_up"), "0");
   world_run(w, STILL_MS - ELECTION_TIMEOUT_MS);
   assert_told(w, leader, follower, WHY_NOT("stands_still"), "0");
-  WORLD_CHECK(w, world_has_logged(w, leader, "stands still, and does not count as a voter now"));
+  WORLD_CHECK(w, world_has_logged(w, leader, "makes no replication progress; the cluster"));
   node_unburden(world_node(w, follower), UNSTORED_BYTES_MAX);
   world_cut(w, leader, follower);
   world_run(w, FORM_MS);

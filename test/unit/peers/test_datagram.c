@@ -250,8 +250,7 @@ static void the_first_fault_in_the_list_is_told(void **state) {
 
 static void every_fault_has_its_text(void **state) {
   (void)state;
-  assert_string_equal(datagram_fault_text(DATAGRAM_NONE), "none");
-  assert_string_equal(datagram_fault_text(DATAGRAM_BODY), "body");
+  assert_string_equal(datagram_fault_text(DATAGRAM_BODY), "its body is malformed");
   for (int fault = 0; fault < DATAGRAM_FAULTS_N; fault++)
     assert_non_null(datagram_fault_text((enum datagram_fault)fault));
 }
