@@ -89,7 +89,7 @@ static void a_full_leader_takes_no_writes(void **state) {
   const int leader = world_leader(w), follower = 1 - leader;
   char detail[100];
   assert_answer(w, leader, "PUT", TARGET, "{}", 201, NULL);
-  snprintf(detail, sizeof detail, "on the disk of %s; make some there", name_of(leader));
+  snprintf(detail, sizeof detail, "The disk is full on %s. Free", name_of(leader));
   set_full(w, leader, true);
   WORLD_CHECK(w, world_has_logged(w, leader, "storage is full"));
   assert_refused(w, leader, detail);

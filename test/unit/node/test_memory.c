@@ -80,7 +80,7 @@ static void assert_may_not_grow(struct world *w, int leader, const char *who) {
   assert_answer(w, leader, "PUT", COLLECTION "/new", "{}", 507, "\"store_full\"");
   assert_answer(w, leader, "PUT", COLLECTION "/new", "{}", 507, who);
   assert_answer(w, leader, "POST", COLLECTION, "{}", 507, "\"store_full\"");
-  assert_answer(w, leader, "PUT", TARGET, "{\"n\":1,\"more\":2}", 507, "delete documents");
+  assert_answer(w, leader, "PUT", TARGET, "{\"n\":1,\"more\":2}", 507, "Delete documents");
   assert_answer(w, leader, "POST", "/v1/transactions",
                 "{\"operations\":[{\"method\":\"put\",\"path\":\"c/new\",\"body\":{}}]}", 507,
                 "\"store_full\"");

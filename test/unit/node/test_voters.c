@@ -295,8 +295,8 @@ static void writes_in_vain_are_not_taken(void **state) {
   world_run(w, ELECTION_TIMEOUT_MS + NEWS_MS);
   assert_told(w, leader, follower, WHY_NOT("memory_short"), "0");
   assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200,
-                "\"writes_taken\":false,\"writes_refused\":\"There is no room for more in the memory of ");
-  assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200, " is out of contact; start");
+                "\"writes_taken\":false,\"writes_refused\":\"Memory is low on ");
+  assert_answer(w, leader, "GET", "/v1/cluster", NULL, 200, " is out of contact. Start");
   world_free(w);
 }
 
