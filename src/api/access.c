@@ -9,7 +9,7 @@
 #include "http/response.h"
 
 /* Why a request has no grant of its own. */
-enum fault_of_token {
+enum token_status {
   TOKEN_GIVEN,   /* it has one */
   TOKEN_LACKING, /* it brings no token */
   TOKEN_TWICE,   /* it brings two, and a proxy may have looked at the other one */
@@ -35,7 +35,7 @@ static void hash_proof_key(const struct api *api, size_t i, uint8_t hash[TOKEN_H
 }
 
 /* A command on the host of a node proves that it can read the cluster's secret. */
-static enum fault_of_token check_proof(struct exchange *x, struct slice proof) {
+static enum token_status check_proof(struct exchange *x, struct slice proof) {
   struct api *api = x->api;
   const struct http_request *request = x->request;
   char wanted[HTTP_PROOF_TEXT_BYTES];
@@ -94,7 +94,7 @@ static void hold(struct exchange *x, struct grant *grant) {
   struct grant *before = x->call->grant;
   x->call->grant = grant_ref(grant);
   grant_unref(before);
-  x->answer.is_reserved = grant->may == RIGHT_NOTHING;
+  x->response.hides_node_details = grant->may == RIGHT_NOTHING;
 }
 
 /* The answer leaves out the collections that the grant does not see, and does not say so. */
@@ -122,7 +122,7 @@ static bool would_get_less(const struct api_call *call) {
 }
 
 /* Sets the call's grant, which is that of anyone so far, if the request has another; and its token. */
-static enum fault_of_token find_grant(struct exchange *x) {
+static enum token_status find_grant(struct exchange *x) {
   const struct grants *grants = &x->api->grants;
   const struct http_request *request = x->request;
   const struct slice forwarded = forwarded_token(x);
@@ -149,8 +149,8 @@ static enum fault_of_token find_grant(struct exchange *x) {
         (scheme == HTTP_SCHEME_BASIC && http_request_header(request, HTTP_SEC_FETCH_SITE).at != NULL))
       return TOKEN_LACKING;
     if (scheme == HTTP_SCHEME_PROOF) {
-      const enum fault_of_token fault = check_proof(x, token);
-      if (fault != TOKEN_GIVEN) return fault;
+      const enum token_status status = check_proof(x, token);
+      if (status != TOKEN_GIVEN) return status;
       is_of_host = true;
     }
     if (!is_of_host) token_hash(token, call->token);
@@ -174,7 +174,7 @@ static bool is_browser(const struct http_request *request) {
          (agent.n > 0 && memmem(agent.at, agent.n, "Gecko", strlen("Gecko")) != NULL);
 }
 
-void access_challenge(const struct answer *a) {
+void access_challenge(const struct response *a) {
   char nonce[NONCE_TEXT_BYTES], challenge[NONCE_TEXT_BYTES + 40];
   nonce_make(&a->api->nonces, a->view->now_ms | HTTP_NONCE_TAKES_DIGEST, nonce);
   snprintf(challenge, sizeof challenge, HTTP_PROOF_SCHEME " nonce=\"%s\"", nonce);
@@ -184,7 +184,7 @@ void access_challenge(const struct answer *a) {
   if (a->offers_basic) http_response_header(a->out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
 }
 
-static void answer_unauthorized(struct exchange *x, enum fault_of_token fault) {
+static void respond_unauthorized(struct exchange *x, enum token_status status) {
   static const char *const details[] = {
       [TOKEN_GIVEN] = "",
       [TOKEN_LACKING] = "This needs a token: send Authorization: Bearer TOKEN. On a host of the cluster "
@@ -197,7 +197,7 @@ static void answer_unauthorized(struct exchange *x, enum fault_of_token fault) {
           "off.",
       [PROOF_OLD] = "The proof was used before, or is older than a minute; ask for another nonce.",
       [PROOF_FALSE] = "The proof was made with another secret than this cluster's, or for another request."};
-  answer_problem(&x->answer, PROBLEM_TOKEN_NEEDED, "%s", details[fault]);
+  respond_problem(&x->response, PROBLEM_TOKEN_NEEDED, "%s", details[status]);
 }
 
 /* "may write in items,carts-*" */
@@ -259,41 +259,41 @@ void access_warn_exposed(struct exchange *x, struct grant *grant) {
 }
 
 /* Fills in the fault, and logs the refusal of a token. Returns false. */
-static bool deny(const struct exchange *x, enum need need, struct slice collection, struct fault *fault) {
+static bool deny(const struct exchange *x, enum need need, struct slice collection, struct error *error) {
   const struct grant *grant = x->call->grant;
   char may[400];
   describe(grant, may, sizeof may);
   if (is_anyone(grant)) /* a token may help */
-    return fault_set(fault, PROBLEM_TOKEN_NEEDED, "A request without a token %s; this needs %s.", may,
+    return error_set(error, PROBLEM_TOKEN_NEEDED, "A request without a token %s; this needs %s.", may,
                      wanted_right(need));
   log_refusal(x, collection, may);
-  return fault_set(fault, PROBLEM_NOT_ALLOWED, "The token %s %s; this needs %s.", grant->name, may,
+  return error_set(error, PROBLEM_NOT_ALLOWED, "The token %s %s; this needs %s.", grant->name, may,
                    wanted_right(need));
 }
 
-bool access_check(const struct exchange *x, enum need need, struct slice collection, struct fault *fault) {
-  return grant_allows(x->call->grant, need, collection) || deny(x, need, collection, fault);
+bool access_check(const struct exchange *x, enum need need, struct slice collection, struct error *error) {
+  return grant_allows(x->call->grant, need, collection) || deny(x, need, collection, error);
 }
 
 /* Refuses the request: 401 without a token that counts, or 429 after too many of these, 403 with one. The
  * same words say that a collection is missing and that the token does not see it. */
-static void refuse(struct exchange *x, enum need need, enum fault_of_token fault) {
+static void reject(struct exchange *x, enum need need, enum token_status status) {
   const struct grant *grant = x->call->grant;
-  struct fault not_allowed;
-  if (x->is_turned_away && (fault != TOKEN_GIVEN || is_anyone(grant))) {
-    x->call->keep_alive = x->answer.keep_alive = false;
-    answer_problem(
-        &x->answer, PROBLEM_TOO_MANY_REQUESTS,
+  struct error not_allowed;
+  if (x->is_turned_away && (status != TOKEN_GIVEN || is_anyone(grant))) {
+    x->call->keep_alive = x->response.keep_alive = false;
+    respond_problem(
+        &x->response, PROBLEM_TOO_MANY_REQUESTS,
         "Too many requests of this address came without a token that is good, and so did this one. Send "
         "Authorization: Bearer TOKEN, or try again later.");
     return;
   }
-  if (fault != TOKEN_GIVEN) {
-    answer_unauthorized(x, fault);
+  if (status != TOKEN_GIVEN) {
+    respond_unauthorized(x, status);
     return;
   }
   deny(x, need, x->collection, &not_allowed);
-  answer_fault(&x->answer, &not_allowed);
+  respond_error(&x->response, &not_allowed);
 }
 
 /* Tokens in URLs stand in the logs of proxies and browsers. */
@@ -318,7 +318,7 @@ static bool lacks_tokens(const struct api_view *view) {
   return view->lacks_tokens || view->now_ms < view->tokens_told_ms;
 }
 
-struct grant *access_at_first(const struct api *api, const struct api_view *view) {
+struct grant *access_default_grant(const struct api *api, const struct api_view *view) {
   return lacks_tokens(view) ? api->grants.nobody : api->grants.anyone;
 }
 
@@ -331,89 +331,90 @@ static bool knows_all(const struct api_view *view) {
 
 /* A follower whose data directory is gone asks its leader whether a voter may fail, with the leader's write
  * token. That token travels unencrypted, so it opens this one number only. True: answered. */
-static bool answers_follower(struct exchange *x) {
+static bool responds_to_follower(struct exchange *x) {
   struct bytes body = {0};
   if (x->route->endpoint != cluster_get || !x->view->may_fail_known ||
       authorization_of(x->api, x->request) != AUTHORIZATION_RIGHT)
     return false;
   bytes_append_string(&body, "{");
-  member_u64(&body, "may_fail", x->view->may_fail);
+  field_u64(&body, "may_fail", x->view->may_fail);
   bytes_append_string(&body, "}");
-  answer_begin(&x->answer, 200, CACHE_NO_STORE);
-  answer_end_json(&x->answer, &body);
+  response_begin(&x->response, 200, CACHE_NO_STORE);
+  response_end_json(&x->response, &body);
   return true;
 }
 
-enum access access_judge(struct exchange *x) {
+enum access access_evaluate(struct exchange *x) {
   const enum need need = x->media == MEDIA_PAGE ? NEED_NOTHING : x->route->need;
   if (has_token_in_url(x)) {
-    answer_problem(
-        &x->answer, PROBLEM_TOKEN_IN_URL,
+    respond_problem(
+        &x->response, PROBLEM_TOKEN_IN_URL,
         "There is a token in the URL, so it is in logs now: replace it ('coracle token renew'), and send "
         "it as Authorization: Bearer TOKEN.");
-    return ACCESS_REFUSED;
+    return ACCESS_DENIED;
   }
-  const enum fault_of_token fault = find_grant(x);
+  const enum token_status status = find_grant(x);
   if (lacks_tokens(x->view) && !is_host(x->call->grant)) {
     hold(x, x->api->grants.nobody);
     x->call->has_token = false;
-    if (need == NEED_NOTHING) return ACCESS_ADMITTED;
-    if (!x->view->lacks_tokens && x->came_ms != 0) {
+    if (need == NEED_NOTHING) return ACCESS_GRANTED;
+    if (!x->view->lacks_tokens && x->arrival_ms != 0) {
       x->call->give_up_ms = x->view->tokens_told_ms;
-      return ACCESS_AWAITED;
+      return ACCESS_RETRY_LATER;
     }
-    answer_problem(&x->answer, PROBLEM_NOT_READY,
-                   "This node does not know yet which tokens there are; ask another one, or try again.");
-    return ACCESS_REFUSED;
+    respond_problem(&x->response, PROBLEM_NOT_READY,
+                    "This node does not know yet which tokens there are; ask another one, or try again.");
+    return ACCESS_DENIED;
   }
-  if (fault != TOKEN_GIVEN && api_is_closed(x->api))
-    x->call->offers_basic = x->answer.offers_basic = !is_browser(x->request);
+  if (status != TOKEN_GIVEN && api_is_closed(x->api))
+    x->call->offers_basic = x->response.offers_basic = !is_browser(x->request);
   /* The endpoint judges the collections that the path does not name. */
   const bool judges_more = x->collection.at == NULL && x->call->grant->collections.n > 0 &&
                            (need == NEED_READ || need == NEED_WRITE);
   const bool is_allowed = grant_allows(x->call->grant, need, x->collection) && !would_get_less(x->call);
-  if (is_allowed && (fault != TOKEN_UNKNOWN || !judges_more || knows_all(x->view))) return ACCESS_ADMITTED;
-  if (answers_follower(x)) return ACCESS_REFUSED;
+  if (is_allowed && (status != TOKEN_UNKNOWN || !judges_more || knows_all(x->view))) return ACCESS_GRANTED;
+  if (responds_to_follower(x)) return ACCESS_DENIED;
   /* The leader is not asked about each token that somebody guesses. A good one is unknown here only for the
    * moment after it was made. */
-  const bool is_guess = fault == TOKEN_UNKNOWN && x->is_turned_away;
+  const bool is_guess = status == TOKEN_UNKNOWN && x->is_turned_away;
   if (is_guess || knows_all(x->view) ||
-      (fault != TOKEN_UNKNOWN && (fault != TOKEN_GIVEN || x->view->leader == NULL))) {
-    refuse(x, need, fault);
-    return ACCESS_REFUSED;
+      (status != TOKEN_UNKNOWN && (status != TOKEN_GIVEN || x->view->leader == NULL))) {
+    reject(x, need, status);
+    return ACCESS_DENIED;
   }
   /* The token may be new, or may do more since a moment ago. Until the leader was asked, it may do nothing.
    */
   hold(x, x->api->grants.nobody);
-  x->call->is_unsettled = true;
-  return ACCESS_UNSETTLED;
+  x->call->needs_token_check = true;
+  return ACCESS_ASK_LEADER;
 }
 
 /* The grant of now for the token that the request has brought. */
-static struct grant *grant_of_now(const struct exchange *x, enum fault_of_token *fault) {
+static struct grant *grant_of_now(const struct exchange *x, enum token_status *status) {
   const struct grants *grants = &x->api->grants;
   const struct api_call *call = x->call;
-  *fault = proved_dropped_secret(x) ? PROOF_FALSE : TOKEN_LACKING;
-  if (!call->has_token) return is_anyone(call->grant) || *fault == PROOF_FALSE ? grants->anyone : call->grant;
+  *status = proved_dropped_secret(x) ? PROOF_FALSE : TOKEN_LACKING;
+  if (!call->has_token)
+    return is_anyone(call->grant) || *status == PROOF_FALSE ? grants->anyone : call->grant;
   struct grant *now = grants_find(grants, call->token);
-  *fault = now != NULL ? TOKEN_GIVEN : TOKEN_UNKNOWN;
+  *status = now != NULL ? TOKEN_GIVEN : TOKEN_UNKNOWN;
   return now != NULL ? now : grants->anyone;
 }
 
-bool access_settle(struct exchange *x) {
-  enum fault_of_token fault;
-  hold(x, grant_of_now(x, &fault));
-  x->call->is_unsettled = false;
+bool access_recheck(struct exchange *x) {
+  enum token_status status;
+  hold(x, grant_of_now(x, &status));
+  x->call->needs_token_check = false;
   if (grant_allows(x->call->grant, x->call->route->need, x->collection) && !would_get_less(x->call))
     return true;
-  refuse(x, x->call->route->need, fault);
+  reject(x, x->call->route->need, status);
   return false;
 }
 
-bool access_holds(struct exchange *x) {
-  enum fault_of_token fault;
+bool access_is_still_valid(struct exchange *x) {
+  enum token_status status;
   if (!x->call->grant->has_ended && !proved_dropped_secret(x)) return true;
-  struct grant *now = grant_of_now(x, &fault);
+  struct grant *now = grant_of_now(x, &status);
   /* A reader of changes would never learn that its token has ended. */
   if (x->call->follows && is_anyone(now) && !is_anyone(x->call->grant)) return false;
   if (!grant_covers(now, x->call->grant)) return false;
@@ -422,11 +423,11 @@ bool access_holds(struct exchange *x) {
 }
 
 void access_end(struct exchange *x) {
-  enum fault_of_token fault;
-  if (!x->call->is_shared || x->call->streams) x->call->keep_alive = x->answer.keep_alive = false;
+  enum token_status status;
+  if (!x->call->is_shared || x->call->streams) x->call->keep_alive = x->response.keep_alive = false;
   if (x->call->streams) return; /* a part of the answer has left, and the rest will not come */
-  hold(x, grant_of_now(x, &fault));
-  refuse(x, x->call->route->need, fault);
+  hold(x, grant_of_now(x, &status));
+  reject(x, x->call->route->need, status);
 }
 
 bool access_sees(const struct exchange *x, struct slice collection) {
@@ -452,7 +453,7 @@ bool api_is_closed(const struct api *api) {
   return api->grants.anyone->may < RIGHT_MANAGE;
 }
 
-void access_note(struct exchange *x, const char *format, ...) {
+void access_audit(struct exchange *x, const char *format, ...) {
   const struct grant *grant = x->call->grant;
   char *text = x->api->notice;
   const size_t size = sizeof x->api->notice;
@@ -475,7 +476,7 @@ void access_write_sender(const struct api *api, const struct api_call *call, str
   bytes_append_string(out, api->name);
   /* The leader needs the address only to log a refusal. Older leaders do not read the value. */
   if (call->client.family != ADDRESS_NONE && call->has_token &&
-      (call->is_unsettled || call->grant->collections.n > 0))
+      (call->needs_token_check || call->grant->collections.n > 0))
     bytes_printf(out, " for %s", address_format(&call->client, address));
   bytes_append_string(out, "\r\n");
 }

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "api/internal.h"
-#include "api/sleepers.h"
 #include "base/memory.h"
 #include "http/response.h"
+#include "watch/watchers.h"
 
 struct api *api_new(const struct api_options *options) {
   struct api *api = memory_zalloc(sizeof *api);
@@ -30,7 +30,7 @@ struct api *api_new(const struct api_options *options) {
   /* The seed would not do: it can be calculated from the ids that clients see. */
   crypto_generichash(api->secret, sizeof api->secret, (const uint8_t *)"api", 3, options->token,
                      sizeof options->token);
-  api->sleepers = sleepers_new(api->secret);
+  api->watchers = watchers_new(api->secret);
   for (size_t i = 0; i < IN_FLIGHT_BUCKETS; i++) list_init(&api->in_flight[i]);
   list_init(&api->proposed_tokens);
   list_init(&api->displaced);
@@ -59,7 +59,7 @@ void api_free(struct api *api) {
   sodium_memzero(&api->nonces, sizeof api->nonces);
   sodium_memzero(api->secret, sizeof api->secret);
   bytes_close(&api->origins.text);
-  sleepers_free(api->sleepers);
+  watchers_free(api->watchers);
   free(api->name);
   free(api);
 }
@@ -77,7 +77,7 @@ uint64_t secret_hash(const struct api *api, const void *data, size_t n) {
 }
 
 void api_look_for_leader(struct api *api, const struct api_view *view) {
-  if (view->leader != NULL || api->led_ms == 0) api->led_ms = view->now_ms;
+  if (view->leader != NULL || api->leader_seen_ms == 0) api->leader_seen_ms = view->now_ms;
 }
 
 void api_look_at_openness(struct api *api, const struct api_view *view, const struct replica *replica,
@@ -85,42 +85,42 @@ void api_look_at_openness(struct api *api, const struct api_view *view, const st
   /* A node that has just started, or joined a cluster, does not know yet whether that is open. */
   if (api->loopback || view->leader == NULL || view->lacks_tokens || !view->freshness_known) return;
   grants_refresh(&api->grants, replica_store(replica));
-  if (api_is_open(api) && !api->is_told_open)
+  if (api_is_open(api) && !api->has_logged_open)
     bytes_printf(out,
                  "whoever reaches port %u may read and write everything: once all hosts have met, 'coracle "
                  "token set anyone --may nothing' ends that",
                  (unsigned)api->http.port);
-  api->is_told_open = api_is_open(api);
+  api->has_logged_open = api_is_open(api);
 }
 
 /* ---- Which node answers ---- */
 
-bool access_leads(const struct api_view *view, struct fault *fault) {
+bool leader_can_write(const struct api_view *view, struct error *error) {
   if (view->role != CORACLE_RAFT_LEADER)
-    return view->leader != NULL ? fault_set(fault, PROBLEM_NOT_LEADER,
+    return view->leader != NULL ? error_set(error, PROBLEM_NOT_LEADER,
                                             "This node does not lead any more; send the write to the leader.")
-                                : fault_set(fault, PROBLEM_NO_LEADER, "%s", view->no_leader_reason);
+                                : error_set(error, PROBLEM_NO_LEADER, "%s", view->no_leader_reason);
   if (view->writes_stopped != NULL)
-    return fault_set(fault, PROBLEM_WRITES_STOPPED, "%s", view->writes_stopped);
+    return error_set(error, PROBLEM_WRITES_STOPPED, "%s", view->writes_stopped);
   /* This comes before the term: without room an entry of the leader's own term may not get through either. */
-  if (view->disk_full != NULL) return fault_set(fault, PROBLEM_DISK_FULL, "%s", view->disk_full);
+  if (view->disk_full != NULL) return error_set(error, PROBLEM_DISK_FULL, "%s", view->disk_full);
   /* A leader may serve once an entry of its own term is committed: until then it may not know all entries
    * that were acknowledged before it (dissertation, section 6.4). */
   return view->committed_own_term ||
-         fault_set(fault, PROBLEM_NOT_READY,
+         error_set(error, PROBLEM_NOT_READY,
                    "This node was just elected and has not committed anything in its term yet; try again.");
 }
 
 /* False: answered. */
 static bool leader_takes_write(struct exchange *x) {
-  struct fault fault;
-  if (access_leads(x->view, &fault)) return true;
+  struct error error;
+  if (leader_can_write(x->view, &error)) return true;
   if (x->view->has_reserve && x->route->need == NEED_MANAGE) return true; /* a leaked token must end */
   /* A request with a key may be a retry of one that had room. The endpoint looks the key up, and then refuses
-   * other requests with writes_have_room(). */
-  if (fault.problem == PROBLEM_DISK_FULL && x->view->committed_own_term && idempotency_is_asked(x->request))
+   * other requests with writes_check_space(). */
+  if (error.problem == PROBLEM_DISK_FULL && x->view->committed_own_term && idempotency_is_asked(x->request))
     return true;
-  answer_fault(&x->answer, &fault);
+  respond_error(&x->response, &error);
   return false;
 }
 
@@ -141,7 +141,7 @@ static bool reaches_leader(struct exchange *x, enum api_action *action) {
   if (x->view->leader != NULL && !is_forwarded)
     *action = follower_write(x);
   else if (is_forwarded || !leaderless_waits(x, action))
-    leaderless_refuse(&x->answer);
+    respond_not_leader(&x->response);
   return false;
 }
 
@@ -185,7 +185,7 @@ static bool lacks_id(const char *pattern, const struct http_request *request) {
 
 /* Says that there is nothing at the path. Other servers have collections at /NAME, /api/NAME or /v1/NAME;
  * those are told where it is here. */
-static void answer_unknown_path(struct exchange *x) {
+static void respond_unknown_path(struct exchange *x) {
   static const char *const prefixes[] = {"/v1/collections/", "/collections/", "/api/", "/v1/", "/"};
   const struct slice path = x->request->path;
   struct slice rest = path;
@@ -198,17 +198,17 @@ static void answer_unknown_path(struct exchange *x) {
   const bool is_document = slash == NULL || memchr(slash + 1, '/', rest.n - name.n - 1) == NULL;
   if (rest.n < path.n && is_document && collection_name_is_valid(name) &&
       memchr(name.at, '.', name.n) == NULL)
-    answer_problem(
-        &x->answer, PROBLEM_NOT_FOUND,
+    respond_problem(
+        &x->response, PROBLEM_NOT_FOUND,
         "There is nothing at %.*s; did you mean %.*s/v1/collections/%.*s? GET / shows where things are.",
-        (int)path.n, path.at, (int)x->answer.prefix.n, x->answer.prefix.at, (int)rest.n, rest.at);
+        (int)path.n, path.at, (int)x->response.prefix.n, x->response.prefix.at, (int)rest.n, rest.at);
   else
-    answer_problem(&x->answer, PROBLEM_NOT_FOUND, "There is nothing at %.*s; GET / shows where things are.",
-                   (int)path.n, path.at);
+    respond_problem(&x->response, PROBLEM_NOT_FOUND,
+                    "There is nothing at %.*s; GET / shows where things are.", (int)path.n, path.at);
 }
 
 /* Answers OPTIONS, and methods that the routes of the pattern do not have. */
-static void answer_other_method(struct exchange *x, const char *pattern) {
+static void respond_other_method(struct exchange *x, const char *pattern) {
   static const char *const names[] = {[HTTP_GET_] = "GET, HEAD, OPTIONS",
                                       [HTTP_POST_] = "POST",
                                       [HTTP_PUT_] = "PUT",
@@ -223,19 +223,19 @@ static void answer_other_method(struct exchange *x, const char *pattern) {
     bytes_append_string(&allow, names[route->method]);
   }
   if (x->request->method == HTTP_OPTIONS_) {
-    answer_begin(&x->answer, 204, CACHE_NO_STORE);
-    http_response_header(x->answer.out, "Allow", slice_of_bytes(&allow));
+    response_begin(&x->response, 204, CACHE_NO_STORE);
+    http_response_header(x->response.out, "Allow", slice_of_bytes(&allow));
     for (const struct route *route = api_routes; route < api_routes + api_routes_n; route++)
       if (strcmp(route->pattern, pattern) == 0 && route->method != HTTP_PUT_)
-        content_types_header(route, x->answer.out);
+        content_types_header(route, x->response.out);
     cors_preflight_headers(x, slice_of_bytes(&allow));
-    answer_end_empty(&x->answer);
+    response_end_empty(&x->response);
   } else {
     problem_open(&body, PROBLEM_METHOD_NOT_ALLOWED, "%.*s is not allowed here; use one of %.*s.",
                  (int)method.n, method.at, (int)allow.n, (char *)allow.data);
-    answer_begin_problem(&x->answer, PROBLEM_METHOD_NOT_ALLOWED);
-    http_response_header(x->answer.out, "Allow", slice_of_bytes(&allow));
-    answer_end_problem(&x->answer, &body);
+    response_begin_problem(&x->response, PROBLEM_METHOD_NOT_ALLOWED);
+    http_response_header(x->response.out, "Allow", slice_of_bytes(&allow));
+    response_end_problem(&x->response, &body);
   }
   bytes_close(&allow);
 }
@@ -248,17 +248,17 @@ static const struct route *find_route(struct exchange *x) {
   const char *pattern = NULL; /* of routes with this path, and another method */
   if (slice_is(request->path, "*")) {
     const struct slice allow = slice_of("GET, HEAD, OPTIONS, POST, PUT, PATCH, DELETE");
-    answer_begin(&x->answer, 204, CACHE_NO_STORE);
-    http_response_header(x->answer.out, "Allow", allow);
+    response_begin(&x->response, 204, CACHE_NO_STORE);
+    http_response_header(x->response.out, "Allow", allow);
     cors_preflight_headers(x, allow);
-    answer_end_empty(&x->answer);
+    response_end_empty(&x->response);
     return NULL;
   }
   for (const struct route *route = api_routes; route < api_routes + api_routes_n; route++) {
     if (!matches(route->pattern, x)) continue;
     if (lacks_id(route->pattern, request)) {
-      answer_problem(
-          &x->answer, PROBLEM_INVALID_ID,
+      respond_problem(
+          &x->response, PROBLEM_INVALID_ID,
           "There is no id behind the last slash of %.*s; put one there, with # as %%23 and ? as %%3F.%s",
           (int)request->path.n, request->path.at,
           request->method == HTTP_DELETE_ ? " To drop the whole collection, leave out the slash." : "");
@@ -268,9 +268,9 @@ static const struct route *find_route(struct exchange *x) {
     pattern = route->pattern;
   }
   if (pattern != NULL)
-    answer_other_method(x, pattern);
+    respond_other_method(x, pattern);
   else
-    answer_unknown_path(x);
+    respond_unknown_path(x);
   return NULL;
 }
 
@@ -290,35 +290,35 @@ enum api_place api_place_of(const struct api *api, const struct http_request *re
 }
 
 /* Answers a request that has no call, and closes the connection. */
-static void refuse_head(struct api *api, const struct api_view *view, const struct http_request *head,
+static void reject_head(struct api *api, const struct api_view *view, const struct http_request *head,
                         enum problem problem, const char *detail, struct bytes *out) {
   char *member_origin;
-  const char *origin = origin_of_page(api, view, head, &member_origin);
-  const struct answer a = {.api = api,
-                           .view = view,
-                           .head_only = head->method == HTTP_HEAD_,
-                           .out = out,
-                           .origin = origin,
-                           .is_reserved = access_at_first(api, view)->may == RIGHT_NOTHING};
-  answer_problem(&a, problem, "%s", detail);
+  const char *origin = cors_allowed_origin(api, view, head, &member_origin);
+  const struct response a = {.api = api,
+                             .view = view,
+                             .head_only = head->method == HTTP_HEAD_,
+                             .out = out,
+                             .origin = origin,
+                             .hides_node_details = access_default_grant(api, view)->may == RIGHT_NOTHING};
+  respond_problem(&a, problem, "%s", detail);
   free(member_origin);
 }
 
 bool api_refuse_connection(struct api *api, const struct api_view *view, const struct http_request *request,
                            struct bytes *out) {
   char detail[PROBLEM_DETAIL_BYTES_MAX];
-  if (field_lists(http_request_header(request, HTTP_ACCEPT), slice_of("text/event-stream"))) return false;
+  if (header_has_item(http_request_header(request, HTTP_ACCEPT), slice_of("text/event-stream"))) return false;
   snprintf(detail, sizeof detail,
            "This node has all the connections that --max-connections (%zu) and its memory allow, and none is "
            "idle; nothing was done. Try again, or ask another node.",
            view->connections_max);
-  refuse_head(api, view, request, PROBLEM_TOO_MANY_CONNECTIONS, detail, out);
+  reject_head(api, view, request, PROBLEM_TOO_MANY_CONNECTIONS, detail, out);
   return true;
 }
 
 void api_refuse_busy(struct api *api, const struct api_view *view, const struct http_request *head,
                      const char *detail, struct bytes *out) {
-  refuse_head(api, view, head, PROBLEM_BUSY, detail, out);
+  reject_head(api, view, head, PROBLEM_BUSY, detail, out);
 }
 
 /* ---- Large bodies ---- */
@@ -326,31 +326,31 @@ void api_refuse_busy(struct api *api, const struct api_view *view, const struct 
 /* A body whose check would take too much of a turn is checked in slices. Then its endpoint runs as it does
  * with a small one, with the result in x->checked. */
 struct large_body {
-  struct work work;
+  struct job job;
   struct http_request *request; /* a copy, since the parser's is gone by the time of the endpoint; owned */
   struct json_checker *checker; /* owned */
   uint64_t lasts_ms;            /* of the exchange */
   bool creates;                 /* of the exchange */
 };
 
-static void large_body_release(struct replica *replica, struct work *work) {
-  struct large_body *l = CONTAINER_OF(work, struct large_body, work);
+static void large_body_release(struct replica *replica, struct job *job) {
+  struct large_body *l = CONTAINER_OF(job, struct large_body, job);
   (void)replica;
   json_checker_free(l->checker);
   free(l->request);
   free(l);
 }
 
-static enum api_action large_body_go_on(struct exchange *x, struct work *work, size_t *budget) {
+static enum api_action large_body_step(struct exchange *x, struct job *job, size_t *budget) {
   enum { ENDPOINT_BYTES_PER_UNIT = 4 }; /* the endpoint looks at the whole text at once, but is faster */
-  struct large_body *l = CONTAINER_OF(work, struct large_body, work);
-  struct json_error error;
-  if (json_checker_go_on(l->checker, budget, &error) == JSON_CHECK_MORE) return API_WORKING;
+  struct large_body *l = CONTAINER_OF(job, struct large_body, job);
+  struct json_error syntax;
+  if (json_checker_go_on(l->checker, budget, &syntax) == JSON_CHECK_MORE) return API_WORKING;
   /* From here on the request is the endpoint's, which may make another work of it. */
-  x->call->work = NULL;
+  x->call->job = NULL;
   x->request = l->request;
   x->body = body_text(l->request->body);
-  x->checked = &error;
+  x->checked = &syntax;
   x->body_id = json_checker_found(l->checker);
   x->lasts_ms = l->lasts_ms;
   x->creates = l->creates;
@@ -359,21 +359,21 @@ static enum api_action large_body_go_on(struct exchange *x, struct work *work, s
   x->call->units += x->body.n / ENDPOINT_BYTES_PER_UNIT;
   enum api_action action = API_RESPONDED;
   if (x->view->role != CORACLE_RAFT_LEADER)
-    leaderless_refuse(&x->answer);
+    respond_not_leader(&x->response);
   else if (leader_takes_write(x))
     action = x->route->endpoint(x);
-  large_body_release(x->replica, &l->work);
+  large_body_release(x->replica, &l->job);
   return action;
 }
 
 static enum api_action large_body_begin(struct exchange *x) {
-  static const struct work_type type = {large_body_go_on, NULL, large_body_release};
+  static const struct job_type type = {large_body_step, NULL, large_body_release};
   struct large_body *l = memory_zalloc(sizeof *l);
   l->request = http_request_copy(x->request);
   l->checker = body_checker_new(x->api, body_text(l->request->body));
   l->lasts_ms = x->lasts_ms;
   l->creates = x->creates;
-  return work_begin(x, &l->work, &type);
+  return job_begin(x, &l->job, &type);
 }
 
 /* ---- A request comes ---- */
@@ -383,65 +383,65 @@ static struct exchange exchange_first(struct api *api, const struct api_view *vi
                                       const struct http_request *request, const struct api_arrival *arrival,
                                       struct api_call *call, void *waiter, struct bytes *out) {
   char *member_origin;
-  const char *origin = origin_of_page(api, view, request, &member_origin);
+  const char *origin = cors_allowed_origin(api, view, request, &member_origin);
   grants_refresh(&api->grants, replica_store(replica));
   *call =
       (struct api_call){.keep_alive = request->keep_alive && !request->streams,
                         .head_only = request->method == HTTP_HEAD_,
                         .http_1_0 = request->http_1_0,
-                        .grant = grant_ref(access_at_first(api, view)),
+                        .grant = grant_ref(access_default_grant(api, view)),
                         .client = arrival->client,
                         .origin = origin,
                         .member_origin = member_origin,
                         .by_https = arrival->is_encrypted || (api->has_tls && request_is_forwarded(request))};
-  prefix_of_proxy(request, &call->prefix);
+  proxy_prefix_append(request, &call->prefix);
   struct exchange x = {
-      .answer = answer_to(api, view, call, out),
+      .response = response_for(api, view, call, out),
       .api = api,
       .view = view,
       .replica = replica,
       .request = request,
       .call = call,
       .waiter = waiter,
-      .came_ms = arrival->ms,
+      .arrival_ms = arrival->ms,
       .by_follower = arrival->by_follower,
       .is_proven = arrival->is_proven,
       .is_turned_away = arrival->is_turned_away,
       .body = body_text(request->body),
       .consistency = {.wait_ms = WAIT_DEFAULT_MS},
   };
-  x.answer.clock_ms = replica_clock_ms(replica, view->now_ms);
+  x.response.clock_ms = replica_clock_ms(replica, view->now_ms);
   return x;
 }
 
 /* Finds the route, and checks where the request comes from and what it may do. */
 static enum access check_head(struct exchange *x, const struct api_arrival *arrival) {
   const struct http_request *request = x->request;
-  if (!origin_admits(x)) return ACCESS_REFUSED;
+  if (!origin_check(x)) return ACCESS_DENIED;
   const struct route *route = x->call->route = x->route = find_route(x);
-  if (route == NULL || !https_admits(x, arrival) || !content_is_plain(x)) return ACCESS_REFUSED;
-  if (request_is_forwarded(request) && !member_sends(x)) {
+  if (route == NULL || !https_check(x, arrival) || !content_check_encoding(x)) return ACCESS_DENIED;
+  if (request_is_forwarded(request) && !is_from_member(x)) {
     /* An older follower forwards as soon as it has the token. That may be before this node's stream has told
      * its version, or after this node has ceased to lead. Its client has done nothing wrong. */
     if (authorization_of(x->api, request) == AUTHORIZATION_RIGHT)
-      answer_problem(&x->answer, PROBLEM_NOT_READY,
-                     "This node has no stream to the follower that passed the write on; try again.");
+      respond_problem(&x->response, PROBLEM_NOT_READY,
+                      "This node has no stream to the follower that passed the write on; try again.");
     else
-      answer_problem(&x->answer, PROBLEM_TOKEN_WRONG,
-                     FORWARDED_BY " is for members of the cluster; leave the header out.");
-    return ACCESS_REFUSED;
+      respond_problem(&x->response, PROBLEM_TOKEN_WRONG,
+                      FORWARDED_BY " is for members of the cluster; leave the header out.");
+    return ACCESS_DENIED;
   }
   x->call->is_shared = request_is_forwarded(request) && !request->streams;
-  if (!accept_choose(x, route->produces)) return ACCESS_REFUSED;
-  return access_judge(x);
+  if (!accept_choose(x, route->produces)) return ACCESS_DENIED;
+  return access_evaluate(x);
 }
 
-static enum api_action answer_nothing(struct exchange *x) {
+static enum api_action respond_nothing(struct exchange *x) {
   (void)x;
   return API_RESPONDED;
 }
 
-static void refuse_nothing(const struct exchange *x, enum replica_verdict verdict) {
+static void reject_nothing(const struct exchange *x, enum replica_verdict verdict) {
   (void)x, (void)verdict;
 }
 
@@ -455,9 +455,9 @@ enum api_action api_request_head(struct api *api, const struct api_view *view, s
   if (lacks_body && http_credentials(http_request_header(request, HTTP_AUTHORIZATION), storage, &proof) ==
                         HTTP_SCHEME_PROOF)
     return API_RESPONDED;
-  if (check_head(&x, arrival) != ACCESS_UNSETTLED || !lacks_body || view->leader == NULL)
+  if (check_head(&x, arrival) != ACCESS_ASK_LEADER || !lacks_body || view->leader == NULL)
     return API_RESPONDED;
-  return reads_wait(&x, answer_nothing, refuse_nothing);
+  return reads_wait(&x, respond_nothing, reject_nothing);
 }
 
 enum api_action api_request(struct api *api, const struct api_view *view, struct replica *replica,
@@ -466,21 +466,21 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   struct exchange x = exchange_first(api, view, replica, request, arrival, call, waiter, out);
   const enum access access = check_head(&x, arrival);
   const struct route *route = x.route;
-  if (access == ACCESS_REFUSED) return API_RESPONDED;
-  if (access == ACCESS_AWAITED) return API_LEADERLESS;
+  if (access == ACCESS_DENIED) return API_RESPONDED;
+  if (access == ACCESS_RETRY_LATER) return API_LEADERLESS;
   /* Of a request that is passed on, the follower tells. */
-  call->lacks_token = access == ACCESS_ADMITTED && route->need != NEED_NOTHING && api->grants.tokens_n > 0 &&
+  call->lacks_token = access == ACCESS_GRANTED && route->need != NEED_NOTHING && api->grants.tokens_n > 0 &&
                       call->grant == api->grants.anyone && !request_is_forwarded(request);
   x.limit = x.media & MEDIA_EXPORTS ? UINT64_MAX : LIST_LIMIT_DEFAULT;
   if ((request->parameters_n > 0 || x.media == MEDIA_CSV) && !parameters_read(&x, route->parameters))
     return API_RESPONDED;
   if (x.collection.at != NULL && !collection_name_is_valid(x.collection)) {
-    answer_problem(&x.answer, PROBLEM_INVALID_COLLECTION, "%s", answer_invalid_collection_detail);
+    respond_problem(&x.response, PROBLEM_INVALID_COLLECTION, "%s", invalid_collection_detail);
     return API_RESPONDED;
   }
   if (x.names_member && !index_member_is_right(&x)) return API_RESPONDED;
   if (!x.names_member && x.id.at != NULL && !document_id_is_valid(x.id)) {
-    answer_problem(&x.answer, PROBLEM_INVALID_ID, "%s", answer_invalid_id_detail);
+    respond_problem(&x.response, PROBLEM_INVALID_ID, "%s", invalid_id_detail);
     return API_RESPONDED;
   }
   const bool has_body = request->body.n > 0 || request->streams;
@@ -497,26 +497,26 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
       return API_RESPONDED;
     if (!reaches_leader(&x, &action)) return action;
     if (leads_in_a_moment(view) && leaderless_waits(&x, &action)) return action;
-    if (access == ACCESS_UNSETTLED) break;
+    if (access == ACCESS_ASK_LEADER) break;
     if (!leader_takes_write(&x)) return API_RESPONDED;
-    if ((request->body.n > 0 || route->endpoint != token_renew) && !content_is_taken(&x))
+    if ((request->body.n > 0 || route->endpoint != token_renew) && !content_check_type(&x))
       return API_RESPONDED;
-    if (route->body_types != NULL && request->body.n > BODY_AT_ONCE_BYTES) return large_body_begin(&x);
+    if (route->body_types != NULL && request->body.n > BODY_SMALL_BYTES) return large_body_begin(&x);
     break;
   case BY_LEADER:
     if (!reaches_leader(&x, &action)) return action;
-    if (access == ACCESS_UNSETTLED) break;
-    if (request->body.n > 0 && !content_is_taken(&x)) return API_RESPONDED;
+    if (access == ACCESS_ASK_LEADER) break;
+    if (request->body.n > 0 && !content_check_type(&x)) return API_RESPONDED;
     break;
   case BY_ANY:
-    if (access == ACCESS_UNSETTLED) return reads_begin(&x, route->endpoint);
+    if (access == ACCESS_ASK_LEADER) return reads_begin(&x, route->endpoint);
     break;
   }
   /* Only a leader comes here with a token that it does not know: a new one, which knows all in a moment, or
    * one that hears no majority, and ends to lead. */
-  if (access == ACCESS_UNSETTLED) {
-    progress_refuse(&x.answer,
-                    "This leader does not know at this moment whether it has all tokens; try again.");
+  if (access == ACCESS_ASK_LEADER) {
+    respond_not_ready(&x.response,
+                      "This leader does not know at this moment whether it has all tokens; try again.");
     return API_RESPONDED;
   }
   return route->endpoint(&x);
@@ -524,26 +524,26 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
 
 /* ---- Works ---- */
 
-enum api_action work_begin(struct exchange *x, struct work *work, const struct work_type *type) {
-  work->type = type;
-  work->reads = work->abandoned = work->is_refused = false;
-  work->proposals_n = 0;
-  x->call->work = work;
+enum api_action job_begin(struct exchange *x, struct job *job, const struct job_type *type) {
+  job->type = type;
+  job->reads = job->abandoned = job->is_denied = false;
+  job->proposals_n = 0;
+  x->call->job = job;
   return API_WORKING;
 }
 
-enum api_action work_read(struct exchange *x, struct work *work) {
-  assert(work->proposals_n == 0);
-  work->reads = true;
+enum api_action job_read(struct exchange *x, struct job *job) {
+  assert(job->proposals_n == 0);
+  job->reads = true;
   x->call->read = (struct replica_read){
       .waiter = x->waiter, .linearizable = true, .deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS};
   replica_read(x->replica, &x->call->read);
   return API_WAITING;
 }
 
-enum api_action work_wait(struct exchange *x, struct work *work, uint64_t wait_ms) {
-  assert(work->proposals_n == 0);
-  work->reads = true;
+enum api_action job_wait(struct exchange *x, struct job *job, uint64_t wait_ms) {
+  assert(job->proposals_n == 0);
+  job->reads = true;
   x->call->read = (struct replica_read){.waiter = x->waiter,
                                         .min_revision = replica_applied(x->replica) + 1,
                                         .deadline_ms = x->view->now_ms + wait_ms};
@@ -551,37 +551,37 @@ enum api_action work_wait(struct exchange *x, struct work *work, uint64_t wait_m
   return API_WAITING;
 }
 
-enum api_action work_refuse_read(struct exchange *x, enum replica_verdict verdict) {
+enum api_action job_reject_read(struct exchange *x, enum replica_verdict verdict) {
   x->consistency = (struct consistency){.wait_ms = WAIT_DEFAULT_MS};
-  reads_refuse(x, verdict);
+  respond_read_failed(x, verdict);
   return API_RESPONDED;
 }
 
-enum api_action work_propose(struct exchange *x, struct work *work, const struct command *command,
-                             uint64_t growth_bytes) {
+enum api_action job_propose(struct exchange *x, struct job *job, const struct command *command,
+                            uint64_t growth_bytes) {
   if (!writes_propose(x, command, growth_bytes)) return API_RESPONDED;
-  work->proposals_n++;
+  job->proposals_n++;
   return API_WAITING;
 }
 
-bool work_try_propose(struct exchange *x, struct work *work, const struct command *command,
-                      uint64_t growth_bytes) {
+bool job_try_propose(struct exchange *x, struct job *job, const struct command *command,
+                     uint64_t growth_bytes) {
   if (!writes_try_propose(x, command, growth_bytes)) return false;
-  work->proposals_n++;
+  job->proposals_n++;
   return true;
 }
 
-static void work_close(struct replica *replica, struct api_call *call) {
-  if (call->work != NULL) call->work->type->release(replica, call->work);
-  call->work = NULL;
+static void job_close(struct replica *replica, struct api_call *call) {
+  if (call->job != NULL) call->job->type->release(replica, call->job);
+  call->job = NULL;
   slot_release(call);
 }
 
 /* Releases a work that has responded. It may also have ended by itself, or begun another one. */
 static enum api_action end_when_responded(struct exchange *x, enum api_action action) {
-  const struct work *work = x->call->work;
-  assert(action != API_RESPONDED || work == NULL || work->proposals_n == 0);
-  if (action == API_RESPONDED) work_close(x->replica, x->call);
+  const struct job *job = x->call->job;
+  assert(action != API_RESPONDED || job == NULL || job->proposals_n == 0);
+  if (action == API_RESPONDED) job_close(x->replica, x->call);
   return action;
 }
 
@@ -589,25 +589,25 @@ static enum api_action end_when_responded(struct exchange *x, enum api_action ac
 
 /* The rights with which the work was begun have ended. Its proposals are in the log, and get their results.
  */
-static enum api_action refuse_work(struct exchange *x, struct work *work) {
-  work->is_refused = true;
+static enum api_action reject_job(struct exchange *x, struct job *job) {
+  job->is_denied = true;
   x->call->body_bytes_max = 0;
-  if (work->proposals_n > 0) return API_WAITING;
-  if (!work->abandoned) access_end(x);
+  if (job->proposals_n > 0) return API_WAITING;
+  if (!job->abandoned) access_end(x);
   return API_RESPONDED;
 }
 
 static struct exchange exchange_again(struct api *api, const struct api_view *view, struct replica *replica,
                                       struct api_call *call, void *waiter, struct bytes *out) {
   struct exchange x = {
-      .answer = answer_to(api, view, call, out),
+      .response = response_for(api, view, call, out),
       .api = api,
       .view = view,
       .replica = replica,
       .call = call,
       .waiter = waiter,
   };
-  x.answer.clock_ms = replica_clock_ms(replica, view->now_ms);
+  x.response.clock_ms = replica_clock_ms(replica, view->now_ms);
   grants_refresh(&api->grants, replica_store(replica));
   return x;
 }
@@ -616,18 +616,18 @@ enum api_action api_complete(struct api *api, const struct api_view *view, struc
                              struct api_call *call, void *waiter, struct replica_result *result,
                              struct bytes *out) {
   struct exchange x = exchange_again(api, view, replica, call, waiter, out);
-  struct work *work = call->work;
+  struct job *job = call->job;
   enum api_action action = API_RESPONDED;
-  if (work != NULL) {
-    if (work->reads)
-      work->reads = false;
+  if (job != NULL) {
+    if (job->reads)
+      job->reads = false;
     else
-      work->proposals_n--;
-    if (work->is_refused)
-      action = refuse_work(&x, work);
-    else if (!work->abandoned)
-      action = work->type->result(&x, work, result);
-    else if (work->proposals_n > 0)
+      job->proposals_n--;
+    if (job->is_denied)
+      action = reject_job(&x, job);
+    else if (!job->abandoned)
+      action = job->type->result(&x, job, result);
+    else if (job->proposals_n > 0)
       action = API_WAITING;
     action = end_when_responded(&x, action);
   } else if (call->kept != NULL) {
@@ -642,18 +642,18 @@ enum api_action api_complete(struct api *api, const struct api_view *view, struc
 enum api_action api_work(struct api *api, const struct api_view *view, struct replica *replica,
                          struct api_call *call, void *waiter, size_t *budget, struct bytes *out) {
   struct exchange x = exchange_again(api, view, replica, call, waiter, out);
-  struct work *work = call->work;
-  if (work->is_refused || !access_holds(&x)) return end_when_responded(&x, refuse_work(&x, work));
-  return end_when_responded(&x, work->type->go_on(&x, work, budget));
+  struct job *job = call->job;
+  if (job->is_denied || !access_is_still_valid(&x)) return end_when_responded(&x, reject_job(&x, job));
+  return end_when_responded(&x, job->type->step(&x, job, budget));
 }
 
 bool api_cancel(struct replica *replica, struct api_call *call) {
-  struct work *work = call->work;
-  if (work != NULL) {
-    work->abandoned = true;
-    if (work->proposals_n > 0) return false;
-    if (work->reads) replica_cancel_read(replica, &call->read);
-    work_close(replica, call);
+  struct job *job = call->job;
+  if (job != NULL) {
+    job->abandoned = true;
+    if (job->proposals_n > 0) return false;
+    if (job->reads) replica_cancel_read(replica, &call->read);
+    job_close(replica, call);
     return true;
   }
   if (call->kept == NULL) return false;
@@ -663,15 +663,15 @@ bool api_cancel(struct replica *replica, struct api_call *call) {
 
 void api_abandoned(struct api *api, const struct api_view *view, const struct api_call *call,
                    struct bytes *out) {
-  struct answer a = answer_to(api, view, call, out);
+  struct response a = response_for(api, view, call, out);
   a.keep_alive = false;
-  leaderless_refuse(&a);
+  respond_not_leader(&a);
 }
 
 size_t api_call_bytes(const struct api_call *call) {
   enum { TEXT_GROWTH = 32, OPERAND_BYTES = 256 }; /* of a parsed query, at most */
   const struct selection *s = call->selection;
-  size_t bytes = call->body.capacity + (call->work != NULL ? call->work->bytes : 0);
+  size_t bytes = call->body.capacity + (call->job != NULL ? call->job->bytes : 0);
   if (s == NULL) return bytes;
   for (size_t i = 0; i < s->query.conditions_n; i++)
     bytes += s->query.conditions[i].operands_n * OPERAND_BYTES;
@@ -679,7 +679,7 @@ size_t api_call_bytes(const struct api_call *call) {
 }
 
 void api_call_close(struct api_call *call) {
-  work_close(NULL, call);
+  job_close(NULL, call);
   idempotency_end(call);
   store_result_close(&call->result.store);
   bytes_close(&call->body);

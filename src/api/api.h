@@ -9,7 +9,7 @@
 #ifndef CORACLE_API_API_H
 #define CORACLE_API_API_H
 
-#include "api/access.h"
+#include "auth/grants.h"
 #include "base/address.h"
 #include "base/bytes.h"
 #include "base/cluster_id.h"
@@ -26,7 +26,7 @@ struct api;
 enum { API_DOCUMENT_BYTES_LIMIT = CORACLE_RAFT_ENTRY_BYTES_MAX - 1024 };
 
 /* A follower redirects the client of a write to the leader, refuses the write, or forwards it. With AUTO it
- * forwards the writes of clients that cannot follow a redirect, and redirects the others (api/leadership.c).
+ * forwards the writes of clients that cannot follow a redirect, and redirects the others (api/forwarding.c).
  */
 enum api_follower_writes { API_REDIRECT, API_REJECT, API_FORWARD_WRITES, API_AUTO };
 
@@ -223,7 +223,7 @@ struct api_call {
   const struct route *route;   /* NULL: none was found */
   struct kept_read *kept;      /* of a read that waits; owned */
   struct selection *selection; /* of a list with conditions or the like; owned, or NULL */
-  struct work *work;           /* of a request that takes several turns or results; owned, or NULL */
+  struct job *job;             /* of a request that takes several turns or results; owned, or NULL */
   struct replica_read read;    /* of a read or a work that waits */
   struct command_once once;    /* of a write with an Idempotency-Key */
   struct list_link in_flight;  /* linked: the write has a key, and no answer yet */
@@ -237,7 +237,7 @@ struct api_call {
   struct grant *grant; /* what its client may do; owned */
   bool has_token;      /* its client has brought a token, which may be new, or none of this cluster's */
   uint8_t token[TOKEN_HASH_BYTES]; /* the hash of that, or of the key of its proof */
-  bool is_unsettled;               /* the leader has to be asked what that may do */
+  bool needs_token_check;          /* the leader has to be asked what that may do */
   bool is_proven;                  /* its client has read the cluster's secret */
   bool needs_own_rights;           /* it gets 401 rather than the smaller answer that anyone would get */
   bool offers_basic;               /* a 401 also asks for a password: its client is no browser */

@@ -91,17 +91,17 @@ struct api {
   struct new_ids new_ids;
   uint8_t proof_keys[2][HTTP_PROOF_KEY_BYTES]; /* of either secret */
   uint8_t token_key[HTTP_PROOF_KEY_BYTES];     /* new tokens are made with it */
-  uint64_t tokens_made;
+  uint64_t tokens_created;
   struct grants grants;
-  bool is_told_open;     /* the log has said that the cluster is open: api_look_at_openness() */
-  uint64_t refused_n[3]; /* requests answered with TOKEN_NEEDED, NOT_ALLOWED and TOO_MANY_REQUESTS */
+  bool has_logged_open;   /* the log has said that the cluster is open: api_look_at_openness() */
+  uint64_t rejected_n[3]; /* requests answered with TOKEN_NEEDED, NOT_ALLOWED and TOO_MANY_REQUESTS */
   struct nonces nonces;
   struct warnings warnings;
   char notice[WARNING_BYTES_MAX]; /* the last one */
   struct date date;
-  uint64_t led_ms;             /* when there last was a leader, or this node began; 0: it did not begin */
+  uint64_t leader_seen_ms;     /* when there last was a leader, or this node began; 0: it did not begin */
   size_t feeds_n;              /* requests that follow changes, under way */
-  struct sleepers *sleepers;   /* those of them that sleep (api/sleepers.h); owned */
+  struct watchers *watchers;   /* those of them that sleep (watch/watchers.h); owned */
   size_t patched_n;            /* patches that are being calculated */
   bool has_large_patch;        /* one of them is large */
   uint8_t secret[API_SECRET_BYTES]; /* of this process: keys the hashes of texts that clients choose */
@@ -256,11 +256,11 @@ struct consistency {
   uint64_t stale_ms_max; /* its value: the greatest age of that state */
   uint64_t min_revision; /* ?min_revision=; 0: any */
   uint64_t wait_ms;      /* ?wait_ms=, or its default */
-  bool waits_anyhow;     /* ?wait_ms= was given: it counts however long there has been no leader */
+  bool has_wait_ms;      /* ?wait_ms= was given: it counts however long there has been no leader */
 };
 
 /* The parts that all answers need. */
-struct answer {
+struct response {
   struct api *api;
   const struct api_view *view;
   bool keep_alive;
@@ -268,7 +268,7 @@ struct answer {
   struct bytes *out;   /* the answer is appended here; not owned */
   bool stale;          /* the answer is to a stale read, and says how old the state is */
   const char *origin;  /* as in struct api_call */
-  bool is_reserved;    /* the client may know nothing of this node: no Coracle headers */
+  bool hides_node_details; /* the client may know nothing of this node: no Coracle headers */
   bool offers_basic;   /* as in struct api_call */
   struct slice prefix; /* goes before each path of this node that the answer names: as in struct api_call */
   uint64_t clock_ms;   /* replica_clock_ms(), by which documents expire */
@@ -278,7 +278,7 @@ struct answer {
  * what it needs in its struct api_call; it then continues with a new exchange, which has no request, route,
  * collection or id. */
 struct exchange {
-  struct answer answer;
+  struct response response;
   struct api *api;
   const struct api_view *view;
   struct replica *replica;
@@ -286,7 +286,7 @@ struct exchange {
   struct api_call *call;
   const struct route *route;
   void *waiter;     /* the caller's, for replica_propose() */
-  uint64_t came_ms; /* when the request came; 0: it does not wait for a leader */
+  uint64_t arrival_ms; /* when the request came; 0: it does not wait for a leader */
   bool by_follower; /* struct api_arrival, as is the next one */
   bool is_proven;
   bool is_turned_away;
@@ -315,46 +315,48 @@ struct exchange {
 
 /* ---- Answers: answer.c ----
  *
- *     answer_begin(a, 200, CACHE_NO_STORE);
+ *     response_begin(a, 200, CACHE_NO_STORE);
  *     http_response_header(a->out, "Link", link);
- *     answer_end_json(a, &body);
+ *     response_end_json(a, &body);
  *
- *     answer_problem(a, PROBLEM_DOCUMENT_NOT_FOUND, "There is no ...");
+ *     respond_problem(a, PROBLEM_DOCUMENT_NOT_FOUND, "There is no ...");
  *
  * A problem with further members or headers is written in steps: problem_open() and the members into a body,
- * answer_begin_problem(), the headers, answer_end_problem(). */
+ * response_begin_problem(), the headers, response_end_problem(). */
 
-struct answer answer_to(struct api *, const struct api_view *, const struct api_call *, struct bytes *out);
+struct response response_for(struct api *, const struct api_view *, const struct api_call *,
+                             struct bytes *out);
 
 /* A cache may keep documents if it asks each time whether they are current, and nothing else. */
 enum cache { CACHE_NO_CACHE, CACHE_NO_STORE };
 
 /* Writes the status line, Server, Date, Cache-Control, the Coracle-* headers, and those for browsers. */
-void answer_begin(const struct answer *, int status, enum cache);
+void response_begin(const struct response *, int status, enum cache);
 /* End the answer, with a JSON body, which is released, or without one. */
-void answer_end_json(const struct answer *, struct bytes *body);
-void answer_end_empty(const struct answer *);
+void response_end_json(const struct response *, struct bytes *body);
+void response_end_empty(const struct response *);
 
 /* Writes ETag: the revision in quotes, a strong validator that is the same on every node. */
-void answer_etag(const struct answer *, uint64_t revision);
+void response_etag(const struct response *, uint64_t revision);
 /* Writes the document's ETag, and Coracle-Expires-In if it expires. */
-void answer_state(const struct answer *, const struct store_record *);
+void response_document_headers(const struct response *, const struct store_record *);
 /* Appends the document's path, percent-encoded, as the client reaches it. */
-void answer_document_path(const struct answer *, struct slice collection, struct slice id, struct bytes *);
+void response_document_path(const struct response *, struct slice collection, struct slice id,
+                            struct bytes *);
 
 /* Writes a whole answer. */
-__attribute__((format(printf, 3, 4))) void answer_problem(const struct answer *, enum problem,
-                                                          const char *detail, ...);
+__attribute__((format(printf, 3, 4))) void respond_problem(const struct response *, enum problem,
+                                                           const char *detail, ...);
 /* Writes a whole answer, with the ETag of fault->current. */
-void answer_fault(const struct answer *, const struct fault *);
+void respond_error(const struct response *, const struct error *);
 /* Writes the status line, the common headers, and Retry-After with a 503 or 429. A 507 has none, for nobody
  * knows when there will be room. */
-void answer_begin_problem(const struct answer *, enum problem);
+void response_begin_problem(const struct response *, enum problem);
 /* Closes the object in `body`, ends the answer with it, and releases it. */
-void answer_end_problem(const struct answer *, struct bytes *body);
+void response_end_problem(const struct response *, struct bytes *body);
 
 /* Details of PROBLEM_INVALID_ID and PROBLEM_INVALID_COLLECTION. */
-extern const char answer_invalid_id_detail[], answer_invalid_collection_detail[];
+extern const char invalid_id_detail[], invalid_collection_detail[];
 
 /* Seconds until the document expires at `clock_ms` (replica_clock_ms()), rounded up, at least 1; 0: it stays.
  */
@@ -363,40 +365,40 @@ uint64_t expiry_left_s(const struct store_record *, uint64_t clock_ms);
 /* JSON objects are written member by member, straight into the bytes of an answer.
  *
  *     bytes_append_string(out, "{");
- *     member_string(out, "name", slice_of("coracle"));
- *     member_u64(out, "term", 7);
+ *     field_string(out, "name", slice_of("coracle"));
+ *     field_u64(out, "term", 7);
  *     bytes_append_string(out, "}");
  *
  * Each member writes the comma before it, unless the last byte so far is the object's brace. Names are not
- * escaped. member_name() writes the name and the colon; the caller appends the value. */
-void member_name(struct bytes *, const char *name);
-void member_string(struct bytes *, const char *name, struct slice value);
-void member_u64(struct bytes *, const char *name, uint64_t value);
-void member_bool(struct bytes *, const char *name, bool value);
-void member_null(struct bytes *, const char *name);
+ * escaped. field_name() writes the name and the colon; the caller appends the value. */
+void field_name(struct bytes *, const char *name);
+void field_string(struct bytes *, const char *name, struct slice value);
+void field_u64(struct bytes *, const char *name, uint64_t value);
+void field_bool(struct bytes *, const char *name, bool value);
+void field_null(struct bytes *, const char *name);
 /* The member "etag": a revision with the quotes that an ETag has. */
-void member_etag(struct bytes *, uint64_t revision);
+void field_etag(struct bytes *, uint64_t revision);
 /* A node's id: 16 hexadecimal digits in quotes, since the numbers of many clients do not hold 64 bits. */
-void member_node_id(struct bytes *, const char *name, uint64_t id);
+void field_node_id(struct bytes *, const char *name, uint64_t id);
 /* A time since 1970, in RFC 3339: UTC, with milliseconds. */
-void member_time(struct bytes *, const char *name, uint64_t wall_ms);
+void field_time(struct bytes *, const char *name, uint64_t wall_ms);
 /* A node's HTTP port as a URL: "http://HOST:PORT", or "https://HOST:PORT". */
-void member_url(struct bytes *, const char *name, const struct api_member *);
+void field_url(struct bytes *, const char *name, const struct api_member *);
 /* The member "role", of this node. */
-void member_role(struct bytes *, const struct api_view *);
+void field_role(struct bytes *, const struct api_view *);
 /* The member "leader": {"id", "name", "http"}, or null. */
-void member_leader(struct bytes *, const struct api_view *);
+void field_leader(struct bytes *, const struct api_view *);
 
 /* ---- Checks of a request: request.c ---- */
 
 /* Takes the part before the first `separator`, or all, off the front of *rest, without the spaces around it.
  * Quoted strings (RFC 9110, 5.6.4) are not split; an open quote reaches to the end. */
-struct slice field_take(struct slice *rest, char separator);
+struct slice header_take(struct slice *rest, char separator);
 /* Takes the next member off the front of a list with commas; false at its end. Skips empty members. */
-bool field_next(struct slice *list, struct slice *member);
+bool header_next_item(struct slice *list, struct slice *member);
 
 /* A list with commas, without quoted strings, has that member, in upper or lower case. */
-bool field_lists(struct slice list, struct slice name);
+bool header_has_item(struct slice list, struct slice name);
 
 /* `list` has passed api_origins_fault(); NULL and "": none. */
 void origins_init(struct origins *, const char *list);
@@ -404,10 +406,10 @@ void origins_init(struct origins *, const char *list);
  * may read the answer. --cors-origin allows that, or another node of the cluster has served the page;
  * *member_origin is then a copy for the caller to free(), else NULL. Needs only the headers of the request.
  */
-const char *origin_of_page(const struct api *, const struct api_view *, const struct http_request *,
-                           char **member_origin);
+const char *cors_allowed_origin(const struct api *, const struct api_view *, const struct http_request *,
+                                char **member_origin);
 /* False: the request comes from a web page that may not use this node. */
-bool origin_admits(struct exchange *);
+bool origin_check(struct exchange *);
 /* The request's Host has this node's own port, and its own address or, on loopback, any name of its host. A
  * client that sends it reaches the node directly. */
 bool origin_host_is_own(const struct exchange *);
@@ -417,7 +419,7 @@ void cors_headers(const struct origins *, const char *granted, struct bytes *out
 void cors_preflight_headers(const struct exchange *, struct slice methods);
 
 /* False: the request came from another host in plain HTTP, though this node has a certificate. */
-bool https_admits(struct exchange *, const struct api_arrival *);
+bool https_check(struct exchange *, const struct api_arrival *);
 
 /* Sets the call's warning, for the node's log. Clients cause these lines, so each is written once, and few in
  * an hour. A line may have text from a client only where that was found to be harmless. */
@@ -426,7 +428,7 @@ __attribute__((format(printf, 2, 3))) void api_warn(struct exchange *, const cha
 /* Appends the path at which a proxy shows this node to the client: the value of X-Forwarded-Prefix, without a
  * slash at its end. Where several proxies have added one each, they are joined. Appends nothing if that is no
  * plain path: a Location or Link must not lead to another host. */
-void prefix_of_proxy(const struct http_request *, struct bytes *);
+void proxy_prefix_append(const struct http_request *, struct bytes *);
 
 /* The write token in "Authorization: Bearer TOKEN" (RFC 6750). */
 enum authorization {
@@ -436,7 +438,7 @@ enum authorization {
 };
 enum authorization authorization_of(const struct api *, const struct http_request *);
 /* Another member of the cluster sends the request, for itself or for a client. */
-bool member_sends(const struct exchange *);
+bool is_from_member(const struct exchange *);
 
 /* Returns the name of a media type, such as "application/json"; static. */
 const char *media_name(enum media);
@@ -445,11 +447,11 @@ const char *media_name(enum media);
 bool accept_choose(struct exchange *, unsigned produced);
 
 /* False: the body is compressed, or encoded in another way. */
-bool content_is_plain(struct exchange *);
+bool content_check_encoding(struct exchange *);
 /* The request's Content-Type is that one, whatever its parameters. */
 bool content_is(const struct http_request *, const char *type);
 /* False: the route does not take the body's type. */
-bool content_is_taken(struct exchange *);
+bool content_check_type(struct exchange *);
 /* Writes the header that lists the types of bodies that the route takes, if any: Accept-Patch, Accept-Post,
  * or Accept for PUT. */
 void content_types_header(const struct route *, struct bytes *out);
@@ -463,7 +465,7 @@ bool prefers_minimal(const struct http_request *);
  * bytes, without white space around the object. An id that is missing is put in front, or in the place of a
  * null. */
 
-enum { BODY_AT_ONCE_BYTES = 16 * 1024 }; /* a longer text is checked in slices */
+enum { BODY_SMALL_BYTES = 16 * 1024 }; /* a longer text is checked in slices */
 
 /* Returns the text without the byte order mark that some programs put in front (RFC 8259, 8.1). */
 struct slice body_text(struct slice sent);
@@ -475,11 +477,11 @@ struct json_checker *body_checker_new(const struct api *, struct slice text);
 /* Walks to the own id of a value that was not checked by itself: a part of a text, or a patch's result. */
 struct slice body_find_id(struct slice value);
 /* Fills in the fault of a text that json_check() has refused. */
-void body_explain(const struct json_error *, struct fault *);
+void body_syntax_error(const struct json_error *, struct error *);
 /* Sets x->body_id. False: the request's body is not JSON. */
-bool body_is_json(struct exchange *);
+bool body_require_json(struct exchange *);
 /* Answers with the fault; where the body may be many documents, with the way to import them. */
-void body_refuse(struct exchange *, struct fault *);
+void body_reject(struct exchange *, struct error *);
 /* For a route that reads no body (ignored_bodies.c). False: the request's body asks for something. */
 bool body_may_be_ignored(struct exchange *);
 
@@ -492,7 +494,7 @@ struct body {
 
 /* Reads a document from a value, without white space around it, of a text that was checked. False: fills in
  * the fault, and there is nothing to close. Else body->id is to be closed. */
-bool body_take(struct slice value, struct slice own_id, struct body *, struct fault *);
+bool body_take(struct slice value, struct slice own_id, struct body *, struct error *);
 /* Returns the document's bytes: the object itself, or (in `storage`) with that id put in. An id that is an
  * integer in `current`, the document that is replaced (n == 0: there is none), stays one: 17 does not become
  * "17". */
@@ -551,27 +553,27 @@ enum api_action csv_export(struct exchange *);       /* csv_export.c */
  * judged when the command is applied, on the document of that moment. Documents have no date, so
  * If-Modified-Since and If-Unmodified-Since are ignored, as 13.1.3 and 13.1.4 say. */
 
-enum conditions {
-  CONDITIONS_HOLD,
-  CONDITIONS_NOT_MODIFIED, /* 304: If-None-Match names the document's revision */
-  CONDITIONS_FAILED,       /* 412: If-Match does not */
-  CONDITIONS_ANSWERED,     /* they are malformed, which was answered */
+enum preconditions {
+  PRECONDITIONS_HOLD,
+  PRECONDITIONS_NOT_MODIFIED, /* 304: If-None-Match names the document's revision */
+  PRECONDITIONS_FAILED,       /* 412: If-Match does not */
+  PRECONDITIONS_INVALID,      /* they are malformed, which was answered */
 };
 
 /* Judges the conditions of GET and HEAD on a document of that revision. */
-enum conditions conditions_of_read(struct exchange *, uint64_t revision);
+enum preconditions preconditions_of_read(struct exchange *, uint64_t revision);
 /* Sets the condition of a command on one document, which has the default before. */
-bool conditions_of_write(struct exchange *, struct command *);
+bool preconditions_of_write(struct exchange *, struct command *);
 /* The same for an operation in a transaction, which has its conditions as strings (at == NULL: not given).
  * Returns NULL, or a sentence about the mistake. */
-const char *conditions_of_operation(struct slice if_match, struct slice if_none_match, struct command *);
+const char *preconditions_of_operation(struct slice if_match, struct slice if_none_match, struct command *);
 /* A DELETE that finds no document gets 404 whatever its If-Match says, since conditions count only where the
  * request would succeed without them (RFC 9110, 13.2.1). But the store judges the condition first. So this
  * replaces the condition of a DELETE by an equivalent one that lets the store find that there is no document.
- * It leaves other commands alone. conditions_of_write() calls it. */
-void conditions_settle_delete(const struct exchange *, struct command *);
+ * It leaves other commands alone. preconditions_of_write() calls it. */
+void preconditions_adjust_delete(const struct exchange *, struct command *);
 /* For resources without an ETag. False: there is one of the headers; answered with 400 and the detail. */
-bool conditions_refuse(struct exchange *, const char *detail);
+bool preconditions_forbid(struct exchange *, const char *detail);
 
 /* ---- Idempotency keys: writes.c ----
  *
@@ -582,7 +584,7 @@ bool conditions_refuse(struct exchange *, const char *detail);
  * PATCH whose test does not hold any more.
  *
  *     idempotency_begin(x)     once the request is known to be well formed
- *     replay_known(x)          when the store may be read
+ *     replay_if_known(x)          when the store may be read
  *     writes_propose()         puts the key into the command */
 
 /* Reads the key, if there is one, and hashes the parts of the request that its effect depends on. False: the
@@ -592,39 +594,39 @@ bool conditions_refuse(struct exchange *, const char *detail);
 bool idempotency_begin(struct exchange *);
 /* Keeps the path of the document that a POST makes, for the Location of a replay. `is_made`: this server made
  * the id, which has ULID_CHARACTERS. It then goes into the key's note, since a retry makes another one. */
-void idempotency_locate(struct exchange *, struct slice id, bool is_made);
+void idempotency_set_location(struct exchange *, struct slice id, bool is_made);
 /* For a PATCH that creates, when the store may be read. Its key may be remembered for an attempt that came
  * too late to create the document, and so has decided nothing. The request then takes a further key, made
  * from that one. Its retries do the same on every node, so that one of them takes effect. */
-void idempotency_pass_late(struct exchange *);
+void idempotency_skip_lost_create(struct exchange *);
 /* Returns the key for the command, or NULL. */
 const struct command_once *idempotency_once(const struct api_call *);
 /* For requests that take no key. False: there is one; answered with 400 and the detail. */
-bool idempotency_refuse(struct exchange *, const char *detail);
+bool idempotency_forbid(struct exchange *, const char *detail);
 /* The request is over. */
 void idempotency_end(struct api_call *);
 
 /* True: the key is remembered, and the request is answered as the first one was, or with 422. */
-bool replay_known(struct exchange *);
+bool replay_if_known(struct exchange *);
 /* The same for the result of a command: true if the store has found a retry, or a key used for another
  * request. */
-bool replay_result(const struct answer *, const struct api_call *, const struct store_result *);
+bool replay_result(const struct response *, const struct api_call *, const struct store_result *);
 
 /* ---- Writes: writes.c ---- */
 
 /* False: the command would have a document expire, and some members of the cluster may not know how; *fault
  * says which to upgrade, and nothing is answered. `lasts_ms` is that of struct command. */
-bool expiry_is_known(const struct exchange *, uint64_t lasts_ms, struct fault *);
+bool expiry_is_known(const struct exchange *, uint64_t lasts_ms, struct error *);
 
 /* Returns by how much the documents grow if a PUT or DELETE is applied to the store of now. While memory is
  * short every PUT counts as growth of at least one byte, since the document before stays in memory for a
  * while. */
 uint64_t writes_growth(const struct exchange *, const struct command *);
 /* False: the documents would exceed --max-data-bytes or the memory. Answered with 507, or with 503 if there
- * will soon be room. writes_fit() answers nothing; writes_explain_room() then fills in the fault. */
-bool writes_have_room(const struct exchange *, uint64_t growth_bytes);
+ * will soon be room. writes_fit() answers nothing; writes_space_error() then fills in the fault. */
+bool writes_check_space(const struct exchange *, uint64_t growth_bytes);
 bool writes_fit(const struct exchange *, uint64_t growth_bytes);
-void writes_explain_room(const struct exchange *, uint64_t growth_bytes, struct fault *);
+void writes_space_error(const struct exchange *, uint64_t growth_bytes, struct error *);
 /* Gives the command to the replica, with the call's key if it has one. False: there is no memory for it.
  * writes_try_propose() does the same without answering. */
 bool writes_propose(struct exchange *, const struct command *, uint64_t growth_bytes);
@@ -632,18 +634,18 @@ bool writes_try_propose(struct exchange *, const struct command *, uint64_t grow
 
 /* Answers with 201 or 200, ETag and the document; without the document for Prefer: return=minimal; with
  * Location if `located`. */
-void writes_answer_stored(const struct answer *, const struct api_call *, int status,
-                          const struct store_record *, bool located);
+void respond_stored(const struct response *, const struct api_call *, int status, const struct store_record *,
+                    bool located);
 /* Returns the outcome of a DELETE as its client should see it. The document may have gone after the condition
- * was settled here (conditions_settle_delete()): that is NOT_FOUND. With a key it stays PRECONDITION_FAILED,
- * which is all that a replay will know. */
-enum store_outcome writes_outcome_of_delete(const struct api_call *, enum store_outcome,
-                                            const struct store_record *current);
+ * was settled here (preconditions_adjust_delete()): that is NOT_FOUND. With a key it stays
+ * PRECONDITION_FAILED, which is all that a replay will know. */
+enum store_outcome outcome_of_delete(const struct api_call *, enum store_outcome,
+                                     const struct store_record *current);
 /* Fills in the fault of EXISTS, NOT_FOUND or PRECONDITION_FAILED; `current` is the document of now, or NULL.
  */
-void writes_explain(enum store_outcome, const struct store_record *current, struct fault *);
+void outcome_error(enum store_outcome, const struct store_record *current, struct error *);
 /* Answers a verdict other than APPLIED, with 503 or 504. */
-void writes_refuse(const struct answer *, enum replica_verdict);
+void respond_not_applied(const struct response *, enum replica_verdict);
 
 /* ---- Reads: reads.c ---- */
 
@@ -653,52 +655,52 @@ enum { WAIT_DEFAULT_MS = 5000, WAIT_MAX_MS = 60000 };
  */
 enum api_action reads_begin(struct exchange *, endpoint *);
 /* The same for a read that has to wait. It answers with the last one if it waits in vain. */
-typedef void read_refusal(const struct exchange *, enum replica_verdict);
-enum api_action reads_wait(struct exchange *, endpoint *, read_refusal *);
+typedef void read_failure_handler(const struct exchange *, enum replica_verdict);
+enum api_action reads_wait(struct exchange *, endpoint *, read_failure_handler *);
 /* Continues a read that waited. It fills in the exchange as it was. The endpoint may make a work of the
  * request. */
 enum api_action reads_complete(struct exchange *, enum replica_verdict);
 /* Answers a read that got a verdict other than READABLE. */
-void reads_refuse(const struct exchange *, enum replica_verdict);
+void respond_read_failed(const struct exchange *, enum replica_verdict);
 /* Answers a stale read on a node that may lack even old documents (view->incomplete). */
-void reads_refuse_incomplete(const struct exchange *);
+void respond_store_incomplete(const struct exchange *);
 
 /* Returns the index that the store has to apply to be up to date, as far as this node knows. */
-uint64_t progress_wanted(const struct api_view *);
+uint64_t known_commit_index(const struct api_view *);
 /* Answers with 503 not_ready, the sentence `why`, and the members "applied" and "commit". */
-void progress_refuse(const struct answer *, const char *why);
+void respond_not_ready(const struct response *, const char *why);
 /* The same with "This node has applied 12,345 of 400,000 entries.", or with the progress of a snapshot. */
-void progress_refuse_behind(const struct answer *, uint64_t until);
+void respond_catching_up(const struct response *, uint64_t until);
 
 /* ---- Rights: access.c ---- */
 
 enum access {
-  ACCESS_ADMITTED,
-  ACCESS_REFUSED,   /* answered */
-  ACCESS_UNSETTLED, /* the token is not known here, and may be new: the leader has to be asked */
-  ACCESS_AWAITED,   /* the request is to be begun again when the leader has said whether there are tokens */
+  ACCESS_GRANTED,
+  ACCESS_DENIED,      /* answered */
+  ACCESS_ASK_LEADER,  /* the token is not known here, and may be new: the leader has to be asked */
+  ACCESS_RETRY_LATER, /* the request is to be begun again when the leader has said whether there are tokens */
 };
 /* The grant of a request whose head was not looked at. */
-struct grant *access_at_first(const struct api *, const struct api_view *);
+struct grant *access_default_grant(const struct api *, const struct api_view *);
 /* Writes the headers that say how a client can prove what it may do. */
-void access_challenge(const struct answer *);
+void access_challenge(const struct response *);
 /* Finds the grant with which the request comes, and judges it by the route and its collection. */
-enum access access_judge(struct exchange *);
+enum access access_evaluate(struct exchange *);
 /* The store has become new enough for the request. Judges it once more if the tokens have changed since, or
  * if it was unsettled. False: answered. */
-bool access_settle(struct exchange *);
+bool access_recheck(struct exchange *);
 /* The request that goes on may still do as much as when it began. */
-bool access_holds(struct exchange *);
+bool access_is_still_valid(struct exchange *);
 /* Ends a request whose rights have ended: with an answer, if none has begun. */
 void access_end(struct exchange *);
 /* The client may read, or write, in that collection, as far as it may do so at all. */
 bool access_sees(const struct exchange *, struct slice collection);
 /* Checks the rights for one part of a request; `collection` as in grant_allows(). False: the fault is filled
  * in, and the refusal is logged. */
-bool access_check(const struct exchange *, enum need, struct slice collection, struct fault *);
+bool access_check(const struct exchange *, enum need, struct slice collection, struct error *);
 /* Tells the node's log who asks for a change: "the token shop drops the collection items". Without tokens
  * everybody may, and nothing is told. */
-__attribute__((format(printf, 2, 3))) void access_note(struct exchange *, const char *format, ...);
+__attribute__((format(printf, 2, 3))) void access_audit(struct exchange *, const char *format, ...);
 /* Logs that a token came unencrypted from another host. */
 void access_warn_exposed(struct exchange *, struct grant *);
 /* Writes the header FORWARDED_BY. */
@@ -709,7 +711,7 @@ void access_write_token(const struct api_call *, struct bytes *out);
 /* ---- Which node answers: api.c and leadership.c ---- */
 
 /* This node leads and takes writes. Else returns false and fills in the fault; nothing is answered. */
-bool access_leads(const struct api_view *, struct fault *);
+bool leader_can_write(const struct api_view *, struct error *);
 
 /* Returns until when the request waits for a leader; 0: it does not wait. Where there has been no leader for
  * long, only requests that say how long they wait do so. */
@@ -718,12 +720,12 @@ uint64_t leaderless_until_ms(const struct exchange *);
  */
 bool leaderless_waits(struct exchange *, enum api_action *action);
 /* Answers with 503 and the leader's address, or with the reason why there is no leader. */
-void leaderless_refuse(const struct answer *);
+void respond_not_leader(const struct response *);
 /* Answers a write on a follower that knows the leader, or returns FORWARD or LEADERLESS. */
 enum api_action follower_write(struct exchange *);
 /* Answers with 504: a write was proposed or sent to a leader, and nobody here knows whether it took or will
  * take effect. */
-void answer_outcome_unknown(const struct answer *);
+void respond_outcome_unknown(const struct response *);
 
 /* ---- Slots for long requests: slots.c ---- */
 
@@ -731,68 +733,69 @@ void answer_outcome_unknown(const struct answer *);
 bool slot_take(struct exchange *, enum slot_kind);
 /* The request is about to declare a new index. False: its token has its share of the cluster's indexes;
  * *fault says so, and nothing is answered. */
-bool slot_take_index(const struct exchange *, struct fault *);
+bool slot_take_index(const struct exchange *, struct error *);
 void slot_release(struct api_call *); /* fine if it has none */
 
 /* ---- Works: api.c ----
  *
  * A work is a request that takes longer than a turn of the loop, or more than one result of the replica: an
- * export, import, patch or transaction. It has a state of its own, which begins with a struct work:
+ * export, import, patch or transaction. It has a state of its own, which begins with a struct job:
  *
- *     struct export { struct work work; ... };
- *     static const struct work_type type = {go_on, result, release};
+ *     struct export { struct job work; ... };
+ *     static const struct job_type type = {step, result, release};
  *     struct export *e = memory_zalloc(sizeof *e);
- *     return work_begin(x, &e->work, &type);        // API_WORKING
+ *     return job_begin(x, &e->work, &type);        // API_WORKING
  *
  * Its functions get a new exchange each time, without request, collection and id; it keeps what it needs of
  * these. They return the next state of the request:
  *
- * - API_WORKING: go_on() is called again.
- * - API_STARVED: go_on() is called when there is more in call->body, or call->body_ended.
- * - API_SLEEPING: go_on() is called when the sleeper whose owner is x->waiter is awake (api/sleepers.h).
- * - API_WAITING: result() is called with the result of work_read() or work_propose().
+ * - API_WORKING: step() is called again.
+ * - API_STARVED: step() is called when there is more in call->body, or call->body_ended.
+ * - API_SLEEPING: step() is called when the sleeper whose owner is x->waiter is awake (watch/watchers.h).
+ * - API_WAITING: result() is called with the result of job_read() or job_propose().
  * - API_RESPONDED: the answer is complete. The work is released.
  *
  * A work may have several proposals under way, continue meanwhile, and get their results at any time. It
  * responds when there are none left. */
 
-struct work;
+struct job;
 
-struct work_type {
+struct job_type {
   /* Continues the work, and subtracts from *budget: see api_work(). */
-  enum api_action (*go_on)(struct exchange *, struct work *, size_t *budget);
+  enum api_action (*step)(struct exchange *, struct job *, size_t *budget);
   /* Takes a result, which the caller closes. Not called when the client has gone. NULL: the work waits for
    * nothing. */
-  enum api_action (*result)(struct exchange *, struct work *, struct replica_result *result);
+  enum api_action (*result)(struct exchange *, struct job *, struct replica_result *result);
   /* Releases the work. `replica` takes objects that take long to release (replica_retire_view()); NULL: the
    * node ends. */
-  void (*release)(struct replica *replica, struct work *);
+  void (*release)(struct replica *replica, struct job *);
 };
 
 /* The functions below keep the fields, except the first. */
-struct work {
+struct job {
   size_t bytes; /* the work's large buffers, which count against the memory for clients; set by the work */
-  const struct work_type *type;
+  const struct job_type *type;
   bool reads;           /* it waits for a read, and for no proposal */
   unsigned proposals_n; /* proposals without a result */
   bool abandoned;       /* its client has gone */
-  bool is_refused;      /* its client may not do this any more: it ends when all proposals have results */
+  bool is_denied;       /* its client may not do this any more: it ends when all proposals have results */
 };
 
 /* Makes a work of the request. The call owns it from here on. Returns API_WORKING. */
-enum api_action work_begin(struct exchange *, struct work *, const struct work_type *);
+enum api_action job_begin(struct exchange *, struct job *, const struct job_type *);
 /* Waits until the store may be read for a request that came now, linearizably. The result's verdict is
- * READABLE, or work_refuse_read() answers it. Returns API_WAITING. */
-enum api_action work_read(struct exchange *, struct work *);
-enum api_action work_refuse_read(struct exchange *, enum replica_verdict);
+ * READABLE, or job_reject_read() answers it. Returns API_WAITING. */
+enum api_action job_read(struct exchange *, struct job *);
+enum api_action job_reject_read(struct exchange *, enum replica_verdict);
 /* Waits until the next entry is applied here (READABLE), at most so long (TOO_LATE). Returns API_WAITING. */
-enum api_action work_wait(struct exchange *, struct work *, uint64_t wait_ms);
-/* Proposes the command, for which there must be room (writes_have_room()). The result's verdict is APPLIED,
- * or writes_refuse() answers it. Returns API_WAITING, or API_RESPONDED if there is no memory for the command.
+enum api_action job_wait(struct exchange *, struct job *, uint64_t wait_ms);
+/* Proposes the command, for which there must be room (writes_check_space()). The result's verdict is APPLIED,
+ * or respond_not_applied() answers it. Returns API_WAITING, or API_RESPONDED if there is no memory for the
+ * command.
  */
-enum api_action work_propose(struct exchange *, struct work *, const struct command *, uint64_t growth_bytes);
+enum api_action job_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes);
 /* The same without an answer: false if there is no memory; else the work waits. */
-bool work_try_propose(struct exchange *, struct work *, const struct command *, uint64_t growth_bytes);
+bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes);
 
 /* ---- Documents on their way into the store: documents.c ----
  *
@@ -812,7 +815,7 @@ struct new_document {
  * (body_check()). The document gets `id`. With id.at == NULL it keeps its own, or gets a new one. False: it
  * cannot be stored, and *fault says why. Close the document in either case. */
 bool new_document_take(struct exchange *, struct slice value, struct slice own_id, struct slice collection,
-                       struct slice id, struct new_document *, struct fault *);
+                       struct slice id, struct new_document *, struct error *);
 void new_document_close(struct new_document *);
 
 /* Answers a write that document_post(), document_put(), document_delete() or collection_drop() proposed. */
@@ -844,8 +847,8 @@ bool index_member_is_right(struct exchange *);
 
 /* All members of the cluster know what an index is, or have this one already. False: some may not, and *fault
  * says which nodes to upgrade. */
-bool index_is_known(const struct exchange *, struct slice collection, struct slice member, struct fault *);
+bool index_is_known(const struct exchange *, struct slice collection, struct slice member, struct error *);
 /* The store can have no more indexes. Returns false. */
-bool index_refuse_more(struct fault *);
+bool index_refuse_more(struct error *);
 
 #endif

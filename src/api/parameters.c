@@ -65,16 +65,17 @@ static const unsigned SELECTING = PARAMETER_SORT | PARAMETER_SINCE;
 static const unsigned PLAIN_PAGE =
     PARAMETER_PLAIN_START | PARAMETER_PLAIN_END | PARAMETER_PLAIN_PAGE | PARAMETER_PLAIN_LIMIT;
 
-static bool refuse(struct exchange *x, const char *sentence) {
-  answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER, "%s", sentence);
+static bool reject(struct exchange *x, const char *sentence) {
+  respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", sentence);
   return false;
 }
 
 /* Answers with the mistake that the query room has found, if any. Releases the sentence. */
-static bool refuse_unless(struct exchange *x, bool is_right, struct bytes *fault) {
+static bool reject_unless(struct exchange *x, bool is_right, struct bytes *error) {
   if (!is_right)
-    answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER, "%.*s", (int)fault->n, (const char *)fault->data);
-  bytes_close(fault);
+    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%.*s", (int)error->n,
+                    (const char *)error->data);
+  bytes_close(error);
   return is_right;
 }
 
@@ -90,8 +91,8 @@ bool expiry_read(struct slice text, uint64_t *lasts_ms) {
 
 static bool is_of_import(struct exchange *x, const char *name, const char *advice) {
   if (content_is(x->request, API_STREAMED_TYPE) || content_is(x->request, API_TABLE_TYPE)) return true;
-  answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER,
-                 "%s comes with an import only (Content-Type: " API_STREAMED_TYPE "); %s.", name, advice);
+  respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                  "%s comes with an import only (Content-Type: " API_STREAMED_TYPE "); %s.", name, advice);
   return false;
 }
 
@@ -110,7 +111,7 @@ static struct selection *selection_of(struct exchange *x) {
 static bool read_parameter(struct exchange *x, size_t p, struct slice value) {
   struct consistency *wanted = &x->consistency;
   const char *allowed = parameters[p].allowed;
-  struct bytes fault = {0};
+  struct bytes error = {0};
   bool is_right = true;
   switch (parameters[p].bit) {
   case PARAMETER_CONSISTENCY:
@@ -125,7 +126,7 @@ static bool read_parameter(struct exchange *x, size_t p, struct slice value) {
     is_right = slice_to_u64(value, &wanted->min_revision);
     break;
   case PARAMETER_WAIT:
-    wanted->waits_anyhow = true;
+    wanted->has_wait_ms = true;
     is_right = slice_to_u64(value, &wanted->wait_ms) && wanted->wait_ms <= WAIT_MAX_MS;
     break;
   case PARAMETER_LIMIT:
@@ -165,7 +166,7 @@ static bool read_parameter(struct exchange *x, size_t p, struct slice value) {
     break;
   case PARAMETER_TOKENS:
     if (x->route->responder == BY_READER && x->media != MEDIA_NDJSON)
-      return refuse(x, "tokens comes with a backup only (Accept: " API_STREAMED_TYPE "); leave it out.");
+      return reject(x, "tokens comes with a backup only (Accept: " API_STREAMED_TYPE "); leave it out.");
     x->with_tokens = slice_is(value, "true");
     is_right = x->with_tokens || slice_is(value, "false");
     break;
@@ -180,11 +181,11 @@ static bool read_parameter(struct exchange *x, size_t p, struct slice value) {
   case PARAMETER_TABLE: /* import_table_new() reads it */
     break;
   case PARAMETER_SORT:
-    return refuse_unless(x, query_set_order(&selection_of(x)->query, value, &fault), &fault);
+    return reject_unless(x, query_set_order(&selection_of(x)->query, value, &error), &error);
   case PARAMETER_FIELDS:
-    return refuse_unless(x, query_set_fields(&selection_of(x)->query, value, &fault), &fault);
+    return reject_unless(x, query_set_fields(&selection_of(x)->query, value, &error), &error);
   case PARAMETER_SEARCH:
-    return refuse_unless(x, query_set_search(&selection_of(x)->query, value, &fault), &fault);
+    return reject_unless(x, query_set_search(&selection_of(x)->query, value, &error), &error);
   case PARAMETER_OFFSET:
     is_right = slice_to_u64(value, &selection_of(x)->offset);
     break;
@@ -206,8 +207,8 @@ static bool read_parameter(struct exchange *x, size_t p, struct slice value) {
     break;
   }
   if (!is_right)
-    answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER, "%s is \"%.*s\"; it can be %s.", parameters[p].name,
-                   (int)value.n, value.at, allowed);
+    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s is \"%.*s\"; it can be %s.",
+                    parameters[p].name, (int)value.n, value.at, allowed);
   return is_right;
 }
 
@@ -235,18 +236,18 @@ static const struct {
 
 /* A DELETE of a collection with a parameter is meant for some of its documents, and would drop them all. So
  * the advice is never to leave the parameter out. */
-static void refuse_partial_drop(struct exchange *x, struct slice name) {
+static void reject_partial_drop(struct exchange *x, struct slice name) {
   const struct slice id = http_request_parameter(x->request, "id");
   struct bytes path = {0};
-  answer_document_path(&x->answer, x->collection, id.n > 0 ? id : slice_of("ID"), &path);
+  response_document_path(&x->response, x->collection, id.n > 0 ? id : slice_of("ID"), &path);
   if (id.n > 0)
-    answer_problem(
-        &x->answer, PROBLEM_INVALID_PARAMETER,
+    respond_problem(
+        &x->response, PROBLEM_INVALID_PARAMETER,
         "This would delete all documents of %.*s, whatever its parameters say. One is at %.*s: DELETE that.",
         (int)x->collection.n, x->collection.at, (int)path.n, (const char *)path.data);
   else
-    answer_problem(
-        &x->answer, PROBLEM_INVALID_PARAMETER,
+    respond_problem(
+        &x->response, PROBLEM_INVALID_PARAMETER,
         "This would delete all documents of %.*s, and %.*s chooses none of them. DELETE each at %.*s, or "
         "several in a transaction; GET /v1/collections/%.*s?MEMBER:eq=VALUE&fields=id lists their ids.",
         (int)x->collection.n, x->collection.at, (int)name.n, name.at, (int)path.n, (const char *)path.data,
@@ -254,17 +255,17 @@ static void refuse_partial_drop(struct exchange *x, struct slice name) {
   bytes_close(&path);
 }
 
-static void refuse_unknown(struct exchange *x, unsigned known, struct slice name) {
-  const struct answer *a = &x->answer;
+static void reject_unknown(struct exchange *x, unsigned known, struct slice name) {
+  const struct response *a = &x->response;
   const int n = (int)name.n;
   if (x->request->method == HTTP_DELETE_ && x->collection.n > 0 && x->id.n == 0) {
-    refuse_partial_drop(x, name);
+    reject_partial_drop(x, name);
     return;
   }
   for (size_t i = 0; i < sizeof foreign / sizeof *foreign; i++) {
     if (x->route->responder != BY_WRITER || !slice_is(name, foreign[i].name)) continue;
-    answer_problem(a, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request; %s.", n, name.at,
-                   foreign[i].instead);
+    respond_problem(a, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request; %s.", n, name.at,
+                    foreign[i].instead);
     return;
   }
   const char *names[PARAMETERS_N];
@@ -275,29 +276,29 @@ static void refuse_unknown(struct exchange *x, unsigned known, struct slice name
   snprintf(word, sizeof word, "%.*s", n, name.at);
   const char *nearest = name.n < sizeof word ? nearest_word(word, names, names_n) : NULL;
   if (slice_is(name, "expires_in") && !(known & SELECTING))
-    answer_problem(a, PROBLEM_INVALID_PARAMETER,
-                   "expires_in is allowed where documents are written (PUT, PATCH, POST to a collection), "
-                   "as " EXPIRES_IN_ALLOWED "; leave it out here.");
+    respond_problem(a, PROBLEM_INVALID_PARAMETER,
+                    "expires_in is allowed where documents are written (PUT, PATCH, POST to a collection), "
+                    "as " EXPIRES_IN_ALLOWED "; leave it out here.");
   else if (slice_is(name, "where") && known & SELECTING)
-    answer_problem(a, PROBLEM_INVALID_PARAMETER, "where takes one filter, as in where=left:lt=5.");
+    respond_problem(a, PROBLEM_INVALID_PARAMETER, "where takes one filter, as in where=left:lt=5.");
   else if (nearest != NULL)
-    answer_problem(a, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request; did you mean %s?",
-                   n, name.at, nearest);
+    respond_problem(a, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request; did you mean %s?",
+                    n, name.at, nearest);
   else if (known & PARAMETER_SINCE)
-    answer_problem(
+    respond_problem(
         a, PROBLEM_INVALID_PARAMETER,
         "%.*s is not a parameter of this request, which takes since, collection, wait_ms, fields, q "
         "and conditions on members, such as left:lt=5.",
         n, name.at);
   else if (known & PARAMETER_SORT)
-    answer_problem(
+    respond_problem(
         a, PROBLEM_INVALID_PARAMETER,
         "%.*s is not a parameter of this request; leave it out, or, for a condition on the member of that "
         "name, write %.*s:eq=VALUE.",
         n, name.at, n, name.at);
   else
-    answer_problem(a, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request; leave it out.", n,
-                   name.at);
+    respond_problem(a, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request; leave it out.", n,
+                    name.at);
 }
 
 /* ---- The selection as a whole ---- */
@@ -306,8 +307,8 @@ static void refuse_unknown(struct exchange *x, unsigned known, struct slice name
 static bool read_plain_number(struct exchange *x, const char *name, uint64_t *number) {
   const struct slice value = http_request_parameter(x->request, name);
   if (slice_to_u64(value, number)) return true;
-  answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER, "%s is \"%.*s\"; it can be a number from 0 on.", name,
-                 (int)value.n, value.at);
+  respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s is \"%.*s\"; it can be a number from 0 on.",
+                  name, (int)value.n, value.at);
   return false;
 }
 
@@ -319,7 +320,7 @@ static bool read_plain_page(struct exchange *x, struct selection *s, unsigned se
   s->has_plain_page = true;
   if ((has_page && seen & (PARAMETER_PLAIN_START | PARAMETER_PLAIN_END)) ||
       (has_limit && seen & PARAMETER_PLAIN_END))
-    return refuse(x,
+    return reject(x,
                   "A page is _start and _end, _start and _limit, or _page and _limit; leave the others out.");
   if (seen & PARAMETER_PLAIN_START && !read_plain_number(x, "_start", &s->offset)) return false;
   if (has_page && !read_plain_number(x, "_page", &page)) return false;
@@ -327,8 +328,8 @@ static bool read_plain_page(struct exchange *x, struct selection *s, unsigned se
     x->limit = PLAIN_LIMIT;
     if (has_limit && !read_plain_number(x, "_limit", &x->limit)) return false;
     if (x->limit < 1 || x->limit > LIST_LIMIT_MAX || page < 1 || page > UINT32_MAX) {
-      answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER,
-                     "_limit can be 1 to %d, and _page a number from 1 on.", LIST_LIMIT_MAX);
+      respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                      "_limit can be 1 to %d, and _page a number from 1 on.", LIST_LIMIT_MAX);
       return false;
     }
     s->offset += (page - 1) * x->limit;
@@ -337,9 +338,9 @@ static bool read_plain_page(struct exchange *x, struct selection *s, unsigned se
   if (!read_plain_number(x, "_end", &end)) return false;
   x->limit = end - s->offset;
   if (end > s->offset && (x->limit <= LIST_LIMIT_MAX || x->media & MEDIA_EXPORTS)) return true;
-  answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER,
-                 "_end is %" PRIu64 "; it can be 1 to %d greater than _start, which is %" PRIu64 ".", end,
-                 LIST_LIMIT_MAX, s->offset);
+  respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                  "_end is %" PRIu64 "; it can be 1 to %d greater than _start, which is %" PRIu64 ".", end,
+                  LIST_LIMIT_MAX, s->offset);
   return false;
 }
 
@@ -374,22 +375,22 @@ static void keep_link(const struct http_request *request, struct selection *s) {
 /* All parameters were read. `seen` has their bits. */
 static bool finish_selection(struct exchange *x, struct selection *s, unsigned seen) {
   if (seen & PLAIN_PAGE && seen & (PARAMETER_LIMIT | PARAMETER_OFFSET | PARAMETER_AFTER))
-    return refuse(x,
+    return reject(x,
                   "_start, _end, _page and _limit say which page it is; leave out limit, offset and after.");
   if (seen & PARAMETER_PLAIN_SORT && seen & PARAMETER_SORT)
-    return refuse(x, "sort and _sort say the same in two ways; leave one of them out.");
+    return reject(x, "sort and _sort say the same in two ways; leave one of them out.");
   if (seen & PARAMETER_PLAIN_ORDER && !(seen & PARAMETER_PLAIN_SORT))
-    return refuse(x, "_order comes with _sort only, as in _sort=price&_order=desc.");
+    return reject(x, "_order comes with _sort only, as in _sort=price&_order=desc.");
   if (seen & PARAMETER_PLAIN_SORT) {
-    struct bytes fault = {0};
+    struct bytes error = {0};
     const struct slice members = http_request_parameter(x->request, "_sort"),
                        directions = http_request_parameter(x->request, "_order");
-    if (!refuse_unless(x, query_set_plain_order(&s->query, members, directions, &fault), &fault))
+    if (!reject_unless(x, query_set_plain_order(&s->query, members, directions, &error), &error))
       return false;
   }
   if (seen & PLAIN_PAGE && !read_plain_page(x, s, seen)) return false;
   if (x->media == MEDIA_NDJSON && s->query.keys_n > 0)
-    return refuse(
+    return reject(
         x, "An export is in the order of ids; leave out sort, or ask for pages (Accept: application/json).");
   if (!(seen & (PARAMETER_LIMIT | PLAIN_PAGE)) && !(x->media & MEDIA_EXPORTS) && query_ids(&s->query) != NULL)
     x->limit = LIST_LIMIT_MAX; /* a request that names documents wants all of them */
@@ -397,7 +398,7 @@ static bool finish_selection(struct exchange *x, struct selection *s, unsigned s
   if (s->query.keys_n == 0 || x->after.n == 0)
     s->after_place.id = slice_of_bytes(&s->after);
   else if (!order_read(&s->query, slice_of_bytes(&s->after), &s->after_place, &s->after_id))
-    return refuse(
+    return reject(
         x, "With sort, after is the place of a document in the order, as Link has it: the values that it is "
            "sorted by and its id, such as after=[12.5,\"grace\"]. Begin without it, and follow Link.");
   keep_link(x->request, s);
@@ -455,32 +456,33 @@ bool parameters_read(struct exchange *x, unsigned known) {
     while (p < PARAMETERS_N && !(known & parameters[p].bit && slice_is(name, parameters[p].name))) p++;
     if (p == PARAMETERS_N && known & SELECTING && is_condition(x->request, name)) {
       struct query *query = &selection_of(x)->query;
-      struct bytes fault = {0};
+      struct bytes error = {0};
       const bool has_operator = memchr(name.at, ':', name.n) != NULL;
-      const bool is_right = has_operator ? query_add_condition(query, name, value, &fault)
-                                         : query_add_plain(query, name, value, &fault);
-      if (!refuse_unless(x, is_right, &fault)) return false;
+      const bool is_right = has_operator ? query_add_condition(query, name, value, &error)
+                                         : query_add_plain(query, name, value, &error);
+      if (!reject_unless(x, is_right, &error)) return false;
       continue;
     }
     if (p == PARAMETERS_N) {
-      refuse_unknown(x, lacks_table ? known & ~OF_TABLE : known, name);
+      reject_unknown(x, lacks_table ? known & ~OF_TABLE : known, name);
       return false;
     }
     if (lacks_table && parameters[p].bit & OF_TABLE) {
-      answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER,
-                     "%s comes with a table only (Content-Type: " API_TABLE_TYPE "), and nothing was stored.",
-                     parameters[p].name);
+      respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                      "%s comes with a table only (Content-Type: " API_TABLE_TYPE
+                      "), and nothing was stored.",
+                      parameters[p].name);
       return false;
     }
     if (is_given[p]) {
       const char *twice = parameters[p].name;
       if (parameters[p].bit & (PARAMETER_SORT | PARAMETER_FIELDS | PARAMETER_PLAIN_SORT))
-        answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER,
-                       "%s is given twice; give it once, with commas: %s=price,name.", twice, twice);
+        respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                        "%s is given twice; give it once, with commas: %s=price,name.", twice, twice);
       else if (parameters[p].bit == PARAMETER_COLLECTION)
-        refuse(x, "collection is given twice; give it once, with commas: collection=cards,columns.");
+        reject(x, "collection is given twice; give it once, with commas: collection=cards,columns.");
       else
-        answer_problem(&x->answer, PROBLEM_INVALID_PARAMETER, "%s is given twice; give it once.", twice);
+        respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s is given twice; give it once.", twice);
       return false;
     }
     seen |= parameters[p].bit;
@@ -488,9 +490,9 @@ bool parameters_read(struct exchange *x, unsigned known) {
     if (!read_parameter(x, p, value)) return false;
   }
   if (x->has_rows && !x->is_dry_run)
-    return refuse(x, "rows comes with dry_run=true only; last=LINE ends a table early.");
+    return reject(x, "rows comes with dry_run=true only; last=LINE ends a table early.");
   if (x->consistency.bounded && !x->consistency.stale)
-    return refuse(x, "max_stale_ms comes with consistency=stale only: no other read is stale at all.");
+    return reject(x, "max_stale_ms comes with consistency=stale only: no other read is stale at all.");
   if (x->media == MEDIA_CSV) selection_of(x); /* csv_export() needs one, even if it is empty */
   return x->call->selection == NULL || finish_selection(x, x->call->selection, seen);
 }

@@ -1,4 +1,4 @@
-/* Problem details (RFC 9457): the table of all errors that the API answers with, and struct fault, which
+/* Problem details (RFC 9457): the table of all errors that the API answers with, and struct error, which
  * holds one error while a request is checked.
  *
  * Clients tell problems apart by "code", which is stable. The sentence in "detail" is for people, tells them
@@ -104,7 +104,7 @@ __attribute__((format(printf, 3, 4))) void problem_open(struct bytes *, enum pro
                                                         ...);
 
 /* Why a request, or one of the writes in it, has failed. */
-struct fault {
+struct error {
   enum problem problem;
   char detail[PROBLEM_DETAIL_BYTES_MAX + 1]; /* a sentence */
   bool has_offset;                           /* `offset` is known */
@@ -118,10 +118,10 @@ struct fault {
 };
 
 /* Fills in the fault. Returns false, for functions that fail with it. */
-__attribute__((format(printf, 3, 4))) bool fault_set(struct fault *, enum problem, const char *detail, ...);
+__attribute__((format(printf, 3, 4))) bool error_set(struct error *, enum problem, const char *detail, ...);
 /* The same for a document that is larger than --max-document-bytes. */
-bool fault_set_too_large(struct fault *, const struct api *);
+bool error_set_too_large(struct error *, const struct api *);
 /* Appends the fault as a JSON object without its closing brace. */
-void fault_write(const struct fault *, struct bytes *out);
+void error_write(const struct error *, struct bytes *out);
 
 #endif

@@ -14,7 +14,7 @@
 
 /* ---- The values of headers ---- */
 
-struct slice field_take(struct slice *rest, char separator) {
+struct slice header_take(struct slice *rest, char separator) {
   const struct slice s = *rest;
   bool is_quoted = false;
   size_t n = 0;
@@ -28,15 +28,15 @@ struct slice field_take(struct slice *rest, char separator) {
   return http_trim((struct slice){s.at, n});
 }
 
-bool field_next(struct slice *list, struct slice *member) {
+bool header_next_item(struct slice *list, struct slice *member) {
   while (list->n > 0) {
-    *member = field_take(list, ',');
+    *member = header_take(list, ',');
     if (member->n > 0) return true;
   }
   return false;
 }
 
-bool field_lists(struct slice list, struct slice name) {
+bool header_has_item(struct slice list, struct slice name) {
   struct slice member;
   while (http_list_next(&list, &member))
     if (slice_equal_caseless(member, name)) return true;
@@ -46,9 +46,9 @@ bool field_lists(struct slice list, struct slice name) {
 bool prefers_minimal(const struct http_request *request) {
   struct slice list, preference;
   for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);) {
-    while (field_next(&list, &preference)) {
-      struct slice value = field_take(&preference, ';'); /* without parameters: `return=minimal; foo` */
-      if (!slice_is_caseless(field_take(&value, '='), "return")) continue;
+    while (header_next_item(&list, &preference)) {
+      struct slice value = header_take(&preference, ';'); /* without parameters: `return=minimal; foo` */
+      if (!slice_is_caseless(header_take(&value, '='), "return")) continue;
       value = http_trim(value);
       /* The first of several counts (RFC 7240, 2). */
       return slice_is_caseless(value, "minimal") || slice_is_caseless(value, "\"minimal\"");
@@ -74,7 +74,7 @@ enum authorization authorization_of(const struct api *api, const struct http_req
 
 /* Followers forward writes over a stream that only members have. Older ones send them to the HTTP port with
  * the leader's write token; only for them does the token count. */
-bool member_sends(const struct exchange *x) {
+bool is_from_member(const struct exchange *x) {
   if (x->by_follower) return true;
   const bool may_have_token = x->request->upgrade || x->view->has_older_follower;
   return may_have_token && authorization_of(x->api, x->request) == AUTHORIZATION_RIGHT;
@@ -159,8 +159,8 @@ const char *api_origins_fault(const char *list) {
   if (strcmp(list, "*") == 0) return NULL;
   while (next_origin(&list, &origin)) {
     if (slice_is(origin, "*")) return "has * beside others: * alone stands for all";
-    const char *fault = split_origin(origin, &scheme, &host, &port);
-    if (fault != NULL) return fault;
+    const char *error = split_origin(origin, &scheme, &host, &port);
+    if (error != NULL) return error;
   }
   return NULL;
 }
@@ -240,7 +240,7 @@ static bool is_plain_path(struct slice path) {
   return true;
 }
 
-void prefix_of_proxy(const struct http_request *request, struct bytes *prefix) {
+void proxy_prefix_append(const struct http_request *request, struct bytes *prefix) {
   enum { PREFIX_BYTES_MAX = 256 };
   struct slice list, path;
   for (size_t i = 0; http_request_next_header(request, HTTP_X_FORWARDED_PREFIX, &i, &list);) {
@@ -284,8 +284,8 @@ static bool is_own_origin(const struct http_request *request, struct slice origi
   return slice_equal_caseless(of_page, of_node) && slice_equal(ports[0], ports[1]);
 }
 
-const char *origin_of_page(const struct api *api, const struct api_view *view,
-                           const struct http_request *request, char **member_origin) {
+const char *cors_allowed_origin(const struct api *api, const struct api_view *view,
+                                const struct http_request *request, char **member_origin) {
   const struct slice origin = http_request_header(request, HTTP_ORIGIN);
   const struct bytes *allowed = &api->origins.text;
   struct slice scheme, host, port;
@@ -338,7 +338,7 @@ void api_warn(struct exchange *x, const char *format, ...) {
   x->call->warning = w->text;
 }
 
-bool origin_admits(struct exchange *x) {
+bool origin_check(struct exchange *x) {
   enum { WARNED_NAME_BYTES_MAX = 160 }; /* browsers send short names; a longer one comes from no page */
   const struct http_request *request = x->request;
   const size_t origins_n = http_request_header_count(request, HTTP_ORIGIN);
@@ -350,18 +350,18 @@ bool origin_admits(struct exchange *x) {
   const bool origin_is_fine =
       origins_n == 0 ||
       (origins_n == 1 && (x->call->origin != NULL || is_own_origin(request, origin, x->call->by_https)));
-  if ((host_is_fine && origin_is_fine) || member_sends(x)) return true;
+  if ((host_is_fine && origin_is_fine) || is_from_member(x)) return true;
 
   struct slice scheme, host, port;
   const int n = (int)origin.n;
   if (origins_n > 1) {
-    answer_problem(&x->answer, PROBLEM_MALFORMED_REQUEST,
-                   "Origin is there twice; send it once or not at all.");
+    respond_problem(&x->response, PROBLEM_MALFORMED_REQUEST,
+                    "Origin is there twice; send it once or not at all.");
     return false;
   }
   if (!host_is_fine) {
-    answer_problem(
-        &x->answer, PROBLEM_HOST_NOT_ALLOWED,
+    respond_problem(
+        &x->response, PROBLEM_HOST_NOT_ALLOWED,
         "This port is for programs on its own host, and \"%.*s\" is none of that host's names; send "
         "localhost or the address itself as Host.",
         (int)authority.n, authority.at);
@@ -372,9 +372,9 @@ bool origin_admits(struct exchange *x) {
           (int)host.n, host.at);
     return false;
   }
-  answer_problem(&x->answer, PROBLEM_ORIGIN_NOT_ALLOWED,
-                 "Web pages of \"%.*s\" may not use this node; --cors-origin names those that may.", n,
-                 origin.at);
+  respond_problem(&x->response, PROBLEM_ORIGIN_NOT_ALLOWED,
+                  "Web pages of \"%.*s\" may not use this node; --cors-origin names those that may.", n,
+                  origin.at);
   if (slice_is(origin, "null"))
     api_warn(x,
              "a web page without an origin, such as a file, was refused: only --cors-origin '*' lets it in");
@@ -422,14 +422,14 @@ void cors_preflight_headers(const struct exchange *x, struct slice methods) {
   struct slice asked, name;
   for (size_t i = 0; http_request_next_header(request, HTTP_ACCESS_CONTROL_REQUEST_HEADERS, &i, &asked);) {
     while (http_list_next(&asked, &name)) {
-      if (!http_is_token(name) || field_lists(known, name)) continue;
+      if (!http_is_token(name) || header_has_item(known, name)) continue;
       bytes_append_string(&headers, ", ");
       bytes_append_slice(&headers, name);
     }
   }
-  http_response_header(x->answer.out, "Access-Control-Allow-Methods", methods);
-  http_response_header(x->answer.out, "Access-Control-Allow-Headers", slice_of_bytes(&headers));
-  http_response_header_u64(x->answer.out, "Access-Control-Max-Age", PREFLIGHT_MAX_AGE_S);
+  http_response_header(x->response.out, "Access-Control-Allow-Methods", methods);
+  http_response_header(x->response.out, "Access-Control-Allow-Headers", slice_of_bytes(&headers));
+  http_response_header_u64(x->response.out, "Access-Control-Max-Age", PREFLIGHT_MAX_AGE_S);
   bytes_close(&headers);
 }
 
@@ -481,7 +481,7 @@ static enum match match_of(struct slice range, const char *name) {
 /* Reads a q, in thousandths; -1: it is malformed. Takes more than the grammar, for programs that print
  * numbers in their own way: ".2" and "0.8999999761581421" too. */
 static int quality_of(struct slice value) {
-  const struct slice whole = field_take(&value, '.'), decimals = value;
+  const struct slice whole = header_take(&value, '.'), decimals = value;
   int quality = 0, unit = whole.n > 0 ? QUALITY_MAX : QUALITY_MAX / 10;
   if (whole.n > 1 || whole.n + decimals.n == 0) return -1;
   for (size_t i = 0; i < whole.n + decimals.n; i++) {
@@ -498,13 +498,13 @@ static bool read_accept(const struct http_request *request, struct preference pr
   bool any = false;
   struct slice list, member;
   for (size_t i = 0; http_request_next_header(request, HTTP_ACCEPT, &i, &list);) {
-    while (field_next(&list, &member)) {
+    while (header_next_item(&list, &member)) {
       /* "RANGE;charset=utf-8;q=0.5": parameters other than q change nothing, since no type here has any. */
-      struct slice range = field_take(&member, ';');
+      struct slice range = header_take(&member, ';');
       int quality = QUALITY_MAX;
       while (member.n > 0) {
-        struct slice value = field_take(&member, ';');
-        if (slice_is_caseless(field_take(&value, '='), "q")) quality = quality_of(http_trim(value));
+        struct slice value = header_take(&member, ';');
+        if (slice_is_caseless(header_take(&value, '='), "q")) quality = quality_of(http_trim(value));
       }
       if (slice_is(range, "*")) range = slice_of("*/*"); /* sent by Java up to version 18 */
       if (quality < 0 || memchr(range.at, '/', range.n) == NULL) continue;
@@ -554,12 +554,12 @@ bool accept_choose(struct exchange *x, unsigned produced) {
   bytes_append(&names, "", 1);
   problem_open(&body, PROBLEM_NOT_ACCEPTABLE,
                "Accept allows nothing that there is here; it can be had as: %s.", (const char *)names.data);
-  member_name(&body, "available");
+  field_name(&body, "available");
   bytes_append_string(&body, "[");
   append_types(&body, produced, "\"");
   bytes_append_string(&body, "]");
-  answer_begin_problem(&x->answer, PROBLEM_NOT_ACCEPTABLE);
-  answer_end_problem(&x->answer, &body);
+  response_begin_problem(&x->response, PROBLEM_NOT_ACCEPTABLE);
+  response_end_problem(&x->response, &body);
   bytes_close(&names);
   return false;
 }
@@ -567,7 +567,7 @@ bool accept_choose(struct exchange *x, unsigned produced) {
 /* ---- Content-Encoding and Content-Type: the type of the body ---- */
 
 /* Documents are small, and a compressed megabyte may become a gigabyte. */
-bool content_is_plain(struct exchange *x) {
+bool content_check_encoding(struct exchange *x) {
   const struct http_request *request = x->request;
   struct bytes body = {0};
   bool plain = true;
@@ -578,16 +578,16 @@ bool content_is_plain(struct exchange *x) {
   if (plain || (request->body.n == 0 && !request->streams)) return true;
   problem_open(&body, PROBLEM_UNSUPPORTED_CONTENT_ENCODING,
                "Bodies are taken as they are; send it without Content-Encoding.");
-  answer_begin_problem(&x->answer, PROBLEM_UNSUPPORTED_CONTENT_ENCODING);
-  http_response_header(x->answer.out, "Accept-Encoding", slice_of("identity")); /* RFC 9110, 12.5.3 */
-  answer_end_problem(&x->answer, &body);
+  response_begin_problem(&x->response, PROBLEM_UNSUPPORTED_CONTENT_ENCODING);
+  http_response_header(x->response.out, "Accept-Encoding", slice_of("identity")); /* RFC 9110, 12.5.3 */
+  response_end_problem(&x->response, &body);
   return false;
 }
 
 /* Returns the only Content-Type without its parameters, which change nothing; else one with n == 0. */
 static struct slice sent_type(const struct http_request *request) {
   struct slice value = http_request_header(request, HTTP_CONTENT_TYPE);
-  return http_request_header_count(request, HTTP_CONTENT_TYPE) == 1 ? field_take(&value, ';')
+  return http_request_header_count(request, HTTP_CONTENT_TYPE) == 1 ? header_take(&value, ';')
                                                                     : (struct slice){0};
 }
 
@@ -601,7 +601,7 @@ static void append_url(const struct exchange *x, struct bytes *out) {
   struct bytes url = {0};
   bytes_append_string(&url, api_scheme(x->call->by_https));
   bytes_append_slice(&url, authority.n > 0 ? authority : slice_of(x->api->http_text));
-  bytes_append_slice(&url, x->answer.prefix);
+  bytes_append_slice(&url, x->response.prefix);
   bytes_append_slice(&url, x->request->path);
   bool is_plain = true;
   for (size_t i = 0; i < url.n; i++)
@@ -650,7 +650,7 @@ static void append_advice(const struct exchange *x, struct bytes *out) {
   const struct http_request *request = x->request;
   const struct slice types_taken = slice_of(x->route->body_types);
   const struct slice type = sent_type(request), method = request->method_name;
-  size_t i = field_lists(types_taken, slice_of(API_STREAMED_TYPE)) ? 0 : MANY_N;
+  size_t i = header_has_item(types_taken, slice_of(API_STREAMED_TYPE)) ? 0 : MANY_N;
   while (i < MANY_N && !slice_is_caseless(type, many[i].type)) i++;
   if (slice_is(types_taken, API_STREAMED_TYPE)) {
     /* The client may mean to make a collection. */
@@ -658,7 +658,7 @@ static void append_advice(const struct exchange *x, struct bytes *out) {
         out, "A collection is there once it has a document: POST that to /v1/collections/NAME. Here a "
              "backup is restored: ");
     append_import(x, API_STREAMED_TYPE, out);
-  } else if (field_lists(types_taken, slice_of("application/json-patch+json"))) {
+  } else if (header_has_item(types_taken, slice_of("application/json-patch+json"))) {
     bytes_append_string(out, "Send the members to change with Content-Type: application/merge-patch+json (or "
                              "application/json), or a list of operations with application/json-patch+json.");
   } else if (i < MANY_N && many[i].is_table) {
@@ -685,15 +685,15 @@ void content_types_header(const struct route *route, struct bytes *out) {
     http_response_header(out, "Accept", slice_of(route->body_types)); /* RFC 9110, 12.5.1 and 15.5.16 */
 }
 
-bool content_is_taken(struct exchange *x) {
+bool content_check_type(struct exchange *x) {
   struct bytes body = {0}, advice = {0};
-  if (x->route->body_types == NULL || field_lists(slice_of(x->route->body_types), sent_type(x->request)))
+  if (x->route->body_types == NULL || header_has_item(slice_of(x->route->body_types), sent_type(x->request)))
     return true;
   append_advice(x, &advice);
   problem_open(&body, PROBLEM_UNSUPPORTED_MEDIA_TYPE, "%.*s", (int)advice.n, (const char *)advice.data);
-  answer_begin_problem(&x->answer, PROBLEM_UNSUPPORTED_MEDIA_TYPE);
-  content_types_header(x->route, x->answer.out);
-  answer_end_problem(&x->answer, &body);
+  response_begin_problem(&x->response, PROBLEM_UNSUPPORTED_MEDIA_TYPE);
+  content_types_header(x->route, x->response.out);
+  response_end_problem(&x->response, &body);
   bytes_close(&advice);
   return false;
 }
@@ -727,7 +727,7 @@ static bool shows_token(struct exchange *x) {
   return true;
 }
 
-bool https_admits(struct exchange *x, const struct api_arrival *arrival) {
+bool https_check(struct exchange *x, const struct api_arrival *arrival) {
   const struct http_request *request = x->request;
   endpoint *const asked = x->route->endpoint;
   struct bytes url = {0}, body = {0};
@@ -753,15 +753,15 @@ bool https_admits(struct exchange *x, const struct api_arrival *arrival) {
     problem_open(&body, problem,
                  "This node takes requests of other hosts over HTTPS alone: send this one to %.*s.%s",
                  (int)url.n, (const char *)url.data, advice);
-  answer_begin_problem(&x->answer, problem);
+  response_begin_problem(&x->response, problem);
   if (redirects) {
     url.n = 0;
     bytes_append_string(&url, api_scheme(true));
     bytes_append_slice(&url, http_request_header(request, HTTP_HOST));
     bytes_append_slice(&url, request->target);
-    http_response_header(x->answer.out, "Location", slice_of_bytes(&url));
+    http_response_header(x->response.out, "Location", slice_of_bytes(&url));
   }
-  answer_end_problem(&x->answer, &body);
+  response_end_problem(&x->response, &body);
   bytes_close(&url);
   return false;
 }
@@ -777,9 +777,9 @@ struct slice body_text(struct slice sent) {
   return is_marked ? (struct slice){sent.at + MARK_BYTES, sent.n - MARK_BYTES} : sent;
 }
 
-struct slice body_check(const struct api *api, struct slice text, struct json_error *error) {
+struct slice body_check(const struct api *api, struct slice text, struct json_error *syntax) {
   struct slice id;
-  json_check_and_find(text, api->secret, "id", &id, error);
+  json_check_and_find(text, api->secret, "id", &id, syntax);
   return id;
 }
 
@@ -794,85 +794,85 @@ struct slice body_find_id(struct slice value) {
   return json_type(value) == JSON_OBJECT && json_member(value, "id", &id) ? id : (struct slice){0};
 }
 
-void body_explain(const struct json_error *error, struct fault *fault) {
-  switch (error->fault) {
+void body_syntax_error(const struct json_error *syntax, struct error *error) {
+  switch (syntax->fault) {
   case JSON_EMPTY:
-    fault_set(fault, PROBLEM_INVALID_JSON, "The text is empty; send JSON.");
+    error_set(error, PROBLEM_INVALID_JSON, "The text is empty; send JSON.");
     break;
   case JSON_MARK:
-    fault_set(fault, PROBLEM_INVALID_JSON, "The JSON begins with two byte order marks; send it without.");
+    error_set(error, PROBLEM_INVALID_JSON, "The JSON begins with two byte order marks; send it without.");
     break;
   case JSON_UTF16:
-    fault_set(fault, PROBLEM_INVALID_JSON, "This is UTF-16; save the text as UTF-8 and send it again.");
+    error_set(error, PROBLEM_INVALID_JSON, "This is UTF-16; save the text as UTF-8 and send it again.");
     break;
   case JSON_UTF8:
-    fault_set(fault, PROBLEM_INVALID_JSON,
+    error_set(error, PROBLEM_INVALID_JSON,
               "The byte at the offset is no UTF-8, which JSON is written in; save the text as UTF-8 and "
               "send it again.");
     break;
   case JSON_UNQUOTED:
-    fault_set(fault, PROBLEM_INVALID_JSON,
+    error_set(error, PROBLEM_INVALID_JSON,
               "JSON has double quotes around names and texts: {\"name\": \"value\"}. Windows' command "
               "line takes them away; there write \"{\\\"name\\\": \\\"value\\\"}\".");
     break;
   case JSON_SEVERAL:
-    fault_set(fault, PROBLEM_INVALID_JSON,
+    error_set(error, PROBLEM_INVALID_JSON,
               "Something follows the end of the value. Documents of an import have a line each; curl "
               "keeps the line ends with --data-binary, and takes them away with -d.");
     break;
   case JSON_NAME_TWICE:
-    fault_set(fault, PROBLEM_INVALID_JSON,
+    error_set(error, PROBLEM_INVALID_JSON,
               "An object has two members of the same name, the second at the offset; leave one out.");
     break;
   case JSON_TOO_DEEP:
-    fault_set(fault, PROBLEM_TOO_DEEP, "A document can be %d levels deep; nest it less.", JSON_DEPTH_MAX);
+    error_set(error, PROBLEM_TOO_DEEP, "A document can be %d levels deep; nest it less.", JSON_DEPTH_MAX);
     break;
   case JSON_TOO_MANY_MEMBERS:
-    fault_set(fault, PROBLEM_TOO_MANY_KEYS, "An object can have %d members; split it.", JSON_MEMBERS_MAX);
+    error_set(error, PROBLEM_TOO_MANY_KEYS, "An object can have %d members; split it.", JSON_MEMBERS_MAX);
     break;
   case JSON_FINE:
   case JSON_SYNTAX:
   case JSON_SURROGATE:
-    fault_set(fault, PROBLEM_INVALID_JSON, "Correct the JSON at the offset: %s.", error->detail);
+    error_set(error, PROBLEM_INVALID_JSON, "Correct the JSON at the offset: %s.", syntax->detail);
   }
-  fault->has_offset = true;
-  fault->offset = error->offset;
-  fault->is_many = error->fault == JSON_SEVERAL;
+  error->has_offset = true;
+  error->offset = syntax->offset;
+  error->is_many = syntax->fault == JSON_SEVERAL;
 }
 
-void body_refuse(struct exchange *x, struct fault *fault) {
+void body_reject(struct exchange *x, struct error *error) {
   struct bytes import = {0};
-  if (fault->is_many && x->request->method == HTTP_POST_) {
+  if (error->is_many && x->request->method == HTTP_POST_) {
     append_import(x, API_STREAMED_TYPE, &import);
-    snprintf(fault->detail, sizeof fault->detail,
+    snprintf(error->detail, sizeof error->detail,
              "This takes one document, a JSON object. To store many, from a file: %.*s", (int)import.n,
              (const char *)import.data);
     bytes_close(&import);
   }
-  answer_fault(&x->answer, fault);
+  respond_error(&x->response, error);
 }
 
-bool body_is_json(struct exchange *x) {
-  struct json_error error;
-  struct fault fault;
+bool body_require_json(struct exchange *x) {
+  struct json_error syntax;
+  struct error error;
   if (x->checked != NULL) {
-    error = *x->checked;
+    syntax = *x->checked;
   } else {
-    x->body_id = body_check(x->api, x->body, &error);
+    x->body_id = body_check(x->api, x->body, &syntax);
     x->call->units += x->body.n;
   }
-  if (error.fault == JSON_FINE) return true;
-  body_explain(&error, &fault);
-  fault.offset += x->request->body.n - x->body.n; /* of the byte order mark */
-  body_refuse(x, &fault);
+  if (syntax.fault == JSON_FINE) return true;
+  body_syntax_error(&syntax, &error);
+  error.offset += x->request->body.n - x->body.n; /* of the byte order mark */
+  body_reject(x, &error);
   return false;
 }
 
-bool body_take(struct slice value, struct slice own_id, struct body *body, struct fault *fault) {
+bool body_take(struct slice value, struct slice own_id, struct body *body, struct error *error) {
   *body = (struct body){.object = value};
   if (json_type(value) != JSON_OBJECT) {
-    fault_set(fault, PROBLEM_NOT_AN_OBJECT, "A document is a JSON object; send {...}.");
-    fault->is_many = json_type(value) == JSON_ARRAY;
+    error_set(error, PROBLEM_NOT_AN_OBJECT, "A document is a JSON object; send {...}.");
+    error->is_many = json_type(value) == JSON_ARRAY;
     return false;
   }
   if (own_id.at == NULL) return true;

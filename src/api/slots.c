@@ -80,9 +80,9 @@ bool slot_take(struct exchange *x, enum slot_kind kind) {
   if (count_slots_of(slots, NULL) == kinds[kind].max) {
     struct slot *displaced = find_displaced(slots, api_sender_of(x->call));
     if (displaced == NULL) {
-      answer_problem(&x->answer, PROBLEM_BUSY,
-                     "%zu %s are under way here; try again when one of them is done.", kinds[kind].max,
-                     kinds[kind].name);
+      respond_problem(&x->response, PROBLEM_BUSY,
+                      "%zu %s are under way here; try again when one of them is done.", kinds[kind].max,
+                      kinds[kind].name);
       return false;
     }
     list_remove(&displaced->link);
@@ -92,7 +92,7 @@ bool slot_take(struct exchange *x, enum slot_kind kind) {
   return true;
 }
 
-bool slot_take_index(const struct exchange *x, struct fault *fault) {
+bool slot_take_index(const struct exchange *x, struct error *error) {
   struct list *declared = &x->api->slots[SLOT_INDEX]; /* in the log, but not in the store yet */
   size_t own_n = count_slots_of(declared, x->call->grant->name), all_n = count_slots_of(declared, NULL);
   struct store_index index;
@@ -100,8 +100,8 @@ bool slot_take_index(const struct exchange *x, struct fault *fault) {
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++, all_n++)
     own_n += access_sees(x, index.collection);
   if (all_n + own_n >= STORE_INDEXES_MAX || all_n + INDEXES_RESERVED >= STORE_INDEXES_MAX)
-    return fault_set(
-        fault, PROBLEM_TOO_MANY_INDEXES,
+    return error_set(
+        error, PROBLEM_TOO_MANY_INDEXES,
         "A token for some collections can have half of the indexes that others leave, and this one "
         "has %zu. DELETE one that no list needs, or declare it with a token for all collections.",
         own_n);

@@ -77,8 +77,8 @@ static bool read_tags(struct exchange *x, enum http_header header, uint64_t revi
       if (is_fine) text = http_trim(text);
       if (!is_fine || (text.n > 0 && *text.at != ',')) {
         const char *name = http_header_name(header);
-        answer_problem(&x->answer, PROBLEM_INVALID_PRECONDITION,
-                       "%s takes * or ETags with their quotes, such as %s: \"17\".", name, name);
+        respond_problem(&x->response, PROBLEM_INVALID_PRECONDITION,
+                        "%s takes * or ETags with their quotes, such as %s: \"17\".", name, name);
         return false;
       }
       if (text.n > 0) text = http_trim((struct slice){text.at + 1, text.n - 1});
@@ -88,14 +88,14 @@ static bool read_tags(struct exchange *x, enum http_header header, uint64_t revi
 }
 
 /* In the order of RFC 9110, 13.2.2. */
-enum conditions conditions_of_read(struct exchange *x, uint64_t revision) {
+enum preconditions preconditions_of_read(struct exchange *x, uint64_t revision) {
   struct tags match, none_match;
   if (!read_tags(x, HTTP_IF_MATCH, revision, &match) ||
       !read_tags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
-    return CONDITIONS_ANSWERED;
-  if (match.present && !match.matches) return CONDITIONS_FAILED;
-  if (none_match.present && none_match.matches) return CONDITIONS_NOT_MODIFIED;
-  return CONDITIONS_HOLD;
+    return PRECONDITIONS_INVALID;
+  if (match.present && !match.matches) return PRECONDITIONS_FAILED;
+  if (none_match.present && none_match.matches) return PRECONDITIONS_NOT_MODIFIED;
+  return PRECONDITIONS_HOLD;
 }
 
 /* Makes one condition of both headers. `revision` is the current one of the document. */
@@ -119,7 +119,7 @@ static void set_condition(struct command *command, uint64_t revision, const stru
   }
 }
 
-void conditions_settle_delete(const struct exchange *x, struct command *command) {
+void preconditions_adjust_delete(const struct exchange *x, struct command *command) {
   const struct store *store = replica_store(x->replica);
   if (command->type != COMMAND_DELETE) return;
   if (command->condition == COMMAND_IF_PRESENT) {
@@ -135,7 +135,7 @@ void conditions_settle_delete(const struct exchange *x, struct command *command)
   }
 }
 
-bool conditions_of_write(struct exchange *x, struct command *command) {
+bool preconditions_of_write(struct exchange *x, struct command *command) {
   const struct store_record *current = store_get(replica_store(x->replica), command->collection, command->id);
   const uint64_t revision = current ? current->revision : 0;
   struct tags match, none_match;
@@ -143,13 +143,13 @@ bool conditions_of_write(struct exchange *x, struct command *command) {
       !read_tags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
     return false;
   if (none_match.present && !none_match.any) {
-    answer_problem(&x->answer, PROBLEM_INVALID_PRECONDITION,
-                   "On a write If-None-Match can only be *; to replace what you have read, send If-Match "
-                   "with its ETag.");
+    respond_problem(&x->response, PROBLEM_INVALID_PRECONDITION,
+                    "On a write If-None-Match can only be *; to replace what you have read, send If-Match "
+                    "with its ETag.");
     return false;
   }
   set_condition(command, revision, &match, &none_match);
-  conditions_settle_delete(x, command);
+  preconditions_adjust_delete(x, command);
   return true;
 }
 
@@ -164,8 +164,8 @@ static bool read_tag_or_any(struct slice text, struct tags *tags) {
   return opaque.n > 0 || is_quoted;
 }
 
-const char *conditions_of_operation(struct slice if_match, struct slice if_none_match,
-                                    struct command *command) {
+const char *preconditions_of_operation(struct slice if_match, struct slice if_none_match,
+                                       struct command *command) {
   struct tags match = {0}, none_match = {0};
   if (if_match.at != NULL && !read_tag_or_any(if_match, &match))
     return "if_match is \"*\" or one ETag, with its quotes or without, such as \"17\".";
@@ -175,11 +175,11 @@ const char *conditions_of_operation(struct slice if_match, struct slice if_none_
   return NULL;
 }
 
-bool conditions_refuse(struct exchange *x, const char *detail) {
+bool preconditions_forbid(struct exchange *x, const char *detail) {
   if (http_request_header_count(x->request, HTTP_IF_MATCH) == 0 &&
       http_request_header_count(x->request, HTTP_IF_NONE_MATCH) == 0)
     return true;
-  answer_problem(&x->answer, PROBLEM_INVALID_PRECONDITION, "%s", detail);
+  respond_problem(&x->response, PROBLEM_INVALID_PRECONDITION, "%s", detail);
   return false;
 }
 
@@ -192,9 +192,9 @@ bool idempotency_is_asked(const struct http_request *request) {
   return http_request_header(request, HTTP_IDEMPOTENCY_KEY).at != NULL;
 }
 
-bool idempotency_refuse(struct exchange *x, const char *detail) {
+bool idempotency_forbid(struct exchange *x, const char *detail) {
   if (!idempotency_is_asked(x->request)) return true;
-  answer_problem(&x->answer, PROBLEM_INVALID_IDEMPOTENCY_KEY, "%s", detail);
+  respond_problem(&x->response, PROBLEM_INVALID_IDEMPOTENCY_KEY, "%s", detail);
   return false;
 }
 
@@ -298,9 +298,9 @@ bool idempotency_begin(struct exchange *x) {
   if (!idempotency_is_asked(request)) return true;
   if (http_request_header_count(request, HTTP_IDEMPOTENCY_KEY) > 1 ||
       !read_key(http_request_header(request, HTTP_IDEMPOTENCY_KEY), &key)) {
-    answer_problem(&x->answer, PROBLEM_INVALID_IDEMPOTENCY_KEY,
-                   KEY_HEADER " is one key of 1 to %d printable ASCII characters, in quotes or without.",
-                   IDEMPOTENCY_KEY_BYTES_MAX);
+    respond_problem(&x->response, PROBLEM_INVALID_IDEMPOTENCY_KEY,
+                    KEY_HEADER " is one key of 1 to %d printable ASCII characters, in quotes or without.",
+                    IDEMPOTENCY_KEY_BYTES_MAX);
     bytes_close(&key);
     return false;
   }
@@ -315,9 +315,9 @@ bool idempotency_begin(struct exchange *x) {
     problem_open(&body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT,
                  "A request with this " KEY_HEADER
                  " has not been answered yet; send this one again in a moment.");
-    answer_begin_problem(&x->answer, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
-    http_response_header_u64(x->answer.out, "Retry-After", 1);
-    answer_end_problem(&x->answer, &body);
+    response_begin_problem(&x->response, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
+    http_response_header_u64(x->response.out, "Retry-After", 1);
+    response_end_problem(&x->response, &body);
     return false;
   }
   digest_request(x, once->request);
@@ -325,16 +325,16 @@ bool idempotency_begin(struct exchange *x) {
   return true;
 }
 
-void idempotency_locate(struct exchange *x, struct slice id, bool is_made) {
+void idempotency_set_location(struct exchange *x, struct slice id, bool is_made) {
   struct api_call *call = x->call;
   if (idempotency_once(call) == NULL) return;
-  answer_document_path(&x->answer, x->collection, id, &call->location);
+  response_document_path(&x->response, x->collection, id, &call->location);
   if (is_made) ulid_pack(id.at, call->once.note);
 }
 
 /* The call stays in the list of its first key's bucket, where nobody finds it any more. That only spares a
  * second request a 409: the log decides. */
-void idempotency_pass_late(struct exchange *x) {
+void idempotency_skip_lost_create(struct exchange *x) {
   struct command_once *once = &x->call->once;
   struct store_key known;
   if (idempotency_once(x->call) == NULL) return;
@@ -354,14 +354,14 @@ static int status_of(const struct api_call *call, int status) {
 }
 
 /* Repeats a success, without its body. */
-static void replay_success(const struct answer *a, const struct api_call *call, int status,
+static void replay_success(const struct response *a, const struct api_call *call, int status,
                            const struct store_result *first) {
   static const uint8_t none[COMMAND_DIGEST_BYTES];
-  answer_begin(a, status_of(call, status), CACHE_NO_STORE);
+  response_begin(a, status_of(call, status), CACHE_NO_STORE);
   http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
   if (status != 204 && call->minimal)
     http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
-  if (status != 204) answer_etag(a, first->revision);
+  if (status != 204) response_etag(a, first->revision);
   if (status == 201 && call->location.n > 0) {
     struct bytes location = {0};
     char made[ULID_CHARACTERS];
@@ -374,33 +374,34 @@ static void replay_success(const struct answer *a, const struct api_call *call, 
     http_response_header(a->out, "Location", slice_of_bytes(&location));
     bytes_close(&location);
   }
-  answer_end_empty(a);
+  response_end_empty(a);
 }
 
 /* Repeats a failure. The document that caused it may be gone, and the one of now did not cause it, so neither
  * is shown. */
-static void replay_problem(const struct answer *a, enum problem problem, const struct store_result *first) {
+static void replay_problem(const struct response *a, enum problem problem, const struct store_result *first) {
   struct bytes body = {0};
-  struct fault fault;
+  struct error error;
   problem_open(
       &body, problem,
       "This is the outcome of the first request with this Idempotency-Key; to try anew, take another key.");
   if (first->outcome == STORE_REFUSED) {
-    writes_explain(first->failed_outcome, NULL, &fault);
-    member_u64(&body, "operation", first->failed);
-    member_name(&body, "problem");
-    problem_open(&body, fault.problem, "That was what the first time failed of.");
+    outcome_error(first->failed_outcome, NULL, &error);
+    field_u64(&body, "operation", first->failed);
+    field_name(&body, "problem");
+    problem_open(&body, error.problem, "That was what the first time failed of.");
     bytes_append_string(&body, "}");
   }
-  answer_begin_problem(a, problem);
+  response_begin_problem(a, problem);
   http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
-  answer_end_problem(a, &body);
+  response_end_problem(a, &body);
 }
 
-bool replay_result(const struct answer *a, const struct api_call *call, const struct store_result *result) {
+bool replay_result(const struct response *a, const struct api_call *call, const struct store_result *result) {
   if (result->outcome == STORE_KEY_REUSED) {
-    answer_problem(a, PROBLEM_IDEMPOTENCY_KEY_REUSED,
-                   "Another request came with this Idempotency-Key before; take a new key for each request.");
+    respond_problem(
+        a, PROBLEM_IDEMPOTENCY_KEY_REUSED,
+        "Another request came with this Idempotency-Key before; take a new key for each request.");
     return true;
   }
   if (!result->replayed) return false;
@@ -436,7 +437,7 @@ bool replay_result(const struct answer *a, const struct api_call *call, const st
   return true;
 }
 
-bool replay_known(struct exchange *x) {
+bool replay_if_known(struct exchange *x) {
   const struct command_once *once = idempotency_once(x->call);
   struct store_key key;
   if (once == NULL || !store_find_key(replica_store(x->replica), once->key, &key)) return false;
@@ -447,7 +448,7 @@ bool replay_known(struct exchange *x) {
                                .failed_outcome = key.failed_outcome};
   memcpy(first.note, key.once.note, sizeof first.note);
   if (memcmp(once->request, key.once.request, sizeof once->request) != 0) first.outcome = STORE_KEY_REUSED;
-  return replay_result(&x->answer, x->call, &first);
+  return replay_result(&x->response, x->call, &first);
 }
 
 /* ---- Room ---- */
@@ -482,43 +483,43 @@ bool writes_fit(const struct exchange *x, uint64_t growth_bytes) {
   return growth_bytes == 0 || limit == 0 || (bytes <= limit && growth_bytes <= limit - bytes);
 }
 
-void writes_explain_room(const struct exchange *x, uint64_t growth_bytes, struct fault *fault) {
+void writes_space_error(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
   if (x->view->disk_full != NULL)
-    fault_set(fault, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
+    error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
   else if (x->view->memory_short != NULL && store_is_busy(replica_store(x->replica)))
-    fault_set(fault, PROBLEM_BUSY,
+    error_set(error, PROBLEM_BUSY,
               "A collection that was dropped is still making room for others; try again.");
   else if (x->view->memory_short != NULL)
-    fault_set(fault,
+    error_set(error,
               x->view->memory_full && growth_bytes <= REPLACEMENT_GROWTH ? PROBLEM_BUSY : PROBLEM_STORE_FULL,
               "%s", x->view->memory_short);
   else
-    fault_set(fault, PROBLEM_STORE_FULL,
+    error_set(error, PROBLEM_STORE_FULL,
               "With this write the documents would have %" PRIu64 " bytes, and they may have %" PRIu64
               " (--max-data-bytes); delete some of them, or raise the limit.",
               store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica) + growth_bytes,
               x->api->data_bytes_max);
 }
 
-bool writes_have_room(const struct exchange *x, uint64_t growth_bytes) {
+bool writes_check_space(const struct exchange *x, uint64_t growth_bytes) {
   struct bytes body = {0};
-  struct fault fault;
+  struct error error;
   if (writes_fit(x, growth_bytes)) return true;
-  writes_explain_room(x, growth_bytes, &fault);
-  fault_write(&fault, &body);
-  if (fault.problem == PROBLEM_STORE_FULL) {
-    member_u64(&body, "data_bytes", store_bytes(replica_store(x->replica)));
-    member_u64(&body, "data_bytes_max", x->api->data_bytes_max);
+  writes_space_error(x, growth_bytes, &error);
+  error_write(&error, &body);
+  if (error.problem == PROBLEM_STORE_FULL) {
+    field_u64(&body, "data_bytes", store_bytes(replica_store(x->replica)));
+    field_u64(&body, "data_bytes_max", x->api->data_bytes_max);
   }
-  answer_begin_problem(&x->answer, fault.problem);
-  answer_end_problem(&x->answer, &body);
+  response_begin_problem(&x->response, error.problem);
+  response_end_problem(&x->response, &body);
   return false;
 }
 
 /* Where a document expires already, all members know how. */
-bool expiry_is_known(const struct exchange *x, uint64_t lasts_ms, struct fault *fault) {
+bool expiry_is_known(const struct exchange *x, uint64_t lasts_ms, struct error *error) {
   return lasts_ms == 0 || lasts_ms == COMMAND_LASTS_AS_BEFORE || x->view->older_members == NULL ||
-         fault_set(fault, PROBLEM_CLUSTER_TOO_OLD, "Documents that expire %s", x->view->older_members);
+         error_set(error, PROBLEM_CLUSTER_TOO_OLD, "Documents that expire %s", x->view->older_members);
 }
 
 /* ---- The proposal ---- */
@@ -536,68 +537,68 @@ bool writes_try_propose(struct exchange *x, const struct command *command, uint6
 
 bool writes_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes) {
   if (writes_try_propose(x, command, growth_bytes)) return true;
-  answer_problem(&x->answer, PROBLEM_BUSY, "There is no memory for the write now; try again.");
+  respond_problem(&x->response, PROBLEM_BUSY, "There is no memory for the write now; try again.");
   return false;
 }
 
 /* ---- The result ---- */
 
-void writes_answer_stored(const struct answer *a, const struct api_call *call, int status,
-                          const struct store_record *record, bool located) {
+void respond_stored(const struct response *a, const struct api_call *call, int status,
+                    const struct store_record *record, bool located) {
   struct bytes location = {0};
-  answer_begin(a, status_of(call, status), CACHE_NO_STORE);
-  answer_state(a, record);
+  response_begin(a, status_of(call, status), CACHE_NO_STORE);
+  response_document_headers(a, record);
   if (located) {
-    answer_document_path(a, store_record_collection(record), store_record_id(record), &location);
+    response_document_path(a, store_record_collection(record), store_record_id(record), &location);
     http_response_header(a->out, "Location", slice_of_bytes(&location));
     bytes_close(&location);
   }
   if (call->minimal) {
     http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
-    answer_end_empty(a);
+    response_end_empty(a);
   } else {
     http_response_end(a->out, "application/json", store_record_body(record), a->keep_alive, a->head_only);
   }
 }
 
-enum store_outcome writes_outcome_of_delete(const struct api_call *call, enum store_outcome outcome,
-                                            const struct store_record *current) {
+enum store_outcome outcome_of_delete(const struct api_call *call, enum store_outcome outcome,
+                                     const struct store_record *current) {
   const bool went = outcome == STORE_PRECONDITION_FAILED && current == NULL;
   return went && idempotency_once(call) == NULL ? STORE_NOT_FOUND : outcome;
 }
 
-void writes_explain(enum store_outcome outcome, const struct store_record *current, struct fault *fault) {
+void outcome_error(enum store_outcome outcome, const struct store_record *current, struct error *error) {
   switch (outcome) {
   case STORE_EXISTS:
-    fault_set(fault, PROBLEM_DOCUMENT_EXISTS,
+    error_set(error, PROBLEM_DOCUMENT_EXISTS,
               "POST only creates; send PUT to the document's own URL to replace it, or take another id.");
     break;
   case STORE_NOT_FOUND:
-    fault_set(fault, PROBLEM_DOCUMENT_NOT_FOUND, "There is no document of that id, so none was deleted.");
+    error_set(error, PROBLEM_DOCUMENT_NOT_FOUND, "There is no document of that id, so none was deleted.");
     return;
   default:
     assert(outcome == STORE_PRECONDITION_FAILED);
-    fault_set(fault, PROBLEM_PRECONDITION_FAILED, "%s",
+    error_set(error, PROBLEM_PRECONDITION_FAILED, "%s",
               current ? "The document is now as \"current\" has it, at the revision of ETag; start from that."
                       : "There is no such document, so If-Match cannot hold; leave it out.");
   }
-  fault->has_current = true;
-  fault->current = current;
+  error->has_current = true;
+  error->current = current;
 }
 
-void writes_refuse(const struct answer *a, enum replica_verdict verdict) {
+void respond_not_applied(const struct response *a, enum replica_verdict verdict) {
   switch (verdict) {
   case REPLICA_UNKNOWN:
-    answer_outcome_unknown(a);
+    respond_outcome_unknown(a);
     break;
   case REPLICA_NOT_LEADER:
-    leaderless_refuse(a);
+    respond_not_leader(a);
     break;
   case REPLICA_APPLIED:
   case REPLICA_BUSY:
   case REPLICA_READABLE:
   case REPLICA_TOO_LATE:
-    answer_problem(a, PROBLEM_BUSY,
-                   "Too much is waiting to be committed, so the write was not taken; try again.");
+    respond_problem(a, PROBLEM_BUSY,
+                    "Too much is waiting to be committed, so the write was not taken; try again.");
   }
 }

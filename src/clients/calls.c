@@ -334,7 +334,7 @@ void clients_result(struct clients *c, const struct api_view *view, struct repli
   if (take_back(c, call, result)) return;
   /* The answer to a small write may have a large document, such as the one that a 412 shows. */
   const struct store_record *record = result->verdict == REPLICA_APPLIED ? result->store.record : NULL;
-  const bool is_large = record != NULL && call->api.work == NULL &&
+  const bool is_large = record != NULL && call->api.job == NULL &&
                         store_record_body(record).n > call->request_bytes + HTTP_SMALL_BODY_BYTES;
   if (client == NULL || call->is_head || (call->is_write && !is_large)) {
     complete(c, call, result);

@@ -343,7 +343,7 @@ static bool may_take_more(const struct clients *c, const struct client *client) 
   if (client->calls_n > 0) {
     /* Nothing is read behind a long request: the next may have a large body too, and one is enough. */
     const struct call *last = CONTAINER_OF(list_last(&client->calls), struct call, link);
-    if (last->api.work != NULL || last->relay != NULL || client->calls_n >= PIPELINE_MAX) return false;
+    if (last->api.job != NULL || last->relay != NULL || client->calls_n >= PIPELINE_MAX) return false;
     if (client->calls_bytes >= PIPELINE_BYTES_MAX) return false;
   }
   return stream->undrained_bytes + stream->out.n < UNDRAINED_BYTES_MAX;

@@ -1,6 +1,6 @@
 /* Goal: a list of ids that begin with a text looks at these ids alone, whatever their case, and misses none.
  */
-#include "api/beginning.h"
+#include "query/id_prefix.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/access.h"
 #include "api_client.h"
+#include "auth/grants.h"
 #include "base/random.h"
 #include "http/request.h"
 #include "unit.h"

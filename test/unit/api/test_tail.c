@@ -2,14 +2,14 @@
  * when it is told that this was all. */
 #include "changes_scene.h"
 
-#include "api/changes.h"
 #include "base/random.h"
 #include "http/request.h"
 #include "unit.h"
+#include "watch/tail.h"
 
 enum { COLLECTIONS = 4, IDS = 24, STEPS = 12000, READERS = 8 };
 
-static const uint8_t key[SLEEPERS_KEY_BYTES] = "any";
+static const uint8_t key[WATCHERS_KEY_BYTES] = "any";
 static const char *const names[COLLECTIONS] = {"a", "b", "b-", "c"};
 /* Each is followed by one reader; the others follow all. */
 static const char *const followed[] = {"a", "b", "b-", "a,b-", "b,c", "a,b,no"};
@@ -17,7 +17,7 @@ static const char *const followed[] = {"a", "b", "b-", "a,b-", "b,c", "a,b,no"};
 /* What somebody knows who was told of changes: the revision of each document; 0: there is none. */
 struct mirror {
   struct tail tail;
-  struct sleeper sleeper;
+  struct watcher watcher;
   uint64_t revisions[COLLECTIONS][IDS];
   unsigned resets;
 };
@@ -74,11 +74,11 @@ static bool read_on(struct mirror *m, const struct replica *replica, size_t budg
 }
 
 /* Once it has slept, it is known which entries concern it. */
-static void rest(struct mirror *m, struct sleepers *sleepers, const struct replica *replica) {
-  sleepers_add(sleepers, &m->sleeper, m->tail.collections, replica_applied(replica), UINT64_MAX);
-  sleepers_remove(sleepers, &m->sleeper);
-  m->tail.sleepers = sleepers;
-  m->tail.sleeper = &m->sleeper;
+static void rest(struct mirror *m, struct watchers *watchers, const struct replica *replica) {
+  watchers_add(watchers, &m->watcher, m->tail.collections, replica_applied(replica), UINT64_MAX);
+  watchers_remove(watchers, &m->watcher);
+  m->tail.watchers = watchers;
+  m->tail.watcher = &m->watcher;
 }
 
 static struct command random_operation(struct random *random, char id[2]) {
@@ -112,7 +112,7 @@ static void the_last_change_is_never_missing(void **state) {
   (void)state;
   struct random random = {.state = 1};
   struct replica *replica = fake_replica_new();
-  struct sleepers *sleepers = sleepers_new(key);
+  struct watchers *watchers = watchers_new(key);
   static struct mirror mirrors[READERS];
   unsigned ends = 0, resets = 0;
   for (int i = 0; i < READERS; i++) {
@@ -125,20 +125,20 @@ static void the_last_change_is_never_missing(void **state) {
     if (random_next(&random) % 50 == 0) fake_replica_compact(replica);
     if (random_next(&random) % 1000 == 0) fake_replica_restart(replica);
     struct mirror *m = &mirrors[random_next(&random) % READERS];
-    if (random_next(&random) % 4 == 0) sleepers_look(sleepers, replica, true, 0);
+    if (random_next(&random) % 4 == 0) watchers_poll(watchers, replica, true, 0);
     if (!read_on(m, replica, 1 + random_next(&random) % 2000)) continue;
     ends++;
-    rest(m, sleepers, replica);
+    rest(m, watchers, replica);
   }
   for (int i = 0; i < READERS; i++) {
     while (!read_on(&mirrors[i], replica, 100)) continue;
     tail_close(&mirrors[i].tail);
-    sleepers_leave(sleepers, &mirrors[i].sleeper);
+    watchers_leave(watchers, &mirrors[i].watcher);
     resets += mirrors[i].resets;
   }
   assert_true(ends > STEPS / 100);
   assert_true(resets > READERS && resets < STEPS / 100);
-  sleepers_free(sleepers);
+  watchers_free(watchers);
   fake_replica_free(replica);
 }
 
@@ -171,16 +171,16 @@ static void the_log_may_be_gone_but_not_the_deletions(void **state) {
 static void others_cost_it_nothing(void **state) {
   (void)state;
   struct replica *replica = fake_replica_new();
-  struct sleepers *sleepers = sleepers_new(key);
+  struct watchers *watchers = watchers_new(key);
   struct mirror m = {0};
   struct change change;
   size_t budget = 10000;
   tail_open(&m.tail, slice_of("a"), replica_applied(replica), false);
-  rest(&m, sleepers, replica);
+  rest(&m, watchers, replica);
   for (int i = 0; i < 1000; i++) write_one(replica, COMMAND_PUT, "b", "A");
   const uint64_t index = write_one(replica, COMMAND_PUT, "a", "C");
   for (int i = 0; i < 1000; i++) write_one(replica, COMMAND_PUT, "b", "A");
-  sleepers_look(sleepers, replica, true, 0);
+  watchers_poll(watchers, replica, true, 0);
   const uint64_t last = write_one(replica, COMMAND_PUT, "a", "D");
   assert_int_equal(tail_next(&m.tail, replica, &budget, &change), TAIL_CHANGE);
   assert_int_equal(change.revision, index);
@@ -189,8 +189,8 @@ static void others_cost_it_nothing(void **state) {
   assert_int_equal(tail_next(&m.tail, replica, &budget, &change), TAIL_END);
   assert_true(budget > 9000);
   tail_close(&m.tail);
-  sleepers_leave(sleepers, &m.sleeper);
-  sleepers_free(sleepers);
+  watchers_leave(watchers, &m.watcher);
+  watchers_free(watchers);
   fake_replica_free(replica);
 }
 

@@ -1,0 +1,278 @@
+/* A request that only the leader can answer has come to another node. The node lets it wait for a leader,
+ * says why there is none, names the leader, or forwards the request (--follower-writes). */
+#include <inttypes.h>
+#include <sodium.h>
+#include <stdio.h>
+
+#include "api/internal.h"
+#include "http/response.h"
+
+/* ---- No leader ---- */
+
+/* Ends a problem with the leader, as far as it is known, and the term. */
+static void end_leader_problem(const struct response *a, struct bytes *body) {
+  field_leader(body, a->view);
+  field_u64(body, "term", a->view->term);
+  response_end_problem(a, body);
+}
+
+void respond_not_leader(const struct response *a) {
+  const enum problem problem = a->view->leader ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER;
+  struct bytes body = {0};
+  if (a->hides_node_details) {
+    respond_problem(a, problem,
+                    "No leader can be asked from here; try again. With a token this node says why.");
+    return;
+  }
+  if (a->view->leader)
+    problem_open(&body, problem,
+                 "This node does not lead; send the request to %s%s, or here again in a moment.",
+                 api_scheme(a->view->leader->has_tls), a->view->leader->http);
+  else
+    problem_open(&body, problem, "%s", a->view->no_leader_reason);
+  response_begin_problem(a, problem);
+  end_leader_problem(a, &body);
+}
+
+uint64_t leaderless_until_ms(const struct exchange *x) {
+  const uint64_t asked_ms = x->arrival_ms + x->consistency.wait_ms,
+                 known_ms = x->api->leader_seen_ms + WAIT_DEFAULT_MS;
+  if (x->arrival_ms == 0) return 0;
+  return x->consistency.has_wait_ms || asked_ms < known_ms ? asked_ms : known_ms;
+}
+
+bool leaderless_waits(struct exchange *x, enum api_action *action) {
+  const uint64_t until_ms = leaderless_until_ms(x);
+  if (x->view->now_ms >= until_ms) return false;
+  x->call->give_up_ms = until_ms;
+  *action = API_LEADERLESS;
+  return true;
+}
+
+void respond_outcome_unknown(const struct response *a) {
+  struct bytes body = {0};
+  problem_open(
+      &body, PROBLEM_OUTCOME_UNKNOWN,
+      "The leader was lost before it could say what became of the write: it may have taken effect, or may "
+      "still. Read the document before you try again.");
+  field_string(&body, "outcome", slice_of("unknown"));
+  response_begin_problem(a, PROBLEM_OUTCOME_UNKNOWN);
+  response_end_problem(a, &body);
+}
+
+/* ---- Another node leads ---- */
+
+/* The client can follow a redirect: it reaches the leader by the address that the leader has itself, and can
+ * send the request again. A client that came by a proxy or a published port reaches one node only. A proxy
+ * that says nothing of itself mostly speaks HTTP/1.0, which has no 307, or leaves the name by which it was
+ * reached. Browsers send Origin with the writes of pages. */
+static bool can_follow(const struct exchange *x) {
+  const struct http_request *request = x->request;
+  if (http_request_is_of_proxy(request) || http_request_header(request, HTTP_ORIGIN).at != NULL) return false;
+  /* A client in plain HTTP may not know the authority of the leader's certificate, and one that encrypts is
+   * not to send the same in the clear. */
+  if (x->call->by_https != x->view->leader->has_tls) return false;
+  /* A client that makes its import while it sends it has nothing left to send after a 307. It would send an
+   * empty import, and nobody would notice. */
+  if (request->streams && http_request_header(request, HTTP_TRANSFER_ENCODING).at != NULL) return false;
+  return origin_host_is_own(x);
+}
+
+enum api_action follower_write(struct exchange *x) {
+  const char *leader = x->view->leader->http, *scheme = api_scheme(x->view->leader->has_tls);
+  struct bytes location = {0}, body = {0};
+  bool redirects = false;
+  enum api_action action;
+  switch (x->api->follower_writes) {
+  case API_REJECT:
+    problem_open(&body, PROBLEM_NOT_LEADER_REFUSED,
+                 "This node takes no writes; send them to the leader at %s%s.", scheme, leader);
+    response_begin_problem(&x->response, PROBLEM_NOT_LEADER_REFUSED);
+    end_leader_problem(&x->response, &body);
+    return API_RESPONDED;
+  case API_REDIRECT:
+    /* A browser that is redirected to another origin says "Origin: null" there, which no node lets in. */
+    redirects = x->call->member_origin == NULL;
+    break;
+  case API_AUTO:
+    /* Clients send no Authorization to another port. In a cluster without tokens it means nothing. */
+    redirects = !x->view->leader_closed && can_follow(x) && !x->call->is_proven &&
+                (!x->call->has_token || x->api->grants.n == 0);
+    break;
+  case API_FORWARD_WRITES:
+    break;
+  }
+  if (redirects) {
+    /* RFC 9110, 15.4.8: 307 has the client send the same method and body again, at the leader. */
+    bytes_append_string(&location, scheme);
+    bytes_append_string(&location, leader);
+    bytes_append_slice(&location, x->request->target);
+    problem_open(&body, PROBLEM_NOT_LEADER_REDIRECT,
+                 "Writes go to the leader: follow Location (curl -L does).");
+    response_begin_problem(&x->response, PROBLEM_NOT_LEADER_REDIRECT);
+    http_response_header(x->response.out, "Location", slice_of_bytes(&location));
+    end_leader_problem(&x->response, &body);
+    bytes_close(&location);
+    return API_RESPONDED;
+  }
+  if (x->view->leader_takes) {
+    x->call->give_up_ms = leaderless_until_ms(x);
+    return API_FORWARD;
+  }
+  if (leaderless_waits(x, &action)) return action;
+  respond_problem(&x->response, PROBLEM_NOT_READY,
+                  "The leader has no stream for the writes of this node yet; try again.");
+  return API_RESPONDED;
+}
+
+/* ---- A forwarded request ---- */
+
+static bool is_one_of(struct slice name, const char *const *names) {
+  while (*names != NULL && !slice_is_caseless(name, *names)) names++;
+  return *names != NULL;
+}
+
+static void append_line(struct bytes *out, struct slice name, struct slice value) {
+  bytes_append_slice(out, name);
+  bytes_append_string(out, ": ");
+  bytes_append_slice(out, value);
+  bytes_append_string(out, "\r\n");
+}
+
+void api_forward_request(struct api *api, const struct api_view *view, const struct api_call *call,
+                         const struct http_request *request, struct bytes *out) {
+  /* These headers are about this connection only, or are written anew. */
+  static const char *const left_out[] = {
+      "Authorization",
+      "Connection",
+      "Content-Length",
+      "Expect",
+      "Host",
+      FORWARDED_BY,
+      FORWARDED_TOKEN,
+      "Keep-Alive",
+      "Origin", /* it was checked here */
+      "Proxy-Connection",
+      "TE",
+      "Trailer",
+      "Upgrade",
+      "Transfer-Encoding",
+      NULL,
+  };
+  bytes_append_slice(out, request->method_name);
+  bytes_append_string(out, " ");
+  bytes_append_slice(out, request->target);
+  bytes_append_string(out, " HTTP/1.1\r\n");
+  append_line(out, slice_of("Host"), slice_of(view->leader->http));
+  if (view->leader_token != NULL) {
+    char token[TOKEN_DIGITS + 1];
+    sodium_bin2hex(token, sizeof token, view->leader_token, WRITE_TOKEN_BYTES);
+    bytes_printf(out, "Authorization: Bearer %s\r\n", token);
+  }
+  for (size_t i = 0; i < request->headers_n; i++) {
+    const struct http_field *field = &request->headers[i];
+    bool goes_along = !is_one_of(field->name, left_out);
+    /* Connection names further headers that are about this connection only (RFC 9110, 7.6.1). */
+    struct slice options;
+    for (size_t c = 0; goes_along && http_request_next_header(request, HTTP_CONNECTION, &c, &options);)
+      goes_along = !header_has_item(options, field->name);
+    if (goes_along) append_line(out, field->name, field->value);
+  }
+  access_write_sender(api, call, out);
+  if (view->leader_token == NULL) access_write_token(call, out);      /* an older leader knows none */
+  bytes_printf(out, "Via: 1.1 coracle-%016" PRIx64 "\r\n", view->id); /* RFC 9110, 7.6.3 */
+  if (request->streams) {
+    bytes_append_string(out, "Transfer-Encoding: chunked\r\n\r\n");
+  } else {
+    bytes_printf(out, "Content-Length: %zu\r\n\r\n", request->body.n);
+    bytes_append_slice(out, request->body);
+  }
+}
+
+/* ---- The leader's answer ---- */
+
+/* Appends the status line and the leader's headers, without those that http_response_end() and cors_headers()
+ * write: this node decides which pages may read the answer, since they have asked here. */
+static void begin_response(struct api *api, const struct api_call *call, int status, struct slice head,
+                           struct bytes *out) {
+  static const char *const left_out[] = {
+      "Access-Control-Allow-Origin",
+      "Access-Control-Expose-Headers",
+      "Connection",
+      "Content-Length",
+      "Keep-Alive",
+      "Transfer-Encoding",
+      "Vary",
+      NULL,
+  };
+  http_response_begin(out, status);
+  while (head.n > 0) {
+    const char *end = memchr(head.at, '\r', head.n);
+    if (end == NULL) break;
+    const struct slice line = {head.at, (size_t)(end - head.at)};
+    const size_t taken = line.n + 2 < head.n ? line.n + 2 : head.n; /* with the CRLF */
+    struct slice rest = line;
+    head = (struct slice){head.at + taken, head.n - taken};
+    if (is_one_of(header_take(&rest, ':'), left_out)) continue;
+    bytes_append_slice(out, line);
+    bytes_append_string(out, "\r\n");
+  }
+  cors_headers(&api->origins, call->origin, out);
+}
+
+void api_forward_response(struct api *api, const struct api_call *call, int status, struct slice head,
+                          struct slice body, struct bytes *out) {
+  begin_response(api, call, status, head, out);
+  http_response_end(out, NULL, body, call->keep_alive, call->head_only);
+}
+
+void api_forward_stream(struct api *api, const struct api_call *call, int status, struct slice head,
+                        struct bytes *out) {
+  begin_response(api, call, status, head, out);
+  http_response_stream(out, NULL, call->keep_alive, call->http_1_0);
+}
+
+/* Text from a client does not look like this member, since its quotes are escaped. */
+static bool has_code(struct slice body, enum problem problem) {
+  char member[64];
+  const int n = snprintf(member, sizeof member, "\"code\":\"%s\"", problem_code(problem));
+  return body.n > 0 && memmem(body.at, body.n, member, (size_t)n) != NULL;
+}
+
+bool api_forward_is_refused(int status, struct slice body, bool sent_before) {
+  switch (status) {
+  case 403:
+    return has_code(body, PROBLEM_TOKEN_WRONG);
+  case 409:
+    return sent_before && has_code(body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
+  case 503:
+    return has_code(body, PROBLEM_NOT_LEADER) || has_code(body, PROBLEM_NO_LEADER) ||
+           has_code(body, PROBLEM_NOT_READY);
+  default:
+    return false;
+  }
+}
+
+/* A leader that takes no writes now has not looked whether the first attempt took effect. A patch that finds
+ * no document, or another one than it wants, is answered without an entry in the log, and its key is not
+ * kept: the first attempt may yet find the right document. */
+bool api_forward_is_decided(const struct http_request *request, struct slice answer) {
+  static const char version[] = "HTTP/1.1 ", replayed[] = "\r\nIdempotency-Replayed: ";
+  enum { VERSION_BYTES = sizeof version - 1 };
+  if (answer.n <= VERSION_BYTES) return true;
+  const char first_digit = answer.at[VERSION_BYTES];
+  const bool is_read_first = request->method == HTTP_PATCH_ || slice_is(request->path, "/v1/transactions");
+  if (first_digit == '5') return false;
+  return first_digit != '4' || !is_read_first ||
+         memmem(answer.at, answer.n, replayed, sizeof replayed - 1) != NULL;
+}
+
+void api_forward_failed(struct api *api, const struct api_view *view, const struct api_call *call, bool sent,
+                        struct bytes *out) {
+  const struct response a = response_for(api, view, call, out);
+  if (sent)
+    respond_outcome_unknown(&a);
+  else
+    respond_problem(&a, PROBLEM_LEADER_UNREACHABLE,
+                    "The write could not be sent to the leader and has not taken effect; try again.");
+}

@@ -1,0 +1,328 @@
+/* The parts that answers have in common: the status line, the headers that tell where an answer comes from,
+ * JSON bodies, and problem details. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/internal.h"
+#include "coracle/version.h"
+#include "http/response.h"
+
+/* ---- Members of JSON objects ---- */
+
+void field_name(struct bytes *out, const char *name) {
+  if (out->n > 0 && out->data[out->n - 1] != '{') bytes_append_string(out, ",");
+  json_append_string(out, slice_of(name));
+  bytes_append_string(out, ":");
+}
+
+void field_string(struct bytes *out, const char *name, struct slice value) {
+  field_name(out, name);
+  json_append_string(out, value);
+}
+
+void field_u64(struct bytes *out, const char *name, uint64_t value) {
+  field_name(out, name);
+  bytes_append_u64(out, value);
+}
+
+void field_bool(struct bytes *out, const char *name, bool value) {
+  field_name(out, name);
+  bytes_append_string(out, value ? "true" : "false");
+}
+
+void field_null(struct bytes *out, const char *name) {
+  field_name(out, name);
+  bytes_append_string(out, "null");
+}
+
+void field_etag(struct bytes *out, uint64_t revision) {
+  field_name(out, "etag");
+  bytes_append_string(out, "\"\\\"");
+  bytes_append_u64(out, revision);
+  bytes_append_string(out, "\\\"\"");
+}
+
+void field_node_id(struct bytes *out, const char *name, uint64_t id) {
+  field_name(out, name);
+  bytes_printf(out, "\"%016" PRIx64 "\"", id);
+}
+
+void field_time(struct bytes *out, const char *name, uint64_t wall_ms) {
+  const time_t wall_s = (time_t)(wall_ms / 1000);
+  struct tm utc;
+  char text[sizeof "1994-11-06T08:49:37" + 8];
+  gmtime_r(&wall_s, &utc);
+  strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &utc);
+  field_name(out, name);
+  bytes_printf(out, "\"%s.%03uZ\"", text, (unsigned)(wall_ms % 1000));
+}
+
+void field_url(struct bytes *out, const char *name, const struct api_member *member) {
+  struct bytes url = {0};
+  bytes_append_string(&url, api_scheme(member->has_tls));
+  bytes_append_string(&url, member->http);
+  field_string(out, name, slice_of_bytes(&url));
+  bytes_close(&url);
+}
+
+static struct slice role_name(enum coracle_raft_role role) {
+  switch (role) {
+  case CORACLE_RAFT_LEADER:
+    return slice_of("leader");
+  case CORACLE_RAFT_PRE_CANDIDATE:
+  case CORACLE_RAFT_CANDIDATE:
+    return slice_of("candidate");
+  case CORACLE_RAFT_FOLLOWER:
+    break;
+  }
+  return slice_of("follower");
+}
+
+void field_role(struct bytes *out, const struct api_view *view) {
+  field_string(out, "role", role_name(view->role));
+}
+
+void field_leader(struct bytes *out, const struct api_view *view) {
+  const struct api_member *leader = view->leader;
+  if (leader == NULL) {
+    field_null(out, "leader");
+    return;
+  }
+  field_name(out, "leader");
+  bytes_append_string(out, "{");
+  field_node_id(out, "id", leader->id);
+  field_string(out, "name", slice_of(leader->name));
+  field_url(out, "http", leader);
+  bytes_append_string(out, "}");
+}
+
+/* ---- Heads and ends ---- */
+
+struct response response_for(struct api *api, const struct api_view *view, const struct api_call *call,
+                             struct bytes *out) {
+  return (struct response){.api = api,
+                           .view = view,
+                           .keep_alive = call->keep_alive,
+                           .head_only = call->head_only,
+                           .out = out,
+                           .origin = call->origin,
+                           .hides_node_details = call->grant != NULL && call->grant->may == RIGHT_NOTHING,
+                           .offers_basic = call->offers_basic,
+                           .prefix = slice_of_bytes(&call->prefix)};
+}
+
+void response_begin(const struct response *a, int status, enum cache cache) {
+  enum { HEAD_BYTES = 512 }; /* most heads are shorter: one allocation for all of it */
+  struct date *date = &a->api->date;
+  const time_t now_s = (time_t)(a->view->wall_ms / 1000);
+  if (now_s != date->s || date->text[0] == '\0') {
+    struct tm utc;
+    date->s = now_s;
+    gmtime_r(&now_s, &utc);
+    strftime(date->text, sizeof date->text, "%a, %d %b %Y %H:%M:%S GMT", &utc);
+  }
+  bytes_reserve(a->out, HEAD_BYTES);
+  http_response_begin(a->out, status);
+  http_response_header(a->out, "Server", slice_of("coracle/" CORACLE_VERSION)); /* RFC 9110, 10.2.4 */
+  http_response_line(a->out, slice_of("Date"), slice_of(date->text));           /* RFC 9110, 6.6.1 */
+  http_response_line(a->out, slice_of("Cache-Control"),
+                     slice_of(cache == CACHE_NO_CACHE ? "no-cache" : "no-store"));
+  if (!a->hides_node_details) {
+    http_response_header_u64(a->out, "Coracle-Revision", a->view->applied);
+    http_response_header_u64(a->out, "Coracle-Term", a->view->term);
+    http_response_header(a->out, "Coracle-Node", slice_of(a->api->name));
+    http_response_line(a->out, slice_of("Coracle-Role"), role_name(a->view->role));
+  }
+  if (a->stale && a->view->freshness_known)
+    http_response_header_u64(a->out, "Coracle-Staleness-Ms", a->view->staleness_ms);
+  cors_headers(&a->api->origins, a->origin, a->out);
+}
+
+void response_end_json(const struct response *a, struct bytes *body) {
+  http_response_end(a->out, "application/json", slice_of_bytes(body), a->keep_alive, a->head_only);
+  bytes_close(body);
+}
+
+void response_end_empty(const struct response *a) {
+  http_response_end(a->out, NULL, (struct slice){0}, a->keep_alive, a->head_only);
+}
+
+/* ---- Headers about a document ---- */
+
+void response_etag(const struct response *a, uint64_t revision) {
+  bytes_append_string(a->out, "ETag: \"");
+  bytes_append_u64(a->out, revision);
+  bytes_append_string(a->out, "\"\r\n");
+}
+
+/* A document is there until its deletion is in the log, also when it was due a moment ago. Reads and lists
+ * show it that long, and linearizable ones too, because the log alone decides when a write with If-None-Match
+ * finds nothing. A read that went by a clock could say that a document is gone while another node, or the
+ * next write, still finds it.
+ *
+ * The store adds two thousandths to the time that was asked for, since clocks drift. Clients are told the
+ * time without that. */
+uint64_t expiry_left_s(const struct store_record *record, uint64_t clock_ms) {
+  enum { MS_PER_S = 1000 };
+  const uint64_t expires_ms = store_record_expires_ms(record);
+  if (expires_ms == 0) return 0;
+  const uint64_t left_ms = expires_ms > clock_ms ? expires_ms - clock_ms : 0;
+  const uint64_t left_s = (left_ms - left_ms / 501 + MS_PER_S - 1) / MS_PER_S;
+  return left_s < 1 ? 1 : left_s > EXPIRES_IN_MAX_S ? EXPIRES_IN_MAX_S : left_s;
+}
+
+void response_document_headers(const struct response *a, const struct store_record *record) {
+  const uint64_t left_s = expiry_left_s(record, a->clock_ms);
+  response_etag(a, record->revision);
+  if (left_s > 0) http_response_header_u64(a->out, "Coracle-Expires-In", left_s);
+}
+
+void response_document_path(const struct response *a, struct slice collection, struct slice id,
+                            struct bytes *out) {
+  bytes_append_slice(out, a->prefix);
+  bytes_append_string(out, "/v1/collections/");
+  percent_encode(out, collection);
+  bytes_append_string(out, "/");
+  percent_encode(out, id);
+}
+
+/* ---- Problems ---- */
+
+static const struct {
+  int status;
+  const char *code;
+  const char *title;
+} problems[] = {
+#define X(symbol, status, code, title) {(status), (code), (title)},
+    API_PROBLEMS(X)
+#undef X
+};
+
+const char invalid_id_detail[] = "An id is a string of 1 to 512 bytes of UTF-8 without control "
+                                 "characters, and not \".\" or \"..\"; or an integer.";
+const char invalid_collection_detail[] =
+    "A collection's name is 1 to 128 letters, digits, '-', '_' and '.', and not \".\" or \"..\".";
+_Static_assert(DOCUMENT_ID_BYTES_MAX == 512 && COLLECTION_BYTES_MAX == 128, "as these say");
+
+int problem_status(enum problem problem) {
+  return problems[problem].status;
+}
+
+const char *problem_code(enum problem problem) {
+  return problems[problem].code;
+}
+
+static void open_object(struct bytes *out, int status, const char *code, const char *title,
+                        const char *detail) {
+  bytes_append_string(out, "{");
+  field_string(out, "type", slice_of("about:blank"));
+  field_string(out, "title", slice_of(title));
+  field_u64(out, "status", (uint64_t)status);
+  field_string(out, "detail", slice_of(detail));
+  field_string(out, "code", slice_of(code));
+}
+
+__attribute__((format(printf, 3, 0))) static void open_problem(struct bytes *out, enum problem problem,
+                                                               const char *detail, va_list arguments) {
+  char text[PROBLEM_DETAIL_BYTES_MAX + 1];
+  vsnprintf(text, sizeof text, detail, arguments);
+  open_object(out, problems[problem].status, problems[problem].code, problems[problem].title, text);
+}
+
+void problem_open(struct bytes *out, enum problem problem, const char *detail, ...) {
+  va_list arguments;
+  va_start(arguments, detail);
+  open_problem(out, problem, detail, arguments);
+  va_end(arguments);
+}
+
+void response_begin_problem(const struct response *a, enum problem problem) {
+  enum { RETRY_AFTER_S = 1 }; /* elections and promotions take well under a second */
+  const int status = problem_status(problem);
+  a->api->rejected_n[0] += problem == PROBLEM_TOKEN_NEEDED;
+  a->api->rejected_n[1] += problem == PROBLEM_NOT_ALLOWED;
+  a->api->rejected_n[2] += problem == PROBLEM_TOO_MANY_REQUESTS;
+  response_begin(a, status, CACHE_NO_STORE);
+  if (status == 503 || status == 429) http_response_header_u64(a->out, "Retry-After", RETRY_AFTER_S);
+  /* A command on the node's host may ask how a node does that does not know the tokens yet. */
+  if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && a->view->lacks_tokens)) access_challenge(a);
+}
+
+void response_end_problem(const struct response *a, struct bytes *body) {
+  bytes_append_string(body, "}");
+  http_response_end(a->out, "application/problem+json", slice_of_bytes(body), a->keep_alive, a->head_only);
+  bytes_close(body);
+}
+
+void respond_problem(const struct response *a, enum problem problem, const char *detail, ...) {
+  struct bytes body = {0};
+  va_list arguments;
+  va_start(arguments, detail);
+  open_problem(&body, problem, detail, arguments);
+  va_end(arguments);
+  response_begin_problem(a, problem);
+  response_end_problem(a, &body);
+}
+
+bool error_set(struct error *error, enum problem problem, const char *detail, ...) {
+  va_list arguments;
+  *error = (struct error){.problem = problem};
+  va_start(arguments, detail);
+  vsnprintf(error->detail, sizeof error->detail, detail, arguments);
+  va_end(arguments);
+  return false;
+}
+
+bool error_set_too_large(struct error *error, const struct api *api) {
+  error_set(error, PROBLEM_DOCUMENT_TOO_LARGE,
+            "A document can have %zu bytes, its id included; split it, or start all nodes with a greater "
+            "--max-document-bytes.",
+            api->document_bytes_max);
+  error->limit = api->document_bytes_max;
+  return false;
+}
+
+void error_write(const struct error *error, struct bytes *out) {
+  problem_open(out, error->problem, "%s", error->detail);
+  if (error->has_offset) field_u64(out, "offset", error->offset);
+  if (error->limit > 0) field_u64(out, "limit", error->limit);
+  if (error->has_current) {
+    field_name(out, "current");
+    bytes_append_slice(out, error->current ? store_record_body(error->current) : slice_of("null"));
+  }
+  if (error->has_operation) field_u64(out, "operation", error->operation);
+}
+
+void respond_error(const struct response *a, const struct error *error) {
+  struct bytes body = {0};
+  error_write(error, &body);
+  response_begin_problem(a, error->problem);
+  if (error->current != NULL) response_document_headers(a, error->current);
+  response_end_problem(a, &body);
+}
+
+/* The http room has found the mistake, and gives it a status and a code of its own. */
+void api_malformed(struct api *api, const struct api_view *view, const struct http_request *head,
+                   const struct http_error *failure, struct bytes *out) {
+  char *member_origin;
+  const char *origin = cors_allowed_origin(api, view, head, &member_origin);
+  const struct response a = {.api = api,
+                             .view = view,
+                             .out = out,
+                             .origin = origin,
+                             .hides_node_details = access_default_grant(api, view)->may == RIGHT_NOTHING};
+  const bool is_too_large = failure->status == 413;
+  struct bytes body = {0};
+  char too_large[320];
+  snprintf(too_large, sizeof too_large,
+           "%s That is --max-document-bytes, which holds for a transaction too. Many documents, of any size "
+           "together, are imported: send them a line each as " API_STREAMED_TYPE ".",
+           failure->detail);
+  open_object(&body, failure->status, failure->code, http_reason(failure->status),
+              is_too_large ? too_large : failure->detail);
+  if (is_too_large) field_u64(&body, "limit", api->document_bytes_max);
+  response_begin(&a, failure->status, CACHE_NO_STORE);
+  response_end_problem(&a, &body);
+  free(member_origin);
+}

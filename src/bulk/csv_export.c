@@ -1,0 +1,351 @@
+/* Exports as CSV (RFC 4180), for spreadsheets: a row for each document that a list would have, as of one
+ * revision, in slices.
+ *
+ * The columns are those of ?fields=. Without it, a first pass over the documents collects the names of their
+ * fields. The response begins after that pass, so too many columns are still an error with a status.
+ *
+ * Strings, arrays and objects are in quotes; numbers and booleans are not. An apostrophe goes before a value
+ * that a spreadsheet would run as a formula or take digits from. `coracle import --exported` reverses this.
+ */
+#include <stdlib.h>
+
+#include "api/internal.h"
+#include "base/memory.h"
+#include "csv/csv.h"
+#include "http/response.h"
+#include "query/scan.h"
+
+enum {
+  CODE_DIGITS_MIN = 12,   /* spreadsheets show and save so many digits with an exponent */
+  NUMBER_DIGITS_MAX = 15, /* spreadsheets round a number with more */
+  PIECE_BYTES = 4096,     /* of a value, in one step */
+  STEP_UNITS = 16,
+};
+
+struct column {
+  struct bytes name;  /* as a JSON string; owned */
+  struct slice value; /* in the current document; .at NULL: it has none */
+};
+
+struct csv_export {
+  struct job job;
+  const struct selection *selection; /* the call's */
+  struct bytes head;                 /* of the response, as of the view; owned */
+  enum { CSV_RANKS, CSV_SORTS, CSV_COLLECTS, CSV_WRITES, CSV_IS_OVER } stage;
+  const char *error; /* why there is no export; static */
+
+  /* The documents. Both scans begin at the same moment, so they find the same ones. */
+  struct matches scans[2];            /* for the first pass, and for the rows */
+  struct best best;                   /* of a sorted export */
+  const struct store_record **sorted; /* the same in their order; owned; NULL: the order is by id */
+  size_t sorted_n;
+  uint64_t limit;
+  uint64_t passed;                   /* documents in this pass, with those before the offset */
+  const struct store_record *record; /* the current one; the view's; NULL: the next one is due */
+
+  struct column columns[CSV_COLUMNS_MAX];
+  size_t columns_n, names_bytes;
+
+  /* The search for the values of the current document. */
+  struct json_finder finder; /* with ?fields= */
+  const char *at, *token;    /* without: the position, and the start of a name or value that it is in */
+  struct json_skip skip;
+  struct column *named; /* the column of the last name */
+  bool is_after_name;
+
+  /* The row that is being written. */
+  bool has_row;
+  size_t cell;       /* its column */
+  struct slice rest; /* of its value; .at NULL: the cell has not begun */
+};
+
+/* ---- Cells ---- */
+
+static bool is_digits(struct slice text) {
+  size_t n = 0;
+  while (n < text.n && text.at[n] >= '0' && text.at[n] <= '9') n++;
+  return n == text.n;
+}
+
+/* `text` is the first piece of the value. Brackets and apostrophes get one so that an import can tell a
+ * string from an array, and the string's own apostrophe from this one. */
+static bool needs_apostrophe(enum json_type type, struct slice text) {
+  if (text.n == 0) return false;
+  if (type == JSON_NUMBER) {
+    if (*text.at == '-') text = (struct slice){text.at + 1, text.n - 1};
+    return text.n > NUMBER_DIGITS_MAX && is_digits(text);
+  }
+  if (type != JSON_STRING) return false;
+  if ((uint8_t)*text.at <= ' ' || strchr("=+-@'[{", *text.at) != NULL) return true;
+  return (text.n >= CODE_DIGITS_MIN || (text.n > 1 && *text.at == '0')) && is_digits(text);
+}
+
+/* Appends the next piece of the cell for a JSON value. True: the cell is complete. */
+static bool write_piece(struct slice value, struct slice *rest, struct bytes *out) {
+  const enum json_type type = json_type(value);
+  const bool is_first = rest->at == NULL, is_string = type == JSON_STRING,
+             is_quoted = is_string || type == JSON_ARRAY || type == JSON_OBJECT;
+  struct bytes decoded = {0};
+  if (is_first) *rest = is_string ? (struct slice){value.at + 1, value.n - 2} : value;
+  struct slice piece = {rest->at, rest->n < PIECE_BYTES ? rest->n : PIECE_BYTES};
+  if (is_string) {
+    json_decode_some(rest, PIECE_BYTES, &decoded);
+    piece = slice_of_bytes(&decoded);
+  } else {
+    *rest = (struct slice){rest->at + piece.n, rest->n - piece.n};
+  }
+  if (is_first && is_quoted) bytes_append_string(out, "\"");
+  if (is_first && needs_apostrophe(type, piece)) bytes_append_string(out, "'");
+  uint8_t *to = bytes_reserve(out, 2 * piece.n);
+  for (size_t i = 0; i < piece.n; i++) {
+    if (piece.at[i] == '"') *to++ = '"';
+    *to++ = (uint8_t)piece.at[i];
+  }
+  out->n = (size_t)(to - out->data);
+  bytes_close(&decoded);
+  if (rest->n > 0) return false;
+  if (is_quoted) bytes_append_string(out, "\"");
+  *rest = (struct slice){0};
+  return true;
+}
+
+/* Appends the next piece of the row. */
+static void write_some(struct csv_export *e, struct bytes *out) {
+  struct slice *value = &e->columns[e->cell].value;
+  if (value->at == NULL || json_type(*value) == JSON_NULL) {
+    if (e->columns_n == 1) bytes_append_string(out, "\"\""); /* readers skip an empty line */
+  } else if (!write_piece(*value, &e->rest, out)) {
+    return;
+  }
+  *value = (struct slice){0};
+  e->cell = (e->cell + 1) % e->columns_n;
+  e->has_row = e->cell > 0;
+  bytes_append_string(out, e->has_row ? "," : "\r\n");
+}
+
+/* ---- Columns ---- */
+
+/* Returns the column for a field's name, which is added if it is new. NULL: e->error is set. */
+static struct column *column_of(struct csv_export *e, struct slice name, size_t *budget) {
+  /* Most documents have their fields in the same order, so the search begins after the last one. */
+  const size_t first = e->named != NULL ? (size_t)(e->named - e->columns) + 1 : 0;
+  struct bytes decoded = {0}, plain = {0};
+  struct column *column = NULL;
+  if (name.n <= CSV_NAMES_BYTES_MAX &&
+      memchr(name.at, '\\', name.n) != NULL) { /* one spelling for each name */
+    json_decode(name, &decoded);
+    name_quote(slice_of_bytes(&decoded), &plain);
+    name = slice_of_bytes(&plain);
+  }
+  for (size_t i = 0; i < e->columns_n && column == NULL; i++) {
+    struct column *next = &e->columns[(first + i) % e->columns_n];
+    if (slice_equal(slice_of_bytes(&next->name), name)) column = next;
+    budget_spend(budget, 2);
+  }
+  if (column == NULL && e->columns_n < CSV_COLUMNS_MAX && e->names_bytes + name.n <= CSV_NAMES_BYTES_MAX) {
+    column = &e->columns[e->columns_n++];
+    bytes_append_slice(&column->name, name);
+    e->names_bytes += name.n;
+  }
+  if (column == NULL)
+    e->error =
+        "CSV can have 1000 columns, with 64 KiB of names, and these documents have more fields. Choose "
+        "some, as in fields=id,name; or export NDJSON.";
+  bytes_close(&decoded);
+  bytes_close(&plain);
+  return column;
+}
+
+/* Names a column as ?fields= would: address.city. */
+static void add_field(struct csv_export *e, const struct json_path *path) {
+  struct bytes name = {0};
+  for (size_t i = 0; i < path->n; i++) {
+    if (i > 0) bytes_append_string(&name, ".");
+    bytes_append_slice(&name, path->steps[i].name);
+  }
+  name_quote(slice_of_bytes(&name), &e->columns[e->columns_n++].name);
+  bytes_close(&name);
+}
+
+/* Gives each column its value in the current document. False: the budget is used up, or e->error is set. */
+static bool find_values(struct csv_export *e, size_t *budget) {
+  if (e->selection->query.fields.n > 0) {
+    if (!json_finder_go_on(&e->finder, budget)) return false;
+    for (size_t i = 0; i < e->columns_n; i++) e->columns[i].value = e->finder.found[i];
+    return true;
+  }
+  const struct slice body = store_record_body(e->record);
+  const char *end = body.at + body.n;
+  while (*budget > 0) {
+    const char *from = e->at;
+    if (e->token == NULL && *from == '}') return true;
+    if (e->token == NULL && ((uint8_t)*from <= ' ' || *from == ',' || *from == ':')) {
+      e->at++;
+      budget_spend(budget, 1);
+      continue;
+    }
+    if (e->token == NULL) e->token = from;
+    const bool has_ended = json_skip(&e->skip, &e->at, end - from > PIECE_BYTES ? from + PIECE_BYTES : end);
+    budget_spend(budget, STEP_UNITS + (size_t)(e->at - from) / 2);
+    if (!has_ended) continue;
+    const struct slice token = {e->token, (size_t)(e->at - e->token)};
+    if (e->is_after_name)
+      e->named->value = token;
+    else
+      e->named = column_of(e, token, budget);
+    if (e->named == NULL) return false;
+    e->is_after_name = !e->is_after_name;
+    e->token = NULL;
+  }
+  return false;
+}
+
+/* ---- Documents ---- */
+
+/* Takes the next step towards e->sorted. */
+static void sort_some(struct csv_export *e, size_t *budget) {
+  const struct selection *s = e->selection;
+  struct matches *scan = &e->scans[0];
+  if (e->stage == CSV_SORTS && e->best.n > 0) {
+    const size_t position = e->best.n - 1;
+    e->sorted[position] = best_take_last(&e->best, budget).document;
+    return;
+  }
+  if (e->stage == CSV_SORTS) {
+    best_close(&e->best);
+    e->stage = s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
+    return;
+  }
+  const enum matching matching = matches_next(scan, budget);
+  if (matching == MATCHING_ONE) {
+    struct ranked row = {.place.id = store_record_id(scan->record), .document = scan->record};
+    judge_place(&scan->judge, &row.place);
+    if (s->after.n == 0 || order_compare(&s->query, &row.place, &s->after_place) > 0)
+      best_add(&e->best, &row, budget);
+    if (e->best.n > SELECTION_SORTED_MAX)
+      e->error =
+          "A sorted export can have 100000 documents, with those before its offset. Leave out sort, or "
+          "add filters or a limit.";
+  } else if (matching == MATCHING_END) {
+    e->sorted_n = e->best.n;
+    e->sorted = memory_alloc((e->sorted_n + 1) * sizeof(struct store_record *));
+    e->stage = CSV_SORTS;
+  }
+}
+
+/* Looks for the next document of this pass, or ends the pass. */
+static void next_document(struct csv_export *e, size_t *budget) {
+  const struct selection *s = e->selection;
+  struct matches *scan = &e->scans[e->stage == CSV_WRITES];
+  enum matching matching = MATCHING_END;
+  if (e->passed < s->offset || e->passed - s->offset < e->limit)
+    matching = e->sorted == NULL         ? matches_next(scan, budget)
+               : e->passed < e->sorted_n ? MATCHING_ONE
+                                         : MATCHING_END;
+  if (matching == MATCHING_END) {
+    e->stage = e->stage == CSV_COLLECTS ? CSV_WRITES : CSV_IS_OVER;
+    e->passed = 0;
+  }
+  if (matching != MATCHING_ONE) return;
+  budget_spend(budget, STEP_UNITS);
+  if (e->passed++ < s->offset) return;
+  e->record = e->sorted == NULL ? scan->record : e->sorted[e->passed - 1];
+  e->at = store_record_body(e->record).at + 1;
+  if (s->query.fields.n > 0)
+    json_finder_begin(&e->finder, &s->query.fields, store_record_body(e->record), NULL);
+}
+
+/* ---- The response ---- */
+
+static void write_head(const struct exchange *x, struct bytes *out) {
+  const struct selection *s = x->call->selection;
+  struct response head = x->response;
+  head.out = out;
+  response_begin(&head, 200, CACHE_NO_STORE);
+  if (!s->is_uncounted && !query_selects(&s->query))
+    http_response_header_u64(out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));
+  http_response_stream(out, "text/csv; charset=utf-8", head.keep_alive, x->call->http_1_0);
+}
+
+/* Sends the head, and makes the names of the columns the first row. */
+static void begin_response(struct exchange *x, struct csv_export *e, struct bytes *text) {
+  bytes_append_slice(x->response.out, slice_of_bytes(&e->head));
+  x->call->streams = true;
+  bytes_append_string(text, "\xEF\xBB\xBF"); /* without a byte order mark, Excel does not read UTF-8 */
+  if (e->columns_n == 0) bytes_append_string(&e->columns[e->columns_n++].name, "\"id\"");
+  for (size_t i = 0; i < e->columns_n; i++) e->columns[i].value = slice_of_bytes(&e->columns[i].name);
+  e->has_row = true;
+}
+
+static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
+  struct csv_export *e = CONTAINER_OF(job, struct csv_export, job);
+  struct bytes *out = x->response.out, text = {0};
+  while (e->stage != CSV_IS_OVER && e->error == NULL && *budget > 0 && out->n + text.n < API_STREAM_BYTES) {
+    const size_t before = text.n;
+    if (e->stage < CSV_COLLECTS) {
+      sort_some(e, budget);
+    } else if (e->stage == CSV_WRITES && !x->call->streams) {
+      begin_response(x, e, &text);
+    } else if (e->has_row) {
+      write_some(e, &text);
+      budget_spend(budget, STEP_UNITS + text.n - before);
+    } else if (e->record == NULL) {
+      next_document(e, budget);
+    } else if (find_values(e, budget)) {
+      e->has_row = e->stage == CSV_WRITES;
+      e->record = NULL;
+    }
+  }
+  if (text.n > 0) http_response_chunk(out, slice_of_bytes(&text), x->call->http_1_0);
+  bytes_close(&text);
+  job->bytes = sizeof *e + e->names_bytes + e->best.capacity * sizeof(struct ranked) +
+               e->sorted_n * sizeof(struct store_record *);
+  if (e->error != NULL)
+    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", e->error);
+  else if (e->stage == CSV_IS_OVER)
+    http_response_last_chunk(out, x->call->http_1_0);
+  else
+    return API_WORKING;
+  return API_RESPONDED;
+}
+
+static void release(struct replica *replica, struct job *job) {
+  struct csv_export *e = CONTAINER_OF(job, struct csv_export, job);
+  matches_close(&e->scans[0], replica);
+  matches_close(&e->scans[1], replica);
+  best_close(&e->best);
+  free(e->sorted);
+  for (size_t i = 0; i < e->columns_n; i++) bytes_close(&e->columns[i].name);
+  bytes_close(&e->head);
+  free(e);
+}
+
+enum api_action csv_export(struct exchange *x) {
+  static const struct job_type type = {.step = step, .release = release};
+  const struct selection *s = x->call->selection;
+  const bool is_sorted = s->query.keys_n > 0, selects = query_selects(&s->query);
+  if (s->with_revision) {
+    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                    "CSV has no column for revisions; leave out with=revision, or ask for JSON or NDJSON.");
+    return API_RESPONDED;
+  }
+  if (x->response.head_only) {
+    write_head(x, x->response.out);
+    return API_RESPONDED;
+  }
+  if (!slot_take(x, SLOT_EXPORT)) return API_RESPONDED;
+  struct csv_export *e = memory_zalloc(sizeof *e);
+  write_head(x, &e->head);
+  e->selection = s;
+  e->limit = x->limit;
+  e->stage = is_sorted ? CSV_RANKS : s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
+  for (size_t i = 0; i < s->query.fields.n; i++) add_field(e, &s->query.fields.paths[i]);
+
+  const uint64_t wanted = x->limit < UINT64_MAX - s->offset ? s->offset + x->limit : UINT64_MAX;
+  e->best = (struct best){.query = &s->query,
+                          .max = wanted <= SELECTION_SORTED_MAX ? (size_t)wanted : SELECTION_SORTED_MAX + 1};
+  const struct reading by_id = {.after = slice_of_bytes(&s->after), .first = wanted, .by_id = true},
+                       ranked = {.first = selects ? UINT64_MAX : e->best.max};
+  for (size_t i = 0; i < 2; i++) matches_open(&e->scans[i], x, is_sorted ? &ranked : &by_id);
+  return job_begin(x, &e->job, &type);
+}

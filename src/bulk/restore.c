@@ -1,0 +1,784 @@
+/* A restore stores the documents and indexes of a backup (backup.h), over all collections, and its tokens.
+ *
+ * The documents go into the log in batches, as those of an import do. But the restore has one answer for the
+ * whole: when the last line has come, or at the first line that is wrong. Documents that were stored by then
+ * stay, and the answer has their number. No restore deletes anything, and it may be repeated.
+ *
+ * Without existing=replace nothing is overwritten. The store has to be empty at first; if others write to it
+ * meanwhile, the restore ends where both have the same id. A token that was renewed or has expired since the
+ * backup stays so in either case.
+ *
+ * Several batches are in the log at a time, since each takes as long as the disks of a majority do. Results
+ * do not say which batch they are for: a batch that was applied is found by its documents. Batches that are
+ * left when all results have come were refused, since too much was waiting to be committed; they are proposed
+ * again. Their order does not matter, since a backup has each document once. */
+#include <assert.h>
+#include <inttypes.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/internal.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "bulk/backup.h"
+#include "bulk/import.h"
+#include "bulk/import_reader.h"
+#include "http/response.h"
+
+enum {
+  BATCHES_MAX = 8,
+  BATCHES_BYTES_MAX = 4 * 1024 * 1024, /* in the log, beside the last batch */
+  BUSY_MS = 50,                        /* pause before refused batches are proposed again */
+  BUSY_ATTEMPTS = 600,                 /* so often, while no batch is applied */
+  DECODED_PER_UNIT = 4,                /* bytes of a long document, whose last steps are not divided */
+};
+
+#define WHERE_TO_GET_ONE "A backup is what GET /v1/collections answers as application/x-ndjson."
+
+/* The meaning of the next result. */
+enum awaited { AWAITS_BATCHES, AWAITS_LOOK, AWAITS_ROOM, AWAITS_INDEX, AWAITS_TOKENS };
+
+/* What becomes of a token of the backup. Only the first two change the cluster. */
+enum token_outcome { TOKEN_ADDED, TOKEN_REPLACED, TOKEN_UNCHANGED, TOKEN_RENEWED, TOKEN_EXPIRED };
+static const char *const token_outcomes[] = {[TOKEN_ADDED] = "added",
+                                             [TOKEN_REPLACED] = "replaced",
+                                             [TOKEN_UNCHANGED] = "unchanged",
+                                             [TOKEN_RENEWED] = "renewed",
+                                             [TOKEN_EXPIRED] = "expired"};
+
+struct restore {
+  struct job job;
+  struct api *api;
+  bool replaces;     /* ?existing=replace */
+  bool skips_tokens; /* ?tokens=false */
+  bool has_looked;   /* the store may take the backup */
+  enum awaited awaited;
+
+  /* The body. */
+  struct import_reader reader;
+  bool is_unended;              /* the body has ended within the last line that was taken */
+  bool has_begun, has_ended;    /* the first line has come, and the last */
+  uint64_t documents, promised; /* that have come, and that there are by the last line, or else the first */
+
+  /* The document of the last line, until it is in a batch. */
+  struct {
+    bool is_open;                 /* there is one */
+    bool is_string;               /* `text` still is the string that the document stands in */
+    struct bytes collection;      /* owned */
+    struct bytes text;            /* owned */
+    uint64_t lasts_ms;            /* as in struct command */
+    size_t text_at;               /* offset of `text` in the line; 0: it was taken out of its string */
+    struct json_checker *checker; /* the check of a long one; owned; NULL: it has not begun */
+  } document;
+
+  struct import_batch batches[BATCHES_MAX];
+  bool is_proposed[BATCHES_MAX]; /* until it is applied */
+  size_t filled;                 /* the batch that documents go to; it is not proposed */
+  bool was_rejected;             /* a batch was: no other is proposed until it is in the log */
+  unsigned attempts;             /* to propose refused batches again */
+  uint64_t created, replaced;    /* documents that were stored */
+
+  /* Indexes are declared when all documents are stored, one after the other. */
+  struct restored_index {
+    struct bytes collection, member; /* owned */
+  } indexes[STORE_INDEXES_MAX];
+  size_t indexes_n, declared_n;
+
+  /* Tokens come last, when all else is stored: the client's own rights may end with them. */
+  struct restored_token {
+    struct bytes name, record;  /* owned */
+    uint64_t lasts_ms;          /* as in struct command */
+    uint64_t expires_at_ms;     /* as in struct backup_line */
+    enum token_outcome outcome; /* once it is decided */
+  } * tokens;                   /* owned */
+  size_t tokens_n;
+  size_t tokens_done, tokens_proposed; /* done <= proposed <= n; those between wait for their result */
+  size_t names_added;                  /* of tokens that are not there yet */
+
+  /* The restore ends early, once the batches in the log have their results. */
+  bool is_over;
+  uint64_t error_line; /* 0: no line is to blame */
+  struct error error;
+};
+
+/* ---- The format ---- */
+
+/* Takes the word off the front, with white space before it. */
+static bool take(struct slice *rest, const char *word) {
+  const size_t n = strlen(word);
+  *rest = json_trim(*rest);
+  if (rest->n < n || memcmp(rest->at, word, n) != 0) return false;
+  *rest = (struct slice){rest->at + n, rest->n - n};
+  return true;
+}
+
+/* Takes the text before the first `end` off the front, and the end too. */
+static bool take_until(struct slice *rest, char end, struct slice *text) {
+  const char *at = rest->n > 0 ? memchr(rest->at, end, rest->n) : NULL;
+  if (at == NULL) return false;
+  *text = (struct slice){rest->at, (size_t)(at - rest->at)};
+  *rest = (struct slice){at + 1, rest->n - text->n - 1};
+  return true;
+}
+
+/* Reads the line of a document or an index. Its value is all that stands before the last brace, unchecked. */
+static bool read_document(struct slice text, struct backup_line *line) {
+  struct slice rest = text;
+  if (!take(&rest, "{") || !take(&rest, "\"collection\"") || !take(&rest, ":") || !take(&rest, "\"") ||
+      !take_until(&rest, '"', &line->collection) || !take(&rest, ",")) {
+    return false;
+  }
+  if (take(&rest, "\"expires_in\"")) {
+    if (!take(&rest, ":") || !take_until(&rest, ',', &line->expires_in)) return false;
+    line->expires_in = json_trim(line->expires_in);
+    if (line->expires_in.n == 0) return false;
+  }
+  if (take(&rest, "\"document\""))
+    line->kind = BACKUP_DOCUMENT;
+  else if (take(&rest, "\"text\""))
+    line->kind = BACKUP_TEXT;
+  else if (line->expires_in.n == 0 && take(&rest, "\"index\""))
+    line->kind = BACKUP_INDEX;
+  else
+    return false;
+  if (!take(&rest, ":")) return false;
+  rest = json_trim(rest);
+  if (rest.n < 2 || rest.at[rest.n - 1] != '}') return false;
+  line->value = json_trim((struct slice){rest.at, rest.n - 1});
+  line->value_at = (size_t)(line->value.at - text.at);
+  return line->value.n > 0;
+}
+
+void backup_line_read(struct slice text, const uint8_t seed[JSON_SEED_BYTES], struct backup_line *line) {
+  enum { SHORT_BYTES = 16 * 1024 }; /* the first line, the last, and those of tokens are shorter */
+  struct json_error syntax;
+  struct slice value;
+  *line = (struct backup_line){0};
+  if (read_document(text, line)) return;
+  *line = (struct backup_line){.kind = BACKUP_UNKNOWN};
+  if (text.n > SHORT_BYTES || !json_check(text, seed, &syntax)) return;
+  const struct slice object = json_trim(text);
+  if (json_type(object) != JSON_OBJECT) return;
+  if (json_member(object, "token", &line->name) && json_member(object, "record", &line->value)) {
+    if (!json_member(object, "expires_in", &line->expires_in)) line->expires_in = (struct slice){0};
+    if (line->expires_in.n > 0 && json_member(object, "expires_at_ms", &value) &&
+        !slice_to_u64(value, &line->expires_at_ms))
+      return;
+    line->kind = BACKUP_TOKEN;
+    return;
+  }
+  if (json_member(object, "documents", &value)) slice_to_u64(value, &line->documents);
+  if (json_member(object, "coracle_backup", &value) && slice_to_u64(value, &line->version))
+    line->kind = BACKUP_FIRST;
+  else if (json_member(object, "end", &value) && slice_is(value, "true"))
+    line->kind = BACKUP_LAST;
+}
+
+/* ---- The end ---- */
+
+/* Answers a restore that ends early. The rest of the body is not read. */
+static enum api_action respond_over(struct exchange *x, const struct restore *r) {
+  const struct error *error = &r->error;
+  const uint64_t stored = r->created + r->replaced;
+  struct bytes body = {0};
+  char where[40] = "", what_is_stored[160];
+  if (r->error_line > 0) snprintf(where, sizeof where, "Line %" PRIu64 ": ", r->error_line);
+  if (stored > 0)
+    snprintf(what_is_stored, sizeof what_is_stored,
+             " %" PRIu64 " documents are stored; the next attempt needs existing=replace.", stored);
+  else
+    snprintf(what_is_stored, sizeof what_is_stored, "%s",
+             error->problem == PROBLEM_OUTCOME_UNKNOWN
+                 ? " Some may be stored; the next attempt needs existing=replace."
+                 : " Nothing was stored.");
+  x->call->keep_alive = x->response.keep_alive = x->call->keep_alive && x->call->body_ended;
+  problem_open(&body, error->problem, "%s%s%s", where, error->detail, what_is_stored);
+  if (r->error_line > 0) field_u64(&body, "line", r->error_line);
+  if (error->has_offset) field_u64(&body, "offset", error->offset);
+  field_u64(&body, "stored", stored);
+  response_begin_problem(&x->response, error->problem);
+  response_end_problem(&x->response, &body);
+  return API_RESPONDED;
+}
+
+/* Ends the restore early. The answer has the first fault. `line` 0: no line is to blame. */
+static enum api_action stop(struct exchange *x, struct restore *r, uint64_t line, const struct error *error) {
+  if (!r->is_over) {
+    r->error = *error;
+    r->error_line = line;
+  }
+  r->is_over = true;
+  return r->job.proposals_n > 0 ? API_WAITING : respond_over(x, r);
+}
+
+/* Returns false. */
+static bool reject(struct error *error, const char *detail) {
+  return error_set(error, PROBLEM_INVALID_BACKUP, "%s", detail);
+}
+
+/* The client may store tokens, and all members of the cluster know them. */
+static bool takes_tokens(const struct exchange *x, struct error *error) {
+  if (!access_check(x, NEED_MANAGE, (struct slice){0}, error)) return false;
+  return x->view->tokens_too_old == NULL ||
+         error_set(error, PROBLEM_CLUSTER_TOO_OLD, "Tokens %s", x->view->tokens_too_old);
+}
+
+/* The cluster's token is newer than the backup's, or a renewal that was under way then has ended since. */
+static bool was_renewed(const struct store_record *current, const struct restored_token *token) {
+  struct grant now = {0}, then = {0};
+  const bool is_known =
+      grant_decode(store_record_body(current), &now) && grant_decode(slice_of_bytes(&token->record), &then);
+  bytes_close(&now.collections);
+  bytes_close(&then.collections);
+  return is_known &&
+         (now.made_ms > then.made_ms || (now.made_ms == then.made_ms && now.tokens_n < then.tokens_n));
+}
+
+/* Decides what becomes of a token, and shortens its lifetime by the age of the backup. `current`: the
+ * cluster's record of that name, or NULL. */
+static enum token_outcome decide_token(const struct exchange *x, struct restored_token *token,
+                                       const struct store_record *current) {
+  const uint64_t wall_ms = x->view->wall_ms, saved_ms = token->lasts_ms;
+  if (current != NULL && was_renewed(current, token)) return TOKEN_RENEWED;
+  if (token->expires_at_ms != 0) {
+    if (token->expires_at_ms <= wall_ms) return current != NULL ? TOKEN_RENEWED : TOKEN_EXPIRED;
+    if (token->expires_at_ms - wall_ms < token->lasts_ms) token->lasts_ms = token->expires_at_ms - wall_ms;
+  }
+  if (current == NULL) return TOKEN_ADDED;
+  /* Lifetimes are in whole seconds, and the cluster's clock falls a little behind the time of day. */
+  const uint64_t slack_ms = 2000 + (saved_ms - token->lasts_ms) / 100;
+  const uint64_t left_ms = expiry_left_s(current, x->response.clock_ms) * 1000;
+  const bool expires_alike = (left_ms == 0) == (token->lasts_ms == 0) &&
+                             left_ms < token->lasts_ms + slack_ms && token->lasts_ms < left_ms + slack_ms;
+  return expires_alike && slice_equal(store_record_body(current), slice_of_bytes(&token->record))
+             ? TOKEN_UNCHANGED
+             : TOKEN_REPLACED;
+}
+
+/* Decides on the next tokens, and proposes those that change, as many as an entry takes. API_WORKING: none of
+ * the remaining ones changes. */
+static enum api_action propose_tokens(struct exchange *x, struct restore *r) {
+  const struct slice collection = slice_of(TOKENS_COLLECTION);
+  struct command commands[COMMAND_BATCH_MAX];
+  struct error error;
+  size_t n = 0, bytes = 0;
+  for (r->tokens_proposed = r->tokens_done;
+       r->tokens_proposed < r->tokens_n && n < COMMAND_BATCH_MAX && bytes < IMPORT_BATCH_BYTES;) {
+    struct restored_token *token = &r->tokens[r->tokens_proposed++];
+    const struct slice name = slice_of_bytes(&token->name);
+    const struct store_record *current =
+        r->replaces ? store_get(replica_store(x->replica), collection, name) : NULL;
+    token->outcome = decide_token(x, token, current);
+    if (token->outcome != TOKEN_ADDED && token->outcome != TOKEN_REPLACED) continue;
+    bytes += token->record.n;
+    commands[n++] = (struct command){.type = COMMAND_PUT,
+                                     .condition = current != NULL ? COMMAND_IF_REVISION : COMMAND_CREATE,
+                                     .revision = current != NULL ? current->revision : 0,
+                                     .collection = collection,
+                                     .id = name,
+                                     .body = slice_of_bytes(&token->record),
+                                     .lasts_ms = token->lasts_ms};
+  }
+  if (n == 0) return API_WORKING;
+  const struct command all = {.type = COMMAND_BATCH, .operations = commands, .operations_n = n};
+  const bool is_fine = leader_can_write(x->view, &error) &&
+                       (job_try_propose(x, &r->job, &all, 0) ||
+                        error_set(&error, PROBLEM_BUSY, "There is no memory for the tokens now."));
+  if (!is_fine) return stop(x, r, 0, &error);
+  r->awaited = AWAITS_TOKENS;
+  return API_WAITING;
+}
+
+/* The body has ended, and all documents are stored. */
+static enum api_action finish(struct exchange *x, struct restore *r) {
+  struct error error;
+  struct bytes body = {0};
+  if (!r->has_begun) {
+    reject(&error, "There is nothing in the body. " WHERE_TO_GET_ONE);
+    return stop(x, r, 0, &error);
+  }
+  if (!r->has_ended || r->documents != r->promised) {
+    error_set(&error, PROBLEM_INCOMPLETE_BACKUP,
+              "The backup is not whole: %s. Of %" PRIu64 " documents %" PRIu64
+              " came. Send all of it, or take "
+              "another backup.",
+              r->has_ended ? "lines are missing or were added" : "its last line is missing", r->promised,
+              r->documents);
+    return stop(x, r, 0, &error);
+  }
+  if (r->declared_n < r->indexes_n) {
+    const struct restored_index *next = &r->indexes[r->declared_n];
+    const struct command command = {.type = COMMAND_DECLARE_INDEX,
+                                    .collection = slice_of_bytes(&next->collection),
+                                    .id = slice_of_bytes(&next->member)};
+    if (!leader_can_write(x->view, &error) || !index_is_known(x, command.collection, command.id, &error))
+      return stop(x, r, 0, &error);
+    if (!job_try_propose(x, &r->job, &command, 0)) {
+      error_set(&error, PROBLEM_BUSY, "There is no memory for the indexes now.");
+      return stop(x, r, 0, &error);
+    }
+    r->awaited = AWAITS_INDEX;
+    return API_WAITING;
+  }
+  if (r->tokens_n > 0 && r->tokens_done == 0 && !takes_tokens(x, &error)) return stop(x, r, 0, &error);
+  const enum api_action action = propose_tokens(x, r);
+  if (action != API_WORKING) return action;
+  bytes_append_string(&body, "{");
+  field_u64(&body, "documents", r->documents);
+  field_u64(&body, "created", r->created);
+  field_u64(&body, "replaced", r->replaced);
+  if (r->tokens_n > 0) {
+    field_u64(&body, "tokens", r->tokens_n);
+    field_name(&body, "token_outcomes");
+    bytes_append_string(&body, "{");
+    for (size_t i = 0; i < r->tokens_n; i++) {
+      if (i > 0) bytes_append_string(&body, ",");
+      json_append_string(&body, slice_of_bytes(&r->tokens[i].name));
+      bytes_printf(&body, ":\"%s\"", token_outcomes[r->tokens[i].outcome]);
+    }
+    bytes_append_string(&body, "}");
+    access_audit(x, "restores %zu tokens", r->tokens_n);
+  }
+  bytes_append_string(&body, "}");
+  response_begin(&x->response, 200, CACHE_NO_STORE);
+  response_end_json(&x->response, &body);
+  return API_RESPONDED;
+}
+
+/* ---- Lines ---- */
+
+static bool take_first_line(const struct exchange *x, struct restore *r, struct slice text,
+                            const struct backup_line *line, struct error *error) {
+  if (text.n >= 2 && memcmp(text.at, "\x1f\x8b", 2) == 0)
+    return reject(error, "This is compressed; send what gunzip -c makes of it.");
+  if (line->kind != BACKUP_FIRST && line->kind != BACKUP_UNKNOWN)
+    return reject(error, "The beginning of the backup is missing, and so may documents be; send all of it.");
+  if (line->kind != BACKUP_FIRST)
+    return reject(error, "This is no backup. " WHERE_TO_GET_ONE
+                         " The documents of one collection are imported: POST them to /v1/collections/NAME.");
+  if (line->version > BACKUP_VERSION)
+    return error_set(error, PROBLEM_INVALID_BACKUP,
+                     "This backup was made by a newer version of Coracle (its format is %" PRIu64
+                     ", and this node knows those up to %d); update the nodes, then restore it.",
+                     line->version, BACKUP_VERSION);
+  if (line->version >= BACKUP_VERSION_EXPIRY && !expiry_is_known(x, 1, error)) return false;
+  r->has_begun = true;
+  r->promised = line->documents;
+  return true;
+}
+
+/* Copies the document of a line. continue_document() then takes it on. */
+static bool open_document(const struct exchange *x, struct restore *r, const struct backup_line *line,
+                          struct error *error) {
+  if (!collection_name_is_valid(line->collection))
+    return error_set(error, PROBLEM_INVALID_COLLECTION, "%s", invalid_collection_detail);
+  if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
+  r->document.lasts_ms = 0;
+  if (line->expires_in.n > 0 && !expiry_read(line->expires_in, &r->document.lasts_ms))
+    return reject(error, "\"expires_in\" is " EXPIRES_IN_ALLOWED ".");
+  r->document.is_open = true;
+  r->document.is_string = line->kind == BACKUP_TEXT;
+  r->document.collection.n = r->document.text.n = 0;
+  bytes_append_slice(&r->document.collection, line->collection);
+  bytes_append_slice(&r->document.text, line->value);
+  r->document.text_at = line->value_at;
+  r->documents++;
+  return true;
+}
+
+static bool add_index(const struct exchange *x, struct restore *r, const struct backup_line *line,
+                      struct error *error) {
+  struct json_error syntax;
+  if (r->indexes_n == STORE_INDEXES_MAX) return index_refuse_more(error);
+  if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
+  struct restored_index *index = &r->indexes[r->indexes_n++];
+  bool is_valid = collection_name_is_valid(line->collection) &&
+                  json_check(line->value, x->api->secret, &syntax) && json_type(line->value) == JSON_STRING;
+  if (is_valid) {
+    json_decode(line->value, &index->member);
+    is_valid = index_member_is_valid(slice_of_bytes(&index->member));
+  }
+  if (!is_valid)
+    return reject(error, "This is no index: \"index\" is the path to a member, such as \"address.city\".");
+  bytes_append_slice(&index->collection, line->collection);
+  return index_is_known(x, line->collection, slice_of_bytes(&index->member), error);
+}
+
+/* Decodes the parts of the line, and tells whether a node can have made them. */
+static bool read_token(const struct backup_line *line, struct restored_token *token, struct grant *grant) {
+  struct bytes text = {0};
+  struct slice pattern;
+  size_t n = 0, patterns_n = 0;
+  if (json_type(line->name) != JSON_STRING || json_type(line->value) != JSON_STRING) return false;
+  if (line->expires_in.n > 0 && !expiry_read(line->expires_in, &token->lasts_ms)) return false;
+  json_decode(line->name, &token->name);
+  json_decode(line->value, &text);
+  bool is_valid =
+      sodium_base642bin(bytes_reserve(&token->record, text.n + 1), text.n, (const char *)text.data, text.n,
+                        NULL, &n, NULL, sodium_base64_VARIANT_ORIGINAL) == 0;
+  token->record.n = n;
+  bytes_close(&text);
+  is_valid = is_valid && token_name_is_valid(slice_of_bytes(&token->name)) &&
+             grant_decode(slice_of_bytes(&token->record), grant);
+  struct slice patterns = slice_of_bytes(&grant->collections);
+  while (is_valid && http_list_next(&patterns, &pattern))
+    is_valid = token_pattern_is_valid(pattern) && ++patterns_n <= GRANT_COLLECTIONS_MAX;
+  /* Without its record "anyone" may do everything, so it must not go by itself. */
+  return is_valid && (token->lasts_ms == 0 || !slice_is(slice_of_bytes(&token->name), GRANT_ANYONE));
+}
+
+/* Keeps the token of a line for the end. */
+static bool add_token(const struct exchange *x, struct restore *r, const struct backup_line *line,
+                      struct error *error) {
+  const struct grants *grants = &x->api->grants;
+  struct grant grant = {0};
+  if (!takes_tokens(x, error)) return false;
+  r->tokens = memory_realloc(r->tokens, (r->tokens_n + 1) * sizeof *r->tokens);
+  struct restored_token *token = &r->tokens[r->tokens_n++];
+  *token = (struct restored_token){.expires_at_ms = line->expires_at_ms};
+  const bool is_valid = read_token(line, token, &grant);
+  bytes_close(&grant.collections);
+  if (!is_valid)
+    return reject(error, "This is no token as this version of Coracle knows them: the file was changed, or a "
+                         "newer version made it.");
+
+  const struct slice name = slice_of_bytes(&token->name);
+  const int n = (int)name.n;
+  for (size_t i = 0; i + 1 < r->tokens_n; i++)
+    if (slice_equal(slice_of_bytes(&r->tokens[i].name), name))
+      return reject(error, "The backup has this token twice: the file was changed.");
+  const bool is_there = store_get(replica_store(x->replica), slice_of(TOKENS_COLLECTION), name) != NULL;
+  if (is_there && !r->replaces)
+    return error_set(error, PROBLEM_TOKEN_EXISTS,
+                     "The cluster has a token %.*s already. With existing=replace it gets the rights and the "
+                     "text of the one in the backup, unless it is newer; tokens=false leaves all tokens out.",
+                     n, name.at);
+  r->names_added += !is_there;
+  if (grants->n + r->names_added > GRANTS_MAX)
+    return error_set(error, PROBLEM_TOKEN_EXISTS,
+                     "The cluster would have more than %d tokens; remove those that nobody needs.",
+                     GRANTS_MAX);
+  for (size_t i = 0; i < grant.tokens_n; i++) {
+    const struct grant *other = grants_find(grants, grant.tokens[i]);
+    if (other != NULL && !slice_is(name, other->name))
+      return error_set(error, PROBLEM_TOKEN_EXISTS,
+                       "The token %.*s is in use here under the name %s; remove that first.", n, name.at,
+                       other->name);
+  }
+  return true;
+}
+
+static bool take_line(const struct exchange *x, struct restore *r, struct slice text, struct error *error) {
+  struct backup_line line;
+  backup_line_read(text, r->api->secret, &line);
+  if (!r->has_begun) return take_first_line(x, r, text, &line, error);
+  if (r->has_ended)
+    return reject(error,
+                  "Something stands behind the last line of the backup; of several backups in one file "
+                  "restore each by itself.");
+  switch (line.kind) {
+  case BACKUP_DOCUMENT:
+  case BACKUP_TEXT:
+    return open_document(x, r, &line, error);
+  case BACKUP_INDEX:
+    return add_index(x, r, &line, error);
+  case BACKUP_TOKEN:
+    return r->skips_tokens || add_token(x, r, &line, error);
+  case BACKUP_LAST:
+    r->has_ended = true;
+    r->promised = line.documents;
+    return true;
+  case BACKUP_FIRST:
+    return reject(error, "Here another backup begins, and the one before it was cut off.");
+  case BACKUP_UNKNOWN:
+    break;
+  }
+  return reject(error,
+                "This is no line of a backup as this version of Coracle knows them: the file was changed "
+                "or damaged, or a newer version made it.");
+}
+
+/* Continues with the open document: checks it, takes it out of its string, checks the result, and puts it
+ * into the batch. False: the document cannot be stored, as *fault says. */
+static bool continue_document(struct exchange *x, struct restore *r, size_t *budget, struct error *error) {
+  const struct slice text = slice_of_bytes(&r->document.text), json = json_trim(text);
+  const struct slice collection = slice_of_bytes(&r->document.collection);
+  const bool is_long = text.n > BODY_SMALL_BYTES;
+  struct json_error syntax;
+  struct slice own_id;
+  bool is_fine = false;
+  if (!is_long) {
+    budget_spend(budget, text.n);
+    own_id = body_check(r->api, text, &syntax);
+  } else {
+    if (r->document.checker == NULL) r->document.checker = body_checker_new(r->api, text);
+    if (json_checker_go_on(r->document.checker, budget, &syntax) == JSON_CHECK_MORE) return true;
+    own_id = json_checker_found(r->document.checker);
+    json_checker_free(r->document.checker);
+    r->document.checker = NULL;
+  }
+  if (syntax.fault != JSON_FINE) {
+    body_syntax_error(&syntax, error);
+    error->offset += r->document.text_at;
+    error->has_offset = error->has_offset && r->document.text_at > 0;
+  } else if (r->document.is_string && json_type(json) != JSON_STRING) {
+    reject(error, "\"text\" is a document as a string.");
+  } else if (r->document.is_string) {
+    struct bytes document = {0};
+    if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
+    json_decode(json, &document);
+    bytes_close(&r->document.text);
+    r->document.text = document;
+    r->document.is_string = false;
+    r->document.text_at = 0;
+    return true;
+  } else {
+    struct new_document document;
+    if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
+    is_fine = new_document_take(x, json, own_id, collection, (struct slice){0}, &document, error);
+    document.lasts_ms = r->document.lasts_ms;
+    is_fine = is_fine &&
+              import_batch_put(x, &r->batches[r->filled], r->reader.number, collection, &document, error);
+    new_document_close(&document);
+  }
+  r->document.is_open = false;
+  if (r->document.text.capacity > IMPORT_BATCH_BYTES) bytes_close(&r->document.text); /* after a long line */
+  return is_fine;
+}
+
+/* ---- Batches ---- */
+
+/* Proposes the batch that is filled, if there is room for it in the log, and begins another. */
+static enum api_action propose(struct exchange *x, struct restore *r) {
+  struct error error;
+  size_t proposed = 0, bytes = 0;
+  for (size_t i = 0; i < BATCHES_MAX; i++) {
+    if (!r->is_proposed[i]) continue;
+    proposed++;
+    bytes += r->batches[i].text.n;
+  }
+  if (proposed + 1 == BATCHES_MAX || bytes >= BATCHES_BYTES_MAX) return API_WAITING;
+  if (!import_batch_propose(x, &r->job, &r->batches[r->filled], r->replaces, &error))
+    return stop(x, r, 0, &error);
+  r->is_proposed[r->filled] = true;
+  while (r->is_proposed[r->filled]) r->filled = (r->filled + 1) % BATCHES_MAX;
+  return API_WORKING;
+}
+
+/* A batch was applied. Returns the number of the first line whose document was there already, and is left as
+ * it is; 0: all are stored. */
+static uint64_t take_batch(struct restore *r, const struct store_result *result) {
+  /* If a create has found a document, the record is that one. Two batches that begin with the same document,
+   * as no backup has it, may be taken for each other if they have the same length. */
+  const struct store_record *first = result->operations[0].record;
+  uint64_t line = 0;
+  size_t at = 0;
+  for (; at < BATCHES_MAX; at++) {
+    const struct import_batch *batch = &r->batches[at];
+    if (r->is_proposed[at] && batch->lines_n == result->operations_n &&
+        slice_equal(import_line_id(batch, &batch->lines[0]), store_record_id(first)) &&
+        slice_equal(import_line_collection(batch, &batch->lines[0]), store_record_collection(first))) {
+      break;
+    }
+  }
+  assert(at < BATCHES_MAX && "the result is for a batch that was proposed");
+  for (size_t i = 0; i < result->operations_n; i++) {
+    const enum store_outcome outcome = result->operations[i].outcome;
+    r->created += outcome == STORE_CREATED;
+    r->replaced += outcome == STORE_REPLACED;
+    if (outcome == STORE_EXISTS && line == 0) line = r->batches[at].lines[i].number;
+  }
+  import_batch_empty(&r->batches[at]);
+  r->is_proposed[at] = false;
+  return line;
+}
+
+/* ---- Results ---- */
+
+/* The store may be read: without existing=replace it has to be empty, as far as the client sees it. */
+static enum api_action look(struct exchange *x, struct restore *r, enum replica_verdict verdict) {
+  struct slice name;
+  uint64_t count;
+  if (verdict != REPLICA_READABLE) {
+    x->call->keep_alive = x->response.keep_alive = false;
+    return job_reject_read(x, verdict);
+  }
+  r->has_looked = true;
+  if (r->replaces || !next_collection(x, (struct slice){0}, &name, &count)) return API_WORKING;
+  struct error error;
+  error_set(
+      &error, PROBLEM_NOT_EMPTY,
+      "The cluster has documents. Restore into a new one, or with existing=replace: that overwrites the "
+      "documents that are in the backup too, and deletes none.");
+  return stop(x, r, 0, &error);
+}
+
+/* Takes the result of a batch, an index or tokens. False: the restore is over, as *fault says, due to *line
+ * if that is not 0. */
+static bool take_result(const struct exchange *x, struct restore *r, enum awaited awaited,
+                        const struct replica_result *of, uint64_t *line, struct error *error) {
+  *line = 0;
+  switch (of->verdict) {
+  case REPLICA_APPLIED:
+    r->attempts = 0;
+    if (awaited == AWAITS_INDEX) {
+      r->declared_n++;
+      return of->store.outcome != STORE_FULL || index_refuse_more(error);
+    }
+    if (awaited == AWAITS_TOKENS) {
+      r->tokens_done = r->tokens_proposed;
+      for (size_t i = 0; i < of->store.operations_n; i++)
+        if (of->store.operations[i].outcome != STORE_CREATED &&
+            of->store.operations[i].outcome != STORE_REPLACED)
+          return error_set(error, PROBLEM_TOKEN_EXISTS,
+                           "A token of the same name was made or changed meanwhile, and is left as it is.");
+      return true;
+    }
+    *line = take_batch(r, &of->store);
+    return *line == 0 ||
+           error_set(error, PROBLEM_DOCUMENT_EXISTS,
+                     "There is a document of that id by now: others write to the cluster, or the "
+                     "backup has it twice.");
+  case REPLICA_UNKNOWN:
+    return error_set(
+        error, PROBLEM_OUTCOME_UNKNOWN,
+        "The leader was lost before it could say what became of the last documents; send all of the "
+        "backup again.");
+  case REPLICA_NOT_LEADER:
+    return error_set(error, x->view->leader != NULL ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER,
+                     "The cluster has changed its leader meanwhile; send all of the backup again.");
+  default:
+    r->was_rejected = true;
+    return x->view->disk_full == NULL || error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
+  }
+}
+
+/* Once a token is stored, the client's rights may have ended, and api_work() would end the restore. */
+static enum api_action step_after_result(struct exchange *x, struct restore *r) {
+  return r->tokens_done > 0 ? finish(x, r) : API_WORKING;
+}
+
+static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
+  struct restore *r = CONTAINER_OF(job, struct restore, job);
+  const enum awaited awaited = r->awaited;
+  const bool is_last = job->proposals_n == 0;
+  struct error error;
+  uint64_t line;
+  r->awaited = AWAITS_BATCHES;
+  if (awaited == AWAITS_LOOK) return look(x, r, of->verdict);
+  if (awaited == AWAITS_ROOM) { /* there are no other results to come */
+    r->was_rejected = false;
+    for (size_t i = 0; i < BATCHES_MAX; i++)
+      if (r->is_proposed[i] && !import_batch_propose(x, job, &r->batches[i], r->replaces, &error))
+        return stop(x, r, 0, &error);
+    return step_after_result(x, r);
+  }
+  if (!take_result(x, r, awaited, of, &line, &error)) return stop(x, r, line, &error);
+  if (r->is_over) return is_last ? respond_over(x, r) : API_WAITING;
+  if (!r->was_rejected) return step_after_result(x, r);
+  if (!is_last) return API_WAITING;
+  if (r->attempts++ < BUSY_ATTEMPTS) {
+    r->awaited = AWAITS_ROOM;
+    return job_wait(x, &r->job, BUSY_MS);
+  }
+  error_set(&error, PROBLEM_BUSY, "Too much is waiting to be committed, and the cluster does not get on.");
+  return stop(x, r, 0, &error);
+}
+
+/* ---- The work ---- */
+
+static size_t line_bytes_max(const struct api *api) {
+  return 2 * api->document_bytes_max + BACKUP_FRAME_BYTES_MAX; /* all of a document may be escaped */
+}
+
+/* The body has no further line: it is wrong as a whole, or has ended, or more has to come. */
+static enum api_action end_lines(struct exchange *x, struct restore *r, enum import_found found) {
+  struct error error;
+  if (found == IMPORT_PART) return API_STARVED;
+  if (found == IMPORT_LONG && r->has_begun) {
+    error_set_too_large(&error, r->api);
+    return stop(x, r, r->reader.number + 1, &error);
+  }
+  if (found == IMPORT_UTF_16)
+    reject(&error, "This is UTF-16; save the file as UTF-8 and restore it again.");
+  else if (found == IMPORT_LONG || r->reader.form == IMPORT_VALUES)
+    reject(&error, "This is no backup, but another JSON text. " WHERE_TO_GET_ONE);
+  else
+    return r->job.proposals_n > 0 ? API_WAITING : finish(x, r);
+  return stop(x, r, 0, &error);
+}
+
+static enum api_action take_lines(struct exchange *x, struct restore *r, size_t *budget) {
+  while (*budget > 0) {
+    struct error error;
+    bool is_fine;
+    if (r->document.is_open) {
+      is_fine = continue_document(x, r, budget, &error);
+      if (!is_fine) r->documents--;
+    } else {
+      const struct import_batch *batch = &r->batches[r->filled];
+      struct slice text;
+      const enum import_found found =
+          import_reader_next(&r->reader, x->call, line_bytes_max(r->api), budget, &text);
+      if (found == IMPORT_MORE) break;
+      /* Where more of the body has to come, a batch waits for further lines as long as others are in the log.
+       */
+      if (batch->lines_n > 0 && (found == IMPORT_DOCUMENT ? import_batch_is_full(batch, text.n)
+                                                          : found != IMPORT_PART || r->job.proposals_n == 0))
+        return propose(x, r);
+      if (found != IMPORT_DOCUMENT || r->reader.form == IMPORT_VALUES) return end_lines(x, r, found);
+      budget_spend(budget, IMPORT_LINE_UNITS);
+      r->is_unended = r->reader.bytes == r->reader.text_bytes;
+      import_reader_take(&r->reader);
+      text = body_text(text);
+      is_fine = json_trim(text).n == 0 || take_line(x, r, text, &error);
+    }
+    /* A line that was cut off is no mistake of its own: finish() says what is missing. */
+    const bool is_cut_off = r->is_unended && r->has_begun && !r->has_ended;
+    if (!is_fine && !is_cut_off) return stop(x, r, r->reader.number, &error);
+  }
+  return API_WORKING;
+}
+
+static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
+  struct restore *r = CONTAINER_OF(job, struct restore, job);
+  if (!r->has_looked) {
+    r->awaited = AWAITS_LOOK;
+    return job_read(x, job);
+  }
+  const enum api_action action = take_lines(x, r, budget);
+  import_reader_make_room(&r->reader, x->call, action == API_STARVED);
+  job->bytes = r->document.text.capacity;
+  for (size_t i = 0; i < BATCHES_MAX; i++) job->bytes += r->batches[i].text.capacity;
+  return action;
+}
+
+static void release(struct replica *replica, struct job *job) {
+  struct restore *r = CONTAINER_OF(job, struct restore, job);
+  (void)replica;
+  bytes_close(&r->document.collection);
+  bytes_close(&r->document.text);
+  json_checker_free(r->document.checker);
+  for (size_t i = 0; i < BATCHES_MAX; i++) bytes_close(&r->batches[i].text);
+  for (size_t i = 0; i < r->indexes_n; i++) {
+    bytes_close(&r->indexes[i].collection);
+    bytes_close(&r->indexes[i].member);
+  }
+  for (size_t i = 0; i < r->tokens_n; i++) {
+    bytes_close(&r->tokens[i].name);
+    bytes_close(&r->tokens[i].record);
+  }
+  free(r->tokens);
+  free(r);
+}
+
+enum api_action backup_post(struct exchange *x) {
+  static const struct job_type type = {step, result, release};
+  if (!imports_begin(x, line_bytes_max(x->api))) return API_RESPONDED;
+  struct restore *r = memory_zalloc(sizeof *r);
+  r->api = x->api;
+  r->replaces = x->replaces;
+  r->skips_tokens = slice_is(http_request_parameter(x->request, "tokens"), "false");
+  return job_begin(x, &r->job, &type);
+}

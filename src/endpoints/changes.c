@@ -1,0 +1,544 @@
+/* GET /v1/changes tells what changed after a position, and then each change as it comes.
+ *
+ * The changes come from a tail of the log (watch/tail.h). The answer has one of three forms: an event stream,
+ * a line for each change, or, for a long poll, one JSON object that ends with the first news. Each event
+ * stands on one line.
+ *
+ * A request that has told everything sleeps (watchers.h), and keeps little: no view of the store, no buffer,
+ * and of its conditions only their text. While a long document leaves, the request holds a reference to it,
+ * as all other requests do that send the same document. */
+#include <sodium.h>
+#include <stdlib.h>
+
+#include "api/internal.h"
+#include "base/address.h"
+#include "base/bytes.h"
+#include "base/codec.h"
+#include "base/memory.h"
+#include "http/response.h"
+#include "watch/tail.h"
+#include "json/order.h"
+
+/* A position that is ahead of this node never was, if the node is up to date SETTLED_MS after the request
+ * came, or SETTLED_HEARTBEATS if that is longer. */
+enum {
+  QUIET_MS = 15000,     /* a stream tells its position so often while nothing changes */
+  LOOK_AGAIN_MS = 1000, /* for a request that waits for this node */
+  SETTLED_MS = 5000,
+  SETTLED_HEARTBEATS = 40,
+  CHANGE_UNITS = 64,    /* cost of a change, beside its document */
+  COPIED_PER_UNIT = 16, /* bytes */
+  POSITION_DIGITS = 2 * CLUSTER_ID_BYTES,
+  FOLLOWED_MAX = 64, /* collections of one request */
+};
+
+/* EventSource connects again so soon after a stream has ended. */
+#define RETRY "retry: 1000\n"
+
+/* A position in the changes of a cluster. Clients keep it as CLUSTER-REVISION, with the cluster's id in
+ * hexadecimal digits, since revisions begin again in another cluster.
+ *
+ * A reader's rights may choose its collections. A hash of them, the scope, is then mixed into the end of the
+ * id. So a position of other rights gets a reset, as one of another cluster does, from older nodes too. */
+enum { SCOPE_BYTES = 4, SCOPE_AT = CLUSTER_ID_BYTES - SCOPE_BYTES };
+
+struct position {
+  enum { POSITION_NOW, POSITION_START, POSITION_OF_CLUSTER } type;
+  uint8_t cluster[CLUSTER_ID_BYTES]; /* only OF_CLUSTER, like the revision */
+  uint64_t revision;
+};
+
+/* The state for conditions on documents, and for members of them. It is large, so no request sleeps with it.
+ */
+struct choice {
+  struct judge judge;
+  struct selected_row row;
+};
+
+struct feed {
+  struct job job;
+  struct api *api;
+  struct watcher watcher;
+  struct position since;
+  bool reads; /* `tail` is open */
+  struct tail tail;
+  uint32_t scope;          /* of what the tail has told; 0: rights leave nothing out */
+  uint64_t grant_revision; /* of the grant that has this scope */
+
+  struct store_record *record; /* the document that is being sent; a reference; NULL: there is none */
+  bool is_first;               /* as in struct change */
+  bool is_begun;               /* its event is; before, the conditions are judged */
+  size_t offset;               /* number of its bytes that were written */
+  struct choice *choice;       /* owned; NULL: none is needed */
+
+  enum media media;
+  bool is_stream;             /* else it is a long poll, whose media type is JSON */
+  bool has_begun;             /* an event was told */
+  bool has_news;              /* one was told since the last position */
+  bool has_position;          /* a position was told */
+  uint64_t began_ms, told_ms; /* when the request came, and when the last position was told */
+  uint64_t until_ms;          /* the end of a long poll; UINT64_MAX: it is a stream */
+  struct bytes followed;      /* names of collections, as in watchers.h; empty: all */
+};
+
+/* ---- Rights ---- */
+
+/* The scope is the same on every node, and for every order of the grant's collections. */
+static uint32_t scope_of(const struct grant *grant) {
+  struct slice rest = slice_of_bytes(&grant->collections), pattern;
+  uint32_t scope = 0;
+  if (rest.n == 0) return 0;
+  while (http_list_next(&rest, &pattern)) {
+    uint8_t hash[crypto_generichash_BYTES_MIN];
+    crypto_generichash(hash, sizeof hash, (const uint8_t *)pattern.at, pattern.n, NULL, 0);
+    struct reader r = reader_of(hash, sizeof hash);
+    scope += get_u32(&r);
+  }
+  return scope != 0 ? scope : 1;
+}
+
+static const uint8_t *scoped_id(const struct api_view *view, uint32_t scope, uint8_t id[CLUSTER_ID_BYTES]) {
+  memcpy(id, view->cluster, CLUSTER_ID_BYTES);
+  for (size_t i = 0; i < SCOPE_BYTES; i++) id[SCOPE_AT + i] ^= (uint8_t)(scope >> 8 * i);
+  return id;
+}
+
+/* The position is of this cluster, and the reader sees the collections that it saw there. */
+static bool may_continue(const struct exchange *x, const struct feed *f) {
+  const struct grant *grant = x->call->grant;
+  uint8_t id[CLUSTER_ID_BYTES];
+  if (memcmp(f->since.cluster, scoped_id(x->view, scope_of(grant), id), sizeof id) == 0) return true;
+  /* Older nodes give positions without a scope, and so do readers of named collections. */
+  return memcmp(f->since.cluster, x->view->cluster, sizeof id) == 0 &&
+         (f->followed.n > 0 || f->since.revision >= grant->revision);
+}
+
+/* Gives the tail the reader's grant. If that has other collections now, all documents are told again. */
+static void follow_grant(const struct exchange *x, struct feed *f) {
+  f->tail.grant = x->call->grant;
+  if (f->followed.n > 0 || f->grant_revision == f->tail.grant->revision) return;
+  const uint32_t scope = scope_of(f->tail.grant);
+  if (scope != f->scope) tail_reset(&f->tail);
+  f->scope = scope;
+  f->grant_revision = f->tail.grant->revision;
+}
+
+/* ---- Events ---- */
+
+/* Begins an event; the caller writes its members (field_string() and the like), and ends it. */
+static void begin_event(struct feed *f, struct bytes *out) {
+  if (f->media == MEDIA_EVENTS)
+    bytes_append_string(out, f->has_begun ? "data: {" : RETRY "data: {");
+  else if (f->media == MEDIA_NDJSON)
+    bytes_append_string(out, "{");
+  else
+    bytes_append_string(out, f->has_begun ? ",{" : "{\"changes\":[{");
+  f->has_begun = f->has_news = true;
+}
+
+static void end_event(const struct feed *f, struct bytes *out) {
+  bytes_append_string(out, f->media == MEDIA_EVENTS ? "}\n\n" : f->media == MEDIA_NDJSON ? "}\n" : "}");
+}
+
+/* Begins the event of a change. An empty id: the collection was dropped. */
+static void begin_change(struct feed *f, struct slice collection, struct slice id, uint64_t revision,
+                         struct bytes *out) {
+  begin_event(f, out);
+  field_string(out, "collection", collection);
+  if (id.n > 0) field_string(out, "id", id);
+  field_u64(out, "revision", revision);
+}
+
+/* Tells a position: as an event, or as the end of a long poll's object. In an event stream the position is
+ * the event's id too. Firefox and Safari forget the id of an event without data. */
+static void tell_position(struct feed *f, const uint8_t cluster[CLUSTER_ID_BYTES], uint64_t revision,
+                          struct bytes *out) {
+  char text[CLUSTER_ID_TEXT_BYTES];
+  struct bytes position = {0};
+  bytes_append_string(&position, cluster_id_text(cluster, text));
+  bytes_append_string(&position, "-");
+  bytes_append_u64(&position, revision);
+  if (f->media == MEDIA_EVENTS) {
+    bytes_append_string(out, "id: ");
+    bytes_append_slice(out, slice_of_bytes(&position));
+    bytes_append_string(out, "\n");
+  }
+  if (f->media == MEDIA_JSON) {
+    bytes_append_string(out, f->has_begun ? "]" : "{\"changes\":[]");
+    field_string(out, "position", slice_of_bytes(&position));
+    bytes_append_string(out, "}");
+  } else {
+    begin_event(f, out);
+    field_string(out, "position", slice_of_bytes(&position));
+    end_event(f, out);
+  }
+  bytes_close(&position);
+}
+
+/* ---- Changes ---- */
+
+static void end_document(struct feed *f) {
+  store_record_unref(f->record);
+  f->record = NULL;
+  f->is_first = f->is_begun = false;
+  f->offset = 0;
+}
+
+/* Continues with f->record: judges it, and then writes its event, at most `room` bytes of a whole document.
+ * A document that does not meet the conditions may have done so before; the event then says that it has left.
+ */
+static void write_document(struct feed *f, const struct selection *s, struct bytes *out, size_t room,
+                           size_t *budget) {
+  const struct store_record *record = f->record;
+  bool is_done;
+  if (!f->is_begun) {
+    const enum judgement judgement =
+        s != NULL && query_selects(&s->query) ? judge_go_on(&f->choice->judge, budget) : JUDGEMENT_HOLDS;
+    if (judgement == JUDGEMENT_MORE) return;
+    if (judgement == JUDGEMENT_FAILS && f->is_first) {
+      end_document(f);
+      return;
+    }
+    begin_change(f, store_record_collection(record), store_record_id(record), record->revision, out);
+    if (judgement == JUDGEMENT_FAILS) {
+      field_bool(out, "left", true);
+      end_event(f, out);
+      end_document(f);
+      return;
+    }
+    field_name(out, "document");
+    f->is_begun = true;
+  }
+  const size_t before = out->n;
+  if (s != NULL && s->query.fields.n > 0) {
+    is_done = selected_row_write(&f->choice->row, s, record, out, budget);
+  } else {
+    const struct slice body = store_record_body(record);
+    const size_t rest = body.n - f->offset, n = rest < room ? rest : room;
+    bytes_append(out, body.at + f->offset, n);
+    f->offset += n;
+    budget_spend(budget, n / COPIED_PER_UNIT);
+    is_done = f->offset == body.n;
+  }
+  /* In JSON a line break can stand only where other white space can, too. */
+  for (size_t i = before; i < out->n; i++)
+    if (out->data[i] == '\n' || out->data[i] == '\r') out->data[i] = ' ';
+  if (!is_done) return;
+  end_event(f, out);
+  end_document(f);
+}
+
+/* Writes changes until all that are applied were told (END), there is no room or budget left (MORE), or the
+ * next ones have to come from the disk (WAITS). */
+static enum tail_result write_changes(struct exchange *x, struct feed *f, struct bytes *out, size_t *budget) {
+  const struct selection *s = x->call->selection;
+  const size_t before = x->response.out->n;
+  struct change change;
+  while (*budget > 0 && before + out->n < API_STREAM_BYTES) {
+    if (f->record != NULL) {
+      write_document(f, s, out, API_STREAM_BYTES - before - out->n, budget);
+      continue;
+    }
+    const enum tail_result result = tail_next(&f->tail, x->replica, budget, &change);
+    if (result != TAIL_CHANGE) return result;
+    switch (change.type) {
+    case CHANGE_WRITTEN:
+      f->record = store_record_ref(change.record);
+      f->is_first = change.is_first;
+      if (s == NULL) break;
+      if (f->choice == NULL) f->choice = memory_zalloc(sizeof *f->choice);
+      f->choice->judge.query = &s->query;
+      if (query_selects(&s->query)) judge_begin(&f->choice->judge, store_record_body(change.record));
+      break;
+    case CHANGE_RESET:
+      /* The client discards all that it knows. If its connection ends before the next position, its old one
+       * would lack the rest; so it gets the position 0 here, from which everything is told again. */
+      if (f->media == MEDIA_EVENTS) bytes_append_string(out, "id: 0\n");
+      begin_event(f, out);
+      field_bool(out, "reset", true);
+      end_event(f, out);
+      break;
+    case CHANGE_DELETED:
+    case CHANGE_DROPPED:
+      begin_change(f, change.collection, change.id, change.revision, out);
+      field_bool(out, change.type == CHANGE_DELETED ? "deleted" : "dropped", true);
+      end_event(f, out);
+    }
+    budget_spend(budget, CHANGE_UNITS);
+  }
+  return TAIL_MORE;
+}
+
+/* ---- The answer ---- */
+
+static void begin_response(const struct exchange *x, const struct feed *f) {
+  response_begin(&x->response, 200, CACHE_NO_STORE);
+  http_response_header(x->response.out, "X-Accel-Buffering", slice_of("no")); /* nginx would keep it */
+  http_response_stream(x->response.out, media_name(f->media), x->response.keep_alive, x->call->http_1_0);
+  x->call->streams = true;
+}
+
+/* Sends the text, and releases it. The head of a long poll's answer leaves with the first change. */
+static void send_text(struct exchange *x, const struct feed *f, struct bytes *text) {
+  if (text->n > 0 && !x->call->streams) begin_response(x, f);
+  http_response_chunk(x->response.out, slice_of_bytes(text), x->call->http_1_0);
+  bytes_close(text);
+}
+
+static enum api_action end_stream(struct exchange *x) {
+  http_response_last_chunk(x->response.out, x->call->http_1_0);
+  return API_RESPONDED;
+}
+
+static enum api_action end_poll(struct exchange *x, struct feed *f, const uint8_t cluster[CLUSTER_ID_BYTES],
+                                uint64_t revision, struct bytes *text) {
+  tell_position(f, cluster, revision, text);
+  if (x->call->streams) {
+    send_text(x, f, text);
+    return end_stream(x);
+  }
+  response_begin(&x->response, 200, CACHE_NO_STORE);
+  response_end_json(&x->response, text);
+  return API_RESPONDED;
+}
+
+/* ---- The work ---- */
+
+/* Opens the tail at the position of the request. False: the position is ahead of this node, which may not
+ * know enough yet. */
+static bool begin_reading(const struct exchange *x, struct feed *f) {
+  const struct api_view *view = x->view;
+  const struct position *since = &f->since;
+  const uint64_t applied = replica_applied(x->replica);
+  bool resets = since->type == POSITION_START;
+  if (since->type == POSITION_OF_CLUSTER) {
+    /* A node that is behind may not know the rights of that position yet. */
+    if (memcmp(since->cluster, view->cluster, SCOPE_AT) != 0 || since->revision <= applied) {
+      resets = !may_continue(x, f);
+    } else {
+      /* Once the node has all that was committed when the request came, the position is of no log that there
+       * is. */
+      uint64_t settled_ms = SETTLED_HEARTBEATS * view->heartbeat_ms;
+      if (settled_ms < SETTLED_MS) settled_ms = SETTLED_MS;
+      resets = view->freshness_known && view->now_ms - view->staleness_ms > f->began_ms + settled_ms;
+      if (!resets) return false;
+    }
+  }
+  tail_open(&f->tail, slice_of_bytes(&f->followed), since->type == POSITION_NOW ? applied : since->revision,
+            resets);
+  f->tail.watchers = f->api->watchers;
+  f->tail.watcher = &f->watcher;
+  f->scope = f->followed.n == 0 ? scope_of(x->call->grant) : 0;
+  f->grant_revision = x->call->grant->revision;
+  return f->reads = true;
+}
+
+/* Waits until the node can begin to read, or read on. A long poll that has waited long enough is told to come
+ * again with the position that it has. */
+static enum api_action wait_for_node(struct exchange *x, struct feed *f) {
+  const uint64_t now_ms = x->view->now_ms;
+  const uint64_t index = f->reads || f->since.type != POSITION_OF_CLUSTER ? 0 : f->since.revision;
+  uint64_t until_ms = now_ms + LOOK_AGAIN_MS;
+  struct bytes text = {0};
+  if (x->call->hurries || now_ms >= f->until_ms) {
+    if (x->call->streams && f->is_stream) return end_stream(x);
+    if (f->since.type == POSITION_OF_CLUSTER)
+      return end_poll(x, f, f->since.cluster, f->since.revision, &text);
+    if (x->call->streams)
+      x->call->keep_alive = false; /* a part of the answer has left, and the rest will not come */
+    else
+      respond_store_incomplete(x);
+    return API_RESPONDED;
+  }
+  if (until_ms > f->until_ms) until_ms = f->until_ms;
+  if (f->is_stream && now_ms >= f->told_ms + QUIET_MS) {
+    /* A comment shows proxies that the connection is in use. */
+    if (f->media == MEDIA_EVENTS) bytes_append_string(&text, ":\n\n");
+    send_text(x, f, &text);
+    f->told_ms = now_ms;
+  }
+  f->watcher.owner = x->waiter;
+  watchers_add_behind(f->api->watchers, &f->watcher, index, until_ms);
+  return API_SLEEPING;
+}
+
+/* All changes up to now are told, the last of them in `text`. A stream tells its position; a long poll ends
+ * if it has news. Else the request sleeps. */
+static enum api_action wait_for_changes(struct exchange *x, struct feed *f, struct bytes *text) {
+  const uint64_t now_ms = x->view->now_ms;
+  uint64_t until_ms = f->until_ms;
+  uint8_t id[CLUSTER_ID_BYTES];
+  if (f->is_stream) {
+    const bool is_quiet = f->has_position && !f->has_news;
+    if (!is_quiet || now_ms >= f->told_ms + QUIET_MS) {
+      tell_position(f, scoped_id(x->view, f->scope, id), f->tail.index, text);
+      f->has_position = true;
+      f->has_news = false;
+      f->told_ms = now_ms;
+    }
+    send_text(x, f, text);
+    if (x->call->hurries) return end_stream(x);
+    until_ms = f->told_ms + QUIET_MS;
+  } else if (f->has_news || f->since.type == POSITION_NOW || x->call->hurries || now_ms >= until_ms) {
+    return end_poll(x, f, scoped_id(x->view, f->scope, id), f->tail.index, text);
+  }
+  if (f->choice != NULL) judge_close(&f->choice->judge);
+  free(f->choice);
+  f->choice = NULL;
+  f->watcher.owner = x->waiter;
+  watchers_add(f->api->watchers, &f->watcher, f->tail.collections, f->tail.index, until_ms);
+  return API_SLEEPING;
+}
+
+static bool store_is_whole(const struct api_view *view) {
+  return view->has_cluster && !view->incomplete;
+}
+
+static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
+  struct feed *f = CONTAINER_OF(job, struct feed, job);
+  struct bytes text = {0};
+  if (watcher_is_in(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher); /* call->hurries */
+  if (x->view->stops && f->is_stream) return end_stream(x);
+  if (!store_is_whole(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
+  follow_grant(x, f);
+  const enum tail_result result = write_changes(x, f, &text, budget);
+  tail_rest(&f->tail);
+  if (result == TAIL_END) return wait_for_changes(x, f, &text);
+  send_text(x, f, &text);
+  if (result == TAIL_MORE) return API_WORKING;
+  /* The changes are there, so a long poll waits for them even if its time is up. */
+  replica_want_entry(x->replica, f->tail.index + 1);
+  f->watcher.owner = x->waiter;
+  watchers_add_loading(f->api->watchers, &f->watcher, x->view->now_ms + LOOK_AGAIN_MS);
+  return API_SLEEPING;
+}
+
+static void release(struct replica *replica, struct job *job) {
+  struct feed *f = CONTAINER_OF(job, struct feed, job);
+  (void)replica;
+  if (watcher_is_in(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher);
+  watchers_leave(f->api->watchers, &f->watcher);
+  if (f->reads) tail_close(&f->tail);
+  end_document(f);
+  if (f->choice != NULL) judge_close(&f->choice->judge);
+  free(f->choice);
+  bytes_close(&f->followed);
+  f->api->feeds_n--;
+  free(f);
+}
+
+/* ---- The request ---- */
+
+static bool parse_position(struct slice text, struct position *position) {
+  *position = (struct position){.type = POSITION_START};
+  if (slice_is(text, "0")) return true;
+  if (text.n < POSITION_DIGITS + 2 || text.at[POSITION_DIGITS] != '-' ||
+      sodium_hex2bin(position->cluster, CLUSTER_ID_BYTES, text.at, POSITION_DIGITS, NULL, NULL, NULL) != 0) {
+    return false;
+  }
+  position->type = POSITION_OF_CLUSTER;
+  return slice_to_u64((struct slice){text.at + POSITION_DIGITS + 1, text.n - POSITION_DIGITS - 1},
+                      &position->revision);
+}
+
+/* Reads ?collection= as watchers.h wants it. False: answered. */
+static bool read_followed(struct exchange *x, struct bytes *followed) {
+  struct slice names[FOLLOWED_MAX], rest = x->followed;
+  size_t n = 0;
+  for (bool has_more = rest.at != NULL; has_more;) {
+    const char *comma = memchr(rest.at, ',', rest.n);
+    const struct slice name = {rest.at, comma != NULL ? (size_t)(comma - rest.at) : rest.n};
+    has_more = comma != NULL;
+    if (has_more) rest = (struct slice){comma + 1, rest.n - name.n - 1};
+    if (!collection_name_is_valid(name)) {
+      respond_problem(&x->response, PROBLEM_INVALID_COLLECTION,
+                      "collection can be a name, or several with commas: collection=cards,columns. %s",
+                      invalid_collection_detail);
+      return false;
+    }
+    struct error error;
+    if (!access_check(x, NEED_READ, name, &error)) {
+      respond_error(&x->response, &error);
+      return false;
+    }
+    size_t place = n;
+    while (place > 0 && slice_compare(names[place - 1], name) > 0) place--;
+    if (place > 0 && slice_equal(names[place - 1], name)) continue;
+    if (n == FOLLOWED_MAX) {
+      respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                      "collection has more than %d names; leave it out to follow all collections.",
+                      FOLLOWED_MAX);
+      return false;
+    }
+    memmove(names + place + 1, names + place, (n - place) * sizeof *names);
+    names[place] = name;
+    n++;
+  }
+  for (size_t i = 0; i < n; i++) {
+    if (i > 0) bytes_append_string(followed, ",");
+    bytes_append_slice(followed, names[i]);
+  }
+  return true;
+}
+
+enum api_action changes_get(struct exchange *x) {
+  static const struct job_type type = {.step = step, .release = release};
+  if (x->consistency.has_wait_ms && x->media != MEDIA_JSON) {
+    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                    "wait_ms comes with Accept: application/json only: as %s, changes come until the client "
+                    "closes; leave it out.",
+                    media_name(x->media));
+    return API_RESPONDED;
+  }
+  /* EventSource sends the last position when it connects again, to the same URL. */
+  const struct slice last = http_request_header(x->request, HTTP_LAST_EVENT_ID);
+  const bool resumes = last.n > 0;
+  const struct slice text = resumes ? last : x->since;
+  struct position since = {.type = POSITION_NOW};
+  if (text.at != NULL && !parse_position(text, &since)) {
+    respond_problem(
+        &x->response, PROBLEM_INVALID_PARAMETER,
+        "%s is \"%.*s\"; it can be a position that GET /v1/changes has given, as it stands, or 0 for "
+        "everything there is.%s",
+        resumes ? "Last-Event-ID" : "since", (int)text.n, text.at,
+        resumes ? "" : " Leave it out to follow what changes from now on.");
+    return API_RESPONDED;
+  }
+  struct bytes followed = {0};
+  if (!read_followed(x, &followed)) return API_RESPONDED;
+  struct feed *f = memory_zalloc(sizeof *f);
+  f->api = x->api;
+  f->api->feeds_n++;
+  f->since = since;
+  f->media = x->media;
+  f->is_stream = x->media != MEDIA_JSON;
+  f->began_ms = f->told_ms = x->view->now_ms;
+  f->until_ms = f->is_stream ? UINT64_MAX : x->view->now_ms + x->consistency.wait_ms;
+  f->followed = followed;
+  x->call->follows = true;
+  if (f->is_stream) x->call->keep_alive = x->response.keep_alive = false; /* the answer has no end */
+  if (f->is_stream || x->response.head_only) begin_response(x, f);
+  if (!x->response.head_only) return job_begin(x, &f->job, &type);
+  release(NULL, &f->job);
+  return API_RESPONDED;
+}
+
+/* ---- Requests that sleep ---- */
+
+bool api_changes_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
+  return watchers_are_due(api->watchers, replica, now_ms);
+}
+
+void api_look_for_changes(struct api *api, const struct api_view *view, const struct replica *replica) {
+  grants_refresh(&api->grants, replica_store(replica));
+  watchers_poll(api->watchers, replica, store_is_whole(view), view->now_ms);
+}
+
+void *api_next_awake(struct api *api) {
+  const struct watcher *watcher = watchers_next_awake(api->watchers);
+  return watcher != NULL ? watcher->owner : NULL;
+}
+
+uint64_t api_wakeup_ms(const struct api *api) {
+  return watchers_wakeup_ms(api->watchers);
+}

@@ -1,0 +1,316 @@
+/* Says what this node is, which nodes it knows, and whether it is ready. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "api/internal.h"
+#include "base/commit.h"
+#include "coracle/version.h"
+#include "endpoints/health.h"
+#include "http/response.h"
+
+static enum api_action respond_object(struct exchange *x, struct bytes *body) {
+  response_begin(&x->response, 200, CACHE_NO_STORE);
+  response_end_json(&x->response, body);
+  return API_RESPONDED;
+}
+
+enum api_action root_get(struct exchange *x) {
+  static const struct {
+    const char *name, *path;
+  } links[] = {{"collections", "/v1/collections"},
+               {"cluster", "/v1/cluster"},
+               {"livez", "/livez"},
+               {"readyz", "/readyz"},
+               {"openapi", "/openapi.json"}};
+  struct bytes body = {0};
+  if (x->media == MEDIA_PAGE) return page_get(x);
+  bytes_append_string(&body, "{");
+  field_string(&body, "name", slice_of("coracle"));
+  field_string(&body, "version", slice_of(CORACLE_VERSION));
+  if (CORACLE_COMMIT[0] != '\0')
+    field_string(&body, "commit", slice_of(CORACLE_COMMIT));
+  else
+    field_null(&body, "commit");
+  field_u64(&body, "protocol_version", x->api->level);
+  field_string(&body, "node", slice_of(x->api->name));
+  field_node_id(&body, "id", x->view->id);
+  field_role(&body, x->view);
+  field_u64(&body, "term", x->view->term);
+  field_leader(&body, x->view);
+  field_name(&body, "links");
+  bytes_append_string(&body, "{");
+  for (size_t i = 0; i < sizeof links / sizeof *links; i++) {
+    struct bytes path = {0};
+    bytes_append_slice(&path, x->response.prefix);
+    bytes_append_string(&path, links[i].path);
+    field_string(&body, links[i].name, slice_of_bytes(&path));
+    bytes_close(&path);
+  }
+  bytes_append_string(&body, "}}");
+  return respond_object(x, &body);
+}
+
+/* ---- Members that may be null ---- */
+
+static void field_u64_if(struct bytes *out, const char *name, bool is_known, uint64_t value) {
+  if (is_known)
+    field_u64(out, name, value);
+  else
+    field_null(out, name);
+}
+
+static void field_storage(struct bytes *out, enum storage_condition storage) {
+  static const char *const texts[] = {
+      [STORAGE_FINE] = "ok",         [STORAGE_FULL] = "full",      [STORAGE_HANGS] = "hangs",
+      [STORAGE_MEMORY_SHORT] = "ok", [STORAGE_MEMORY_FULL] = "ok", [STORAGE_MEMORY_OUT] = "ok",
+      [STORAGE_IN_MEMORY] = "memory"};
+  if (storage == STORAGE_UNKNOWN)
+    field_null(out, "storage");
+  else
+    field_string(out, "storage", slice_of(texts[storage]));
+}
+
+/* ---- GET /v1/cluster ---- */
+
+static void append_member(struct bytes *out, const struct api_member *member, const char *voteless) {
+  const enum api_voter_state state = member->voter_state;
+  bytes_append_string(out, "{");
+  field_node_id(out, "id", member->id);
+  field_string(out, "name", slice_of(member->name));
+  field_url(out, "http", member);
+  field_string(out, "role", slice_of(member->voter ? "voter" : "learner"));
+  if (!member->voter && voteless != NULL) field_string(out, "waits_for", slice_of(voteless));
+  if (member->level != 0) field_u64(out, "protocol_version", member->level);
+  field_u64_if(out, "match", member->match_known, member->match);
+  field_u64_if(out, "last_contact_ms", member->contact_known, member->last_contact_ms);
+  if (member->up_known)
+    field_bool(out, "up", member->up);
+  else
+    field_null(out, "up");
+  field_storage(out, member->storage);
+  if (state == API_VOTER_UNKNOWN)
+    field_null(out, "counts");
+  else
+    field_bool(out, "counts", state == API_VOTER_COUNTS);
+  if (state != API_VOTER_UNKNOWN && state != API_VOTER_COUNTS)
+    field_string(out, "why_not", slice_of(health_problem_code(state)));
+  bytes_append_string(out, "}");
+}
+
+/* Returns why this leader would reject a new document, or could not store it on a majority; else NULL. */
+static const char *why_writes_fail(const struct exchange *x, struct error *error) {
+  if (!leader_can_write(x->view, error)) return error->detail;
+  if (writes_fit(x, 1)) return x->view->writes_in_vain;
+  writes_space_error(x, 1, error);
+  return error->detail;
+}
+
+/* The options that have to be the same on all nodes, so that a client can compare them. --peers is not among
+ * them: nodes that came later know more addresses. */
+static void field_options(struct bytes *out, const struct exchange *x) {
+  const struct origins *origins = &x->api->origins;
+  const char *origin = (const char *)origins->text.data, *end = origin + origins->text.n;
+  field_name(out, "options");
+  bytes_append_string(out, "{");
+  field_u64(out, "heartbeat_ms", x->view->heartbeat_ms);
+  field_u64(out, "election_timeout_ms", x->view->election_timeout_ms);
+  field_u64(out, "max_document_bytes", x->api->document_bytes_max);
+  field_name(out, "cors_origin");
+  bytes_append_string(out, origins->any ? "[\"*\"" : "[");
+  for (const char *separator = ""; origin < end; origin += strlen(origin) + 1, separator = ",") {
+    bytes_append_string(out, separator);
+    json_append_string(out, slice_of(origin));
+  }
+  bytes_append_string(out, "]}");
+}
+
+/* Returns the seconds until the next token expires, or 0 if no token does. */
+static uint64_t next_token_expiry_s(const struct exchange *x) {
+  const struct store *store = replica_store(x->replica);
+  const struct grants *grants = &x->api->grants;
+  uint64_t next_s = 0;
+  for (size_t i = 0; i < grants->n; i++) {
+    const struct store_record *record =
+        store_get(store, slice_of(TOKENS_COLLECTION), slice_of(grants->all[i]->name));
+    const uint64_t left_s = record != NULL ? expiry_left_s(record, x->response.clock_ms) : 0;
+    if (left_s > 0 && (next_s == 0 || left_s < next_s)) next_s = left_s;
+  }
+  return next_s;
+}
+
+enum api_action cluster_get(struct exchange *x) {
+  const struct api_view *view = x->view;
+  struct bytes body = {0};
+  char cluster[CLUSTER_ID_TEXT_BYTES];
+  struct error error;
+  const bool leads = view->role == CORACLE_RAFT_LEADER, sees_all = x->call->grant->collections.n == 0;
+  const struct health_facts facts = {.writes_refused = leads ? why_writes_fail(x, &error) : NULL,
+                                     .data_bytes = sees_all ? store_bytes(replica_store(x->replica)) : 0,
+                                     .data_bytes_max = x->api->data_bytes_max,
+                                     .token_expiry_s = next_token_expiry_s(x),
+                                     .anyone = x->api->grants.anyone->may,
+                                     .is_reachable = !x->api->loopback};
+  bytes_append_string(&body, "{");
+  if (view->has_cluster)
+    field_string(&body, "cluster_id", slice_of(cluster_id_text(view->cluster, cluster)));
+  else
+    field_null(&body, "cluster_id");
+  field_u64(&body, "term", view->term);
+  field_leader(&body, view);
+  field_u64(&body, "commit", view->commit);
+  field_u64(&body, "applied", view->applied);
+  field_node_id(&body, "self", view->id);
+  field_u64_if(&body, "size", view->has_cluster, view->size);
+  field_name(&body, "members");
+  bytes_append_string(&body, "[");
+  for (size_t i = 0; i < view->members_n; i++) {
+    if (i > 0) bytes_append_string(&body, ",");
+    append_member(&body, &view->members[i], view->voteless);
+  }
+  bytes_append_string(&body, "]");
+  field_u64_if(&body, "may_fail", view->may_fail_known, view->may_fail);
+  field_u64_if(&body, "data_bytes", sees_all, facts.data_bytes);
+  field_u64_if(&body, "data_bytes_max", x->api->data_bytes_max > 0, x->api->data_bytes_max);
+  field_u64(&body, "uptime_ms", view->uptime_ms);
+  if (view->founded_wall_ms != 0)
+    field_time(&body, "founded", view->founded_wall_ms);
+  else
+    field_null(&body, "founded");
+  field_options(&body, x);
+  field_u64(&body, "datagrams_unopened", view->unopened);
+  field_string(&body, "anyone", slice_of(right_name(facts.anyone)));
+  field_bool(&body, "reachable", facts.is_reachable);
+  field_u64_if(&body, "tokens_expire_in", facts.token_expiry_s > 0, facts.token_expiry_s);
+  health_append(&body, view, &facts);
+  if (leads)
+    field_bool(&body, "writes_taken", facts.writes_refused == NULL);
+  else
+    field_null(&body, "writes_taken");
+  if (facts.writes_refused != NULL) field_string(&body, "writes_refused", slice_of(facts.writes_refused));
+  if (view->stays != NULL) field_string(&body, "stays", slice_of(view->stays));
+  bytes_append_string(&body, "}");
+  return respond_object(x, &body);
+}
+
+/* ---- GET /v1/cluster/events ---- */
+
+enum api_action events_get(struct exchange *x) {
+  const struct api_events *events = x->view->events;
+  const uint64_t n = events != NULL ? events->n : 0;
+  struct bytes body = {0};
+  uint64_t after = 0;
+  if (x->after.at != NULL && !slice_to_u64(x->after, &after)) {
+    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                    "after is \"%.*s\"; it can be the number of the last event that you have.",
+                    (int)x->after.n, x->after.at);
+    return API_RESPONDED;
+  }
+  bytes_append_string(&body, "{");
+  field_string(&body, "node", slice_of(x->api->name));
+  field_name(&body, "events");
+  bytes_append_string(&body, "[");
+  const char *separator = "";
+  for (uint64_t i = n > API_EVENTS_MAX ? n - API_EVENTS_MAX : 0; i < n; i++) {
+    const struct api_event *event = &events->ring[i % API_EVENTS_MAX];
+    if (event->number <= after) continue;
+    bytes_append_string(&body, separator);
+    bytes_append_string(&body, "{");
+    field_u64(&body, "number", event->number);
+    field_time(&body, "time", event->wall_ms);
+    field_string(&body, "name", slice_of(event->name));
+    field_u64_if(&body, "term", event->term != 0, event->term);
+    if (event->peer != NULL)
+      field_string(&body, "peer", slice_of(event->peer));
+    else
+      field_null(&body, "peer");
+    field_string(&body, "text", slice_of(event->text));
+    bytes_append_string(&body, "}");
+    separator = ",";
+  }
+  bytes_append_string(&body, "]}");
+  return respond_object(x, &body);
+}
+
+/* ---- GET /livez and GET /readyz ----
+ *
+ * A node is alive if it answers at all. It is ready if it would answer a read now.
+ *
+ * Without ?consistency=stale the question is asked as a linearizable read, the surest way to know: it is
+ * answered with 200 when that read could have been, and waits for it no longer than some heartbeats. So a
+ * probe costs what a read costs, and probes of one turn share a round. What can be said without the leader is
+ * said at once. */
+
+enum {
+  READY_WAIT_HEARTBEATS = 4, /* they are set longer where nodes are far from each other */
+  READY_WAIT_MIN_MS = 200,
+  READY_WAIT_MAX_MS = 800, /* many probes give up after a second */
+};
+
+enum api_action livez_get(struct exchange *x) {
+  struct bytes body = {0};
+  bytes_append_string(&body, "{\"status\":\"ok\"}");
+  return respond_object(x, &body);
+}
+
+/* A full disk keeps nobody from reading, so the answer only mentions it. */
+static enum api_action respond_ready(struct exchange *x) {
+  struct bytes body = {0};
+  bytes_append_string(&body, "{\"status\":\"ok\"");
+  field_storage(&body, x->view->storage);
+  bytes_append_string(&body, "}");
+  return respond_object(x, &body);
+}
+
+/* Says what the node waits for, as far as it is known here. */
+static void respond_behind(const struct exchange *x) {
+  const struct api_view *view = x->view;
+  char why[120];
+  if (view->image_bytes > 0 || view->applied < known_commit_index(view)) {
+    respond_catching_up(&x->response, known_commit_index(view));
+    return;
+  }
+  snprintf(why, sizeof why, "The leader did not confirm within %" PRIu64 " ms that this node has everything.",
+           x->consistency.wait_ms);
+  respond_not_ready(&x->response, why);
+}
+
+/* Says why a read would not be answered, if that is known without asking the leader. False: it is not. */
+static bool is_out_of_question(const struct exchange *x) {
+  const struct api_view *view = x->view;
+  if (x->consistency.stale && !view->stops) return false;
+  if (view->stops)
+    respond_not_ready(&x->response, "This node is stopping; ask another one.");
+  else if (view->image_bytes > 0)
+    respond_behind(x);
+  else if (view->leader == NULL)
+    respond_not_leader(&x->response);
+  else if (view->role == CORACLE_RAFT_LEADER && !view->committed_own_term)
+    respond_not_ready(
+        &x->response,
+        "This node was just elected and has not committed anything in its term yet; try again.");
+  else if (view->role != CORACLE_RAFT_LEADER && !view->leader_linked)
+    respond_not_ready(&x->response, view->no_leader_reason);
+  else
+    return false;
+  return true;
+}
+
+static void reject_ready(const struct exchange *x, enum replica_verdict verdict) {
+  if (is_out_of_question(x)) return;
+  if (verdict == REPLICA_BUSY)
+    respond_read_failed(x, verdict);
+  else
+    respond_behind(x);
+}
+
+enum api_action readyz_get(struct exchange *x) {
+  const uint64_t ms = READY_WAIT_HEARTBEATS * x->view->heartbeat_ms;
+  x->response.stale = x->consistency.stale;
+  if (is_out_of_question(x)) return API_RESPONDED;
+  if (x->consistency.stale) return reads_begin(x, respond_ready);
+  x->consistency.wait_ms = ms < READY_WAIT_MIN_MS   ? READY_WAIT_MIN_MS
+                           : ms > READY_WAIT_MAX_MS ? READY_WAIT_MAX_MS
+                                                    : ms;
+  return reads_wait(x, respond_ready, reject_ready);
+}

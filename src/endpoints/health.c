@@ -1,0 +1,186 @@
+/* The field `health` of GET /v1/cluster: a summary of the voters, and the problems that this node knows of.
+ *
+ * This is the only place that evaluates health. `coracle status` and the console print the result, and add
+ * what only a client can know: which nodes it cannot reach, and how the nodes differ from each other.
+ *
+ * The leader knows the state of every member. Any other node knows only its own. A problem that both can see
+ * has the same text on both, so that a client can drop the duplicate. The codes are public, and are listed in
+ * openapi.json; the texts may change. */
+#include "endpoints/health.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "api/internal.h"
+
+#define INFO "info"         /* the operator should know, but the cluster is healthy */
+#define WARNING "warning"   /* the cluster needs attention */
+#define CRITICAL "critical" /* writes fail; a node reports at most one such finding */
+
+enum {
+  TOKEN_NOTICE_DAYS = 14, /* a token is reported this long before it expires */
+  SECONDS_PER_DAY = 24 * 3600,
+  FINDING_BYTES_MAX = 2048, /* a longer text is truncated */
+};
+
+/* The reasons why a voter does not count towards `may_fail`. The codes are those of the field `why_not`. */
+static const struct {
+  const char *code;
+  const char *in_summary; /* follows a number of voters */
+  const char *in_finding; /* follows "Node NAME" */
+} problems[] = {
+    [API_VOTER_OUT_OF_CONTACT] = {"out_of_contact", "silent",
+                                  "is out of contact with the leader. Start the node. If it is running, "
+                                  "check its log, its secret file, and the network (UDP and TCP)."},
+    [API_VOTER_DISK_FULL] = {"disk_full", "with a full disk", "has a full disk. Free some space on it."},
+    [API_VOTER_DISK_HANGS] = {"disk_hangs", "with a disk that hangs",
+                              "has not completed a disk write for several seconds. Check its disk."},
+    [API_VOTER_MEMORY_SHORT] = {"memory_short", "short of memory",
+                                "is short of memory. Delete documents, or give the process more memory."},
+    [API_VOTER_STANDS_STILL] = {"stands_still", "stalled",
+                                "is behind the leader, and its replication has stalled. Check its log."},
+    [API_VOTER_CATCHING_UP] = {"catching_up", "catching up",
+                               "is catching up with the leader. Wait before you stop another node."},
+};
+
+const char *health_problem_code(enum api_voter_state state) {
+  return problems[state].code;
+}
+
+static const char *plural(uint64_t n) {
+  return n == 1 ? "" : "s";
+}
+
+/* Appends a text such as "size 3, 3 voters, 1 of them silent; none of the others may fail". */
+static void append_summary(struct bytes *out, const struct api_view *view, uint32_t voters) {
+  uint32_t unavailable = 0, silent = 0;
+  if (view->has_cluster) bytes_printf(out, "size %" PRIu32 ", ", view->size);
+  bytes_printf(out, "%" PRIu32 " voter%s", voters, plural(voters));
+  for (size_t state = API_VOTER_OUT_OF_CONTACT; state < sizeof problems / sizeof *problems; state++) {
+    uint32_t n = 0;
+    for (size_t i = 0; i < view->members_n; i++) n += view->members[i].voter_state == state;
+    if (n == 0) continue;
+    bytes_printf(out, ", %" PRIu32 "%s %s", n, unavailable == 0 ? " of them" : "",
+                 problems[state].in_summary);
+    unavailable += n;
+    if (state == API_VOTER_OUT_OF_CONTACT) silent = n;
+  }
+
+  const char *others = unavailable > 0 ? " of the others" : "";
+  if (view->leader == NULL)
+    bytes_append_string(out, "; no leader, so no writes");
+  else if (!view->may_fail_known)
+    bytes_append_string(out, "; only the leader knows how many may fail");
+  else if (voters - silent <= voters / 2)
+    bytes_append_string(out, "; the others are not a majority");
+  else if (view->may_fail == 0)
+    bytes_printf(out, "; none%s may fail", others);
+  else
+    bytes_printf(out, "; %" PRIu32 "%s may fail", view->may_fail, others);
+}
+
+/* Appends an element to the array that is open in `out`. `node` is the name of the node that the finding is
+ * about, or NULL for the whole cluster. */
+__attribute__((format(printf, 5, 6))) static void add_finding(struct bytes *out, const char *code,
+                                                              const char *severity, const char *node,
+                                                              const char *format, ...) {
+  char text[FINDING_BYTES_MAX];
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(text, sizeof text, format, arguments);
+  va_end(arguments);
+  bytes_append_string(out, out->data[out->n - 1] == '[' ? "{" : ",{");
+  field_string(out, "code", slice_of(code));
+  field_string(out, "severity", slice_of(severity));
+  if (node != NULL) field_string(out, "node", slice_of(node));
+  field_string(out, "text", slice_of(text));
+  bytes_append_string(out, "}");
+}
+
+static void add_member_findings(struct bytes *out, const struct api_view *view,
+                                const struct api_member *member, bool accepts_writes) {
+  const char *name = member->name;
+  /* Only the leader sets voter_state, and only for voters. Learners and followers have problems too. */
+  const enum api_voter_state state = member->up_known && !member->up    ? API_VOTER_OUT_OF_CONTACT
+                                     : member->storage == STORAGE_FULL  ? API_VOTER_DISK_FULL
+                                     : member->storage == STORAGE_HANGS ? API_VOTER_DISK_HANGS
+                                                                        : member->voter_state;
+  /* Removing a member is a write, so that advice helps only while writes succeed. */
+  if (state == API_VOTER_OUT_OF_CONTACT && accepts_writes)
+    add_finding(out, problems[state].code, WARNING, name,
+                "Node %s %s If it is permanently lost, run 'coracle remove %s'.", name,
+                problems[state].in_finding, name);
+  else if (problems[state].code != NULL)
+    add_finding(out, problems[state].code, WARNING, name, "Node %s %s", name, problems[state].in_finding);
+  if (!member->voter && view->voteless != NULL)
+    add_finding(out, "no_vote", INFO, name, "Node %s has no vote: %s", name, view->voteless);
+}
+
+static void add_size_finding(struct bytes *out, const struct api_view *view, uint32_t voters) {
+  if (!view->has_cluster || voters == view->size) return;
+  char advice[80] = "A learner gets its vote when it has caught up.";
+  if (view->members_n < view->size)
+    snprintf(advice, sizeof advice, "Start %zu more node%s, or run 'coracle resize'.",
+             view->size - view->members_n, plural(view->size - view->members_n));
+  const bool has_too_few = voters < view->size;
+  add_finding(out, has_too_few ? "too_few_voters" : "too_many_voters", has_too_few ? WARNING : INFO, NULL,
+              "The cluster has %" PRIu32 " voter%s, but should have %" PRIu32 ". %s", voters, plural(voters),
+              view->size, has_too_few ? advice : "The leader turns the extra voters into learners.");
+}
+
+/* Adds the findings that only this node can make, because they concern its options and its counters. */
+static void add_own_findings(struct bytes *out, const struct api_view *view,
+                             const struct health_facts *facts) {
+  static const char *const permissions[RIGHTS_N] = {[RIGHT_WATCH] = "see the cluster's status",
+                                                    [RIGHT_READ] = "read documents",
+                                                    [RIGHT_WRITE] = "read and write documents",
+                                                    [RIGHT_MANAGE] = "read and write everything"};
+  if (view->leader == NULL && view->unopened > 0)
+    add_finding(out, "secret_differs", WARNING, view->name,
+                "Node %s has dropped %" PRIu64 " datagram%s encrypted with a different secret. Give all "
+                "nodes the same secret file, and restart the nodes whose file you changed.",
+                view->name, view->unopened, plural(view->unopened));
+  /* The leader's own limit is reported as writes_refused. */
+  if (view->role != CORACLE_RAFT_LEADER && facts->data_bytes_max > 0 &&
+      facts->data_bytes > facts->data_bytes_max)
+    add_finding(out, "data_limit_too_low", WARNING, view->name,
+                "Node %s would reject new documents if it became leader: the documents take %" PRIu64
+                " bytes, and its --max-data-bytes is %" PRIu64 ". Raise that limit.",
+                view->name, facts->data_bytes, facts->data_bytes_max);
+  if (facts->is_reachable && permissions[facts->anyone] != NULL)
+    add_finding(out, "open_access", INFO, view->name,
+                "Anyone who can reach the HTTP port may %s without a token. To require tokens, run "
+                "'coracle token set anyone --may nothing'.",
+                permissions[facts->anyone]);
+}
+
+void health_append(struct bytes *out, const struct api_view *view, const struct health_facts *facts) {
+  struct bytes summary = {0};
+  uint32_t voters = 0;
+  for (size_t i = 0; i < view->members_n; i++) voters += view->members[i].voter;
+  append_summary(&summary, view, voters);
+  field_name(out, "health");
+  bytes_append_string(out, "{");
+  field_string(out, "summary", slice_of_bytes(&summary));
+  bytes_close(&summary);
+
+  field_name(out, "findings");
+  bytes_append_string(out, "[");
+  if (facts->writes_refused != NULL)
+    add_finding(out, "writes_refused", CRITICAL, NULL, "%s", facts->writes_refused);
+  else if (view->leader == NULL)
+    add_finding(out, "no_leader", CRITICAL, view->name, "Node %s has no leader: %s", view->name,
+                view->no_leader_reason);
+  for (size_t i = 0; i < view->members_n; i++)
+    add_member_findings(out, view, &view->members[i], facts->writes_refused == NULL);
+  add_size_finding(out, view, voters);
+  if (view->stays != NULL) add_finding(out, "handover_failed", INFO, view->name, "%s", view->stays);
+  add_own_findings(out, view, facts);
+  const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
+  if (days > 0 && days <= TOKEN_NOTICE_DAYS)
+    add_finding(out, "token_expires", INFO, NULL,
+                "A token expires within %" PRIu64 " day%s. Run 'coracle token list' to see which one.", days,
+                plural(days));
+  bytes_append_string(out, "]}");
+}

@@ -1,0 +1,192 @@
+/* Indexes on members: requests declare, remove and show them. store/member_index.c builds them, and matches.c
+ * uses them for lists. */
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api/internal.h"
+#include "base/memory.h"
+#include "http/response.h"
+#include "json/paths.h"
+
+bool index_member_is_right(struct exchange *x) {
+  struct json_paths paths = {0};
+  const struct slice member = x->id;
+  if (index_member_is_valid(member)) return true;
+  const char *error = json_paths_add(&paths, member);
+  json_paths_close(&paths);
+  if (error == NULL) error = member.n > MEMBER_BYTES_MAX ? "is too long" : "has control characters";
+  respond_problem(
+      &x->response, PROBLEM_INVALID_MEMBER,
+      "\"%.*s\" is no member that can have an index: it %s. Examples: price, address.city, tags.0; "
+      "or, for a name with a dot, a JSON pointer whose slashes are %%2F, as %%2Fa.b.",
+      (int)member.n, member.at, error);
+  return false;
+}
+
+bool index_is_known(const struct exchange *x, struct slice collection, struct slice member,
+                    struct error *error) {
+  struct store_index index;
+  if (store_find_index(replica_store(x->replica), collection, member, &index)) return true;
+  if (x->view->older_members == NULL) return slot_take_index(x, error);
+  return error_set(error, PROBLEM_CLUSTER_TOO_OLD, "Indexes %s", x->view->older_members);
+}
+
+bool index_refuse_more(struct error *error) {
+  return error_set(
+      error, PROBLEM_TOO_MANY_INDEXES,
+      "A collection can have %d indexes, and all collections %d together; DELETE one that no list "
+      "needs. GET /v1/indexes shows them.",
+      STORE_INDEXES_OF_ONE_MAX, STORE_INDEXES_MAX);
+}
+
+/* ---- Showing ---- */
+
+static void append_index(struct bytes *out, const struct store_index *index) {
+  bytes_append_string(out, "{");
+  field_string(out, "collection", index->collection);
+  field_string(out, "member", index->member);
+  const char *state = index->is_ready ? "ready" : index->lacks_memory ? "memory_short" : "building";
+  field_string(out, "state", slice_of(state));
+  field_u64(out, "documents", index->documents);
+  bytes_append_string(out, "}");
+}
+
+static enum api_action respond_index(const struct exchange *x, int status, const struct store_index *index) {
+  struct bytes body = {0};
+  append_index(&body, index);
+  response_begin(&x->response, status, CACHE_NO_STORE);
+  response_end_json(&x->response, &body);
+  return API_RESPONDED;
+}
+
+static enum api_action respond_not_found(const struct exchange *x) {
+  respond_problem(&x->response, PROBLEM_INDEX_NOT_FOUND,
+                  "There is no index on this member of this collection; GET /v1/indexes shows all.");
+  return API_RESPONDED;
+}
+
+enum api_action index_get(struct exchange *x) {
+  struct store_index index;
+  return store_find_index(replica_store(x->replica), x->collection, x->id, &index)
+             ? respond_index(x, 200, &index)
+             : respond_not_found(x);
+}
+
+enum api_action indexes_get(struct exchange *x) {
+  const struct store *store = replica_store(x->replica);
+  struct store_index index;
+  struct bytes body = {0};
+  bytes_append_string(&body, "[");
+  for (size_t i = 0; store_index_at(store, i, &index); i++) {
+    if (!access_sees(x, index.collection)) continue;
+    if (body.n > 1) bytes_append_string(&body, ",");
+    append_index(&body, &index);
+  }
+  bytes_append_string(&body, "]");
+  response_begin(&x->response, 200, CACHE_NO_STORE);
+  response_end_json(&x->response, &body);
+  return API_RESPONDED;
+}
+
+/* ---- Declaring and removing ----
+ *
+ * The store is read first. If the index is there already, or is not there to be removed, the request is
+ * answered without an entry in the log, which old nodes could not read. */
+
+struct index_change {
+  struct job job;
+  struct command command; /* its slices point into `names` */
+  struct bytes names;     /* owned */
+};
+
+static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
+  (void)budget;
+  return job_read(x, job);
+}
+
+/* This node's estimate decides. A node that has less memory gives the index up by itself. */
+static bool has_memory_for(const struct exchange *x, const struct command *command, struct error *error) {
+  enum { MIB = 1024 * 1024 };
+  uint64_t bytes;
+  if (x->view->memory_short != NULL) return error_set(error, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
+  return store_index_fits(replica_store(x->replica), command->collection, command->id, &bytes) ||
+         error_set(error, PROBLEM_STORE_FULL,
+                   "There is no room in memory for this index, which needs about %" PRIu64
+                   " MiB; delete another index or documents, or add memory. Lists work without it.",
+                   bytes / MIB + 1);
+}
+
+/* The store may be read. */
+static enum api_action propose(struct exchange *x, struct index_change *c) {
+  struct store_index index;
+  struct error error;
+  const struct command *command = &c->command;
+  const bool declares = command->type == COMMAND_DECLARE_INDEX;
+  const bool is_there = store_find_index(replica_store(x->replica), command->collection, command->id, &index);
+  if (declares && is_there) return respond_index(x, 200, &index);
+  if (!declares && !is_there) return respond_not_found(x);
+  if (!leader_can_write(x->view, &error) ||
+      (declares && !index_is_known(x, command->collection, command->id, &error)) ||
+      (declares && !has_memory_for(x, command, &error))) {
+    respond_error(&x->response, &error);
+    return API_RESPONDED;
+  }
+  return job_propose(x, &c->job, command, 0);
+}
+
+static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
+  struct index_change *c = CONTAINER_OF(job, struct index_change, job);
+  struct store_index index = {.collection = c->command.collection, .member = c->command.id};
+  struct error error;
+  if (of->verdict == REPLICA_READABLE) return propose(x, c);
+  if (of->verdict == REPLICA_TOO_LATE) return job_reject_read(x, of->verdict);
+  if (of->verdict != REPLICA_APPLIED) {
+    respond_not_applied(&x->response, of->verdict);
+    return API_RESPONDED;
+  }
+  switch (of->store.outcome) {
+  case STORE_CREATED:
+  case STORE_EXISTS:
+    store_find_index(replica_store(x->replica), index.collection, index.member, &index);
+    return respond_index(x, of->store.outcome == STORE_CREATED ? 201 : 200, &index);
+  case STORE_DELETED:
+    response_begin(&x->response, 204, CACHE_NO_STORE);
+    response_end_empty(&x->response);
+    return API_RESPONDED;
+  case STORE_NOT_FOUND:
+    return respond_not_found(x);
+  default:
+    index_refuse_more(&error);
+    respond_error(&x->response, &error);
+    return API_RESPONDED;
+  }
+}
+
+static void release(struct replica *replica, struct job *job) {
+  struct index_change *c = CONTAINER_OF(job, struct index_change, job);
+  (void)replica;
+  bytes_close(&c->names);
+  free(c);
+}
+
+static enum api_action begin(struct exchange *x, enum command_type type) {
+  static const struct job_type job_type = {step, result, release};
+  if (!preconditions_forbid(x, "An index has no ETag; leave If-Match and If-None-Match out."))
+    return API_RESPONDED;
+  struct index_change *c = memory_zalloc(sizeof *c);
+  bytes_append_slice(&c->names, x->collection);
+  bytes_append_slice(&c->names, x->id);
+  const char *names = (const char *)c->names.data;
+  c->command = (struct command){
+      .type = type, .collection = {names, x->collection.n}, .id = {names + x->collection.n, x->id.n}};
+  return job_begin(x, &c->job, &job_type);
+}
+
+enum api_action index_put(struct exchange *x) {
+  return begin(x, COMMAND_DECLARE_INDEX);
+}
+
+enum api_action index_delete(struct exchange *x) {
+  return begin(x, COMMAND_REMOVE_INDEX);
+}

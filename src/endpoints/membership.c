@@ -1,0 +1,299 @@
+/* Changes of the leader and of the members by hand: POST /v1/cluster/leader, DELETE /v1/cluster/members/{id}
+ * and PUT /v1/cluster/size. The leader answers when it knows the result. And GET /v1/replication, by which a
+ * leader opens its streams to this node. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/internal.h"
+#include "base/memory.h"
+#include "base/protocol.h"
+#include "http/response.h"
+
+/* Between two looks at what has become of a change. A new leader is noticed at once, by the first entry of
+ * its term, and a change of members by its commit. */
+enum { LEADER_LOOK_MS = 100, MEMBERS_LOOK_MS = 50 };
+
+static const struct api_member *member_named(const struct api_view *view, struct slice name) {
+  for (size_t i = 0; i < view->members_n; i++)
+    if (slice_is(name, view->members[i].name)) return &view->members[i];
+  return NULL;
+}
+
+/* Reads an object that has at most one member, of that name; value->at stays NULL if it has none. */
+static bool read_only_member(struct slice body, const char *name, struct slice *value) {
+  const struct slice object = json_trim(body);
+  struct slice member;
+  if (json_type(object) != JSON_OBJECT) return false;
+  struct json_cursor cursor = json_open(object);
+  while (json_next_member(&cursor, &member, value))
+    if (!json_strings_equal(member, slice_of(name))) return false;
+  return true;
+}
+
+/* The time of job_wait() is over, or something was applied. */
+static enum api_action look_again(struct exchange *x, struct job *job, struct replica_result *of) {
+  (void)of;
+  return job->type->step(x, job, NULL);
+}
+
+/* ---- The leader ----
+ *
+ * The leader hands leadership to another voter (section 3.10 of the dissertation). It answers when it knows
+ * which node leads after it, or that it leads on. */
+
+struct transfer {
+  struct job job;
+  uint64_t deadline_ms;
+};
+
+static enum api_action respond_leader(struct exchange *x) {
+  struct bytes body = {0};
+  bytes_append_string(&body, "{");
+  field_leader(&body, x->view);
+  field_u64(&body, "term", x->view->term);
+  bytes_append_string(&body, "}");
+  response_begin(&x->response, 200, CACHE_NO_STORE);
+  response_end_json(&x->response, &body);
+  return API_RESPONDED;
+}
+
+static enum api_action transfer_step(struct exchange *x, struct job *job, size_t *budget) {
+  (void)budget;
+  struct transfer *t = CONTAINER_OF(job, struct transfer, job);
+  const struct api_view *view = x->view;
+  const bool leads = view->role == CORACLE_RAFT_LEADER;
+  if (!leads && view->leader != NULL) return respond_leader(x);
+  if (leads && !view->hands_on) {
+    respond_problem(&x->response, PROBLEM_CANNOT_LEAD,
+                    "The other node did not take over within an election timeout, so %s leads on; try again.",
+                    view->name);
+    return API_RESPONDED;
+  }
+  if (view->now_ms < t->deadline_ms) return job_wait(x, &t->job, LEADER_LOOK_MS);
+  respond_not_leader(&x->response);
+  return API_RESPONDED;
+}
+
+static void transfer_release(struct replica *replica, struct job *job) {
+  (void)replica;
+  free(CONTAINER_OF(job, struct transfer, job));
+}
+
+/* Returns why writes would fail if this voter led, or NULL. Short memory counts only while the leader has
+ * enough, since all nodes hold the same documents. */
+static const char *lack_for_leading(const struct api_view *view, const struct api_member *member) {
+  const bool is_short =
+      member->voter_state == API_VOTER_MEMORY_SHORT || member->storage == STORAGE_MEMORY_SHORT;
+  if (member->voter_state == API_VOTER_DISK_FULL) return "has no room on its disk";
+  if (member->voter_state == API_VOTER_DISK_HANGS) return "has a disk that hangs";
+  if (is_short && view->memory_short == NULL) return "is short of memory";
+  return member->voter_state == API_VOTER_STANDS_STILL ? "lacks entries, and gets none" : NULL;
+}
+
+/* Sets *id to the node of that name, or to 0 for the best one if the name is empty. False: it cannot lead. */
+static bool choose_leader(const struct api_view *view, struct slice name, uint64_t *id, struct error *error) {
+  *id = 0;
+  if (name.n == 0) {
+    const struct api_member *lacking = NULL;
+    for (size_t i = 0; i < view->members_n; i++) {
+      if (view->members[i].self || !view->members[i].voter || !view->members[i].up) continue;
+      lacking = &view->members[i];
+      if (lack_for_leading(view, lacking) == NULL) return true;
+    }
+    if (lacking != NULL)
+      return error_set(error, PROBLEM_CANNOT_LEAD,
+                       "No other voter could take writes: %s %s. Mend that first.", lacking->name,
+                       lack_for_leading(view, lacking));
+    return error_set(error, PROBLEM_CANNOT_LEAD, "No other voter is in contact with the leader; start one.");
+  }
+  const struct api_member *member = member_named(view, name);
+  if (member == NULL)
+    return error_set(error, PROBLEM_MEMBER_NOT_FOUND,
+                     "The cluster has no member \"%.*s\"; GET /v1/cluster lists them.", (int)name.n, name.at);
+  *id = member->id;
+  if (member->self) return true;
+  if (!member->voter)
+    return error_set(error, PROBLEM_CANNOT_LEAD, "%s is a learner and has no vote yet.", member->name);
+  if (!member->up)
+    return error_set(error, PROBLEM_CANNOT_LEAD,
+                     "%s is not in contact with the leader; start it, or take another.", member->name);
+  const char *lack = lack_for_leading(view, member);
+  return lack == NULL || error_set(error, PROBLEM_CANNOT_LEAD, "%s %s; mend that first, or take another.",
+                                   member->name, lack);
+}
+
+enum api_action leader_post(struct exchange *x) {
+  static const struct job_type type = {transfer_step, look_again, transfer_release};
+  struct slice value = {0};
+  struct bytes name = {0};
+  struct error error;
+  uint64_t id;
+  bool is_chosen = false;
+  if (x->body.n > 0 && !body_require_json(x)) return API_RESPONDED;
+  const bool is_right = x->body.n == 0 || (read_only_member(x->body, "\"name\"", &value) &&
+                                           (value.at == NULL || json_type(value) == JSON_STRING));
+  if (is_right && value.at != NULL) json_decode(value, &name);
+  if (is_right)
+    is_chosen = choose_leader(x->view, slice_of_bytes(&name), &id, &error);
+  else
+    error_set(&error, PROBLEM_INVALID_LEADER,
+              "Send the name of the node that is to lead, {\"name\": \"b\"}, or no body for the best one.");
+  bytes_close(&name);
+  if (!is_chosen) {
+    respond_error(&x->response, &error);
+    return API_RESPONDED;
+  }
+  if (id == x->view->id) return respond_leader(x);
+  if (x->view->hands_on) {
+    respond_problem(&x->response, PROBLEM_BUSY, "Leadership is being handed on already; try again.");
+    return API_RESPONDED;
+  }
+  struct transfer *t = memory_zalloc(sizeof *t);
+  t->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
+  access_audit(x, "asks for another leader");
+  replica_transfer(x->replica, id);
+  return job_begin(x, &t->job, &type);
+}
+
+/* ---- The members ----
+ *
+ * The leader answers when the change is committed; voters then follow one by one. */
+
+struct members_change {
+  struct job job;
+  struct replica_order order;
+  uint64_t deadline_ms;
+};
+
+static enum api_action order_step(struct exchange *x, struct job *job, size_t *budget) {
+  (void)budget;
+  struct members_change *c = CONTAINER_OF(job, struct members_change, job);
+  switch (c->order.state) {
+  case ORDER_DONE:
+    return cluster_get(x);
+  case ORDER_REFUSED:
+    respond_problem(&x->response, c->order.too_old ? PROBLEM_CLUSTER_TOO_OLD : PROBLEM_MEMBER_NEEDED, "%s.",
+                    c->order.why);
+    return API_RESPONDED;
+  case ORDER_PENDING:
+    if (x->view->now_ms < c->deadline_ms) return job_wait(x, &c->job, MEMBERS_LOOK_MS);
+    break;
+  case ORDER_LOST:
+    break;
+  }
+  respond_problem(
+      &x->response, PROBLEM_OUTCOME_UNKNOWN,
+      "It is not known yet whether the members were changed; look at GET /v1/cluster, and try again.");
+  return API_RESPONDED;
+}
+
+static void order_release(struct replica *replica, struct job *job) {
+  struct members_change *c = CONTAINER_OF(job, struct members_change, job);
+  if (replica != NULL) replica_take_order_back(replica, &c->order);
+  free(c);
+}
+
+static enum api_action give_order(struct exchange *x, const struct replica_order *order) {
+  static const struct job_type type = {order_step, look_again, order_release};
+  struct members_change *c = memory_zalloc(sizeof *c);
+  c->order = *order;
+  c->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
+  if (replica_give_order(x->replica, &c->order)) return job_begin(x, &c->job, &type);
+  free(c);
+  respond_problem(&x->response, PROBLEM_BUSY, "The members are being changed already; try again.");
+  return API_RESPONDED;
+}
+
+enum api_action member_delete(struct exchange *x) {
+  enum { NODE_ID_DIGITS = 16 };
+  const struct api_view *view = x->view;
+  const struct api_member *member = member_named(view, x->id);
+  for (size_t i = 0; member == NULL && i < view->members_n; i++) {
+    char id[NODE_ID_DIGITS + 1];
+    snprintf(id, sizeof id, "%0*" PRIx64, NODE_ID_DIGITS, view->members[i].id);
+    if (slice_is_caseless(x->id, id)) member = &view->members[i];
+  }
+  if (member != NULL) {
+    access_audit(x, "removes the node %s", member->name);
+    return give_order(x, &(struct replica_order){.remove = member->id});
+  }
+  respond_problem(&x->response, PROBLEM_MEMBER_NOT_FOUND,
+                  "The cluster has no member \"%.*s\"; GET /v1/cluster lists them.", (int)x->id.n, x->id.at);
+  return API_RESPONDED;
+}
+
+enum api_action size_put(struct exchange *x) {
+  struct slice value = {0};
+  uint64_t size;
+  if (!body_require_json(x)) return API_RESPONDED;
+  if (read_only_member(x->body, "\"size\"", &value) && value.at != NULL && slice_to_u64(value, &size) &&
+      size >= 1 && size <= CORACLE_RAFT_MEMBERS_MAX) {
+    access_audit(x, "sets the size of the cluster to %" PRIu64, size);
+    return give_order(x, &(struct replica_order){.size = (uint32_t)size});
+  }
+  _Static_assert(CORACLE_RAFT_MEMBERS_MAX == 16, "the sentence says so");
+  respond_problem(&x->response, PROBLEM_INVALID_SIZE,
+                  "Send how many members are to vote, from 1 to 16: {\"size\": 3}.");
+  return API_RESPONDED;
+}
+
+/* ---- The streams of a leader ----
+ *
+ * The leader turns a connection to this node's HTTP port into its replication stream, or into a stream for
+ * the writes that this node passes on. */
+
+enum api_action replication_get(struct exchange *x) {
+  const struct response *a = &x->response;
+  const struct http_request *request = x->request;
+  const char *protocol = NULL;
+  struct bytes body = {0};
+  if (request->method == HTTP_GET_ && request->upgrade &&
+      http_request_header_count(request, HTTP_UPGRADE) == 1) {
+    const struct slice asked = http_request_header(request, HTTP_UPGRADE);
+    if (slice_is(asked, REPLICATION_PROTOCOL)) protocol = REPLICATION_PROTOCOL;
+    if (slice_is(asked, WRITES_PROTOCOL)) protocol = WRITES_PROTOCOL;
+  }
+  if (protocol == NULL) { /* RFC 9110, 15.5.22: 426 names the protocol in Upgrade */
+    problem_open(&body, PROBLEM_UPGRADE_REQUIRED,
+                 "This path is for a leader, which sends GET with Connection: Upgrade and "
+                 "Upgrade: " REPLICATION_PROTOCOL ".");
+    response_begin_problem(a, PROBLEM_UPGRADE_REQUIRED);
+    http_response_header(a->out, "Upgrade", slice_of(REPLICATION_PROTOCOL));
+    http_response_header(a->out, "Connection", slice_of("Upgrade"));
+    response_end_problem(a, &body);
+    return API_RESPONDED;
+  }
+  switch (authorization_of(x->api, request)) {
+  case AUTHORIZATION_MISSING:
+    problem_open(&body, PROBLEM_TOKEN_MISSING, "Send this node's write token: Authorization: Bearer TOKEN.");
+    response_begin_problem(a, PROBLEM_TOKEN_MISSING);
+    http_response_header(a->out, "WWW-Authenticate", slice_of("Bearer"));
+    response_end_problem(a, &body);
+    return API_RESPONDED;
+  case AUTHORIZATION_WRONG:
+    respond_problem(
+        a, PROBLEM_TOKEN_WRONG,
+        "The token is not this node's, which makes a new one at every start; ask for its credentials again.");
+    return API_RESPONDED;
+  case AUTHORIZATION_RIGHT:
+    break;
+  }
+  bool votes = false;
+  for (size_t i = 0; i < x->view->members_n; i++)
+    if (x->view->members[i].self) votes = x->view->members[i].voter;
+  if (x->view->stops && !votes) {
+    respond_problem(a, PROBLEM_NOT_READY, "This node is stopping, and is to get no vote now.");
+    return API_RESPONDED;
+  }
+  if (request->body.n > 0) {
+    respond_problem(a, PROBLEM_MALFORMED_REQUEST, "A request to upgrade has no body here; send none.");
+    return API_RESPONDED;
+  }
+  response_begin(a, 101, CACHE_NO_STORE);
+  http_response_header(a->out, "Upgrade", slice_of(protocol));
+  http_response_header(a->out, "Connection", slice_of("Upgrade"));
+  http_response_header_u64(a->out, PROTOCOL_HEADER, x->api->level);
+  http_response_end(a->out, NULL, (struct slice){0}, true, false);
+  return API_UPGRADE;
+}

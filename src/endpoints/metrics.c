@@ -1,0 +1,441 @@
+/* GET /metrics, in the text format of Prometheus, version 0.0.4. docs/metrics.md has a line for each metric,
+ * which a test holds against this file. All is known already when the request comes, so the answer takes
+ * microseconds. */
+
+#include <inttypes.h>
+
+#include "api/internal.h"
+#include "base/commit.h"
+#include "base/measures.h"
+#include "base/memory.h"
+#include "coracle/version.h"
+#include "http/response.h"
+
+/* ---- The text format ----
+ *
+ * A metric without labels is one call:
+ *
+ *     gauge(out, "coracle_term", "Raft's term, as this node knows it.", 7);
+ *
+ * A metric with labels is begun, and then has a line for each set of them:
+ *
+ *     begin_metric(out, "coracle_peer_up", "gauge", "Whether ...");
+ *     append_label(&labels, "peer", name);
+ *     append_value(out, "coracle_peer_up", slice_of_bytes(&labels), 1);
+ *
+ * Names and help are of this program, and need no escaping. */
+
+static const struct slice no_labels;
+
+/* Appends HELP and TYPE. */
+static void begin_metric(struct bytes *out, const char *name, const char *type, const char *help) {
+  bytes_append_string(out, "# HELP ");
+  bytes_append_string(out, name);
+  bytes_append_string(out, " ");
+  bytes_append_string(out, help);
+  bytes_append_string(out, "\n# TYPE ");
+  bytes_append_string(out, name);
+  bytes_append_string(out, " ");
+  bytes_append_string(out, type);
+  bytes_append_string(out, "\n");
+}
+
+/* Appends name="value" to the text between the braces. Quotes, backslashes and all that is no UTF-8 are
+ * escaped, since Prometheus would refuse the whole answer for them. The value has no control bytes, so a JSON
+ * string is escaped just as a label's value is. */
+static void append_label(struct bytes *labels, const char *name, struct slice value) {
+  if (labels->n > 0) bytes_append_string(labels, ",");
+  bytes_append_string(labels, name);
+  bytes_append_string(labels, "=");
+  json_append_string(labels, value);
+}
+
+/* Appends a line up to its value. `suffix` and `bound` are of a histogram's lines; empty: none. */
+static void begin_line(struct bytes *out, const char *name, const char *suffix, struct slice labels,
+                       struct slice bound) {
+  bytes_append_string(out, name);
+  bytes_append_string(out, suffix);
+  if (labels.n + bound.n > 0) {
+    bytes_append_string(out, "{");
+    bytes_append_slice(out, labels);
+    if (labels.n > 0 && bound.n > 0) bytes_append_string(out, ",");
+    bytes_append_slice(out, bound);
+    bytes_append_string(out, "}");
+  }
+  bytes_append_string(out, " ");
+}
+
+static void append_value(struct bytes *out, const char *name, struct slice labels, uint64_t value) {
+  begin_line(out, name, "", labels, no_labels);
+  bytes_append_u64(out, value);
+  bytes_append_string(out, "\n");
+}
+
+/* Appends microseconds as seconds, without zeros at the end. */
+static void append_us(struct bytes *out, uint64_t us) {
+  enum { DECIMALS = 6 };
+  char decimals[DECIMALS];
+  size_t n = DECIMALS;
+  bytes_append_u64(out, us / 1000000);
+  us %= 1000000;
+  for (size_t i = DECIMALS; i-- > 0; us /= 10) decimals[i] = (char)('0' + us % 10);
+  while (n > 0 && decimals[n - 1] == '0') n--;
+  if (n > 0) bytes_append_string(out, ".");
+  bytes_append(out, decimals, n);
+}
+
+static void append_seconds(struct bytes *out, const char *name, struct slice labels, uint64_t us) {
+  begin_line(out, name, "", labels, no_labels);
+  append_us(out, us);
+  bytes_append_string(out, "\n");
+}
+
+static void append_histogram(struct bytes *out, const char *name, struct slice labels,
+                             const struct histogram *histogram) {
+  struct bytes bound = {0};
+  uint64_t n = 0;
+  for (size_t i = 0; i <= HISTOGRAM_BUCKETS; i++) {
+    bound.n = 0;
+    bytes_append_string(&bound, "le=\"");
+    if (i < HISTOGRAM_BUCKETS)
+      append_us(&bound, histogram_bound_us(i));
+    else
+      bytes_append_string(&bound, "+Inf");
+    bytes_append_string(&bound, "\"");
+    n += histogram->counts[i];
+    begin_line(out, name, "_bucket", labels, slice_of_bytes(&bound));
+    bytes_append_u64(out, n);
+    bytes_append_string(out, "\n");
+  }
+  bytes_close(&bound);
+  begin_line(out, name, "_sum", labels, no_labels);
+  append_us(out, histogram->sum_us);
+  bytes_append_string(out, "\n");
+  begin_line(out, name, "_count", labels, no_labels);
+  bytes_append_u64(out, n);
+  bytes_append_string(out, "\n");
+}
+
+static void gauge(struct bytes *out, const char *name, const char *help, uint64_t value) {
+  begin_metric(out, name, "gauge", help);
+  append_value(out, name, no_labels, value);
+}
+
+static void counter(struct bytes *out, const char *name, const char *help, uint64_t value) {
+  begin_metric(out, name, "counter", help);
+  append_value(out, name, no_labels, value);
+}
+
+static void seconds(struct bytes *out, const char *name, const char *type, const char *help, uint64_t us) {
+  begin_metric(out, name, type, help);
+  append_seconds(out, name, no_labels, us);
+}
+
+static void durations(struct bytes *out, const char *name, const char *help,
+                      const struct histogram *histogram) {
+  begin_metric(out, name, "histogram", help);
+  append_histogram(out, name, no_labels, histogram);
+}
+
+/* ---- Requests ---- */
+
+/* All statuses that nodes answer with. Any other, which a leader of a newer version may send, is OTHER. */
+/* clang-format off */
+#define STATUSES(X) \
+  X(101) \
+  X(200) X(201) X(202) X(204) X(206) \
+  X(304) X(307) X(308) \
+  X(400) X(401) X(403) X(404) X(405) X(406) X(408) X(409) X(410) X(411) X(412) X(413) X(414) X(415) X(416) \
+  X(417) X(421) X(422) X(426) X(428) X(429) X(431) \
+  X(500) X(501) X(502) X(503) X(504) X(505) X(507)
+/* clang-format on */
+
+enum status_place {
+  STATUS_OTHER,
+#define X(status) STATUS_##status,
+  STATUSES(X)
+#undef X
+      STATUSES_N
+};
+
+static const uint8_t places[600] = {
+#define X(status) [status] = STATUS_##status,
+    STATUSES(X)
+#undef X
+};
+
+static const char *const texts[] = {[STATUS_OTHER] = "other",
+#define X(status) [STATUS_##status] = #status,
+                                    STATUSES(X)
+#undef X
+};
+
+/* The requests of one method of one route. */
+struct row {
+  uint64_t answers[STATUSES_N];
+  struct histogram durations;
+};
+
+/* The first row is for requests without a route. Then each route has two: for its own method, and for HEAD.
+ */
+struct api_requests {
+  uint64_t without_token; /* of them, those for which call->lacks_token is set */
+  size_t rows_n;
+  struct row rows[];
+};
+
+struct api_requests *api_requests_new(void) {
+  const size_t rows_n = 1 + 2 * api_routes_n;
+  struct api_requests *requests = memory_zalloc(sizeof *requests + rows_n * sizeof(struct row));
+  requests->rows_n = rows_n;
+  return requests;
+}
+
+void api_requests_count(struct api_requests *requests, const struct api_call *call, int status, uint64_t us) {
+  size_t i = 0;
+  if (call->route != NULL) i = 1 + 2 * (size_t)(call->route - api_routes) + call->head_only;
+  struct row *row = &requests->rows[i];
+  requests->without_token += call->lacks_token;
+  row->answers[status > 0 && status < 600 ? places[status] : STATUS_OTHER]++;
+  histogram_add(&row->durations, us, 1);
+}
+
+static const char *method_text(const struct route *route, bool head_only) {
+  static const char *const methods[] = {
+      [HTTP_GET_] = "GET",     [HTTP_HEAD_] = "HEAD",     [HTTP_POST_] = "POST",       [HTTP_PUT_] = "PUT",
+      [HTTP_PATCH_] = "PATCH", [HTTP_DELETE_] = "DELETE", [HTTP_OPTIONS_] = "OPTIONS",
+  };
+  return methods[head_only ? HTTP_HEAD_ : route->method];
+}
+
+bool api_call_route(const struct api_call *call, const char **method, const char **pattern) {
+  if (call->route == NULL) return false;
+  *method = method_text(call->route, call->head_only);
+  *pattern = call->route->pattern;
+  return true;
+}
+
+bool api_call_is_prompt(const struct api_call *call) {
+  if (call->route == NULL || call->streams || call->read.min_revision != 0) return false;
+  return call->route->responder == BY_READER || call->route->responder == BY_WRITER;
+}
+
+/* Sets the labels of a row. False: it has counted no request, and is left out. */
+static bool begin_row(const struct api_requests *requests, size_t i, struct bytes *labels) {
+  const struct route *route = i > 0 ? &api_routes[(i - 1) / 2] : NULL;
+  const uint64_t *counts = requests->rows[i].durations.counts;
+  size_t bucket = 0;
+  while (bucket <= HISTOGRAM_BUCKETS && counts[bucket] == 0) bucket++;
+  if (bucket > HISTOGRAM_BUCKETS) return false;
+  labels->n = 0;
+  append_label(labels, "route", slice_of(route != NULL ? route->pattern : "other"));
+  append_label(labels, "method", slice_of(route != NULL ? method_text(route, i % 2 == 0) : "other"));
+  return true;
+}
+
+static void expose_requests(const struct api_requests *requests, struct bytes *out) {
+  static const char total[] = "coracle_http_requests_total";
+  static const char duration[] = "coracle_http_request_duration_seconds";
+  struct bytes labels = {0};
+  uint64_t failed_writes = 0;
+  for (size_t i = 0; i < api_routes_n; i++) {
+    const uint64_t *answers = requests->rows[1 + 2 * i].answers;
+    if (api_routes[i].responder == BY_WRITER) failed_writes += answers[STATUS_503] + answers[STATUS_504];
+  }
+  counter(out, "coracle_proposals_failed_total",
+          "Writes that this node answered with 503 or 504, for want of a leader or a majority.",
+          failed_writes);
+  begin_metric(out, total, "counter", "Requests answered.");
+  for (size_t i = 0; i < requests->rows_n; i++) {
+    if (!begin_row(requests, i, &labels)) continue;
+    const size_t before = labels.n;
+    for (size_t status = 0; status < STATUSES_N; status++) {
+      const uint64_t answers = requests->rows[i].answers[status];
+      if (answers == 0) continue;
+      append_label(&labels, "status", slice_of(texts[status]));
+      append_value(out, total, slice_of_bytes(&labels), answers);
+      labels.n = before;
+    }
+  }
+  begin_metric(out, duration, "histogram", "From a whole request to its answer.");
+  for (size_t i = 0; i < requests->rows_n; i++)
+    if (begin_row(requests, i, &labels))
+      append_histogram(out, duration, slice_of_bytes(&labels), &requests->rows[i].durations);
+  bytes_close(&labels);
+}
+
+/* ---- Consensus ---- */
+
+static void expose_consensus(const struct api_view *view, struct bytes *out) {
+  const struct api_progress *progress = view->progress;
+  const uint64_t known = known_commit_index(view);
+  gauge(out, "coracle_has_leader", "Whether this node knows a leader and hears it.", view->leader != NULL);
+  gauge(out, "coracle_is_leader", "Whether this node leads.", view->role == CORACLE_RAFT_LEADER);
+  gauge(out, "coracle_term", "Raft's term, as this node knows it.", view->term);
+  if (view->may_fail_known)
+    gauge(out, "coracle_voters_may_fail",
+          "Voters that may fail, as this leader knows, and writes are still taken.", view->may_fail);
+  if (progress == NULL) return;
+  counter(out, "coracle_leader_changes_seen_total", "Times that this node saw a leader begin to lead.",
+          progress->leaders_seen);
+  counter(out, "coracle_proposals_committed_total", "Log entries committed.",
+          progress->committed_before + view->commit);
+  counter(out, "coracle_proposals_applied_total", "Log entries applied to the documents of this node.",
+          progress->committed_before + view->applied);
+  gauge(out, "coracle_proposals_pending",
+        "Log entries that this leader has proposed and no majority has yet.", progress->pending);
+  gauge(out, "coracle_lag_entries",
+        "Log entries that are committed, as this node knows, and not applied to its documents.",
+        known > view->applied ? known - view->applied : 0);
+  durations(out, "coracle_commit_duration_seconds",
+            "From the proposal of a write by this leader until a majority had it.", &progress->commits);
+}
+
+static void expose_peers(const struct api_view *view, struct bytes *out) {
+  static const char dropped[] = "coracle_datagrams_dropped_total";
+  enum { PEER_UP, PEER_COUNTS, PEER_LAG, PEER_CONTACT, PEER_METRICS_N };
+  static const struct {
+    const char *name, *help;
+  } metrics[PEER_METRICS_N] = {
+      [PEER_UP] = {"coracle_peer_up", "Whether this leader is in contact with the other member."},
+      [PEER_COUNTS] = {"coracle_peer_counts",
+                       "Whether the other member counts as a voter: in contact, with room, not left behind."},
+      [PEER_LAG] = {"coracle_peer_lag_entries",
+                    "Committed log entries that the other member lacks, as this leader knows."},
+      [PEER_CONTACT] = {"coracle_peer_last_contact_seconds", "Since this node last heard the other member."},
+  };
+  struct bytes text = {0};
+  for (size_t metric = 0; metric < PEER_METRICS_N; metric++) {
+    const char *name = metrics[metric].name;
+    begin_metric(out, name, "gauge", metrics[metric].help);
+    for (size_t i = 0; i < view->members_n; i++) {
+      const struct api_member *member = &view->members[i];
+      if (member->self) continue;
+      text.n = 0;
+      append_label(&text, "peer", slice_of(member->name));
+      bytes_printf(&text, ",id=\"%016llx\"", (unsigned long long)member->id); /* names may be the same */
+      const struct slice labels = slice_of_bytes(&text);
+      if (metric == PEER_UP && member->up_known) append_value(out, name, labels, member->up);
+      if (metric == PEER_COUNTS && member->voter_state != API_VOTER_UNKNOWN)
+        append_value(out, name, labels, member->voter_state == API_VOTER_COUNTS);
+      if (metric == PEER_LAG && member->match_known)
+        append_value(out, name, labels, view->commit > member->match ? view->commit - member->match : 0);
+      if (metric == PEER_CONTACT && member->contact_known)
+        append_seconds(out, name, labels, member->last_contact_ms * 1000);
+    }
+  }
+  begin_metric(out, dropped, "counter", "Datagrams from other nodes that were not heeded.");
+  for (size_t i = 0; i < view->drops_n; i++) {
+    text.n = 0;
+    append_label(&text, "reason", slice_of(view->drop_reasons[i]));
+    append_value(out, dropped, slice_of_bytes(&text), view->drops[i]);
+  }
+  bytes_close(&text);
+}
+
+/* ---- Rights ---- */
+
+static void expose_rights(const struct exchange *x, struct bytes *out) {
+  static const char refused[] = "coracle_requests_refused_total",
+                    expires[] = "coracle_token_expires_in_seconds";
+  const struct api *api = x->api;
+  struct bytes labels = {0};
+  gauge(out, "coracle_open", "Whether other hosts may do everything here without a token.", api_is_open(api));
+  begin_metric(out, refused, "counter", "Requests refused for want of a token, or of a right.");
+  append_value(out, refused, slice_of("reason=\"token_needed\""), api->rejected_n[0]);
+  append_value(out, refused, slice_of("reason=\"not_allowed\""), api->rejected_n[1]);
+  append_value(out, refused, slice_of("reason=\"too_many_requests\""), api->rejected_n[2]);
+  if (x->view->requests != NULL)
+    counter(out, "coracle_requests_without_token_total",
+            "Requests without a token, since there are tokens, that anyone still may make.",
+            x->view->requests->without_token);
+  begin_metric(out, expires, "gauge", "Until the token expires.");
+  for (size_t i = 0; i < api->grants.n; i++) {
+    const struct slice name = slice_of(api->grants.all[i]->name);
+    const struct store_record *record =
+        store_get(replica_store(x->replica), slice_of(TOKENS_COLLECTION), name);
+    const uint64_t expires_in = record != NULL ? expiry_left_s(record, x->response.clock_ms) : 0;
+    if (expires_in == 0) continue;
+    labels.n = 0;
+    append_label(&labels, "name", name);
+    append_value(out, expires, slice_of_bytes(&labels), expires_in);
+  }
+  bytes_close(&labels);
+}
+
+/* ---- Documents, disk and the process ---- */
+
+static void expose_documents(const struct exchange *x, struct bytes *out) {
+  const struct store *store = replica_store(x->replica);
+  const struct api_view *view = x->view;
+  const struct measures *measures = view->measures;
+  gauge(out, "coracle_documents", "Documents that this node has.",
+        store_documents(store) - store_count(store, slice_of(TOKENS_COLLECTION)));
+  gauge(out, "coracle_documents_bytes", "Their collections, ids and bodies.", store_bytes(store));
+  if (x->api->data_bytes_max > 0)
+    gauge(out, "coracle_documents_limit_bytes", "What they may have at most (--max-data-bytes).",
+          x->api->data_bytes_max);
+  if (view->storage == STORAGE_IN_MEMORY) return;
+  gauge(out, "coracle_disk_full", "Whether the disk has no room for more writes.",
+        view->storage == STORAGE_FULL);
+  gauge(out, "coracle_disk_hangs", "Whether nothing has become durable for some seconds.",
+        view->storage == STORAGE_HANGS);
+  if (measures == NULL) return;
+  durations(out, "coracle_disk_wal_fsync_duration_seconds",
+            "To write a batch to the log and sync it (fdatasync).", &measures->disk_writes);
+  if (measures->disk_bytes == 0) return;
+  gauge(out, "coracle_disk_size_bytes", "The file system of the data directory.", measures->disk_bytes);
+  gauge(out, "coracle_disk_free_bytes", "Of that, what this process may still use.",
+        measures->disk_free_bytes);
+}
+
+/* Names that begin with "process" are the same in all exporters. */
+static void expose_process(const struct api_view *view, struct bytes *out) {
+  const struct measures *measures = view->measures;
+  const uint64_t now_s = view->wall_ms / 1000, until_s = measures->certificate_until_s;
+  if (until_s != 0) {
+    gauge(out, "coracle_certificate_expires_in_seconds", "Until clients refuse the HTTP port's certificate.",
+          until_s > now_s ? until_s - now_s : 0);
+    gauge(out, "coracle_certificate_lifetime_seconds", "How long that certificate is valid in all.",
+          measures->certificate_life_s);
+  }
+  const uint64_t *longest_us = measures->turn_longest_us;
+  gauge(out, "coracle_memory_limit_bytes", "What this process may use.", measures->memory_max_bytes);
+  gauge(out, "coracle_memory_free_bytes", "Of that, what is left.", measures->memory_left_bytes);
+  durations(out, "coracle_loop_turn_duration_seconds", "What the loop does between two looks at its sockets.",
+            &measures->turns);
+  seconds(out, "coracle_loop_turn_longest_seconds", "gauge", "The longest turn of the last minute or two.",
+          longest_us[0] > longest_us[1] ? longest_us[0] : longest_us[1]);
+  seconds(out, "process_cpu_seconds_total", "counter", "Processor time used, by user and system.",
+          measures->cpu_us);
+  seconds(out, "process_start_time_seconds", "gauge", "When the process started, since 1970.",
+          measures->started_wall_ms * 1000);
+  gauge(out, "process_resident_memory_bytes", "Memory that is resident.", measures->resident_bytes);
+  gauge(out, "process_virtual_memory_bytes", "Memory that is mapped.", measures->virtual_bytes);
+  gauge(out, "process_open_fds", "Open files, connections among them.", measures->open_files);
+  gauge(out, "process_max_fds", "Their limit.", measures->open_files_max);
+}
+
+enum api_action metrics_get(struct exchange *x) {
+  enum { TEXT_BYTES = 32 * 1024 }; /* mostly enough */
+  const struct api_view *view = x->view;
+  struct bytes text = {0};
+  bytes_reserve(&text, TEXT_BYTES);
+  begin_metric(&text, "coracle_build_info", "gauge", "Always 1; the labels say which program runs.");
+  bytes_printf(&text, "coracle_build_info{version=\"%s\",commit=\"%s\",protocol_version=\"%" PRIu64 "\"} 1\n",
+               CORACLE_VERSION, CORACLE_COMMIT, x->api->level);
+  expose_consensus(view, &text);
+  expose_peers(view, &text);
+  expose_rights(x, &text);
+  expose_documents(x, &text);
+  gauge(&text, "coracle_connections", "Connections of clients.", view->connections);
+  gauge(&text, "coracle_connections_limit", "Their limit (--max-connections).", view->connections_max);
+  gauge(&text, "coracle_change_streams", "Requests that follow changes (GET /v1/changes).", x->api->feeds_n);
+  if (view->requests != NULL) expose_requests(view->requests, &text);
+  if (view->measures != NULL) expose_process(view, &text);
+  response_begin(&x->response, 200, CACHE_NO_STORE);
+  http_response_end(x->response.out, "text/plain; version=0.0.4; charset=utf-8", slice_of_bytes(&text),
+                    x->response.keep_alive, x->response.head_only);
+  bytes_close(&text);
+  return API_RESPONDED;
+}

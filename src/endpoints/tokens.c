@@ -1,0 +1,453 @@
+/* The tokens of the cluster, over HTTP: who may do what, new tokens, and their end. access.h says what they
+ * are for.
+ *
+ * A change reads the store first, makes the whole record of the name anew, and proposes it on the condition
+ * that the record is still the one that was read. */
+#include <inttypes.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/internal.h"
+#include "base/memory.h"
+#include "http/response.h"
+
+enum {
+  ATTEMPTS_MAX = 8, /* while others change the same name */
+  COLLECTIONS_BYTES_MAX = GRANT_COLLECTIONS_MAX * (COLLECTION_BYTES_MAX + 2),
+};
+
+enum kind { TOKEN_ADDED, TOKEN_SET, TOKEN_RENEWED, TOKEN_REMOVED, FORMER_REMOVED, LATTER_REMOVED };
+
+struct token_change {
+  struct job job;
+  enum kind kind;
+  unsigned attempts;
+  bool is_proposed;
+  struct list_link proposed; /* in api->proposed_tokens, with a token that the store may not have yet */
+  struct grant wanted; /* the name and, as far as the request has them, rights, collections and one token */
+  char token[TOKEN_TEXT_BYTES]; /* to be shown; empty: the client has it */
+  bool is_patch;                /* rights that the request does not name stay as they are */
+  bool has_right;               /* the request has a "may" */
+  bool has_collections;         /* the request has "collections" */
+  bool has_lasts;               /* the request has an expires_in */
+  uint64_t lasts_ms;            /* 0: the token does not expire */
+};
+
+/* ---- Showing ---- */
+
+/* Appends an entry without its closing brace. `record`: of the grant; NULL: there is none. */
+static void append_grant(struct bytes *out, const struct grant *grant, const struct store_record *record,
+                         uint64_t clock_ms) {
+  const uint64_t expires_in = record != NULL ? expiry_left_s(record, clock_ms) : 0;
+  struct slice rest = slice_of_bytes(&grant->collections), pattern;
+  bytes_append_string(out, "{");
+  field_string(out, "name", slice_of(grant->name));
+  field_string(out, "may", slice_of(right_name(grant->may)));
+  if (rest.n > 0) {
+    field_name(out, "collections");
+    for (const char *separator = "["; http_list_next(&rest, &pattern); separator = ",") {
+      bytes_append_string(out, separator);
+      json_append_string(out, pattern);
+    }
+    bytes_append_string(out, "]");
+  }
+  if (grant->tokens_n > 0) {
+    field_u64(out, "tokens", grant->tokens_n);
+    field_time(out, "made", grant->made_ms);
+  }
+  if (expires_in > 0) field_u64(out, "expires_in", expires_in);
+}
+
+enum api_action tokens_get(struct exchange *x) {
+  const struct store *store = replica_store(x->replica);
+  const struct grants *grants = &x->api->grants;
+  struct bytes body = {0};
+  bytes_append_string(&body, "{\"tokens\":[");
+  append_grant(&body, grants->anyone, NULL, 0);
+  for (size_t i = 0; i < grants->n; i++) {
+    const struct grant *grant = grants->all[i];
+    if (grant == grants->anyone) continue;
+    bytes_append_string(&body, "},");
+    append_grant(&body, grant, store_get(store, slice_of(TOKENS_COLLECTION), slice_of(grant->name)),
+                 x->response.clock_ms);
+  }
+  bytes_append_string(&body, "}]}");
+  response_begin(&x->response, 200, CACHE_NO_STORE);
+  response_end_json(&x->response, &body);
+  return API_RESPONDED;
+}
+
+/* ---- Reading a request ---- */
+
+bool token_name_is_valid(struct slice name) {
+  return collection_name_is_valid(name) && name.n <= GRANT_NAME_BYTES_MAX;
+}
+
+/* Leaves the name empty if that is none. */
+static void read_name(struct slice name, struct grant *wanted) {
+  if (token_name_is_valid(name)) snprintf(wanted->name, sizeof wanted->name, "%.*s", (int)name.n, name.at);
+}
+
+bool token_pattern_is_valid(struct slice pattern) {
+  const bool is_beginning = pattern.n > 1 && pattern.at[pattern.n - 1] == '*';
+  if (is_beginning) pattern.n--;
+  return pattern.n > 0 && (collection_name_is_valid(pattern) || (is_beginning && slice_is(pattern, ".")));
+}
+
+static bool reject(struct error *error, const char *detail) {
+  return error_set(error, PROBLEM_INVALID_TOKEN, "%s", detail);
+}
+
+/* Leaves `collections` empty for all of them: null, or in a patch ["*"]. */
+static bool read_collections(struct slice value, bool is_patch, struct bytes *collections,
+                             struct error *error) {
+  if (json_type(value) == JSON_NULL) return true;
+  struct slice element;
+  struct bytes pattern = {0};
+  size_t n = 0;
+  bool is_fine = json_type(value) == JSON_ARRAY;
+  struct json_cursor cursor = {0};
+  if (is_fine) cursor = json_open(value);
+  while (is_fine && json_next_element(&cursor, &element)) {
+    is_fine = json_type(element) == JSON_STRING && ++n <= GRANT_COLLECTIONS_MAX;
+    if (!is_fine) break;
+    pattern.n = 0;
+    json_decode(element, &pattern);
+    is_fine = token_pattern_is_valid(slice_of_bytes(&pattern));
+    if (collections->n > 0) bytes_append_string(collections, ",");
+    bytes_append_slice(collections, slice_of_bytes(&pattern));
+  }
+  bytes_close(&pattern);
+  if (is_patch && n == 1 && slice_is(slice_of_bytes(collections), "*") &&
+      !json_next_element(&cursor, &element)) {
+    collections->n = 0;
+    return true;
+  }
+  return (is_fine && n > 0) ||
+         reject(error, "\"collections\" has 1 to 64 names of collections, or beginnings with * behind them: "
+                       "[\"items\", \"carts-*\"]. null stands for all collections.");
+}
+
+/* A token that was made elsewhere. */
+static bool read_token(struct slice value, struct grant *wanted, struct error *error) {
+  struct bytes token = {0};
+  bool is_fine = json_type(value) == JSON_STRING;
+  if (is_fine) json_decode(value, &token);
+  const struct slice text = slice_of_bytes(&token);
+  is_fine = is_fine && text.n >= HTTP_TOKEN_BYTES_MIN && text.n <= HTTP_TOKEN_BYTES_MAX &&
+            (!token_is_ours(text) || token_is_whole(text)); /* else a part of one */
+  for (size_t i = 0; i < text.n && is_fine; i++) {
+    const char c = text.at[i];
+    is_fine = c != '\0' && strchr(HTTP_TOKEN_CHARACTERS, c) != NULL;
+  }
+  if (is_fine) {
+    token_hash(text, wanted->tokens[0]);
+    wanted->tokens_n = 1;
+  }
+  if (token.data != NULL) sodium_memzero(token.data, token.n);
+  bytes_close(&token);
+  return is_fine ||
+         reject(error, "A token that was made elsewhere has 32 to 256 letters, digits and -._~+/=, "
+                       "without a line break; one that begins with cor_ has all of its 40. Leave \"token\" "
+                       "out to get a new one.");
+}
+
+static bool read_right(struct slice value, enum right *may, struct error *error) {
+  struct bytes text = {0};
+  if (json_type(value) == JSON_STRING) json_decode(value, &text);
+  enum right right = RIGHT_NOTHING;
+  while (right < RIGHTS_N && !slice_is(slice_of_bytes(&text), right_name(right))) right++;
+  bytes_close(&text);
+  *may = right;
+  return right < RIGHTS_N ||
+         reject(error, "\"may\" is \"nothing\", \"watch\", \"read\", \"write\" or \"manage\".");
+}
+
+/* Reads the members that requests can have. `has_rights`: "may" and "collections" can be there. */
+static bool read_members(struct slice object, struct token_change *c, bool has_name, bool has_rights,
+                         struct error *error) {
+  struct slice name, value;
+  struct bytes text = {0};
+  bool is_fine = true;
+  struct json_cursor cursor = json_open(object);
+  while (is_fine && json_next_member(&cursor, &name, &value)) {
+    if (has_name && json_strings_equal(name, slice_of("\"name\""))) {
+      if (json_type(value) == JSON_STRING) json_decode(value, &text);
+      read_name(slice_of_bytes(&text), &c->wanted);
+      bytes_close(&text);
+    } else if (has_rights && json_strings_equal(name, slice_of("\"may\""))) {
+      is_fine = c->has_right = read_right(value, &c->wanted.may, error);
+    } else if (has_rights && json_strings_equal(name, slice_of("\"collections\""))) {
+      is_fine = c->has_collections = read_collections(value, c->is_patch, &c->wanted.collections, error);
+    } else if (json_strings_equal(name, slice_of("\"expires_in\""))) {
+      c->has_lasts = true;
+      is_fine = json_type(value) == JSON_NULL || expiry_read(value, &c->lasts_ms) ||
+                reject(error, "\"expires_in\" is " EXPIRES_IN_ALLOWED ", or null.");
+    } else if (c->kind != TOKEN_SET && json_strings_equal(name, slice_of("\"token\""))) {
+      is_fine = read_token(value, &c->wanted, error);
+    } else {
+      is_fine = error_set(error, PROBLEM_INVALID_TOKEN, "There is no member %.*s here; %s.",
+                          (int)(name.n < 40 ? name.n : 40), name.at,
+                          has_rights ? "use may, collections, expires_in" : "use expires_in and token");
+    }
+  }
+  if (!is_fine) return false;
+  if (has_rights && !c->has_right && !c->is_patch)
+    return reject(error, "Say what the token may do: {\"may\": \"read\"}, or watch, write, manage, nothing.");
+  if (!c->is_patch && c->wanted.collections.n > 0 && c->wanted.may != RIGHT_READ &&
+      c->wanted.may != RIGHT_WRITE)
+    return reject(error, "Only the rights to read and to write can be for some collections; leave "
+                         "\"collections\" out.");
+  return true;
+}
+
+/* ---- The change ---- */
+
+static enum api_action respond_change(struct exchange *x, struct token_change *c,
+                                      const struct store_record *record) {
+  struct bytes body = {0};
+  struct grant grant = {0};
+  if (c->kind == TOKEN_REMOVED) {
+    response_begin(&x->response, 204, CACHE_NO_STORE);
+    response_end_empty(&x->response);
+    return API_RESPONDED;
+  }
+  memcpy(grant.name, c->wanted.name, sizeof grant.name);
+  const bool is_known = grant_decode(store_record_body(record), &grant);
+  append_grant(&body, &grant, record, x->response.clock_ms);
+  bytes_close(&grant.collections);
+  (void)is_known; /* it was just made */
+  if (c->token[0] != '\0') field_string(&body, "token", slice_of(c->token));
+  bytes_append_string(&body, "}");
+  response_begin(&x->response, c->kind == TOKEN_ADDED || c->kind == TOKEN_RENEWED ? 201 : 200,
+                 CACHE_NO_STORE);
+  response_end_json(&x->response, &body);
+  return API_RESPONDED;
+}
+
+/* Another request, whose change is on its way, has brought the same token. */
+static bool is_proposed(const struct api *api, const struct token_change *c) {
+  const struct list *list = &api->proposed_tokens;
+  for (struct list_link *at = list_first(list); at != NULL; at = list_next(list, at)) {
+    const struct token_change *other = CONTAINER_OF(at, struct token_change, proposed);
+    if (other != c && memcmp(other->wanted.tokens[0], c->wanted.tokens[0], TOKEN_HASH_BYTES) == 0)
+      return true;
+  }
+  return false;
+}
+
+/* A patch never widens a token unasked. A token that may do nothing keeps its collections, so that it has the
+ * same ones when it gets a right again. */
+static bool set_rights(const struct token_change *c, struct grant *grant, struct error *error) {
+  if (c->has_right) grant->may = c->wanted.may;
+  if (c->has_collections || !c->is_patch) {
+    grant->collections.n = 0;
+    bytes_append_slice(&grant->collections, slice_of_bytes(&c->wanted.collections));
+  }
+  if (grant->collections.n == 0 || (grant->may != RIGHT_WATCH && grant->may != RIGHT_MANAGE)) return true;
+  return error_set(error, PROBLEM_INVALID_TOKEN,
+                   "The right to %s cannot be limited to some collections. Send \"collections\": [\"*\"] "
+                   "with it, or take the right to read or write.",
+                   right_name(grant->may));
+}
+
+/* Makes the record of now into that which is wanted. `grant` has the one of now, if there is one. */
+static bool change_grant(const struct exchange *x, const struct token_change *c, bool is_there,
+                         struct grant *grant, struct error *error) {
+  const struct grant *wanted = &c->wanted;
+  const bool is_anyone = strcmp(wanted->name, GRANT_ANYONE) == 0;
+  if (c->kind == TOKEN_ADDED && (is_there || is_anyone))
+    return error_set(error, PROBLEM_TOKEN_EXISTS,
+                     is_anyone
+                         ? "\"anyone\" stands for requests without a token; set what it may do instead."
+                         : "There is a token of that name. Take another name, set its rights, or renew it.");
+  if (c->kind == TOKEN_ADDED && x->api->grants.n >= GRANTS_MAX)
+    return error_set(error, PROBLEM_TOKEN_EXISTS, "There are %d names already; remove one that nobody needs.",
+                     GRANTS_MAX);
+  if (c->kind != TOKEN_ADDED && !is_there && (!is_anyone || c->kind != TOKEN_SET))
+    return is_anyone
+               ? reject(error, "\"anyone\" stands for requests without a token: it has none, and is always "
+                               "there. Set what it may do.")
+               : error_set(error, PROBLEM_TOKEN_NOT_FOUND,
+                           "There is no token of that name; GET /v1/tokens shows all.");
+  switch (c->kind) {
+  case TOKEN_ADDED:
+  case TOKEN_SET:
+    if (!is_there) grant->may = x->api->grants.anyone->may; /* only "anyone" has rights without a record */
+    if (!set_rights(c, grant, error)) return false;
+    break;
+  case TOKEN_RENEWED:
+    if (is_anyone) return reject(error, "\"anyone\" stands for requests without a token, and has none.");
+    if (grant->tokens_n == GRANT_TOKENS_MAX)
+      return error_set(
+          error, PROBLEM_TOKEN_EXISTS,
+          "The name has two tokens already; end the former one first: 'coracle token renew %s --done'.",
+          wanted->name);
+    break;
+  case FORMER_REMOVED:
+  case LATTER_REMOVED:
+    if (grant->tokens_n < GRANT_TOKENS_MAX)
+      return error_set(error, PROBLEM_TOKEN_NOT_FOUND, "The name has one token only; renew it first.");
+    if (c->kind == FORMER_REMOVED) memcpy(grant->tokens[0], grant->tokens[1], TOKEN_HASH_BYTES);
+    grant->tokens_n = 1;
+    return true;
+  case TOKEN_REMOVED:
+    return !is_anyone ||
+           reject(error, "\"anyone\" stands for requests without a token, and is always there. Set "
+                         "what it may do.");
+  }
+  if (wanted->tokens_n > 0) {
+    if (grants_find(&x->api->grants, wanted->tokens[0]) != NULL || is_proposed(x->api, c))
+      return error_set(error, PROBLEM_TOKEN_EXISTS, "This token is in use already; make another one.");
+    memcpy(grant->tokens[grant->tokens_n++], wanted->tokens[0], TOKEN_HASH_BYTES);
+    /* A restore tells the newer token by this time, and the last leader's clock may have been ahead. */
+    grant->made_ms = x->view->wall_ms > grant->made_ms ? x->view->wall_ms : grant->made_ms + 1;
+  }
+  return true;
+}
+
+/* The store may be read. */
+static enum api_action propose(struct exchange *x, struct token_change *c) {
+  static const char *const verbs[] = {[TOKEN_ADDED] = "adds the token",
+                                      [TOKEN_SET] = "sets the rights of",
+                                      [TOKEN_RENEWED] = "renews the token",
+                                      [TOKEN_REMOVED] = "removes the token",
+                                      [FORMER_REMOVED] = "ends the former token of",
+                                      [LATTER_REMOVED] = "ends the latter token of"};
+  const struct slice collection = slice_of(TOKENS_COLLECTION), name = slice_of(c->wanted.name);
+  const struct store_record *current = store_get(replica_store(x->replica), collection, name);
+  struct grant grant = {0};
+  struct bytes record = {0};
+  struct error error;
+  bool is_fine = x->view->has_reserve || leader_can_write(x->view, &error);
+  if (is_fine && x->view->tokens_too_old != NULL)
+    is_fine = error_set(&error, PROBLEM_CLUSTER_TOO_OLD, "Tokens %s", x->view->tokens_too_old);
+  if (is_fine && current != NULL && !grant_decode(store_record_body(current), &grant))
+    is_fine = reject(&error, "A newer version of Coracle has made this token; upgrade the leader.");
+  if (!is_fine || !change_grant(x, c, current != NULL, &grant, &error)) {
+    bytes_close(&grant.collections);
+    respond_error(&x->response, &error);
+    return API_RESPONDED;
+  }
+  grant_encode(&grant, &record);
+  bytes_close(&grant.collections);
+  struct command command = {.type = c->kind == TOKEN_REMOVED ? COMMAND_DELETE : COMMAND_PUT,
+                            .condition = current != NULL ? COMMAND_IF_REVISION : COMMAND_IF_ABSENT,
+                            .revision = current != NULL ? current->revision : 0,
+                            .collection = collection,
+                            .id = name};
+  if (command.type == COMMAND_PUT) {
+    command.body = slice_of_bytes(&record);
+    command.lasts_ms = c->lasts_ms;
+    if (!c->has_lasts && current != NULL && store_record_expires_ms(current) > 0)
+      command.lasts_ms = COMMAND_LASTS_AS_BEFORE;
+  }
+  c->is_proposed = true;
+  if (c->wanted.tokens_n > 0 && !list_is_linked(&c->proposed))
+    list_append(&x->api->proposed_tokens, &c->proposed);
+  const enum api_action action = job_propose(x, &c->job, &command, 0);
+  bytes_close(&record);
+  if (c->attempts++ == 0) access_audit(x, "%s %s", verbs[c->kind], c->wanted.name);
+  return action;
+}
+
+static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
+  (void)budget;
+  return job_read(x, job);
+}
+
+static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
+  struct token_change *c = CONTAINER_OF(job, struct token_change, job);
+  if (!c->is_proposed)
+    return of->verdict == REPLICA_READABLE ? propose(x, c) : job_reject_read(x, of->verdict);
+  if (of->verdict != REPLICA_APPLIED) {
+    respond_not_applied(&x->response, of->verdict);
+    return API_RESPONDED;
+  }
+  if (of->store.outcome != STORE_PRECONDITION_FAILED && of->store.outcome != STORE_NOT_FOUND)
+    return respond_change(x, c, of->store.record);
+  if (c->attempts < ATTEMPTS_MAX) return propose(x, c); /* another change came first */
+  respond_problem(&x->response, PROBLEM_WRITE_CONFLICT, "Others change the same token; try again.");
+  return API_RESPONDED;
+}
+
+static void release(struct replica *replica, struct job *job) {
+  struct token_change *c = CONTAINER_OF(job, struct token_change, job);
+  (void)replica;
+  if (list_is_linked(&c->proposed)) list_remove(&c->proposed);
+  bytes_close(&c->wanted.collections);
+  sodium_memzero(c, sizeof *c);
+  free(c);
+}
+
+/* Makes a token: a keyed hash of its number, under a key that is as random as this process's write token. */
+static void make_token(struct api *api, struct token_change *c) {
+  uint8_t random[TOKEN_RANDOM_BYTES];
+  const uint64_t number = ++api->tokens_created;
+  crypto_generichash(random, sizeof random, (const uint8_t *)&number, sizeof number, api->token_key,
+                     sizeof api->token_key);
+  token_write(random, c->token);
+  token_hash(slice_of(c->token), c->wanted.tokens[0]);
+  c->wanted.tokens_n = 1;
+  sodium_memzero(random, sizeof random);
+}
+
+static enum api_action begin(struct exchange *x, enum kind kind) {
+  static const struct job_type job_type = {step, result, release};
+  const bool has_body = kind == TOKEN_ADDED || kind == TOKEN_SET || kind == TOKEN_RENEWED;
+  const struct slice object = has_body ? json_trim(x->body) : (struct slice){0};
+  struct error error;
+  /* Proxies may give keys to PUT and DELETE, which can be sent twice anyway. */
+  const bool makes_token = kind == TOKEN_ADDED || kind == TOKEN_RENEWED;
+  if (!preconditions_forbid(x, "A token has no ETag; leave If-Match and If-None-Match out.") ||
+      (makes_token && !idempotency_forbid(x, "A token is made without an Idempotency-Key; leave it out.")))
+    return API_RESPONDED;
+  if ((object.n > 0 || kind == TOKEN_ADDED || kind == TOKEN_SET) && has_body && !body_require_json(x))
+    return API_RESPONDED;
+
+  struct token_change *c = memory_zalloc(sizeof *c);
+  c->kind = kind;
+  c->is_patch = x->route->method == HTTP_PATCH_;
+  bool is_fine = true;
+  if (object.n > 0)
+    is_fine = json_type(object) == JSON_OBJECT
+                  ? read_members(object, c, kind == TOKEN_ADDED, kind != TOKEN_RENEWED, &error)
+                  : reject(&error, "Send an object: {\"name\": \"shop\", \"may\": \"read\"}.");
+  if (kind != TOKEN_ADDED) read_name(x->id, &c->wanted);
+  if (is_fine && c->wanted.name[0] == '\0')
+    is_fine = reject(&error, "A token's name is 1 to 64 letters, digits, '-', '_' and '.'.");
+  if (is_fine && c->lasts_ms != 0 && strcmp(c->wanted.name, GRANT_ANYONE) == 0)
+    is_fine = reject(&error, "What \"anyone\" may do does not expire; leave \"expires_in\" out.");
+  if (!is_fine) {
+    release(x->replica, &c->job);
+    respond_error(&x->response, &error);
+    return API_RESPONDED;
+  }
+  if ((kind == TOKEN_ADDED || kind == TOKEN_RENEWED) && c->wanted.tokens_n == 0) make_token(x->api, c);
+  return job_begin(x, &c->job, &job_type);
+}
+
+enum api_action token_add(struct exchange *x) {
+  return begin(x, TOKEN_ADDED);
+}
+
+enum api_action token_set(struct exchange *x) {
+  return begin(x, TOKEN_SET);
+}
+
+enum api_action token_renew(struct exchange *x) {
+  return begin(x, TOKEN_RENEWED);
+}
+
+enum api_action token_remove(struct exchange *x) {
+  return begin(x, TOKEN_REMOVED);
+}
+
+enum api_action token_remove_former(struct exchange *x) {
+  return begin(x, FORMER_REMOVED);
+}
+
+enum api_action token_remove_latter(struct exchange *x) {
+  return begin(x, LATTER_REMOVED);
+}

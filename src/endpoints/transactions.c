@@ -1,0 +1,820 @@
+/* PATCH (RFC 5789), and transactions: several operations all of which take effect, or none. A PATCH is a
+ * transaction of one operation, but for its answer.
+ *
+ * Patches are applied here, in slices, to the documents of one moment. The results go into the log on the
+ * condition that those documents have not changed by then; if one has, the patches are applied anew. The
+ * moment is that of a linearizable read, so a refusal that never reaches the log (404, 412, 422) is as true
+ * as a read.
+ *
+ * A patch that changes nothing is a write as well, as a PUT of the same bytes is: clients differ on which
+ * documents are "the same" (order, spelling, white space), and one more revision does no harm. */
+#include "endpoints/transactions.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/internal.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "http/request.h"
+#include "http/response.h"
+
+enum {
+  OPERATION_UNITS = 1024, /* of the budget, for each operation beside its bytes */
+  PATCH_WAIT_MS = 200,    /* for another patch of the same document */
+};
+
+/* One operation, as a command whose body is missing until its patch is calculated. */
+struct operation {
+  struct command command;       /* its slices point into the text, `names`, `document` and `patched` */
+  struct bytes names;           /* collection and id; owned */
+  struct new_document document; /* of a put or post */
+
+  bool is_patch;             /* the command's condition is then the client's, to be judged on `base` */
+  enum json_patch_kind kind; /* of the patch */
+  struct slice patch;        /* not owned: within the text */
+  bool is_plain;             /* it came as application/json, not as the type of an RFC */
+  bool creates;              /* where there is no document, an empty one is patched */
+  struct store_record *base; /* the document before the patch, while that is calculated; owned; NULL: none */
+  uint64_t base_revision;    /* revision of `base` when the patch was proposed; 0: there was none */
+  struct list_link proposed; /* in its bucket of api->proposed_patches, while it is in the log */
+  struct bytes patched;      /* the document after the patch; owned */
+};
+
+enum awaited { AWAITED_READ, AWAITED_OTHER, AWAITED_OUTCOME };
+
+struct change {
+  struct job job;
+  struct bytes text;       /* of the request's body; owned */
+  bool is_transaction;     /* else a PATCH, which has one operation */
+  struct json_cursor left; /* operations that are still to be read */
+  bool is_read;            /* all operations are */
+  enum awaited awaited;    /* what the next result is for */
+  unsigned attempts;       /* to calculate the patches */
+  size_t at;               /* the operation that is calculated */
+  size_t patched_bytes;    /* of the documents calculated so far */
+  struct patched patched;  /* the patch of operation `at` */
+  uint64_t deadline_ms;    /* until then it waits for others that patch the same document */
+  size_t operations_n;
+  struct operation operations[]; /* room for one, or for COMMAND_TRANSACTION_MAX */
+};
+
+/* ---- Calculating one patch ---- */
+
+bool patched_is_open(const struct patched *p) {
+  return p->patch != NULL;
+}
+
+bool patched_open(struct patched *p, struct api *api, enum json_patch_kind kind, struct slice document,
+                  struct slice patch, size_t *budget) {
+  const bool is_large = document.n + patch.n > PATCHED_SMALL_BYTES;
+  if (api->patched_n == PATCHED_MAX || (is_large && api->has_large_patch)) {
+    *budget = 0; /* the patches that are under way need it */
+    return false;
+  }
+  api->patched_n++;
+  if (is_large) api->has_large_patch = true;
+  p->text_bytes = document.n + patch.n;
+  p->api = api;
+  p->kind = kind;
+  p->document = document;
+  p->patch = json_patch_new(kind, document, patch, api->document_bytes_max, api->secret);
+  return true;
+}
+
+void patched_close(struct patched *p) {
+  if (!patched_is_open(p)) return;
+  p->api->patched_n--;
+  if (p->text_bytes > PATCHED_SMALL_BYTES) p->api->has_large_patch = false;
+  json_patch_free(p->patch);
+  *p = (struct patched){0};
+}
+
+enum json_patch_progress patched_go_on(struct patched *p, size_t *budget, struct error *error) {
+  const enum json_patch_progress progress = json_patch_go_on(p->patch, budget);
+  if (progress != JSON_PATCH_FAILED) return progress;
+  const struct json_patch_fault found = json_patch_fault(p->patch);
+  if (found.kind == JSON_PATCH_TOO_LARGE) {
+    error_set_too_large(error, p->api);
+    return progress;
+  }
+  enum problem problem = PROBLEM_PATCH_NOT_APPLICABLE; /* RFC 5789, 2.2: "unprocessable request" */
+  if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* "malformed patch document" */
+  if (found.kind == JSON_PATCH_TEST_FAILED) problem = PROBLEM_PATCH_TEST_FAILED;
+  if (found.kind == JSON_PATCH_OUT_OF_RANGE) problem = PROBLEM_INCREMENT_OUT_OF_RANGE;
+  /* Limits for the client's own texts, so that the sentence around them is not cut. */
+  enum { PATH_BYTES_MAX = 512, NUMBER_BYTES_MAX = 100 };
+  char limit[2 * NUMBER_BYTES_MAX + 100] = "";
+  if (found.limit.n > 0) {
+    const struct slice there = found.number.n > 0 ? found.number : slice_of("nothing yet");
+    snprintf(limit, sizeof limit, " There is %.*s%s, and the limit is %.*s%s.",
+             (int)(there.n < NUMBER_BYTES_MAX ? there.n : NUMBER_BYTES_MAX), there.at,
+             there.n > NUMBER_BYTES_MAX ? "..." : "",
+             (int)(found.limit.n < NUMBER_BYTES_MAX ? found.limit.n : NUMBER_BYTES_MAX), found.limit.at,
+             found.limit.n > NUMBER_BYTES_MAX ? "..." : "");
+  }
+  if (found.path.n > 0 && found.path.n <= PATH_BYTES_MAX)
+    error_set(error, problem, "At %.*s: %s%s", (int)found.path.n, found.path.at, found.detail, limit);
+  else
+    error_set(error, problem, "%s%s", found.detail, limit);
+  error->has_operation = p->kind == JSON_PATCH;
+  error->operation = found.operation;
+  return progress;
+}
+
+bool patched_take(const struct patched *p, struct slice id, struct bytes *document, struct error *error) {
+  struct body body;
+  const struct slice result = json_patch_result(p->patch);
+  if (!body_take(result, body_find_id(result), &body, error))
+    return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
+                     "The patch would leave no JSON object, which a document is.");
+  const bool is_right = !body.has_id || slice_equal(slice_of_bytes(&body.id), id);
+  document->n = 0;
+  if (is_right) {
+    const struct slice text = body_document(&body, id, p->document, document);
+    if (document->n == 0) bytes_append_slice(document, text); /* `text` is the patch's own */
+  }
+  bytes_close(&body.id);
+  if (!is_right)
+    return error_set(
+        error, PROBLEM_PATCH_NOT_APPLICABLE,
+        "The patch would change the document's id; store a new document instead, and delete this one.");
+  return document->n <= p->api->document_bytes_max || error_set_too_large(error, p->api);
+}
+
+/* ---- Reading an operation of a transaction ----
+ *
+ *     {"method": "put", "path": "items/1", "if_match": "17", "expires_in": 30, "body": {...}} */
+
+enum member {
+  MEMBER_METHOD,
+  MEMBER_PATH,
+  MEMBER_IF_MATCH,
+  MEMBER_IF_NONE_MATCH,
+  MEMBER_EXPIRES_IN,
+  MEMBER_BODY,
+  MEMBERS_N
+};
+
+enum method { METHOD_PUT, METHOD_POST, METHOD_PATCH, METHOD_DELETE, METHODS_N };
+
+static const char *const method_names[METHODS_N] = {"put", "post", "patch", "delete"};
+
+static bool read_members(struct slice value, struct slice members[MEMBERS_N], struct error *error) {
+  static const char *const names[MEMBERS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
+                                               "\"if_none_match\"", "\"expires_in\"", "\"body\""};
+  enum { SPELLED_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* with each character escaped */
+  struct slice name, member;
+  if (json_type(value) != JSON_OBJECT)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION, "An operation is an object.");
+  struct json_cursor cursor = json_open(value);
+  while (json_next_member(&cursor, &name, &member)) {
+    size_t i = name.n <= SPELLED_BYTES_MAX ? 0 : MEMBERS_N;
+    while (i < MEMBERS_N && !json_strings_equal(name, slice_of(names[i]))) i++;
+    if (i == MEMBERS_N)
+      return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                       "An operation has no member %.*s; it can have method, path, if_match, if_none_match, "
+                       "expires_in and body.",
+                       (int)(name.n < 32 ? name.n : 32), name.at);
+    members[i] = member;
+  }
+  return true;
+}
+
+/* Decodes one segment of a path. False: it contains a character that a path has to escape, or a wrong escape.
+ */
+static bool decode_segment(struct slice segment, struct bytes *out) {
+  for (size_t i = 0; i < segment.n; i++) {
+    char c = segment.at[i];
+    if (c == '/' || c == '?' || c == '#') return false;
+    if (c == '%') {
+      const int high = i + 2 < segment.n ? hex_digit(segment.at[i + 1]) : -1;
+      const int low = i + 2 < segment.n ? hex_digit(segment.at[i + 2]) : -1;
+      if (high < 0 || low < 0) return false;
+      c = (char)(high << 4 | low);
+      i += 2;
+    }
+    bytes_append(out, &c, 1);
+  }
+  return true;
+}
+
+/* Reads COLLECTION/ID, or COLLECTION alone, escaped as in a URL. It may be the path of a URL, also of a proxy
+ * that shows the node at a path of its own. */
+static bool read_path(struct slice value, bool has_id, struct operation *op, struct error *error) {
+  static const char prefix[] = "/v1/collections/";
+  struct bytes text = {0};
+  if (value.at != NULL && json_type(value) == JSON_STRING) json_decode(value, &text);
+  struct slice path = slice_of_bytes(&text);
+  const char *at = path.n > 0 && path.at[0] == '/' ? memmem(path.at, path.n, prefix, strlen(prefix)) : NULL;
+  if (at != NULL)
+    path = (struct slice){at + strlen(prefix), path.n - (size_t)(at - path.at) - strlen(prefix)};
+  const char *slash = path.n > 0 ? memchr(path.at, '/', path.n) : NULL;
+  const size_t n = slash != NULL ? (size_t)(slash - path.at) : path.n;
+  bool is_path =
+      text.n > 0 && (slash != NULL) == has_id && decode_segment((struct slice){path.at, n}, &op->names);
+  const size_t collection_bytes = op->names.n;
+  if (is_path && has_id) is_path = decode_segment((struct slice){slash + 1, path.n - n - 1}, &op->names);
+  bytes_close(&text);
+  if (!is_path)
+    return error_set(
+        error, PROBLEM_INVALID_TRANSACTION, "%s",
+        has_id ? "The path of this operation is COLLECTION/ID, escaped as in a URL, such as \"items/1\"."
+               : "The path of a post is the collection alone, such as \"items\".");
+  const struct slice names = slice_of_bytes(&op->names);
+  op->command.collection = (struct slice){names.at, collection_bytes};
+  if (has_id) op->command.id = (struct slice){names.at + collection_bytes, names.n - collection_bytes};
+  if (!collection_name_is_valid(op->command.collection))
+    return error_set(error, PROBLEM_INVALID_COLLECTION, "%s", invalid_collection_detail);
+  if (has_id && !document_id_is_valid(op->command.id))
+    return error_set(error, PROBLEM_INVALID_ID, "%s", invalid_id_detail);
+  return true;
+}
+
+static bool read_conditions(const struct slice members[MEMBERS_N], struct command *command,
+                            struct error *error) {
+  static const enum member asked[] = {MEMBER_IF_MATCH, MEMBER_IF_NONE_MATCH};
+  struct bytes texts[2] = {{0}, {0}};
+  struct slice values[2] = {{0}, {0}};
+  for (size_t i = 0; i < 2; i++) {
+    const struct slice member = members[asked[i]];
+    if (member.at == NULL) continue;
+    bytes_reserve(&texts[i], 1); /* an empty text needs an address, too: NULL means that it is not there */
+    if (json_type(member) == JSON_STRING) json_decode(member, &texts[i]);
+    values[i] = slice_of_bytes(&texts[i]);
+  }
+  const char *wrong = preconditions_of_operation(values[0], values[1], command);
+  for (size_t i = 0; i < 2; i++) bytes_close(&texts[i]);
+  return wrong == NULL || error_set(error, PROBLEM_INVALID_PRECONDITION, "%s", wrong);
+}
+
+/* Returns false if an object plainly is no merge patch, but would become members of the document. *fault then
+ * has the request that works. `way_out` says how to send it if those members are meant all the same. */
+static bool is_merge_patch(struct slice patch, const char *way_out, struct error *error) {
+  enum { LOOKED_AT_MAX = 8 }; /* members; other kinds of patches have few */
+  static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
+                                           "\"copy\"", "\"test\"",   "\"increment\""};
+  static const struct {
+    const char *name, *instead;
+  } updates[] = {
+      /* operators of MongoDB's updates, and what stands for them here */
+      {"\"$set\"", "the members themselves: {\"name\":\"New\"}"},
+      {"\"$unset\"", "null for the member: {\"name\":null}"},
+      {"\"$inc\"", "[{\"op\":\"increment\",\"path\":\"/count\",\"value\":1}]"},
+      {"\"$push\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
+      {"\"$addToSet\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
+      {"\"$pop\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
+      {"\"$pull\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
+      {"\"$rename\"", "[{\"op\":\"move\",\"from\":\"/old\",\"path\":\"/new\"}]"},
+  };
+  struct json_cursor cursor = json_open(patch);
+  struct slice name, value;
+  bool has_op = false, has_path = false;
+  for (int i = 0; i < LOOKED_AT_MAX && json_next_member(&cursor, &name, &value); i++) {
+    const bool is_op = slice_is(name, "\"op\"");
+    for (size_t o = 0; is_op && o < sizeof operations / sizeof *operations; o++)
+      has_op = has_op || slice_is(value, operations[o]);
+    has_path = has_path || (slice_is(name, "\"path\"") && value.n > 1 && value.at[1] == '/');
+    for (size_t u = 0; u < sizeof updates / sizeof *updates; u++)
+      if (slice_is(name, updates[u].name))
+        return error_set(error, PROBLEM_INVALID_PATCH,
+                         "%s would become a member of the document. Send %s. If that member is meant, %s.",
+                         updates[u].name, updates[u].instead, way_out);
+  }
+  if (!has_op || !has_path) return true;
+  return error_set(
+      error, PROBLEM_INVALID_PATCH,
+      "This is an operation of a JSON patch, and they come in a list: send [%.*s%s], with the brackets, "
+      "which PowerShell takes away from a list of one. If \"op\" and \"path\" are members of the "
+      "document, %s.",
+      (int)(patch.n < 200 ? patch.n : 0), patch.at, patch.n < 200 ? "" : "{...}", way_out);
+}
+
+static bool read_body(struct exchange *x, struct slice value, enum method method, struct operation *op,
+                      struct error *error) {
+  if (method == METHOD_DELETE)
+    return value.at == NULL ||
+           error_set(error, PROBLEM_INVALID_TRANSACTION, "A delete has no body; leave it out.");
+  if (value.at == NULL)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION, "A %s needs a body.", method_names[method]);
+  if (method == METHOD_PATCH) {
+    op->is_patch = op->is_plain = true;
+    op->patch = value;
+    op->kind = json_type(value) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
+    if (json_type(value) == JSON_ARRAY) return true;
+    if (json_type(value) == JSON_OBJECT) return is_merge_patch(value, "add it with a JSON patch", error);
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "The body of a patch is an object (a merge patch) or an array (a JSON patch).");
+  }
+  const struct slice id = method == METHOD_POST ? (struct slice){0} : op->command.id;
+  if (!new_document_take(x, value, body_find_id(value), op->command.collection, id, &op->document, error))
+    return false;
+  op->command.id = op->document.id;
+  op->command.body = op->document.text;
+  return true;
+}
+
+/* Reads one operation from its JSON value, within a text that was checked. False: *fault says what is wrong.
+ * release() closes the operation in either case. */
+static bool read_operation(struct exchange *x, struct slice value, struct operation *op,
+                           struct error *error) {
+  struct slice members[MEMBERS_N] = {{0}};
+  struct command *command = &op->command;
+  if (!read_members(value, members, error)) return false;
+
+  struct bytes text = {0};
+  size_t method = METHODS_N;
+  if (members[MEMBER_METHOD].at != NULL && json_type(members[MEMBER_METHOD]) == JSON_STRING) {
+    json_decode(members[MEMBER_METHOD], &text);
+    method = 0;
+    while (method < METHODS_N && !slice_is_caseless(slice_of_bytes(&text), method_names[method])) method++;
+    bytes_close(&text);
+  }
+  if (method == METHODS_N)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "An operation's method is \"put\", \"post\", \"patch\" or \"delete\".");
+
+  if (!read_path(members[MEMBER_PATH], method != METHOD_POST, op, error)) return false;
+  if (!access_check(x, NEED_WRITE, command->collection, error)) return false;
+  command->type = method == METHOD_DELETE ? COMMAND_DELETE : COMMAND_PUT;
+  command->condition = method == METHOD_POST ? COMMAND_CREATE : COMMAND_ALWAYS;
+  if (!read_conditions(members, command, error)) return false;
+
+  const struct slice expires_in = members[MEMBER_EXPIRES_IN];
+  if (expires_in.at != NULL && method == METHOD_DELETE)
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "A delete has no expires_in; a put, post or patch can have one, " EXPIRES_IN_ALLOWED
+                     ".");
+  if (expires_in.at != NULL && !expiry_read(expires_in, &command->lasts_ms))
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "expires_in is %.*s; it can be " EXPIRES_IN_ALLOWED ".",
+                     (int)(expires_in.n < 32 ? expires_in.n : 32), expires_in.at);
+  return read_body(x, members[MEMBER_BODY], (enum method)method, op, error);
+}
+
+static bool are_on_one_document(const struct operation *a, const struct operation *b) {
+  return slice_equal(a->command.id, b->command.id) &&
+         slice_equal(a->command.collection, b->command.collection);
+}
+
+/* ---- Answers ---- */
+
+/* One of the operations cannot be read. */
+static enum api_action reject_operation(struct exchange *x, const struct change *c, size_t operation,
+                                        struct error *error) {
+  if (c->is_transaction) {
+    error->has_operation = true;
+    error->operation = operation;
+  }
+  respond_error(&x->response, error);
+  return API_RESPONDED;
+}
+
+/* One of the operations has failed, and with it the whole. A transaction is answered with 409, which contains
+ * the problem that the operation alone would have been answered with. */
+static enum api_action fail_operation(struct exchange *x, const struct change *c, size_t operation,
+                                      struct error *error) {
+  const struct response *a = &x->response;
+  struct bytes body = {0}, inner = {0};
+  const bool is_malformed = problem_status(error->problem) == 400;
+  if (!c->is_transaction || is_malformed) return reject_operation(x, c, operation, error);
+  error_write(error, &inner);
+  if (error->current != NULL) field_etag(&inner, error->current->revision);
+  bytes_append_string(&inner, "}");
+  problem_open(&body, PROBLEM_TRANSACTION_FAILED,
+               "Operation %zu (the first is 0) failed as \"problem\" has it, so none of them took effect.",
+               operation);
+  field_u64(&body, "operation", operation);
+  field_name(&body, "problem");
+  bytes_append_slice(&body, slice_of_bytes(&inner));
+  bytes_close(&inner);
+  response_begin_problem(a, PROBLEM_TRANSACTION_FAILED);
+  response_end_problem(a, &body);
+  return API_RESPONDED;
+}
+
+/* The documents together have more bytes than an entry of the log can have. */
+static enum api_action reject_size(struct exchange *x) {
+  struct error error;
+  error_set(&error, PROBLEM_TRANSACTION_TOO_LARGE,
+            "The documents of one transaction can have about %d bytes together; split it.",
+            CORACLE_RAFT_ENTRY_BYTES_MAX);
+  error.limit = CORACLE_RAFT_ENTRY_BYTES_MAX;
+  respond_error(&x->response, &error);
+  return API_RESPONDED;
+}
+
+static void append_operation_result(struct bytes *body, const struct command *command,
+                                    const struct store_operation *done) {
+  struct bytes path = {0};
+  const int status = done->outcome == STORE_CREATED ? 201 : done->outcome == STORE_REPLACED ? 200 : 204;
+  percent_encode(&path, command->collection);
+  bytes_append_string(&path, "/");
+  percent_encode(&path, command->id);
+  bytes_append_string(body, "{");
+  field_u64(body, "status", (uint64_t)status);
+  field_string(body, "path", slice_of_bytes(&path));
+  if (done->record != NULL) {
+    field_etag(body, done->record->revision);
+    field_name(body, "body");
+    bytes_append_slice(body, store_record_body(done->record));
+  }
+  bytes_append_string(body, "}");
+  bytes_close(&path);
+}
+
+/* All operations have taken effect. */
+static enum api_action respond_success(struct exchange *x, const struct change *c,
+                                       const struct store_result *result) {
+  const struct response *a = &x->response;
+  struct bytes body = {0};
+  if (!c->is_transaction) {
+    const bool is_new = result->outcome == STORE_CREATED;
+    assert(is_new || result->outcome == STORE_REPLACED);
+    respond_stored(a, x->call, is_new ? 201 : 200, result->record, is_new);
+    return API_RESPONDED;
+  }
+  assert(result->operations_n == c->operations_n);
+  /* All documents of a transaction have the revision in its ETag. A client that lost the answer gets this
+   * revision from a replay. */
+  if (x->call->minimal) {
+    response_begin(a, 204, CACHE_NO_STORE);
+    response_etag(a, result->revision);
+    http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
+    response_end_empty(a);
+    return API_RESPONDED;
+  }
+  bytes_append_string(&body, "{\"results\":[");
+  for (size_t i = 0; i < result->operations_n; i++) {
+    if (i > 0) bytes_append_string(&body, ",");
+    append_operation_result(&body, &c->operations[i].command, &result->operations[i]);
+  }
+  bytes_append_string(&body, "]}");
+  response_begin(a, 200, CACHE_NO_STORE);
+  response_etag(a, result->revision);
+  response_end_json(a, &body);
+  return API_RESPONDED;
+}
+
+/* ---- Patches of one document at the same time ----
+ *
+ * Of several patches of one document that are in the log at the same time the first succeeds, and the others
+ * have to be calculated again. So the patches that come to one leader wait for each other. */
+
+/* 0, which no document has: there is none. */
+static uint64_t revision_of(const struct store_record *record) {
+  return record != NULL ? record->revision : 0;
+}
+
+static struct list *bucket_of(struct api *api, const struct operation *op) {
+  return &api->proposed_patches[secret_hash(api, op->names.data, op->names.n) % PROPOSED_BUCKETS];
+}
+
+/* Another patch is in the log that was calculated from the same revision. (If the document has changed since,
+ * that patch is decided, even if its request has not heard so yet.) */
+static bool has_to_wait(struct exchange *x, const struct change *c) {
+  for (size_t i = 0; i < c->operations_n; i++) {
+    const struct operation *op = &c->operations[i];
+    if (!op->is_patch) continue;
+    const struct list *bucket = bucket_of(x->api, op);
+    for (struct list_link *link = list_first(bucket); link != NULL; link = list_next(bucket, link)) {
+      const struct operation *other = CONTAINER_OF(link, struct operation, proposed);
+      if (other->base_revision == revision_of(op->base) && are_on_one_document(other, op)) return true;
+    }
+  }
+  return false;
+}
+
+static void forget_proposed(struct change *c) {
+  for (size_t i = 0; i < c->operations_n; i++)
+    if (list_is_linked(&c->operations[i].proposed)) list_remove(&c->operations[i].proposed);
+}
+
+/* ---- Calculating all patches, and proposing ----
+ *
+ * A round calculates all patches from the documents of one moment. If one of these has changed meanwhile, the
+ * next round begins. */
+
+static void end_round(struct change *c) {
+  patched_close(&c->patched);
+  for (size_t i = 0; i < c->operations_n; i++) {
+    store_record_unref(c->operations[i].base);
+    c->operations[i].base = NULL;
+  }
+}
+
+/* The store may be read. The documents to be patched are taken at once, as of one revision. */
+static enum api_action begin_round(struct exchange *x, struct change *c) {
+  if (c->operations[0].creates) idempotency_skip_lost_create(x);
+  if (replay_if_known(x)) return API_RESPONDED;
+  for (size_t i = 0; i < c->operations_n; i++) {
+    struct operation *op = &c->operations[i];
+    struct error error;
+    if (!op->is_patch) continue;
+    struct store_record *base = store_get(replica_store(x->replica), op->command.collection, op->command.id);
+    if (base == NULL && !op->creates) { /* whatever its conditions are (RFC 9110, 13.2.1) */
+      error_set(&error, PROBLEM_DOCUMENT_NOT_FOUND,
+                "There is no document of that id to be patched; PUT creates one.");
+      return fail_operation(x, c, i, &error);
+    }
+    if (!store_condition_holds(&op->command, base)) {
+      outcome_error(STORE_PRECONDITION_FAILED, base, &error);
+      return fail_operation(x, c, i, &error);
+    }
+    if (base != NULL) op->base = store_record_ref(base);
+  }
+  c->at = 0;
+  c->patched_bytes = 0;
+  return API_WORKING;
+}
+
+/* Begins again, from the documents as they are now. If the log has shown that another write came first, the
+ * store has that write already, and no read is needed. */
+static enum api_action try_again(struct exchange *x, struct change *c) {
+  end_round(c);
+  if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_round(x, c);
+  respond_problem(
+      &x->response, PROBLEM_WRITE_CONFLICT,
+      "Other writes changed what is to be patched %d times while it was calculated, and nothing took "
+      "effect; try again.",
+      PATCH_ATTEMPTS_MAX);
+  return API_RESPONDED;
+}
+
+/* The operation as it is proposed. A patch has the condition that its base is still the same, or that there
+ * still is none. Without an expires_in of its own it leaves the document's time as it is; the command of a
+ * document that stays is then as all versions know it. */
+static struct command command_of(const struct operation *op) {
+  struct command command = op->command;
+  if (!op->is_patch) return command;
+  if (op->base == NULL) {
+    command.condition = COMMAND_CREATE;
+    return command;
+  }
+  command.condition = COMMAND_IF_BASE;
+  command.revision = op->base->revision;
+  if (command.lasts_ms == 0 && store_record_expires_ms(op->base) > 0)
+    command.lasts_ms = COMMAND_LASTS_AS_BEFORE;
+  return command;
+}
+
+static enum api_action propose(struct exchange *x, struct change *c) {
+  struct command operations[COMMAND_TRANSACTION_MAX];
+  struct error error;
+  uint64_t growth_bytes = 0;
+  for (size_t i = 0; i < c->operations_n; i++)
+    if (!expiry_is_known(x, c->operations[i].command.lasts_ms, &error))
+      return reject_operation(x, c, i, &error);
+  for (size_t i = 0; i < c->operations_n; i++) {
+    operations[i] = command_of(&c->operations[i]);
+    preconditions_adjust_delete(x, &operations[i]);
+    growth_bytes += writes_growth(x, &operations[i]);
+  }
+  const struct command transaction = {.type = COMMAND_TRANSACTION,
+                                      .operations = operations,
+                                      .operations_n = c->operations_n,
+                                      .once = idempotency_once(x->call)};
+  if (c->is_transaction && command_size(&transaction) > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_size(x);
+  if (!writes_check_space(x, growth_bytes)) return API_RESPONDED;
+
+  c->awaited = AWAITED_OUTCOME;
+  const enum api_action action =
+      job_propose(x, &c->job, c->is_transaction ? &transaction : &operations[0], growth_bytes);
+  for (size_t i = 0; action == API_WAITING && i < c->operations_n; i++) {
+    struct operation *op = &c->operations[i];
+    if (!op->is_patch) continue;
+    op->base_revision = revision_of(op->base);
+    list_append(bucket_of(x->api, op), &op->proposed);
+  }
+  end_round(c);
+  return action;
+}
+
+static bool has_moved(struct exchange *x, const struct change *c) {
+  for (size_t i = 0; i < c->operations_n; i++) {
+    const struct operation *op = &c->operations[i];
+    if (!op->is_patch) continue;
+    const struct store_record *current =
+        store_get(replica_store(x->replica), op->command.collection, op->command.id);
+    if (revision_of(current) != revision_of(op->base)) return true;
+  }
+  return false;
+}
+
+/* A patch of many small values takes far more memory than its text. The factors are from measurements. */
+static bool has_memory_for(const struct exchange *x, struct slice document, struct slice patch) {
+  enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
+  const struct measures *measures = x->view->measures;
+  if (measures == NULL || measures->memory_max_bytes == 0) return true;
+  /* Up to half of what is left may lie in pieces that are too small. */
+  return DOCUMENT_TIMES * (uint64_t)document.n + PATCH_TIMES * (uint64_t)patch.n <=
+         measures->memory_left_bytes / 2;
+}
+
+static enum api_action calculate(struct exchange *x, struct change *c, size_t *budget) {
+  struct error error;
+  if (x->view->memory_full && !writes_check_space(x, 1))
+    return API_RESPONDED; /* calculating takes memory too */
+  if (has_moved(x, c)) return try_again(x, c);
+  if (has_to_wait(x, c)) {
+    end_round(c);
+    if (x->view->now_ms >= c->deadline_ms) {
+      respond_problem(
+          &x->response, PROBLEM_WRITE_CONFLICT,
+          "Other patches of the same document have not let this one through, so nothing has taken "
+          "effect; try again.");
+      return API_RESPONDED;
+    }
+    /* This takes until something is applied, or a moment, since the other patch may end without that. */
+    c->awaited = AWAITED_OTHER;
+    return job_wait(x, &c->job, PATCH_WAIT_MS);
+  }
+  for (; c->at < c->operations_n; c->at++) {
+    struct operation *op = &c->operations[c->at];
+    if (!op->is_patch) continue;
+    const struct slice document = op->base != NULL ? store_record_body(op->base) : slice_of("{}");
+    if (!patched_is_open(&c->patched) && !has_memory_for(x, document, op->patch)) {
+      respond_problem(&x->response, PROBLEM_BUSY,
+                      "There is not enough memory for so large a patch now; try again, or PUT the document.");
+      return API_RESPONDED;
+    }
+    if (!patched_is_open(&c->patched)) {
+      if (!patched_open(&c->patched, x->api, op->kind, document, op->patch, budget)) return API_WORKING;
+      if (op->is_plain) json_patch_reject_mistakes(c->patched.patch);
+    }
+    const enum json_patch_progress progress = patched_go_on(&c->patched, budget, &error);
+    if (progress == JSON_PATCH_MORE) return API_WORKING;
+    if (progress == JSON_PATCH_FAILED || !patched_take(&c->patched, op->command.id, &op->patched, &error))
+      return fail_operation(x, c, c->at, &error);
+    op->command.body = slice_of_bytes(&op->patched);
+    patched_close(&c->patched);
+    c->patched_bytes += op->command.body.n; /* no more of them are kept than an entry can have */
+    if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_size(x);
+  }
+  return propose(x, c);
+}
+
+/* ---- The work ---- */
+
+static enum api_action read_operations(struct exchange *x, struct change *c, size_t *budget) {
+  struct slice value;
+  struct error error;
+  bool has_patches = false;
+  while (c->operations_n < COMMAND_TRANSACTION_MAX && json_next_element(&c->left, &value)) {
+    const size_t i = c->operations_n++;
+    if (!read_operation(x, value, &c->operations[i], &error)) return reject_operation(x, c, i, &error);
+    for (size_t other = 0; other < i; other++) {
+      if (!are_on_one_document(&c->operations[other], &c->operations[i])) continue;
+      error_set(&error, PROBLEM_DUPLICATE_OPERATION,
+                "Operation %zu (the first is 0) is on the same document; make one operation of both.", other);
+      return reject_operation(x, c, i, &error);
+    }
+    budget_spend(budget, OPERATION_UNITS + value.n);
+    if (*budget == 0) return API_WORKING;
+  }
+  if (c->operations_n == 0 || json_next_element(&c->left, &value)) {
+    respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION, "A transaction has 1 to %d operations.",
+                    COMMAND_TRANSACTION_MAX);
+    return API_RESPONDED;
+  }
+  c->is_read = true;
+  for (size_t i = 0; i < c->operations_n; i++) has_patches = has_patches || c->operations[i].is_patch;
+  if (has_patches) return job_read(x, &c->job);
+  return replay_if_known(x) ? API_RESPONDED : propose(x, c);
+}
+
+static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
+  struct change *c = CONTAINER_OF(job, struct change, job);
+  const enum api_action action = c->is_read ? calculate(x, c, budget) : read_operations(x, c, budget);
+  /* Each result is in the log and in the answer as well. */
+  job->bytes = c->text.capacity + c->patched.text_bytes + 3 * c->patched_bytes;
+  return action;
+}
+
+static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
+  struct change *c = CONTAINER_OF(job, struct change, job);
+  const struct store_result *stored = &of->store;
+  if (c->awaited != AWAITED_OUTCOME) {
+    const bool may_read =
+        of->verdict == REPLICA_READABLE || (c->awaited == AWAITED_OTHER && of->verdict == REPLICA_TOO_LATE);
+    return may_read ? begin_round(x, c) : job_reject_read(x, of->verdict);
+  }
+  forget_proposed(c);
+  if (of->verdict != REPLICA_APPLIED) {
+    respond_not_applied(&x->response, of->verdict);
+    return API_RESPONDED;
+  }
+  if (stored->outcome == STORE_EXISTS) return try_again(x, c); /* another has created it: that is patched */
+  if (replay_result(&x->response, x->call, stored)) return API_RESPONDED;
+  if (stored->outcome == STORE_BASE_MOVED) return try_again(x, c);
+  if (stored->outcome != STORE_REFUSED) return respond_success(x, c, stored);
+
+  struct error error;
+  const struct store_record *current = stored->operations[stored->failed].record;
+  enum store_outcome outcome = stored->failed_outcome;
+  if (c->operations[stored->failed].command.type == COMMAND_DELETE)
+    outcome = outcome_of_delete(x->call, outcome, current);
+  outcome_error(outcome, current, &error);
+  return fail_operation(x, c, stored->failed, &error);
+}
+
+static void release(struct replica *replica, struct job *job) {
+  struct change *c = CONTAINER_OF(job, struct change, job);
+  (void)replica;
+  forget_proposed(c);
+  end_round(c);
+  for (size_t i = 0; i < c->operations_n; i++) {
+    bytes_close(&c->operations[i].names);
+    bytes_close(&c->operations[i].patched);
+    new_document_close(&c->operations[i].document);
+  }
+  bytes_close(&c->text);
+  free(c);
+}
+
+/* ---- The endpoints ---- */
+
+static const struct job_type change_type = {step, result, release};
+
+static struct change *change_new(struct exchange *x, size_t operations_max) {
+  struct change *c = memory_zalloc(sizeof *c + operations_max * sizeof c->operations[0]);
+  bytes_append_slice(&c->text, json_trim(x->body));
+  c->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
+  return c;
+}
+
+enum api_action document_patch(struct exchange *x) {
+  struct command command = {.type = COMMAND_PUT,
+                            .condition = COMMAND_ALWAYS,
+                            .collection = x->collection,
+                            .id = x->id,
+                            .lasts_ms = x->lasts_ms};
+  struct error error;
+  if (!body_require_json(x)) return API_RESPONDED;
+
+  /* Most clients send plain application/json, whichever kind they mean. A list is then a JSON patch, as in
+   * transactions, and an object a merge patch, unless it plainly is something else. */
+  const struct slice patch = json_trim(x->body);
+  const bool is_plain = content_is(x->request, "application/json");
+  const bool is_json_patch =
+      content_is(x->request, "application/json-patch+json") || (is_plain && json_type(patch) == JSON_ARRAY);
+  if (is_plain && json_type(patch) == JSON_OBJECT &&
+      !is_merge_patch(patch, "send Content-Type: application/merge-patch+json", &error)) {
+    respond_error(&x->response, &error);
+    return API_RESPONDED;
+  }
+  if (!preconditions_of_write(x, &command) || !idempotency_begin(x)) return API_RESPONDED;
+
+  struct change *c = change_new(x, 1);
+  struct operation *op = &c->operations[0];
+  bytes_append_slice(&op->names, x->collection);
+  bytes_append_slice(&op->names, x->id);
+  const char *names = (const char *)op->names.data;
+  op->command = command;
+  op->command.collection = (struct slice){names, x->collection.n};
+  op->command.id = (struct slice){names + x->collection.n, x->id.n};
+  op->is_patch = true;
+  op->kind = is_json_patch ? JSON_PATCH : JSON_MERGE_PATCH;
+  op->patch = slice_of_bytes(&c->text);
+  op->is_plain = is_plain;
+  op->creates = x->creates;
+  c->operations_n = 1;
+  c->is_read = true;
+  if (x->creates) idempotency_set_location(x, x->id, false);
+  job_begin(x, &c->job, &change_type);
+  return job_read(x, &c->job);
+}
+
+/* Finds the array of operations within the text. False: answered. */
+static bool find_operations(struct exchange *x, struct slice text, struct slice *operations) {
+  struct slice name, other;
+  if (json_type(text) == JSON_OBJECT) {
+    struct json_cursor cursor = json_open(text);
+    if (json_next_member(&cursor, &name, operations) &&
+        json_strings_equal(name, slice_of("\"operations\"")) && json_type(*operations) == JSON_ARRAY &&
+        !json_next_member(&cursor, &name, &other)) {
+      return true;
+    }
+  }
+  respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION,
+                  "A transaction is {\"operations\": [...]}, and nothing else beside.");
+  return false;
+}
+
+enum api_action transaction_post(struct exchange *x) {
+  struct slice operations;
+  if (!preconditions_forbid(x,
+                            "A transaction's conditions are if_match and if_none_match in its operations.") ||
+      !body_require_json(x)) {
+    return API_RESPONDED;
+  }
+  struct change *c = change_new(x, COMMAND_TRANSACTION_MAX);
+  c->is_transaction = true;
+  if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_begin(x)) {
+    release(x->replica, &c->job);
+    return API_RESPONDED;
+  }
+  c->left = json_open(operations);
+  return job_begin(x, &c->job, &change_type);
+}

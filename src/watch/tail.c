@@ -1,0 +1,255 @@
+#include "watch/tail.h"
+
+#include <stdlib.h>
+
+#include "base/bytes.h"
+#include "base/memory.h"
+#include "http/request.h"
+#include "store/store.h"
+
+/* The cost of each, in units. */
+enum {
+  ENTRY_UNITS = 48,
+  OPERATION_UNITS = 64,
+  DELETION_UNITS = 64,
+  SEARCH_UNITS = 128, /* for the next run of documents */
+  DOCUMENT_UNITS = 4,
+};
+
+void tail_open(struct tail *t, struct slice collections, uint64_t index, bool resets) {
+  *t = (struct tail){.collections = collections, .index = index, .resets = resets};
+}
+
+/* Returns the first collection that the tail follows, from `name` on; .at == NULL: there is none. */
+static struct slice followed_from(const struct tail *t, struct slice name) {
+  struct slice rest = t->collections, followed;
+  if (rest.at == NULL) return t->grant != NULL ? grant_from(t->grant, name) : name;
+  while (http_list_next(&rest, &followed))
+    if (slice_compare(followed, name) >= 0) return followed;
+  return (struct slice){0};
+}
+
+static bool follows(const struct tail *t, struct slice name) {
+  return !collection_is_tokens(name) && slice_equal(followed_from(t, name), name);
+}
+
+/* ---- A walk over the documents ---- */
+
+struct walk {
+  uint64_t since, end;             /* the revisions after `since` are told; the log continues after `end` */
+  uint64_t deletion;               /* number of the next deletion to be told */
+  bool resets, has_reset;          /* a reset is to be told, and was */
+  struct store_record *const *run; /* the next documents; the store's until tail_rest() */
+  size_t run_n;                    /* number of them */
+  uint8_t collection_bytes; /* length of the collection in `names`, after which it continues; 0: none yet */
+  uint16_t id_bytes;        /* length of the id behind it; 0: none of its documents was looked at */
+  char names[COLLECTION_BYTES_MAX + DOCUMENT_ID_BYTES_MAX];
+};
+
+void tail_close(struct tail *t) {
+  free(t->walk);
+  t->walk = NULL;
+}
+
+void tail_reset(struct tail *t) {
+  tail_close(t);
+  t->resets = true;
+}
+
+void tail_rest(struct tail *t) {
+  t->entry = NULL;
+  if (t->walk != NULL) t->walk->run_n = 0;
+}
+
+static void begin_walk(struct tail *t, const struct replica *replica) {
+  const struct deletions *deletions = store_deletions(replica_store(replica));
+  struct walk *walk = memory_zalloc(sizeof *walk);
+  walk->resets = t->resets || t->index < deletions->since;
+  walk->since = walk->resets ? 0 : t->index;
+  walk->end = replica_applied(replica);
+  walk->deletion = walk->resets ? deletions->end : deletions_after(deletions, t->index);
+  t->walk = walk;
+  t->resets = false;
+  t->step = 0;
+  t->entry = NULL;
+}
+
+/* The walk continues behind this document when its run is used up or gone. An empty id: it continues with the
+ * first document of the collection. */
+static void note_place(struct walk *walk, struct slice collection, struct slice id) {
+  walk->collection_bytes = (uint8_t)collection.n;
+  walk->id_bytes = (uint16_t)id.n;
+  memcpy(walk->names, collection.at, collection.n);
+  memcpy(walk->names + collection.n, id.at, id.n);
+}
+
+/* Tells the next document with a revision after walk->since. It looks at one document at least, so any budget
+ * makes progress. */
+static enum tail_result walk_documents(struct tail *t, const struct store *store, size_t *budget,
+                                       struct change *change) {
+  struct walk *walk = t->walk;
+  struct store_record *record;
+  struct slice collection, id;
+  for (;;) {
+    if (walk->run_n == 0) {
+      collection = (struct slice){walk->names, walk->collection_bytes};
+      id = (struct slice){walk->names + walk->collection_bytes, walk->id_bytes};
+      walk->run_n = store_records_after(store, collection, id, &walk->run);
+      if (walk->run_n == 0) return TAIL_END;
+      budget_spend(budget, SEARCH_UNITS);
+    }
+    record = *walk->run;
+    collection = store_record_collection(record);
+    id = store_record_id(record);
+    const struct slice followed = followed_from(t, collection);
+    if (followed.at == NULL) return TAIL_END;
+    if (!slice_equal(followed, collection)) { /* the collections before it are passed over */
+      note_place(walk, followed, slice_of(""));
+      walk->run_n = 0;
+      continue;
+    }
+    walk->run++;
+    walk->run_n--;
+    if (walk->run_n == 0) note_place(walk, collection, id);
+    budget_spend(budget, DOCUMENT_UNITS);
+    if (record->revision > walk->since || *budget == 0) break;
+  }
+  note_place(walk, collection, id);
+  if (record->revision <= walk->since) return TAIL_MORE;
+  *change = (struct change){.type = CHANGE_WRITTEN,
+                            .revision = record->revision,
+                            .collection = collection,
+                            .id = id,
+                            .record = record,
+                            .is_first = walk->resets};
+  return TAIL_CHANGE;
+}
+
+/* Tells the reset, the deletions, and then the documents. */
+static enum tail_result walk_next(struct tail *t, const struct replica *replica, size_t *budget,
+                                  struct change *change) {
+  const struct store *store = replica_store(replica);
+  const struct deletions *deletions = store_deletions(store);
+  struct deletion d;
+  if (!t->walk->resets && t->walk->deletion < deletions->first) { /* forgotten since the walk began */
+    tail_reset(t);
+    begin_walk(t, replica);
+  }
+  struct walk *walk = t->walk;
+  if (walk->resets && !walk->has_reset) {
+    walk->has_reset = true;
+    *change = (struct change){.type = CHANGE_RESET};
+    return TAIL_CHANGE;
+  }
+  while (!walk->resets && *budget > 0 && deletions_at(deletions, walk->deletion, &d) &&
+         d.revision <= walk->end) {
+    walk->deletion++;
+    budget_spend(budget, DELETION_UNITS);
+    if (!follows(t, d.collection)) continue;
+    if (d.id.n > 0 && store_get(store, d.collection, d.id) != NULL) continue; /* it was written again */
+    *change = (struct change){.type = d.id.n > 0 ? CHANGE_DELETED : CHANGE_DROPPED,
+                              .revision = d.revision,
+                              .collection = d.collection,
+                              .id = d.id};
+    return TAIL_CHANGE;
+  }
+  return *budget > 0 ? walk_documents(t, store, budget, change) : TAIL_MORE;
+}
+
+/* ---- The log ---- */
+
+/* Continues in the entry behind the operations that were looked at before. */
+static void begin_entry(struct tail *t, const struct coracle_raft_entry *entry) {
+  struct command skipped;
+  struct command_once once;
+  bool has_once;
+  t->entry = entry;
+  t->command = (struct command){0};
+  if (entry->type != CORACLE_RAFT_COMMAND) return;
+  if (command_decode(entry->data, entry->bytes, &t->command, &once, &has_once) != 0) return;
+  t->operations = t->command.encoded_operations;
+  for (size_t i = 0; i < t->step; i++)
+    if (!command_next(&t->operations, &skipped)) t->command = (struct command){0}; /* it was the only one */
+}
+
+/* The operation has left a change that is to be told. The store remembers what was deleted; the command alone
+ * may have found nothing. */
+static bool has_left_change(const struct tail *t, const struct command *operation, const struct store *store,
+                            struct change *change) {
+  const uint64_t revision = t->entry->index;
+  if (!follows(t, operation->collection)) return false;
+  *change = (struct change){.revision = revision, .collection = operation->collection, .id = operation->id};
+  switch (operation->type) {
+  case COMMAND_PUT:
+    change->type = CHANGE_WRITTEN;
+    change->record = store_get(store, operation->collection, operation->id);
+    return change->record != NULL && change->record->revision == revision;
+  case COMMAND_DELETE:
+    change->type = CHANGE_DELETED;
+    return deletions_have(store_deletions(store), revision, operation->collection, operation->id) &&
+           store_get(store, operation->collection, operation->id) == NULL;
+  case COMMAND_DROP:
+    change->type = CHANGE_DROPPED;
+    change->id = (struct slice){0};
+    return deletions_have(store_deletions(store), revision, operation->collection, change->id);
+  default:
+    return false;
+  }
+}
+
+/* Continues in t->entry. END: it has no more changes. */
+static enum tail_result entry_next(struct tail *t, const struct store *store, size_t *budget,
+                                   struct change *change) {
+  do { /* once at least, so that any budget makes progress */
+    struct command operation;
+    bool is_there;
+    if (t->command.operations_n > 0) {
+      is_there = command_next(&t->operations, &operation);
+    } else {
+      operation = t->command;
+      is_there = t->step == 0 && operation.collection.n > 0;
+    }
+    if (!is_there) {
+      t->index++;
+      t->step = 0;
+      t->entry = NULL;
+      return TAIL_END;
+    }
+    t->step++;
+    budget_spend(budget, OPERATION_UNITS);
+    if (has_left_change(t, &operation, store, change)) return TAIL_CHANGE;
+  } while (*budget > 0);
+  return TAIL_MORE;
+}
+
+enum tail_result tail_next(struct tail *t, const struct replica *replica, size_t *budget,
+                           struct change *change) {
+  const struct store *store = replica_store(replica);
+  enum tail_result result;
+  if (t->resets) begin_walk(t, replica);
+  for (;;) {
+    if (t->walk != NULL) {
+      result = walk_next(t, replica, budget, change);
+      if (result != TAIL_END) return result;
+      t->index = t->walk->end;
+      tail_close(t);
+    }
+    if (t->entry == NULL) {
+      if (t->step == 0 && t->watcher != NULL)
+        t->index = watchers_quiet_until(t->watchers, t->watcher, t->index);
+      if (t->index == replica_applied(replica)) return TAIL_END;
+      if (*budget == 0) return TAIL_MORE;
+      const struct coracle_raft_entry *entry = replica_applied_entry(replica, t->index + 1);
+      const bool knows_deletions = t->index >= store_deletions(store)->since;
+      if (entry == NULL && knows_deletions && replica_can_load(replica, t->index + 1)) return TAIL_WAITS;
+      if (entry == NULL || !knows_deletions) {
+        begin_walk(t, replica);
+        continue;
+      }
+      begin_entry(t, entry);
+      budget_spend(budget, ENTRY_UNITS);
+    }
+    result = entry_next(t, store, budget, change);
+    if (result != TAIL_END) return result;
+  }
+}

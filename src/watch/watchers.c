@@ -1,0 +1,337 @@
+#include "watch/watchers.h"
+
+#include <assert.h>
+#include <sodium.h>
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "http/request.h"
+
+enum {
+  BUCKETS = 4096,      /* a power of two */
+  LOOK_AGAIN_MS = 100, /* the store becomes whole without an entry that says so */
+  TIMED_AT_ONCE = 64,  /* in one look, so that thousands of them do not delay readers that have news */
+  TOUCHED_MAX = 6,
+  HEAP_CAPACITY_MIN = 64,
+};
+
+/* A collection that has readers, or several that have readers in common. */
+struct topic {
+  struct topic *next;            /* in its bucket */
+  size_t readers;                /* asleep or awake, and `unions`; without any the topic is freed */
+  struct list watchers;          /* of struct watcher.link */
+  struct list_link woken;        /* in watchers.woken */
+  uint64_t touched[TOUCHED_MAX]; /* the last entries that have changed it, the newest first; 0: no more */
+  uint64_t known_from;           /* `touched` has all of them after this entry */
+  struct list unions;            /* of struct part.link: the topics of several that this collection is in */
+  struct part *parts;            /* of such a topic: its collections; owned; NULL: it has one */
+  size_t bucket, name_n;
+  char name[];
+};
+
+struct part {
+  struct list_link link; /* in collection->unions */
+  struct topic *whole, *collection;
+  struct part *next;
+};
+
+struct watchers {
+  uint8_t key[crypto_shorthash_KEYBYTES];
+  struct topic **buckets; /* owned; NULL until a collection has a reader */
+  struct topic *all;      /* for readers of all collections; owned */
+  size_t readers;         /* of all topics */
+  uint64_t seen;          /* entries up to this one have been looked at */
+  struct list woken;      /* of struct topic.woken: collections that have changed */
+  struct list loading;    /* of struct watcher.link: they wait for the disk */
+  struct list awake;      /* of struct watcher.link */
+  struct list behind;     /* of struct watcher.link: they wait for an index */
+  uint64_t index_min;     /* none of them waits for a lower one */
+  uint64_t look_again_ms; /* at them */
+  struct watcher **heap;  /* all that sleep; a binary heap with the earliest time first; owned */
+  size_t heap_n, heap_capacity;
+  struct state_hash tokens; /* store_tokens_hash() at the last look */
+};
+
+_Static_assert((int)WATCHERS_KEY_BYTES == (int)crypto_shorthash_KEYBYTES, "as the header says");
+
+static struct topic *topic_new(struct slice name, size_t bucket) {
+  struct topic *topic = memory_alloc(sizeof *topic + name.n);
+  *topic = (struct topic){.bucket = bucket, .name_n = name.n};
+  if (name.n > 0) memcpy(topic->name, name.at, name.n);
+  list_init(&topic->watchers);
+  list_init(&topic->unions);
+  return topic;
+}
+
+struct watchers *watchers_new(const uint8_t key[WATCHERS_KEY_BYTES]) {
+  struct watchers *s = memory_zalloc(sizeof *s);
+  memcpy(s->key, key, sizeof s->key);
+  s->all = topic_new((struct slice){0}, 0);
+  s->index_min = UINT64_MAX;
+  list_init(&s->woken);
+  list_init(&s->awake);
+  list_init(&s->behind);
+  list_init(&s->loading);
+  return s;
+}
+
+void watchers_free(struct watchers *s) {
+  if (s == NULL) return;
+  assert(s->readers == 0 && list_is_empty(&s->awake) && list_is_empty(&s->behind));
+  free(s->heap);
+  free(s->buckets);
+  free(s->all);
+  free(s);
+}
+
+/* ---- Topics ---- */
+
+/* Returns NULL if the collection has no readers. s->buckets is there. */
+static struct topic *topic_find(const struct watchers *s, struct slice name, size_t *bucket) {
+  uint64_t hash;
+  _Static_assert(sizeof hash == crypto_shorthash_BYTES, "all of it");
+  crypto_shorthash((uint8_t *)&hash, (const uint8_t *)name.at, name.n, s->key);
+  *bucket = hash & (BUCKETS - 1);
+  struct topic *topic = s->buckets[*bucket];
+  while (topic != NULL && !slice_equal((struct slice){topic->name, topic->name_n}, name)) topic = topic->next;
+  return topic;
+}
+
+static struct topic *topic_add(struct watchers *s, struct slice name, size_t bucket);
+
+/* Returns the topic of that name, which has one reader more. */
+static struct topic *topic_join(struct watchers *s, struct slice name) {
+  struct topic *topic = s->all;
+  if (name.at != NULL) {
+    size_t bucket;
+    if (s->buckets == NULL) s->buckets = memory_zalloc(BUCKETS * sizeof(struct topic *));
+    topic = topic_find(s, name, &bucket);
+    if (topic == NULL) topic = topic_add(s, name, bucket);
+  }
+  if (topic->readers++ == 0) {
+    memset(topic->touched, 0, sizeof topic->touched); /* s->all may have entries of earlier readers */
+    topic->known_from = s->seen;
+  }
+  return topic;
+}
+
+static struct topic *topic_add(struct watchers *s, struct slice name, size_t bucket) {
+  struct topic *topic = topic_new(name, bucket);
+  topic->next = s->buckets[bucket];
+  s->buckets[bucket] = topic;
+  if (memchr(name.at, ',', name.n) == NULL) return topic;
+  for (struct slice collection; http_list_next(&name, &collection);) {
+    struct part *part = memory_zalloc(sizeof *part);
+    *part = (struct part){.whole = topic, .collection = topic_join(s, collection), .next = topic->parts};
+    list_append(&part->collection->unions, &part->link);
+    topic->parts = part;
+  }
+  return topic;
+}
+
+static void topic_leave(struct watchers *s, struct topic *topic) {
+  if (--topic->readers > 0 || topic == s->all) return;
+  struct topic **at = &s->buckets[topic->bucket];
+  while (*at != topic) at = &(*at)->next;
+  *at = topic->next;
+  for (struct part *part; (part = topic->parts) != NULL;) {
+    topic->parts = part->next;
+    list_remove(&part->link);
+    topic_leave(s, part->collection);
+    free(part);
+  }
+  free(topic);
+}
+
+void watchers_leave(struct watchers *s, struct watcher *watcher) {
+  struct topic *topic = watcher->topic;
+  assert(!list_is_linked(&watcher->link));
+  if (topic == NULL) return;
+  watcher->topic = NULL;
+  s->readers--;
+  topic_leave(s, topic);
+}
+
+uint64_t watchers_quiet_until(const struct watchers *s, const struct watcher *watcher, uint64_t index) {
+  const struct topic *topic = watcher->topic;
+  uint64_t until = s->seen;
+  if (topic == NULL || index < topic->known_from) return index;
+  for (size_t i = 0; i < TOUCHED_MAX && topic->touched[i] > index; i++) until = topic->touched[i] - 1;
+  return until > index ? until : index;
+}
+
+/* ---- Sleeping ---- */
+
+/* Puts the watcher into the heap at `place`, which is free, or above or below it, as its time demands. */
+static void heap_put(struct watchers *s, struct watcher *watcher, size_t place) {
+  struct watcher **heap = s->heap;
+  for (; place > 1 && heap[place / 2 - 1]->until_ms > watcher->until_ms; place /= 2) {
+    heap[place - 1] = heap[place / 2 - 1];
+    heap[place - 1]->place = place;
+  }
+  for (size_t child; (child = 2 * place) <= s->heap_n; place = child) {
+    if (child < s->heap_n && heap[child]->until_ms < heap[child - 1]->until_ms) child++;
+    if (heap[child - 1]->until_ms >= watcher->until_ms) break;
+    heap[place - 1] = heap[child - 1];
+    heap[place - 1]->place = place;
+  }
+  heap[place - 1] = watcher;
+  watcher->place = place;
+}
+
+static void fall_asleep(struct watchers *s, struct watcher *watcher, struct list *list, uint64_t until_ms) {
+  assert(watcher->place == 0);
+  list_append(list, &watcher->link);
+  if (s->heap_n == s->heap_capacity) {
+    s->heap_capacity = s->heap_capacity > 0 ? 2 * s->heap_capacity : HEAP_CAPACITY_MIN;
+    s->heap = memory_realloc(s->heap, s->heap_capacity * sizeof(struct watcher *));
+  }
+  watcher->until_ms = until_ms;
+  s->heap_n++;
+  heap_put(s, watcher, s->heap_n);
+}
+
+void watchers_add(struct watchers *s, struct watcher *watcher, struct slice collections, uint64_t index,
+                  uint64_t until_ms) {
+  if (watcher->topic == NULL) {
+    if (s->readers++ == 0) s->seen = index; /* without readers no entry was looked at */
+    watcher->topic = topic_join(s, collections);
+  }
+  fall_asleep(s, watcher, &watcher->topic->watchers, until_ms);
+}
+
+void watchers_add_behind(struct watchers *s, struct watcher *watcher, uint64_t index, uint64_t until_ms) {
+  watcher->until_index = index;
+  if (index < s->index_min) s->index_min = index;
+  fall_asleep(s, watcher, &s->behind, until_ms);
+}
+
+void watchers_add_loading(struct watchers *s, struct watcher *watcher, uint64_t until_ms) {
+  fall_asleep(s, watcher, &s->loading, until_ms);
+}
+
+void watchers_remove(struct watchers *s, struct watcher *watcher) {
+  const size_t place = watcher->place;
+  list_remove(&watcher->link);
+  if (place == 0) return; /* it is awake */
+  struct watcher *last = s->heap[--s->heap_n];
+  watcher->place = 0;
+  if (last != watcher) heap_put(s, last, place);
+}
+
+/* ---- Waking ---- */
+
+static void wake(struct watchers *s, struct watcher *watcher) {
+  watchers_remove(s, watcher);
+  list_append(&s->awake, &watcher->link);
+}
+
+/* The entry has changed a collection of the topic. */
+static void touch(struct watchers *s, struct topic *topic, uint64_t index) {
+  if (topic->touched[0] == index) return;
+  const uint64_t dropped = topic->touched[TOUCHED_MAX - 1];
+  if (dropped > topic->known_from) topic->known_from = dropped;
+  memmove(topic->touched + 1, topic->touched, (TOUCHED_MAX - 1) * sizeof topic->touched[0]);
+  topic->touched[0] = index;
+  if (!list_is_linked(&topic->woken)) list_append(&s->woken, &topic->woken);
+}
+
+static void touch_collection(struct watchers *s, const struct command *command, uint64_t index) {
+  size_t bucket;
+  if (command->collection.n == 0 || s->buckets == NULL) return;
+  struct topic *topic = topic_find(s, command->collection, &bucket);
+  if (topic == NULL || topic->touched[0] == index) return;
+  touch(s, topic, index);
+  for (struct list_link *at = list_first(&topic->unions); at != NULL; at = list_next(&topic->unions, at))
+    touch(s, CONTAINER_OF(at, struct part, link)->whole, index);
+}
+
+static void look_into(struct watchers *s, const struct coracle_raft_entry *entry) {
+  struct command command, operation;
+  struct command_once once;
+  struct slice last = {0};
+  bool has_once;
+  if (entry->type != CORACLE_RAFT_COMMAND) return;
+  if (command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0) return;
+  touch(s, s->all, entry->index);
+  touch_collection(s, &command, entry->index);
+  /* The batch of an import has up to COMMAND_BATCH_MAX operations, mostly on one collection. */
+  while (command_next(&command.encoded_operations, &operation)) {
+    if (!slice_equal(operation.collection, last)) touch_collection(s, &operation, entry->index);
+    last = operation.collection;
+  }
+}
+
+/* A snapshot has taken the place of the log up to `last`, so any collection may have changed. */
+static void touch_everything(struct watchers *s, uint64_t last) {
+  touch(s, s->all, last);
+  s->all->known_from = last;
+  for (size_t i = 0; s->buckets != NULL && i < BUCKETS; i++) {
+    for (struct topic *topic = s->buckets[i]; topic != NULL; topic = topic->next) {
+      touch(s, topic, last);
+      topic->known_from = last;
+    }
+  }
+}
+
+void watchers_poll(struct watchers *s, const struct replica *replica, bool is_whole, uint64_t now_ms) {
+  const uint64_t applied = replica_applied(replica);
+  for (uint64_t index = s->seen + 1; s->readers > 0 && index <= applied; index++) {
+    const struct coracle_raft_entry *entry = replica_applied_entry(replica, index);
+    if (entry == NULL) {
+      touch_everything(s, applied);
+      break;
+    }
+    look_into(s, entry);
+  }
+  s->seen = applied;
+
+  const struct state_hash tokens = store_tokens_hash(replica_store(replica));
+  if (!state_hash_equal(s->tokens, tokens))
+    while (s->heap_n > 0) wake(s, s->heap[s->heap_n - 1]);
+  s->tokens = tokens;
+
+  for (struct list_link *link, *at; (link = list_first(&s->woken)) != NULL;) {
+    struct topic *topic = CONTAINER_OF(link, struct topic, woken);
+    list_remove(link);
+    while ((at = list_first(&topic->watchers)) != NULL) wake(s, CONTAINER_OF(at, struct watcher, link));
+  }
+  for (struct list_link *at; (at = list_first(&s->loading)) != NULL && !replica_loads_for_reader(replica);)
+    wake(s, CONTAINER_OF(at, struct watcher, link));
+  if (!list_is_empty(&s->behind)) {
+    s->look_again_ms = now_ms + LOOK_AGAIN_MS;
+    if (is_whole && s->seen >= s->index_min) {
+      s->index_min = UINT64_MAX;
+      for (struct list_link *at = list_first(&s->behind), *next; at != NULL; at = next) {
+        struct watcher *watcher = CONTAINER_OF(at, struct watcher, link);
+        next = list_next(&s->behind, at);
+        if (watcher->until_index <= s->seen)
+          wake(s, watcher);
+        else if (watcher->until_index < s->index_min)
+          s->index_min = watcher->until_index;
+      }
+    }
+  }
+  for (int n = 0; n < TIMED_AT_ONCE && s->heap_n > 0 && now_ms >= s->heap[0]->until_ms; n++)
+    wake(s, s->heap[0]);
+}
+
+bool watchers_are_due(const struct watchers *s, const struct replica *replica, uint64_t now_ms) {
+  const bool has_behind = !list_is_empty(&s->behind);
+  return !state_hash_equal(s->tokens, store_tokens_hash(replica_store(replica))) ||
+         !list_is_empty(&s->awake) || (!list_is_empty(&s->loading) && !replica_loads_for_reader(replica)) ||
+         ((s->readers > 0 || has_behind) && replica_applied(replica) != s->seen) ||
+         (s->heap_n > 0 && now_ms >= s->heap[0]->until_ms) || (has_behind && now_ms >= s->look_again_ms);
+}
+
+struct watcher *watchers_next_awake(struct watchers *s) {
+  struct list_link *link = list_first(&s->awake);
+  if (link == NULL) return NULL;
+  list_remove(link);
+  return CONTAINER_OF(link, struct watcher, link);
+}
+
+uint64_t watchers_wakeup_ms(const struct watchers *s) {
+  const uint64_t again_ms = list_is_empty(&s->behind) ? UINT64_MAX : s->look_again_ms;
+  return s->heap_n > 0 && s->heap[0]->until_ms < again_ms ? s->heap[0]->until_ms : again_ms;
+}
