@@ -1,12 +1,13 @@
 /* Judges requests: finds the grant with which a request comes, and refuses it if that does not allow as much.
  */
+#include "api/access.h"
+
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "api/internal.h"
-#include "http/response.h"
+#include "api/parameters.h"
 
 /* Why a request has no grant of its own. */
 enum token_status {
@@ -18,6 +19,29 @@ enum token_status {
   PROOF_OLD, /* of a nonce that is not good any more */
   PROOF_FALSE,
 };
+
+/* ---- The write token ---- */
+
+enum authorization authorization_of(const struct api *api, const struct http_request *request) {
+  static const char scheme[] = "Bearer ";
+  enum { SCHEME_BYTES = sizeof scheme - 1 };
+  const struct slice value = http_request_header(request, HTTP_AUTHORIZATION);
+  if (value.n < SCHEME_BYTES || !slice_is_caseless((struct slice){value.at, SCHEME_BYTES}, scheme))
+    return AUTHORIZATION_MISSING;
+  if (http_request_header_count(request, HTTP_AUTHORIZATION) != 1 || value.n != SCHEME_BYTES + TOKEN_DIGITS)
+    return AUTHORIZATION_WRONG;
+  const bool is_right =
+      sodium_memcmp(value.at + SCHEME_BYTES, api->token, TOKEN_DIGITS) == 0; /* constant time */
+  return is_right ? AUTHORIZATION_RIGHT : AUTHORIZATION_WRONG;
+}
+
+/* Followers forward writes over a stream that only members have. Older ones send them to the HTTP port with
+ * the leader's write token; only for them does the token count. */
+bool is_from_member(const struct exchange *x) {
+  if (x->arrival->by_follower) return true;
+  const bool may_have_token = x->request->upgrade || x->view->has_older_follower;
+  return may_have_token && authorization_of(x->api, x->request) == AUTHORIZATION_RIGHT;
+}
 
 /* ---- The grant of a request ---- */
 
@@ -58,7 +82,7 @@ static enum token_status check_proof(struct exchange *x, struct slice proof) {
       return PROOF_FALSE;
   }
   /* A request that waits for a leader is begun again with the same proof. */
-  if (!x->is_proven && !nonce_use(&api->nonces, nonce, x->view->now_ms | HTTP_NONCE_TAKES_DIGEST))
+  if (!x->arrival->is_proven && !nonce_use(&api->nonces, nonce, x->view->now_ms | HTTP_NONCE_TAKES_DIGEST))
     return PROOF_OLD;
   x->call->is_proven = true;
   hash_proof_key(api, key, x->call->token);
@@ -77,7 +101,8 @@ static bool proved_dropped_secret(const struct exchange *x) {
 
 /* A follower has judged the request, and says with what. */
 static struct slice forwarded_token(const struct exchange *x) {
-  return x->by_follower ? http_request_header(x->request, HTTP_CORACLE_FORWARDED_TOKEN) : (struct slice){0};
+  return x->arrival->by_follower ? http_request_header(x->request, HTTP_CORACLE_FORWARDED_TOKEN)
+                                 : (struct slice){0};
 }
 
 /* Takes the client's address from the end of FORWARDED_BY, if the follower has put it there. */
@@ -99,12 +124,9 @@ static void hold(struct exchange *x, struct grant *grant) {
 
 /* The answer leaves out the collections that the grant does not see, and does not say so. */
 static bool spans_collections(const struct exchange *x) {
-  const struct http_request *request = x->request;
-  if (x->route->endpoint == cluster_get) return true; /* it has the size of all documents */
+  if (x->route->flags & ROUTE_ALL_COLLECTIONS) return true;
   if (x->route->need != NEED_READ || x->collection.at != NULL) return false;
-  for (size_t i = 0; i < request->parameters_n; i++)
-    if (slice_is(request->parameters[i].name, "collection")) return false;
-  return true;
+  return !parameter_is_given(x, "collection");
 }
 
 /* The value of Authorization has a word that begins as Coracle's tokens do: with or without a scheme, or as a
@@ -248,14 +270,50 @@ static void log_refusal(const struct exchange *x, struct slice collection, const
   bytes_close(&line);
 }
 
-void access_warn_exposed(struct exchange *x, struct grant *grant) {
+/* Returns the grant of the Bearer or Basic token in the request, or NULL. */
+static struct grant *grant_of_token(const struct api *api, const struct http_request *request,
+                                    bool *has_token) {
+  char storage[HTTP_TOKEN_BYTES_MAX];
+  uint8_t hash[TOKEN_HASH_BYTES];
+  struct slice token;
+  const enum http_scheme scheme =
+      http_credentials(http_request_header(request, HTTP_AUTHORIZATION), storage, &token);
+  *has_token = scheme == HTTP_SCHEME_BEARER || scheme == HTTP_SCHEME_BASIC;
+  if (!*has_token) return NULL;
+  token_hash(token, hash);
+  return grants_find(&api->grants, hash);
+}
+
+bool access_report_exposed_token(struct exchange *x) {
   enum { EACH_MS = 60 * 60 * 1000 };
-  if (grant->exposed_ms != 0 && x->view->now_ms - grant->exposed_ms < EACH_MS) return;
+  bool has_token;
+  struct grant *grant = grant_of_token(x->api, x->request, &has_token);
+  if (grant == NULL || (grant->exposed_ms != 0 && x->view->now_ms - grant->exposed_ms < EACH_MS))
+    return has_token;
   grant->exposed_ms = x->view->now_ms;
   snprintf(x->api->warnings.text, sizeof x->api->warnings.text,
            "the token %s came unencrypted from another host: replace it ('coracle token renew %s')",
            grant->name, grant->name);
   x->call->warning = x->api->warnings.text;
+  return true;
+}
+
+void access_warn(struct exchange *x, const char *format, ...) {
+  enum { HOUR_MS = 60 * 60 * 1000 };
+  struct warnings *w = &x->api->warnings;
+  const uint64_t now_ms = x->view->now_ms;
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(w->text, sizeof w->text, format, arguments);
+  va_end(arguments);
+  const uint64_t hash = secret_hash(x->api, w->text, strlen(w->text));
+  for (size_t i = 0; i < w->logged_n; i++)
+    if (w->logged[i] == hash) return;
+  if (w->logged_n == WARNINGS_PER_HOUR && now_ms - w->since_ms >= HOUR_MS) w->logged_n = 0;
+  if (w->logged_n == WARNINGS_PER_HOUR) return;
+  if (w->logged_n == 0) w->since_ms = now_ms;
+  w->logged[w->logged_n++] = hash;
+  x->call->warning = w->text;
 }
 
 /* Fills in the fault, and logs the refusal of a token. Returns false. */
@@ -280,7 +338,7 @@ bool access_check(const struct exchange *x, enum need need, struct slice collect
 static void reject(struct exchange *x, enum need need, enum token_status status) {
   const struct grant *grant = x->call->grant;
   struct error not_allowed;
-  if (x->is_turned_away && (status != TOKEN_GIVEN || is_anyone(grant))) {
+  if (x->arrival->is_rate_limited && (status != TOKEN_GIVEN || is_anyone(grant))) {
     x->call->keep_alive = x->response.keep_alive = false;
     respond_problem(
         &x->response, PROBLEM_TOO_MANY_REQUESTS,
@@ -329,21 +387,6 @@ static bool knows_all(const struct api_view *view) {
          view->staleness_ms <= view->election_timeout_ms;
 }
 
-/* A follower whose data directory is gone asks its leader whether a voter may fail, with the leader's write
- * token. That token travels unencrypted, so it opens this one number only. True: answered. */
-static bool responds_to_follower(struct exchange *x) {
-  struct bytes body = {0};
-  if (x->route->endpoint != cluster_get || !x->view->may_fail_known ||
-      authorization_of(x->api, x->request) != AUTHORIZATION_RIGHT)
-    return false;
-  bytes_append_string(&body, "{");
-  field_u64(&body, "may_fail", x->view->may_fail);
-  bytes_append_string(&body, "}");
-  response_begin(&x->response, 200, CACHE_NO_STORE);
-  response_end_json(&x->response, &body);
-  return true;
-}
-
 enum access access_evaluate(struct exchange *x) {
   const enum need need = x->media == MEDIA_PAGE ? NEED_NOTHING : x->route->need;
   if (has_token_in_url(x)) {
@@ -358,7 +401,7 @@ enum access access_evaluate(struct exchange *x) {
     hold(x, x->api->grants.nobody);
     x->call->has_token = false;
     if (need == NEED_NOTHING) return ACCESS_GRANTED;
-    if (!x->view->lacks_tokens && x->arrival_ms != 0) {
+    if (!x->view->lacks_tokens && x->arrival->ms != 0) {
       x->call->give_up_ms = x->view->tokens_told_ms;
       return ACCESS_RETRY_LATER;
     }
@@ -373,10 +416,12 @@ enum access access_evaluate(struct exchange *x) {
                            (need == NEED_READ || need == NEED_WRITE);
   const bool is_allowed = grant_allows(x->call->grant, need, x->collection) && !would_get_less(x->call);
   if (is_allowed && (status != TOKEN_UNKNOWN || !judges_more || knows_all(x->view))) return ACCESS_GRANTED;
-  if (responds_to_follower(x)) return ACCESS_DENIED;
+  if (x->route->respond_to_member != NULL && authorization_of(x->api, x->request) == AUTHORIZATION_RIGHT &&
+      x->route->respond_to_member(x))
+    return ACCESS_DENIED;
   /* The leader is not asked about each token that somebody guesses. A good one is unknown here only for the
    * moment after it was made. */
-  const bool is_guess = status == TOKEN_UNKNOWN && x->is_turned_away;
+  const bool is_guess = status == TOKEN_UNKNOWN && x->arrival->is_rate_limited;
   if (is_guess || knows_all(x->view) ||
       (status != TOKEN_UNKNOWN && (status != TOKEN_GIVEN || x->view->leader == NULL))) {
     reject(x, need, status);
@@ -405,9 +450,8 @@ bool access_recheck(struct exchange *x) {
   enum token_status status;
   hold(x, grant_of_now(x, &status));
   x->call->needs_token_check = false;
-  if (grant_allows(x->call->grant, x->call->route->need, x->collection) && !would_get_less(x->call))
-    return true;
-  reject(x, x->call->route->need, status);
+  if (grant_allows(x->call->grant, x->route->need, x->collection) && !would_get_less(x->call)) return true;
+  reject(x, x->route->need, status);
   return false;
 }
 
@@ -416,7 +460,7 @@ bool access_is_still_valid(struct exchange *x) {
   if (!x->call->grant->has_ended && !proved_dropped_secret(x)) return true;
   struct grant *now = grant_of_now(x, &status);
   /* A reader of changes would never learn that its token has ended. */
-  if (x->call->follows && is_anyone(now) && !is_anyone(x->call->grant)) return false;
+  if (x->call->is_watching && is_anyone(now) && !is_anyone(x->call->grant)) return false;
   if (!grant_covers(now, x->call->grant)) return false;
   hold(x, now);
   return true;
@@ -427,7 +471,7 @@ void access_end(struct exchange *x) {
   if (!x->call->is_shared || x->call->streams) x->call->keep_alive = x->response.keep_alive = false;
   if (x->call->streams) return; /* a part of the answer has left, and the rest will not come */
   hold(x, grant_of_now(x, &status));
-  reject(x, x->call->route->need, status);
+  reject(x, x->route->need, status);
 }
 
 bool access_sees(const struct exchange *x, struct slice collection) {
@@ -435,14 +479,8 @@ bool access_sees(const struct exchange *x, struct slice collection) {
 }
 
 bool api_knows_token(const struct api *api, const struct http_request *request) {
-  char storage[HTTP_TOKEN_BYTES_MAX];
-  uint8_t hash[TOKEN_HASH_BYTES];
-  struct slice token;
-  const enum http_scheme scheme =
-      http_credentials(http_request_header(request, HTTP_AUTHORIZATION), storage, &token);
-  if (scheme != HTTP_SCHEME_BEARER && scheme != HTTP_SCHEME_BASIC) return false;
-  token_hash(token, hash);
-  return grants_find(&api->grants, hash) != NULL;
+  bool has_token;
+  return grant_of_token(api, request, &has_token) != NULL;
 }
 
 bool api_call_has_token(const struct api_call *call) {
@@ -457,8 +495,7 @@ void access_audit(struct exchange *x, const char *format, ...) {
   const struct grant *grant = x->call->grant;
   char *text = x->api->notice;
   const size_t size = sizeof x->api->notice;
-  const bool is_of_tokens = strncmp(x->call->route->pattern, "/v1/tokens", strlen("/v1/tokens")) == 0;
-  if (x->api->grants.n == 0 && !is_of_tokens) return;
+  if (x->api->grants.n == 0 && !(x->route->flags & ROUTE_ALWAYS_AUDITED)) return;
   const char *name = is_host(grant)     ? "a command on a node's host"
                      : is_anyone(grant) ? "somebody without a token"
                                         : grant->name;

@@ -4,8 +4,26 @@
 #include <sodium.h>
 #include <stdio.h>
 
-#include "api/internal.h"
-#include "http/response.h"
+#include "api/access.h"
+#include "api/content.h"
+#include "api/leader.h"
+#include "api/origin.h"
+
+bool leader_can_write(const struct api_view *view, struct error *error) {
+  if (view->role != CORACLE_RAFT_LEADER)
+    return view->leader != NULL ? error_set(error, PROBLEM_NOT_LEADER,
+                                            "This node does not lead any more; send the write to the leader.")
+                                : error_set(error, PROBLEM_NO_LEADER, "%s", view->no_leader_reason);
+  if (view->writes_stopped != NULL)
+    return error_set(error, PROBLEM_WRITES_STOPPED, "%s", view->writes_stopped);
+  /* This comes before the term: without room an entry of the leader's own term may not get through either. */
+  if (view->disk_full != NULL) return error_set(error, PROBLEM_DISK_FULL, "%s", view->disk_full);
+  /* A leader may serve once an entry of its own term is committed: until then it may not know all entries
+   * that were acknowledged before it (dissertation, section 6.4). */
+  return view->committed_own_term ||
+         error_set(error, PROBLEM_NOT_READY,
+                   "This node was just elected and has not committed anything in its term yet; try again.");
+}
 
 /* ---- No leader ---- */
 
@@ -16,14 +34,12 @@ static void end_leader_problem(const struct response *a, struct bytes *body) {
   response_end_problem(a, body);
 }
 
-void respond_not_leader(const struct response *a) {
+enum api_action respond_not_leader(const struct response *a) {
   const enum problem problem = a->view->leader ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER;
   struct bytes body = {0};
-  if (a->hides_node_details) {
-    respond_problem(a, problem,
-                    "No leader can be asked from here; try again. With a token this node says why.");
-    return;
-  }
+  if (a->hides_node_details)
+    return respond_problem(a, problem,
+                           "No leader can be asked from here; try again. With a token this node says why.");
   if (a->view->leader)
     problem_open(&body, problem,
                  "This node does not lead; send the request to %s%s, or here again in a moment.",
@@ -32,12 +48,13 @@ void respond_not_leader(const struct response *a) {
     problem_open(&body, problem, "%s", a->view->no_leader_reason);
   response_begin_problem(a, problem);
   end_leader_problem(a, &body);
+  return API_RESPONDED;
 }
 
 uint64_t leaderless_until_ms(const struct exchange *x) {
-  const uint64_t asked_ms = x->arrival_ms + x->consistency.wait_ms,
+  const uint64_t asked_ms = x->arrival->ms + x->consistency.wait_ms,
                  known_ms = x->api->leader_seen_ms + WAIT_DEFAULT_MS;
-  if (x->arrival_ms == 0) return 0;
+  if (x->arrival->ms == 0) return 0;
   return x->consistency.has_wait_ms || asked_ms < known_ms ? asked_ms : known_ms;
 }
 
@@ -49,15 +66,14 @@ bool leaderless_waits(struct exchange *x, enum api_action *action) {
   return true;
 }
 
-void respond_outcome_unknown(const struct response *a) {
+enum api_action respond_outcome_unknown(const struct response *a) {
   struct bytes body = {0};
   problem_open(
       &body, PROBLEM_OUTCOME_UNKNOWN,
       "The leader was lost before it could say what became of the write: it may have taken effect, or may "
       "still. Read the document before you try again.");
   field_string(&body, "outcome", slice_of("unknown"));
-  response_begin_problem(a, PROBLEM_OUTCOME_UNKNOWN);
-  response_end_problem(a, &body);
+  return respond_problem_body(a, PROBLEM_OUTCOME_UNKNOWN, &body);
 }
 
 /* ---- Another node leads ---- */
@@ -78,7 +94,7 @@ static bool can_follow(const struct exchange *x) {
   return origin_host_is_own(x);
 }
 
-enum api_action follower_write(struct exchange *x) {
+static enum api_action follower_write(struct exchange *x) {
   const char *leader = x->view->leader->http, *scheme = api_scheme(x->view->leader->has_tls);
   struct bytes location = {0}, body = {0};
   bool redirects = false;
@@ -120,9 +136,21 @@ enum api_action follower_write(struct exchange *x) {
     return API_FORWARD;
   }
   if (leaderless_waits(x, &action)) return action;
-  respond_problem(&x->response, PROBLEM_NOT_READY,
-                  "The leader has no stream for the writes of this node yet; try again.");
-  return API_RESPONDED;
+  return respond_problem(&x->response, PROBLEM_NOT_READY,
+                         "The leader has no stream for the writes of this node yet; try again.");
+}
+
+bool leader_is_here(struct exchange *x, enum api_action *action) {
+  *action = API_RESPONDED;
+  if (x->view->role == CORACLE_RAFT_LEADER) return true;
+  /* A request that was forwarded here is not forwarded again: two nodes that each take the other for the
+   * leader would pass it back and forth. */
+  const bool is_forwarded = request_is_forwarded(x->request);
+  if (x->view->leader != NULL && !is_forwarded)
+    *action = follower_write(x);
+  else if (is_forwarded || !leaderless_waits(x, action))
+    respond_not_leader(&x->response);
+  return false;
 }
 
 /* ---- A forwarded request ---- */
@@ -239,7 +267,7 @@ static bool has_code(struct slice body, enum problem problem) {
   return body.n > 0 && memmem(body.at, body.n, member, (size_t)n) != NULL;
 }
 
-bool api_forward_is_refused(int status, struct slice body, bool sent_before) {
+bool api_forward_can_retry(int status, struct slice body, bool sent_before) {
   switch (status) {
   case 403:
     return has_code(body, PROBLEM_TOKEN_WRONG);
@@ -256,15 +284,15 @@ bool api_forward_is_refused(int status, struct slice body, bool sent_before) {
 /* A leader that takes no writes now has not looked whether the first attempt took effect. A patch that finds
  * no document, or another one than it wants, is answered without an entry in the log, and its key is not
  * kept: the first attempt may yet find the right document. */
-bool api_forward_is_decided(const struct http_request *request, struct slice answer) {
+bool api_forward_is_decided(const struct api_call *call, struct slice response) {
   static const char version[] = "HTTP/1.1 ", replayed[] = "\r\nIdempotency-Replayed: ";
   enum { VERSION_BYTES = sizeof version - 1 };
-  if (answer.n <= VERSION_BYTES) return true;
-  const char first_digit = answer.at[VERSION_BYTES];
-  const bool is_read_first = request->method == HTTP_PATCH_ || slice_is(request->path, "/v1/transactions");
+  if (response.n <= VERSION_BYTES) return true;
+  const char first_digit = response.at[VERSION_BYTES];
+  const bool is_read_first = call->route->method == HTTP_PATCH_ || call->route->flags & ROUTE_READS_FIRST;
   if (first_digit == '5') return false;
   return first_digit != '4' || !is_read_first ||
-         memmem(answer.at, answer.n, replayed, sizeof replayed - 1) != NULL;
+         memmem(response.at, response.n, replayed, sizeof replayed - 1) != NULL;
 }
 
 void api_forward_failed(struct api *api, const struct api_view *view, const struct api_call *call, bool sent,

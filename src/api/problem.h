@@ -97,6 +97,9 @@ enum problem {
 int problem_status(enum problem);
 const char *problem_code(enum problem);
 
+/* The details of PROBLEM_INVALID_ID and PROBLEM_INVALID_COLLECTION. */
+extern const char invalid_id_detail[], invalid_collection_detail[];
+
 enum { PROBLEM_DETAIL_BYTES_MAX = 1024 }; /* a longer detail, with text from a client, is cut */
 
 /* Appends the problem as a JSON object without its closing brace, so that members may follow. */

@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/internal.h"
+#include "api/access.h"
+#include "api/counters.h"
+#include "api/origin.h"
+#include "api/parameters.h"
 #include "coracle/version.h"
-#include "http/response.h"
 
 /* ---- Members of JSON objects ---- */
 
@@ -105,6 +107,7 @@ struct response response_for(struct api *api, const struct api_view *view, const
                            .view = view,
                            .keep_alive = call->keep_alive,
                            .head_only = call->head_only,
+                           .http_1_0 = call->http_1_0,
                            .out = out,
                            .origin = call->origin,
                            .hides_node_details = call->grant != NULL && call->grant->may == RIGHT_NOTHING,
@@ -114,7 +117,7 @@ struct response response_for(struct api *api, const struct api_view *view, const
 
 void response_begin(const struct response *a, int status, enum cache cache) {
   enum { HEAD_BYTES = 512 }; /* most heads are shorter: one allocation for all of it */
-  struct date *date = &a->api->date;
+  struct date_cache *date = &a->api->date;
   const time_t now_s = (time_t)(a->view->wall_ms / 1000);
   if (now_s != date->s || date->text[0] == '\0') {
     struct tm utc;
@@ -146,6 +149,32 @@ void response_end_json(const struct response *a, struct bytes *body) {
 
 void response_end_empty(const struct response *a) {
   http_response_end(a->out, NULL, (struct slice){0}, a->keep_alive, a->head_only);
+}
+
+enum api_action respond_json(const struct response *a, int status, struct bytes *body) {
+  response_begin(a, status, CACHE_NO_STORE);
+  response_end_json(a, body);
+  return API_RESPONDED;
+}
+
+enum api_action respond_empty(const struct response *a, int status) {
+  response_begin(a, status, CACHE_NO_STORE);
+  response_end_empty(a);
+  return API_RESPONDED;
+}
+
+void response_stream(const struct response *a, const char *media_type) {
+  http_response_stream(a->out, media_type, a->keep_alive, a->http_1_0);
+}
+
+void response_chunk(const struct response *a, struct bytes *text) {
+  http_response_chunk(a->out, slice_of_bytes(text), a->http_1_0);
+  bytes_close(text);
+}
+
+enum api_action response_end_stream(const struct response *a) {
+  http_response_last_chunk(a->out, a->http_1_0);
+  return API_RESPONDED;
 }
 
 /* ---- Headers about a document ---- */
@@ -255,14 +284,29 @@ void response_end_problem(const struct response *a, struct bytes *body) {
   bytes_close(body);
 }
 
-void respond_problem(const struct response *a, enum problem problem, const char *detail, ...) {
+enum api_action respond_problem_body(const struct response *a, enum problem problem, struct bytes *body) {
+  response_begin_problem(a, problem);
+  response_end_problem(a, body);
+  return API_RESPONDED;
+}
+
+enum api_action respond_problem(const struct response *a, enum problem problem, const char *detail, ...) {
   struct bytes body = {0};
   va_list arguments;
   va_start(arguments, detail);
   open_problem(&body, problem, detail, arguments);
   va_end(arguments);
-  response_begin_problem(a, problem);
-  response_end_problem(a, &body);
+  return respond_problem_body(a, problem, &body);
+}
+
+bool reject_request(const struct exchange *x, enum problem problem, const char *detail, ...) {
+  struct bytes body = {0};
+  va_list arguments;
+  va_start(arguments, detail);
+  open_problem(&body, problem, detail, arguments);
+  va_end(arguments);
+  respond_problem_body(&x->response, problem, &body);
+  return false;
 }
 
 bool error_set(struct error *error, enum problem problem, const char *detail, ...) {
@@ -294,12 +338,13 @@ void error_write(const struct error *error, struct bytes *out) {
   if (error->has_operation) field_u64(out, "operation", error->operation);
 }
 
-void respond_error(const struct response *a, const struct error *error) {
+enum api_action respond_error(const struct response *a, const struct error *error) {
   struct bytes body = {0};
   error_write(error, &body);
   response_begin_problem(a, error->problem);
   if (error->current != NULL) response_document_headers(a, error->current);
   response_end_problem(a, &body);
+  return API_RESPONDED;
 }
 
 /* The http room has found the mistake, and gives it a status and a code of its own. */

@@ -2,7 +2,6 @@
 #include "auth/grants.h"
 #include "base/codec.h"
 #include "base/memory.h"
-#include "http/request.h"
 
 #include <assert.h>
 #include <sodium.h>
@@ -101,6 +100,27 @@ bool nonce_use(struct nonces *nonces, struct slice text, uint64_t now_ms) {
   return true;
 }
 
+/* ---- Names ---- */
+
+bool token_name_is_valid(struct slice name) {
+  return collection_name_is_valid(name) && name.n <= GRANT_NAME_BYTES_MAX;
+}
+
+bool token_pattern_is_valid(struct slice pattern) {
+  const bool is_beginning = pattern.n > 1 && pattern.at[pattern.n - 1] == '*';
+  if (is_beginning) pattern.n--;
+  return pattern.n > 0 && (collection_name_is_valid(pattern) || (is_beginning && slice_is(pattern, ".")));
+}
+
+bool names_next(struct slice *list, struct slice *name) {
+  while (list->n > 0 && list->at[0] == ',') *list = (struct slice){list->at + 1, list->n - 1};
+  if (list->n == 0) return false;
+  const char *comma = memchr(list->at, ',', list->n);
+  *name = (struct slice){list->at, comma != NULL ? (size_t)(comma - list->at) : list->n};
+  *list = (struct slice){list->at + name->n, list->n - name->n};
+  return true;
+}
+
 /* ---- One grant ---- */
 
 struct grant *grant_ref(struct grant *grant) {
@@ -152,7 +172,7 @@ bool grant_decode(struct slice record, struct grant *grant) {
 struct slice grant_from(const struct grant *grant, struct slice name) {
   struct slice rest = slice_of_bytes(&grant->collections), pattern, first = {0};
   if (rest.n == 0) return name;
-  while (http_list_next(&rest, &pattern)) {
+  while (names_next(&rest, &pattern)) {
     const bool is_beginning = pattern.at[pattern.n - 1] == '*';
     if (is_beginning) pattern.n--;
     if (is_beginning && name.n >= pattern.n && memcmp(name.at, pattern.at, pattern.n) == 0) return name;
@@ -166,7 +186,7 @@ struct slice grant_from(const struct grant *grant, struct slice name) {
 bool grant_sees(const struct grant *grant, struct slice collection) {
   struct slice rest = slice_of_bytes(&grant->collections), pattern;
   if (rest.n == 0) return true;
-  while (http_list_next(&rest, &pattern)) {
+  while (names_next(&rest, &pattern)) {
     const bool is_beginning = pattern.at[pattern.n - 1] == '*';
     if (is_beginning) pattern.n--;
     if ((is_beginning ? collection.n >= pattern.n : collection.n == pattern.n) &&
@@ -179,7 +199,7 @@ bool grant_sees(const struct grant *grant, struct slice collection) {
 bool grant_covers(const struct grant *grant, const struct grant *other) {
   struct slice rest = slice_of_bytes(&other->collections), pattern;
   if (grant->may < other->may || (rest.n == 0 && grant->collections.n > 0)) return false;
-  while (http_list_next(&rest, &pattern))
+  while (names_next(&rest, &pattern))
     if (!grant_sees(grant, pattern)) return false;
   return true;
 }
@@ -200,6 +220,20 @@ bool grant_allows(const struct grant *grant, enum need need, struct slice collec
     break;
   }
   return grant->may == RIGHT_MANAGE;
+}
+
+bool grant_next_collection(const struct grant *grant, const struct store *store, struct slice after,
+                           struct slice *name, uint64_t *count) {
+  bool is_there = store_collection_after(store, after, name, count);
+  while (is_there && !grant_sees(grant, *name)) {
+    struct store_record *const *records;
+    const struct slice from = grant_from(grant, *name);
+    is_there = from.at != NULL && store_records_after(store, from, (struct slice){0}, &records) > 0;
+    if (!is_there) break;
+    *name = store_record_collection(records[0]);
+    *count = store_count(store, *name);
+  }
+  return is_there;
 }
 
 /* ---- All grants ---- */

@@ -14,7 +14,6 @@
 #ifndef CORACLE_AUTH_GRANTS_H
 #define CORACLE_AUTH_GRANTS_H
 
-#include "http/authorization.h"
 #include "store/store.h"
 
 enum {
@@ -77,6 +76,16 @@ bool grant_covers(const struct grant *, const struct grant *other);
 /* `collection`: .at == NULL: none is named. */
 bool grant_allows(const struct grant *, enum need, struct slice collection);
 
+/* Like store_collection_after(), but skips the collections that the grant does not see. */
+bool grant_next_collection(const struct grant *, const struct store *, struct slice after, struct slice *name,
+                           uint64_t *count);
+
+bool token_name_is_valid(struct slice);
+/* Returns true for a collection name such as "items", or a prefix such as "carts-*". */
+bool token_pattern_is_valid(struct slice);
+/* Removes the next name from a comma-separated list of collections. Returns false at the end of the list. */
+bool names_next(struct slice *list, struct slice *name);
+
 struct token_place;
 
 /* All grants of now. */
@@ -116,9 +125,9 @@ void token_hash(struct slice token, uint8_t hash[TOKEN_HASH_BYTES]);
 /* Nonces that this node has given out (http/authorization.h). Each is good once, for a minute, and while it
  * is among the last NONCES_KEPT. A 401 costs one, so clients would have to cause so many between two requests
  * of a command. */
-enum { NONCES_KEPT = 1 << 18, NONCE_TEXT_BYTES = 64 + 1 };
+enum { NONCES_KEPT = 1 << 18, NONCE_KEY_BYTES = 32, NONCE_TEXT_BYTES = 64 + 1 };
 struct nonces {
-  uint8_t key[HTTP_PROOF_KEY_BYTES]; /* of this process */
+  uint8_t key[NONCE_KEY_BYTES];      /* of this process */
   uint64_t made;                     /* number of the last one */
   uint8_t used[NONCES_KEPT / 8];     /* a bit for each, at its number modulo NONCES_KEPT */
 };

@@ -9,10 +9,10 @@
  */
 #include <stdlib.h>
 
-#include "api/internal.h"
+#include "api/job.h"
 #include "base/memory.h"
+#include "bulk/bulk.h"
 #include "csv/csv.h"
-#include "http/response.h"
 #include "query/scan.h"
 
 enum {
@@ -35,11 +35,10 @@ struct csv_export {
   const char *error; /* why there is no export; static */
 
   /* The documents. Both scans begin at the same moment, so they find the same ones. */
-  struct matches scans[2];            /* for the first pass, and for the rows */
+  struct scan scans[2];               /* for the first pass, and for the rows */
   struct best best;                   /* of a sorted export */
   const struct store_record **sorted; /* the same in their order; owned; NULL: the order is by id */
   size_t sorted_n;
-  uint64_t limit;
   uint64_t passed;                   /* documents in this pass, with those before the offset */
   const struct store_record *record; /* the current one; the view's; NULL: the next one is due */
 
@@ -205,7 +204,7 @@ static bool find_values(struct csv_export *e, size_t *budget) {
 /* Takes the next step towards e->sorted. */
 static void sort_some(struct csv_export *e, size_t *budget) {
   const struct selection *s = e->selection;
-  struct matches *scan = &e->scans[0];
+  struct scan *scan = &e->scans[0];
   if (e->stage == CSV_SORTS && e->best.n > 0) {
     const size_t position = e->best.n - 1;
     e->sorted[position] = best_take_last(&e->best, budget).document;
@@ -216,8 +215,8 @@ static void sort_some(struct csv_export *e, size_t *budget) {
     e->stage = s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
     return;
   }
-  const enum matching matching = matches_next(scan, budget);
-  if (matching == MATCHING_ONE) {
+  const enum scan_result matching = scan_next(scan, budget);
+  if (matching == SCAN_MATCH) {
     struct ranked row = {.place.id = store_record_id(scan->record), .document = scan->record};
     judge_place(&scan->judge, &row.place);
     if (s->after.n == 0 || order_compare(&s->query, &row.place, &s->after_place) > 0)
@@ -226,7 +225,7 @@ static void sort_some(struct csv_export *e, size_t *budget) {
       e->error =
           "A sorted export can have 100000 documents, with those before its offset. Leave out sort, or "
           "add filters or a limit.";
-  } else if (matching == MATCHING_END) {
+  } else if (matching == SCAN_END) {
     e->sorted_n = e->best.n;
     e->sorted = memory_alloc((e->sorted_n + 1) * sizeof(struct store_record *));
     e->stage = CSV_SORTS;
@@ -236,17 +235,15 @@ static void sort_some(struct csv_export *e, size_t *budget) {
 /* Looks for the next document of this pass, or ends the pass. */
 static void next_document(struct csv_export *e, size_t *budget) {
   const struct selection *s = e->selection;
-  struct matches *scan = &e->scans[e->stage == CSV_WRITES];
-  enum matching matching = MATCHING_END;
-  if (e->passed < s->offset || e->passed - s->offset < e->limit)
-    matching = e->sorted == NULL         ? matches_next(scan, budget)
-               : e->passed < e->sorted_n ? MATCHING_ONE
-                                         : MATCHING_END;
-  if (matching == MATCHING_END) {
+  struct scan *scan = &e->scans[e->stage == CSV_WRITES];
+  enum scan_result matching = SCAN_END;
+  if (e->passed < s->offset || e->passed - s->offset < s->limit)
+    matching = e->sorted == NULL ? scan_next(scan, budget) : e->passed < e->sorted_n ? SCAN_MATCH : SCAN_END;
+  if (matching == SCAN_END) {
     e->stage = e->stage == CSV_COLLECTS ? CSV_WRITES : CSV_IS_OVER;
     e->passed = 0;
   }
-  if (matching != MATCHING_ONE) return;
+  if (matching != SCAN_MATCH) return;
   budget_spend(budget, STEP_UNITS);
   if (e->passed++ < s->offset) return;
   e->record = e->sorted == NULL ? scan->record : e->sorted[e->passed - 1];
@@ -257,8 +254,7 @@ static void next_document(struct csv_export *e, size_t *budget) {
 
 /* ---- The response ---- */
 
-static void write_head(const struct exchange *x, struct bytes *out) {
-  const struct selection *s = x->call->selection;
+static void write_head(const struct exchange *x, const struct selection *s, struct bytes *out) {
   struct response head = x->response;
   head.out = out;
   response_begin(&head, 200, CACHE_NO_STORE);
@@ -296,14 +292,13 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
       e->record = NULL;
     }
   }
-  if (text.n > 0) http_response_chunk(out, slice_of_bytes(&text), x->call->http_1_0);
-  bytes_close(&text);
+  response_chunk(&x->response, &text);
   job->bytes = sizeof *e + e->names_bytes + e->best.capacity * sizeof(struct ranked) +
                e->sorted_n * sizeof(struct store_record *);
   if (e->error != NULL)
     respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", e->error);
   else if (e->stage == CSV_IS_OVER)
-    http_response_last_chunk(out, x->call->http_1_0);
+    response_end_stream(&x->response);
   else
     return API_WORKING;
   return API_RESPONDED;
@@ -311,8 +306,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 
 static void release(struct replica *replica, struct job *job) {
   struct csv_export *e = CONTAINER_OF(job, struct csv_export, job);
-  matches_close(&e->scans[0], replica);
-  matches_close(&e->scans[1], replica);
+  job_release_view(replica, scan_close(&e->scans[0]));
+  job_release_view(replica, scan_close(&e->scans[1]));
   best_close(&e->best);
   free(e->sorted);
   for (size_t i = 0; i < e->columns_n; i++) bytes_close(&e->columns[i].name);
@@ -320,32 +315,30 @@ static void release(struct replica *replica, struct job *job) {
   free(e);
 }
 
-enum api_action csv_export(struct exchange *x) {
+enum api_action csv_export(struct exchange *x, const struct selection *s) {
   static const struct job_type type = {.step = step, .release = release};
-  const struct selection *s = x->call->selection;
   const bool is_sorted = s->query.keys_n > 0, selects = query_selects(&s->query);
-  if (s->with_revision) {
-    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                    "CSV has no column for revisions; leave out with=revision, or ask for JSON or NDJSON.");
-    return API_RESPONDED;
-  }
+  if (s->with_revision)
+    return respond_problem(
+        &x->response, PROBLEM_INVALID_PARAMETER,
+        "CSV has no column for revisions; leave out with=revision, or ask for JSON or NDJSON.");
   if (x->response.head_only) {
-    write_head(x, x->response.out);
+    write_head(x, s, x->response.out);
     return API_RESPONDED;
   }
-  if (!slot_take(x, SLOT_EXPORT)) return API_RESPONDED;
+  if (!slot_take(x, &export_slots)) return API_RESPONDED;
   struct csv_export *e = memory_zalloc(sizeof *e);
-  write_head(x, &e->head);
+  write_head(x, s, &e->head);
   e->selection = s;
-  e->limit = x->limit;
   e->stage = is_sorted ? CSV_RANKS : s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
   for (size_t i = 0; i < s->query.fields.n; i++) add_field(e, &s->query.fields.paths[i]);
 
-  const uint64_t wanted = x->limit < UINT64_MAX - s->offset ? s->offset + x->limit : UINT64_MAX;
+  const uint64_t wanted = s->limit < UINT64_MAX - s->offset ? s->offset + s->limit : UINT64_MAX;
   e->best = (struct best){.query = &s->query,
                           .max = wanted <= SELECTION_SORTED_MAX ? (size_t)wanted : SELECTION_SORTED_MAX + 1};
-  const struct reading by_id = {.after = slice_of_bytes(&s->after), .first = wanted, .by_id = true},
-                       ranked = {.first = selects ? UINT64_MAX : e->best.max};
-  for (size_t i = 0; i < 2; i++) matches_open(&e->scans[i], x, is_sorted ? &ranked : &by_id);
+  const struct scan_goal by_id = {.after = slice_of_bytes(&s->after), .first = wanted, .by_id = true},
+                         ranked = {.first = selects ? UINT64_MAX : e->best.max};
+  for (size_t i = 0; i < 2; i++)
+    scan_open(&e->scans[i], replica_store(x->replica), x->collection, s, is_sorted ? &ranked : &by_id);
   return job_begin(x, &e->job, &type);
 }

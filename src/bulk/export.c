@@ -10,17 +10,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/internal.h"
-#include "base/bytes.h"
+#include "api/access.h"
+#include "api/content.h"
+#include "api/job.h"
+#include "api/parameters.h"
 #include "base/memory.h"
 #include "bulk/backup.h"
-#include "http/response.h"
+#include "bulk/bulk.h"
 #include "query/scan.h"
 
 enum {
   DOCUMENT_UNITS = 256,                  /* cost of finding the next document */
   COLLECTION_UNITS = 3 * DOCUMENT_UNITS, /* cost of finding the next collection, and counting it */
 };
+
+const struct slot_kind export_slots = {32, "exports"};
 
 /* ---- Whole collections ---- */
 
@@ -186,11 +190,9 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   const bool is_over = e->token == NULL && e->record == NULL;
   if (is_over && e->is_backup)
     bytes_printf(&text, "{\"end\":true,\"documents\":%" PRIu64 "}\n", e->documents);
-  http_response_chunk(out, slice_of_bytes(&text), x->call->http_1_0);
-  bytes_close(&text);
+  response_chunk(&x->response, &text);
   if (!is_over) return API_WORKING;
-  http_response_last_chunk(out, x->call->http_1_0);
-  return API_RESPONDED;
+  return response_end_stream(&x->response);
 }
 
 static void release(struct replica *replica, struct job *job) {
@@ -209,44 +211,55 @@ static const struct job_type export_type = {.step = step, .release = release};
 /* Writes the answer up to its body, and takes the view. NULL: the request is answered. */
 static struct export *begin(struct exchange *x, bool is_backup) {
   const struct response *a = &x->response;
-  if (!a->head_only && !slot_take(x, SLOT_EXPORT)) return NULL;
+  if (!a->head_only && !slot_take(x, &export_slots)) return NULL;
   response_begin(a, 200, CACHE_NO_STORE);
   if (!is_backup)
     http_response_header_u64(a->out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));
-  http_response_stream(a->out, media_name(MEDIA_NDJSON), a->keep_alive, x->call->http_1_0);
+  response_stream(&x->response, media_name(MEDIA_NDJSON));
   if (a->head_only) return NULL;
   struct export *e = memory_zalloc(sizeof *e);
   e->view = store_view_take(replica_store(x->replica));
   e->grant = grant_ref(x->call->grant);
-  e->left = x->limit;
+  e->left = UINT64_MAX;
   e->is_backup = is_backup;
   x->call->streams = true;
   return e;
 }
 
-enum api_action collection_export(struct exchange *x) {
+enum api_action collection_export(struct exchange *x, uint64_t limit) {
   struct export *e = begin(x, false);
   if (e == NULL) return API_RESPONDED;
-  begin_document(e, store_view_after(e->view, x->collection, x->after));
+  e->left = limit;
+  begin_document(e, store_view_after(e->view, x->collection, parameter_text(x, "after")));
   return job_begin(x, &e->job, &export_type);
 }
 
+static bool require_backup(struct exchange *x, struct slice name, struct slice value) {
+  (void)name, (void)value;
+  return x->media == MEDIA_NDJSON ||
+         reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "The parameter tokens is only valid for a backup (Accept: " API_STREAMED_TYPE ").");
+}
+
+const struct parameter backup_parameters[] = {
+    {"tokens", PARAMETER_BOOLEAN, .read = require_backup},
+    {0},
+};
+
 enum api_action backup_get(struct exchange *x) {
+  const bool with_tokens = parameter_is(x, "tokens", "true");
   const struct store *store = replica_store(x->replica);
   struct store_index index;
-  if (x->limit != UINT64_MAX || x->after.n > 0) {
-    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                    "A backup has all documents; leave out limit and after, or export one collection.");
-    return API_RESPONDED;
-  }
+  if (parameter_is_given(x, "limit") || parameter_text(x, "after").n > 0)
+    return respond_problem(
+        &x->response, PROBLEM_INVALID_PARAMETER,
+        "A backup has all documents; leave out limit and after, or export one collection.");
   struct error error;
-  if (x->with_tokens && !access_check(x, NEED_MANAGE, (struct slice){0}, &error)) {
-    respond_error(&x->response, &error);
-    return API_RESPONDED;
-  }
+  if (with_tokens && !access_check(x, NEED_MANAGE, (struct slice){0}, &error))
+    return respond_error(&x->response, &error);
   struct export *e = begin(x, true);
   if (e == NULL) return API_RESPONDED;
-  if (x->with_tokens) e->token = store_view_after(e->view, slice_of(TOKENS_COLLECTION), (struct slice){0});
+  if (with_tokens) e->token = store_view_after(e->view, slice_of(TOKENS_COLLECTION), (struct slice){0});
   e->clock_ms = x->response.clock_ms;
   e->wall_ms = x->view->wall_ms;
   e->revision = x->view->applied;
@@ -275,7 +288,7 @@ enum api_action backup_get(struct exchange *x) {
 
 struct selected_export {
   struct job job;
-  struct matches matches;
+  struct scan scan;
   uint64_t skipped, left; /* documents that are still to be passed over, and that may still come */
   struct selected_row row;
   struct bytes line; /* the document that is being written; owned */
@@ -287,13 +300,13 @@ struct selected_export {
 /* Finds the next document, and writes it into the line. False: the budget is used up. */
 static bool fill_line(struct selected_export *e, size_t *budget) {
   while (!e->row.has_begun) {
-    const enum matching matching = e->left > 0 ? matches_next(&e->matches, budget) : MATCHING_END;
-    e->is_over = matching == MATCHING_END;
-    if (matching != MATCHING_ONE) return e->is_over;
+    const enum scan_result matching = e->left > 0 ? scan_next(&e->scan, budget) : SCAN_END;
+    e->is_over = matching == SCAN_END;
+    if (matching != SCAN_MATCH) return e->is_over;
     if (e->skipped == 0) break;
     e->skipped--;
   }
-  e->is_written = selected_row_write(&e->row, e->matches.selection, e->matches.record, &e->line, budget);
+  e->is_written = selected_row_write(&e->row, e->scan.selection, e->scan.record, &e->line, budget);
   if (!e->is_written) return false;
   for (size_t i = 0; i < e->line.n; i++) /* as in append_some() */
     if (e->line.data[i] == '\n' || e->line.data[i] == '\r') e->line.data[i] = ' ';
@@ -316,39 +329,36 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
     e->line.n = e->line_sent = 0;
     e->is_written = false;
   }
-  http_response_chunk(out, slice_of_bytes(&text), x->call->http_1_0);
-  bytes_close(&text);
+  response_chunk(&x->response, &text);
   job->bytes = e->line.capacity;
   if (!e->is_over) return API_WORKING;
-  http_response_last_chunk(out, x->call->http_1_0);
-  return API_RESPONDED;
+  return response_end_stream(&x->response);
 }
 
 static void selected_release(struct replica *replica, struct job *job) {
   struct selected_export *e = CONTAINER_OF(job, struct selected_export, job);
-  matches_close(&e->matches, replica);
+  job_release_view(replica, scan_close(&e->scan));
   bytes_close(&e->line);
   free(e);
 }
 
-enum api_action selection_export(struct exchange *x) {
+enum api_action selection_export(struct exchange *x, const struct selection *s) {
   static const struct job_type type = {.step = selected_step, .release = selected_release};
   const struct response *a = &x->response;
-  const struct selection *s = x->call->selection;
   response_begin(a, 200, CACHE_NO_STORE);
   /* The number of documents that meet conditions is not known before all of them have left. */
   if (!s->is_uncounted && !query_selects(&s->query))
     http_response_header_u64(a->out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));
-  http_response_stream(a->out, media_name(MEDIA_NDJSON), a->keep_alive, x->call->http_1_0);
+  response_stream(&x->response, media_name(MEDIA_NDJSON));
   if (a->head_only) return API_RESPONDED;
   struct selected_export *e = memory_zalloc(sizeof *e);
   const uint64_t room = UINT64_MAX - s->offset;
-  const struct reading reading = {.after = slice_of_bytes(&s->after),
-                                  .first = x->limit < room ? s->offset + x->limit : UINT64_MAX,
-                                  .by_id = true};
+  const struct scan_goal goal = {.after = slice_of_bytes(&s->after),
+                                 .first = s->limit < room ? s->offset + s->limit : UINT64_MAX,
+                                 .by_id = true};
   e->skipped = s->offset;
-  e->left = x->limit;
-  matches_open(&e->matches, x, &reading);
+  e->left = s->limit;
+  scan_open(&e->scan, replica_store(x->replica), x->collection, s, &goal);
   x->call->streams = true;
   return job_begin(x, &e->job, &type);
 }

@@ -17,16 +17,22 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "api/internal.h"
-#include "base/bytes.h"
+#include "api/content.h"
+#include "api/job.h"
+#include "api/leader.h"
+#include "api/parameters.h"
+#include "api/writes.h"
 #include "base/memory.h"
 #include "bulk/backup.h"
+#include "bulk/bulk.h"
 #include "bulk/import_reader.h"
 #include "bulk/import_table.h"
-#include "endpoints/transactions.h"
-#include "http/response.h"
+#include "write/document.h"
+#include "write/patch.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
+
+static const struct slot_kind import_slots = {16, "imports"};
 
 /* ---- For imports and restores ---- */
 
@@ -35,10 +41,9 @@ bool imports_begin(struct exchange *x, size_t line_bytes_max) {
           x, "Conditions are for one document; leave If-Match and If-None-Match out of an import.") ||
       !idempotency_forbid(
           x, "An import takes no Idempotency-Key, since it is no single write; give the documents "
-             "ids, and a repeated import finds them there.")) {
+             "ids, and a repeated import finds them there."))
     return false;
-  }
-  if (!slot_take(x, SLOT_IMPORT)) return false;
+  if (!slot_take(x, &import_slots)) return false;
   /* The body is read to its end, so the next request can come behind it. */
   x->call->keep_alive = x->request->keep_alive;
   x->call->body_bytes_max = line_bytes_max + BODY_AHEAD_BYTES;
@@ -144,7 +149,7 @@ struct import {
   uint64_t attempts;         /* earlier ones to merge it */
   struct bytes id, change;   /* its document's id, and the line; owned */
   struct store_record *base; /* the document before; a reference; NULL: it was not read yet, or is none */
-  struct patched patched;
+  struct patcher patcher;
 
   struct bytes again;  /* lines that have to be merged again, each behind a struct merge_again; owned */
   size_t again_offset; /* of the next one */
@@ -209,27 +214,20 @@ static void append_outcome(struct import *i, const struct import_line *line,
     else
       i->replaced++;
     if (minimal) return;
-    open_result(out, line->number, is_new ? 201 : 200, id);
+    open_result(out, line->number, outcome_status(operation->outcome), id);
     bytes_append_string(out, ",\"revision\":");
     bytes_append_u64(out, operation->record->revision);
     bytes_append_string(out, "}\n");
     return;
   case STORE_EXISTS:
     if (merge_later(i, line)) return;
-    error_set(&error, PROBLEM_DOCUMENT_EXISTS,
+    error_set(&error, outcome_problem(operation->outcome),
               "The document is left as it is; import with existing=replace to replace it, or with "
               "existing=merge to change the members that the line has.");
     break;
-  case STORE_BASE_MOVED:
-    if (merge_later(i, line)) return;
-    error_set(
-        &error, PROBLEM_WRITE_CONFLICT,
-        "Other writes changed the document %d times while the line was merged into it; send the line again.",
-        PATCH_ATTEMPTS_MAX);
-    break;
   default:
-    assert(false && "no command of an import has this outcome");
-    return;
+    if (operation->outcome == STORE_BASE_MOVED && merge_later(i, line)) return;
+    outcome_error(operation->outcome, NULL, &error);
   }
   i->failed++;
   append_failure(out, line->number, id, &error);
@@ -241,7 +239,7 @@ static void begin_response(struct exchange *x, struct import *i) {
   response_begin(&x->response, 200, CACHE_NO_STORE);
   if (x->call->minimal)
     http_response_header(x->response.out, "Preference-Applied", slice_of("return=minimal"));
-  http_response_stream(x->response.out, media_name(MEDIA_NDJSON), x->response.keep_alive, x->call->http_1_0);
+  response_stream(&x->response, media_name(MEDIA_NDJSON));
 }
 
 /* Answers the lines of the batch, and empties it. `result` has an operation for each put; or `all` says why
@@ -267,8 +265,7 @@ static void respond_batch(struct exchange *x, struct import *i, const struct sto
   }
   import_batch_empty(&i->batch);
   if (text.n > 0) begin_response(x, i);
-  http_response_chunk(x->response.out, slice_of_bytes(&text), x->call->http_1_0);
-  bytes_close(&text);
+  response_chunk(&x->response, &text);
 }
 
 /* ---- Lines ---- */
@@ -294,7 +291,7 @@ static void begin_merging(struct import *i, struct slice id, struct slice change
 }
 
 static void end_merging(struct import *i) {
-  patched_close(&i->patched);
+  patcher_close(&i->patcher);
   store_record_unref(i->base);
   i->base = NULL;
   i->is_merging = false;
@@ -310,17 +307,17 @@ static void merge(struct exchange *x, struct import *i, size_t *budget) {
     end_merging(i);
     return;
   }
-  if (!patched_is_open(&i->patched)) {
+  if (!patcher_is_open(&i->patcher)) {
     store_record_unref(i->base);
     i->base = store_get(replica_store(x->replica), collection, id);
     if (i->base != NULL) store_record_ref(i->base);
     const struct slice before = i->base != NULL ? store_record_body(i->base) : slice_of("{}");
-    if (!patched_open(&i->patched, x->api, JSON_MERGE_PATCH, before, slice_of_bytes(&i->change), budget))
+    if (!patcher_open(&i->patcher, x->api, JSON_MERGE_PATCH, before, slice_of_bytes(&i->change), budget))
       return;
   }
-  const enum json_patch_progress progress = patched_go_on(&i->patched, budget, &error);
+  const enum json_patch_progress progress = patcher_step(&i->patcher, budget, &error);
   if (progress == JSON_PATCH_MORE) return;
-  bool is_put = progress == JSON_PATCH_DONE && patched_take(&i->patched, id, &document.storage, &error);
+  bool is_put = progress == JSON_PATCH_DONE && patcher_result(&i->patcher, id, &document.storage, &error);
   document.text = slice_of_bytes(&document.storage);
   if (i->lasts_ms == 0 && i->base != NULL && store_record_expires_ms(i->base) > 0)
     document.lasts_ms = COMMAND_LASTS_AS_BEFORE;
@@ -354,7 +351,7 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
   bool is_taken =
       new_document_take(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &error);
   document.lasts_ms = i->lasts_ms;
-  if (is_taken && i->merges && !document.has_made_id)
+  if (is_taken && i->merges && !document.has_generated_id)
     begin_merging(i, document.id, json_trim(json), 0);
   else if (!is_taken || !import_batch_put(x, &i->batch, i->number, collection, &document, &error))
     fail(i, document.id, &error);
@@ -465,11 +462,9 @@ static enum api_action finish(struct exchange *x, struct import *i) {
     field_u64(&text, "replaced", i->replaced);
     field_u64(&text, "failed", i->failed);
     bytes_append_string(&text, "}}\n");
-    http_response_chunk(x->response.out, slice_of_bytes(&text), x->call->http_1_0);
-    bytes_close(&text);
+    response_chunk(&x->response, &text);
   }
-  http_response_last_chunk(x->response.out, x->call->http_1_0);
-  return API_RESPONDED;
+  return response_end_stream(&x->response);
 }
 
 /* Takes lines until the batch has to go into the log, the budget or the body is used up, or enough of the
@@ -493,9 +488,8 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
       /* Of two lines for one document the second is merged into the result of the first. */
       for (size_t l = 0; l < i->batch.lines_n; l++)
         if (i->batch.lines[l].is_put &&
-            slice_equal(import_line_id(&i->batch, &i->batch.lines[l]), slice_of_bytes(&i->id))) {
+            slice_equal(import_line_id(&i->batch, &i->batch.lines[l]), slice_of_bytes(&i->id)))
           return propose(x, i);
-        }
       merge(x, i, budget);
       continue;
     }
@@ -524,13 +518,12 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
     }
     if (found == IMPORT_UTF_16) {
       x->call->keep_alive = x->response.keep_alive = false; /* the rest of the body is not waited for */
-      respond_problem(
+      return respond_problem(
           &x->response, PROBLEM_INVALID_JSON,
           "This is UTF-16, and nothing of it was stored; save the file as UTF-8 and import it again.");
-      return API_RESPONDED;
     }
     if (found == IMPORT_END) return finish(x, i);
-    if (found == IMPORT_PART) return API_STARVED;
+    if (found == IMPORT_PART) return API_NEEDS_BODY;
     budget_spend(budget, IMPORT_LINE_UNITS);
     const bool is_first = i->table == NULL && i->reader.number == 0;
     if (is_first && found == IMPORT_DOCUMENT && reject_backup(x, i, text)) return API_RESPONDED;
@@ -544,9 +537,9 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   enum api_action action;
   if (i->table == NULL || import_table_prepare(x, i->table, budget, &action))
     action = take_lines(x, i, budget);
-  if (i->table == NULL) import_reader_make_room(&i->reader, x->call, action == API_STARVED);
+  if (i->table == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = i->batch.text.capacity + i->large.capacity + i->change.capacity + i->again.capacity +
-               i->patched.text_bytes;
+               i->patcher.text_bytes;
   if (i->table != NULL) job->bytes += import_table_bytes(i->table);
   return action;
 }
@@ -566,13 +559,18 @@ static void release(struct replica *replica, struct job *job) {
   free(i);
 }
 
+const struct parameter import_parameters[] = {
+    {"existing", PARAMETER_CHOICE, .choices = "fail,replace,merge",
+     .allowed = "fail (the default), replace or merge", .body_types = API_STREAMED_TYPES,
+     .wrong_type = ONLY_FOR_IMPORTS " To replace one document, use PUT."},
+    {"summary", PARAMETER_BOOLEAN, .body_types = API_STREAMED_TYPES, .wrong_type = ONLY_FOR_IMPORTS},
+    {0},
+};
+
 enum api_action collection_import(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   struct error error;
-  if (!expiry_is_known(x, x->lasts_ms, &error)) {
-    respond_error(&x->response, &error);
-    return API_RESPONDED;
-  }
+  if (!expiry_is_known(x, parameter_ttl_ms(x), &error)) return respond_error(&x->response, &error);
   const bool is_table = content_is(x->request, API_TABLE_TYPE);
   struct import_table *table = is_table ? import_table_new(x) : NULL;
   if (is_table && table == NULL) return API_RESPONDED;
@@ -583,10 +581,10 @@ enum api_action collection_import(struct exchange *x) {
   struct import *i = memory_zalloc(sizeof *i);
   i->table = table;
   i->api = x->api;
-  i->replaces = x->replaces;
-  i->merges = x->merges;
-  i->summarizes = x->summarizes;
-  i->lasts_ms = x->lasts_ms;
+  i->replaces = parameter_is(x, "existing", "replace");
+  i->merges = parameter_is(x, "existing", "merge");
+  i->summarizes = parameter_is(x, "summary", "true");
+  i->lasts_ms = parameter_ttl_ms(x);
   bytes_append_slice(&i->collection, x->collection);
   x->call->streams = !is_table;
   x->call->has_no_effect = is_table;

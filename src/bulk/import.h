@@ -3,7 +3,9 @@
 #ifndef CORACLE_BULK_IMPORT_H
 #define CORACLE_BULK_IMPORT_H
 
-#include "api/internal.h"
+#include "write/document.h"
+
+#define ONLY_FOR_IMPORTS "is only valid for an import (Content-Type: " API_STREAMED_TYPE ")."
 
 enum {
   IMPORT_LINE_UNITS = 512,         /* cost of a line, beside its bytes */

@@ -2,8 +2,7 @@
 
 #include <assert.h>
 
-#include "api/internal.h"
-#include "base/bytes.h"
+#include "api/content.h"
 
 enum {
   LINE_BYTES_PER_UNIT = 16, /* memchr() looks at them */
@@ -46,9 +45,8 @@ static enum import_found find_form(struct import_reader *r, const struct api_cal
   /* UTF-16 has its mark, or a NUL beside the first character, which is ASCII in JSON (RFC 4627, 3). */
   if (r->number == 0 && rest.n >= 2 &&
       (memcmp(rest.at, "\xff\xfe", 2) == 0 || memcmp(rest.at, "\xfe\xff", 2) == 0 || rest.at[0] == '\0' ||
-       rest.at[1] == '\0')) {
+       rest.at[1] == '\0'))
     return IMPORT_UTF_16;
-  }
   while (i < text.n && is_white(text.at[i]) && text.at[i] != '\n') i++;
   if (i == text.n && !is_all) return IMPORT_PART;
   if (i < text.n && text.at[i] == '\n') return IMPORT_MORE;
@@ -164,9 +162,8 @@ static enum import_found next_value(struct import_reader *r, const struct api_ca
       r->is_skipping = !is_over;
     } else if (n > bytes_max) {
       return find(r, IMPORT_LONG, n, is_over ? n : 0);
-    } else if (is_over) {
+    } else if (is_over)
       return find(r, IMPORT_DOCUMENT, n, n);
-    }
     if (!is_over && n == rest.n) return IMPORT_PART;
   }
   return IMPORT_MORE;

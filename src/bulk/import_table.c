@@ -2,10 +2,12 @@
 
 #include <stdlib.h>
 
+#include "api/content.h"
+#include "api/parameters.h"
 #include "base/memory.h"
 #include "base/protocol.h"
+#include "bulk/bulk.h"
 #include "csv/csv.h"
-#include "http/response.h"
 
 enum { DRY_RUN_ROWS = 10 };
 
@@ -23,6 +25,29 @@ struct import_table {
 
 /* ---- The request ---- */
 
+#define ONLY_FOR_TABLES                                                                                      \
+  .body_types = API_TABLE_TYPE,                                                                              \
+  .wrong_type = "is only valid for a CSV import (Content-Type: text/csv). Nothing was stored."
+
+/* The rows of kind PARAMETER_TEXT are the options of csv/csv.h, which validates their values. */
+const struct parameter csv_parameters[] = {
+    {"dry_run", PARAMETER_BOOLEAN, ONLY_FOR_TABLES},
+    {"rows", PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "a number from 0 on", ONLY_FOR_TABLES},
+    {"id", ONLY_FOR_TABLES},
+    {"text", ONLY_FOR_TABLES},
+    {"numbers", ONLY_FOR_TABLES},
+    {"missing", ONLY_FOR_TABLES},
+    {"decimal", ONLY_FOR_TABLES},
+    {"separator", ONLY_FOR_TABLES},
+    {"quotes", ONLY_FOR_TABLES},
+    {"short", ONLY_FOR_TABLES},
+    {"header", ONLY_FOR_TABLES},
+    {"last", ONLY_FOR_TABLES},
+    {"encoding", ONLY_FOR_TABLES},
+    {"exported", ONLY_FOR_TABLES},
+    {0},
+};
+
 static void reject_size(const struct response *a) {
   struct error error;
   error_set(&error, PROBLEM_TABLE_TOO_LARGE,
@@ -32,9 +57,13 @@ static void reject_size(const struct response *a) {
   respond_error(a, &error);
 }
 
-bool import_table_admits(struct exchange *x) {
+bool import_table_check(struct exchange *x) {
   const struct api_member *leader = x->view->leader;
   uint64_t bytes;
+  if (parameter_is_given(x, "rows") && !parameter_is(x, "dry_run", "true"))
+    return reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "The parameter rows requires dry_run=true. To import only the first rows, use last=LINE.");
   if (slice_to_u64(http_request_header(x->request, HTTP_CONTENT_LENGTH), &bytes) &&
       bytes > API_TABLE_BYTES_MAX) {
     reject_size(&x->response);
@@ -44,11 +73,10 @@ bool import_table_admits(struct exchange *x) {
   const bool follower_is_old = x->call->is_shared && x->request->body.n > 0;
   if (!follower_is_old && (leader == NULL || leader->level == 0 || leader->level >= PROTOCOL_CSV_IMPORT))
     return true;
-  respond_problem(
-      &x->response, PROBLEM_CLUSTER_TOO_OLD,
+  return reject_request(
+      x, PROBLEM_CLUSTER_TOO_OLD,
       "%s is of an older version, which takes no tables. Upgrade it, or use 'coracle import FILE'.",
       follower_is_old ? "The node that has forwarded this" : "The leader");
-  return false;
 }
 
 /* Returns the value of charset in Content-Type (RFC 4180, 3); empty: there is none. Any encoding that
@@ -70,9 +98,7 @@ static bool set_option(struct exchange *x, struct import_table *t, const char *n
   bytes_append_slice(&t->values, value);
   bytes_append(&t->values, "", 1);
   const bool is_right = csv_set_option(&t->options, name, text, &allowed);
-  if (!is_right)
-    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s is \"%s\"; it can be %.*s.", name, text,
-                    (int)allowed.n, (const char *)allowed.data);
+  if (!is_right) parameter_reject_value(x, slice_of(name), value, bytes_text(&allowed));
   bytes_close(&allowed);
   return is_right;
 }
@@ -82,15 +108,16 @@ struct import_table *import_table_new(struct exchange *x) {
   struct import_table *t = memory_zalloc(sizeof *t);
   t->options.is_request = true;
   memcpy(t->options.seed, x->api->secret, sizeof t->options.seed);
-  t->is_dry_run = x->is_dry_run;
-  t->rows_left = x->has_rows ? x->rows : DRY_RUN_ROWS;
+  t->is_dry_run = parameter_is(x, "dry_run", "true");
+  t->rows_left = parameter_number(x, "rows", DRY_RUN_ROWS);
   /* The options point into the values, which therefore must not move. */
   bytes_reserve(&t->values, x->request->target.n + charset.n + 1);
   bool is_right = charset.n == 0 || http_request_parameter(x->request, "encoding").at != NULL ||
                   set_option(x, t, "encoding", charset);
   for (size_t i = 0; is_right && i < x->request->parameters_n; i++) {
-    const char *option = parameters_table_option(x->request->parameters[i].name);
-    if (option != NULL) is_right = set_option(x, t, option, x->request->parameters[i].value);
+    const struct parameter *option = parameter_find(csv_parameters, x->request->parameters[i].name);
+    if (option != NULL && option->kind == PARAMETER_TEXT)
+      is_right = set_option(x, t, option->name, x->request->parameters[i].value);
   }
   if (is_right) return t;
   import_table_free(t);
@@ -156,8 +183,7 @@ static void reject_questions(const struct response *a, const struct csv *csv) {
   csv_explain(csv, &all);
   problem_open(&body, PROBLEM_INVALID_TABLE, "Nothing was stored: %.*s", (int)all.n, (const char *)all.data);
   field_questions(&body, csv);
-  response_begin_problem(a, PROBLEM_INVALID_TABLE);
-  response_end_problem(a, &body);
+  respond_problem_body(a, PROBLEM_INVALID_TABLE, &body);
   bytes_close(&all);
 }
 
@@ -222,8 +248,7 @@ static enum api_action show(struct exchange *x, struct import_table *t, size_t *
     t->state = TABLE_SHOWING;
     x->call->streams = true;
     response_begin(&x->response, 200, CACHE_NO_STORE);
-    http_response_stream(x->response.out, media_name(MEDIA_NDJSON), x->response.keep_alive,
-                         x->call->http_1_0);
+    response_stream(&x->response, media_name(MEDIA_NDJSON));
     append_report(&t->csv, &text);
   }
   while (t->rows_left > 0 && *budget > 0 && text.n < API_STREAM_BYTES) {
@@ -239,11 +264,9 @@ static enum api_action show(struct exchange *x, struct import_table *t, size_t *
     bytes_append_string(&text, "}\n");
   }
   budget_spend(budget, text.n);
-  http_response_chunk(x->response.out, slice_of_bytes(&text), x->call->http_1_0);
-  bytes_close(&text);
+  response_chunk(&x->response, &text);
   if (t->rows_left > 0 && found != IMPORT_END) return API_WORKING;
-  http_response_last_chunk(x->response.out, x->call->http_1_0);
-  return API_RESPONDED;
+  return response_end_stream(&x->response);
 }
 
 bool import_table_prepare(struct exchange *x, struct import_table *t, size_t *budget,
@@ -266,7 +289,7 @@ bool import_table_prepare(struct exchange *x, struct import_table *t, size_t *bu
     csv_open(&t->csv, slice_of_bytes(&call->body), &t->options);
   }
   if (t->state == TABLE_RECEIVING) {
-    *action = API_STARVED;
+    *action = API_NEEDS_BODY;
   } else if (t->state == TABLE_CHECKING && csv_check(&t->csv, budget) == CSV_MORE) {
     *action = API_WORKING;
   } else if (t->is_dry_run) {

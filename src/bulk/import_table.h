@@ -6,7 +6,7 @@
 #ifndef CORACLE_BULK_IMPORT_TABLE_H
 #define CORACLE_BULK_IMPORT_TABLE_H
 
-#include "api/internal.h"
+#include "api/exchange.h"
 #include "bulk/import_reader.h"
 
 struct import_table;

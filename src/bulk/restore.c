@@ -18,13 +18,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/internal.h"
-#include "base/bytes.h"
+#include "api/access.h"
+#include "api/content.h"
+#include "api/job.h"
+#include "api/leader.h"
+#include "api/parameters.h"
+#include "api/writes.h"
 #include "base/memory.h"
 #include "bulk/backup.h"
+#include "bulk/bulk.h"
 #include "bulk/import.h"
 #include "bulk/import_reader.h"
-#include "http/response.h"
+#include "write/document.h"
+#include "write/index.h"
 
 enum {
   BATCHES_MAX = 8,
@@ -126,9 +132,8 @@ static bool take_until(struct slice *rest, char end, struct slice *text) {
 static bool read_document(struct slice text, struct backup_line *line) {
   struct slice rest = text;
   if (!take(&rest, "{") || !take(&rest, "\"collection\"") || !take(&rest, ":") || !take(&rest, "\"") ||
-      !take_until(&rest, '"', &line->collection) || !take(&rest, ",")) {
+      !take_until(&rest, '"', &line->collection) || !take(&rest, ","))
     return false;
-  }
   if (take(&rest, "\"expires_in\"")) {
     if (!take(&rest, ":") || !take_until(&rest, ',', &line->expires_in)) return false;
     line->expires_in = json_trim(line->expires_in);
@@ -197,9 +202,7 @@ static enum api_action respond_over(struct exchange *x, const struct restore *r)
   if (r->error_line > 0) field_u64(&body, "line", r->error_line);
   if (error->has_offset) field_u64(&body, "offset", error->offset);
   field_u64(&body, "stored", stored);
-  response_begin_problem(&x->response, error->problem);
-  response_end_problem(&x->response, &body);
-  return API_RESPONDED;
+  return respond_problem_body(&x->response, error->problem, &body);
 }
 
 /* Ends the restore early. The answer has the first fault. `line` 0: no line is to blame. */
@@ -312,7 +315,8 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
     const struct command command = {.type = COMMAND_DECLARE_INDEX,
                                     .collection = slice_of_bytes(&next->collection),
                                     .id = slice_of_bytes(&next->member)};
-    if (!leader_can_write(x->view, &error) || !index_is_known(x, command.collection, command.id, &error))
+    if (!leader_can_write(x->view, &error) ||
+        !index_may_be_declared(x, command.collection, command.id, &error))
       return stop(x, r, 0, &error);
     if (!job_try_propose(x, &r->job, &command, 0)) {
       error_set(&error, PROBLEM_BUSY, "There is no memory for the indexes now.");
@@ -341,9 +345,7 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
     access_audit(x, "restores %zu tokens", r->tokens_n);
   }
   bytes_append_string(&body, "}");
-  response_begin(&x->response, 200, CACHE_NO_STORE);
-  response_end_json(&x->response, &body);
-  return API_RESPONDED;
+  return respond_json(&x->response, 200, &body);
 }
 
 /* ---- Lines ---- */
@@ -375,7 +377,7 @@ static bool open_document(const struct exchange *x, struct restore *r, const str
     return error_set(error, PROBLEM_INVALID_COLLECTION, "%s", invalid_collection_detail);
   if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
   r->document.lasts_ms = 0;
-  if (line->expires_in.n > 0 && !expiry_read(line->expires_in, &r->document.lasts_ms))
+  if (line->expires_in.n > 0 && !expiry_parse(line->expires_in, &r->document.lasts_ms))
     return reject(error, "\"expires_in\" is " EXPIRES_IN_ALLOWED ".");
   r->document.is_open = true;
   r->document.is_string = line->kind == BACKUP_TEXT;
@@ -390,7 +392,7 @@ static bool open_document(const struct exchange *x, struct restore *r, const str
 static bool add_index(const struct exchange *x, struct restore *r, const struct backup_line *line,
                       struct error *error) {
   struct json_error syntax;
-  if (r->indexes_n == STORE_INDEXES_MAX) return index_refuse_more(error);
+  if (r->indexes_n == STORE_INDEXES_MAX) return outcome_error(STORE_FULL, NULL, error);
   if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
   struct restored_index *index = &r->indexes[r->indexes_n++];
   bool is_valid = collection_name_is_valid(line->collection) &&
@@ -402,7 +404,7 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
   if (!is_valid)
     return reject(error, "This is no index: \"index\" is the path to a member, such as \"address.city\".");
   bytes_append_slice(&index->collection, line->collection);
-  return index_is_known(x, line->collection, slice_of_bytes(&index->member), error);
+  return index_may_be_declared(x, line->collection, slice_of_bytes(&index->member), error);
 }
 
 /* Decodes the parts of the line, and tells whether a node can have made them. */
@@ -411,7 +413,7 @@ static bool read_token(const struct backup_line *line, struct restored_token *to
   struct slice pattern;
   size_t n = 0, patterns_n = 0;
   if (json_type(line->name) != JSON_STRING || json_type(line->value) != JSON_STRING) return false;
-  if (line->expires_in.n > 0 && !expiry_read(line->expires_in, &token->lasts_ms)) return false;
+  if (line->expires_in.n > 0 && !expiry_parse(line->expires_in, &token->lasts_ms)) return false;
   json_decode(line->name, &token->name);
   json_decode(line->value, &text);
   bool is_valid =
@@ -422,7 +424,7 @@ static bool read_token(const struct backup_line *line, struct restored_token *to
   is_valid = is_valid && token_name_is_valid(slice_of_bytes(&token->name)) &&
              grant_decode(slice_of_bytes(&token->record), grant);
   struct slice patterns = slice_of_bytes(&grant->collections);
-  while (is_valid && http_list_next(&patterns, &pattern))
+  while (is_valid && names_next(&patterns, &pattern))
     is_valid = token_pattern_is_valid(pattern) && ++patterns_n <= GRANT_COLLECTIONS_MAX;
   /* Without its record "anyone" may do everything, so it must not go by itself. */
   return is_valid && (token->lasts_ms == 0 || !slice_is(slice_of_bytes(&token->name), GRANT_ANYONE));
@@ -605,7 +607,9 @@ static enum api_action look(struct exchange *x, struct restore *r, enum replica_
     return job_reject_read(x, verdict);
   }
   r->has_looked = true;
-  if (r->replaces || !next_collection(x, (struct slice){0}, &name, &count)) return API_WORKING;
+  if (r->replaces ||
+      !grant_next_collection(x->call->grant, replica_store(x->replica), (struct slice){0}, &name, &count))
+    return API_WORKING;
   struct error error;
   error_set(
       &error, PROBLEM_NOT_EMPTY,
@@ -624,7 +628,7 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
     r->attempts = 0;
     if (awaited == AWAITS_INDEX) {
       r->declared_n++;
-      return of->store.outcome != STORE_FULL || index_refuse_more(error);
+      return of->store.outcome != STORE_FULL || outcome_error(STORE_FULL, NULL, error);
     }
     if (awaited == AWAITS_TOKENS) {
       r->tokens_done = r->tokens_proposed;
@@ -695,7 +699,7 @@ static size_t line_bytes_max(const struct api *api) {
 /* The body has no further line: it is wrong as a whole, or has ended, or more has to come. */
 static enum api_action end_lines(struct exchange *x, struct restore *r, enum import_found found) {
   struct error error;
-  if (found == IMPORT_PART) return API_STARVED;
+  if (found == IMPORT_PART) return API_NEEDS_BODY;
   if (found == IMPORT_LONG && r->has_begun) {
     error_set_too_large(&error, r->api);
     return stop(x, r, r->reader.number + 1, &error);
@@ -748,7 +752,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     return job_read(x, job);
   }
   const enum api_action action = take_lines(x, r, budget);
-  import_reader_make_room(&r->reader, x->call, action == API_STARVED);
+  import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = r->document.text.capacity;
   for (size_t i = 0; i < BATCHES_MAX; i++) job->bytes += r->batches[i].text.capacity;
   return action;
@@ -773,12 +777,19 @@ static void release(struct replica *replica, struct job *job) {
   free(r);
 }
 
+const struct parameter restore_parameters[] = {
+    {"existing", PARAMETER_CHOICE, .choices = "fail,replace", .allowed = "fail (the default) or replace",
+     .body_types = API_STREAMED_TYPES, .wrong_type = ONLY_FOR_IMPORTS},
+    {"tokens", .kind = PARAMETER_BOOLEAN},
+    {0},
+};
+
 enum api_action backup_post(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   if (!imports_begin(x, line_bytes_max(x->api))) return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
   r->api = x->api;
-  r->replaces = x->replaces;
-  r->skips_tokens = slice_is(http_request_parameter(x->request, "tokens"), "false");
+  r->replaces = parameter_is(x, "existing", "replace");
+  r->skips_tokens = parameter_is(x, "tokens", "false");
   return job_begin(x, &r->job, &type);
 }

@@ -137,7 +137,7 @@ void accounts_count_call(struct clients *c, struct call *call) {
   if (bytes == call->bytes || call->account == NULL) return;
   if (call->client != NULL) call->client->calls_bytes += bytes - call->bytes;
   set_bytes(c, call->account, &call->bytes, bytes);
-  const size_t stream_bytes = call->api.follows && bytes > 0 ? kept_bytes : 0;
+  const size_t stream_bytes = call->api.is_watching && bytes > 0 ? kept_bytes : 0;
   call->account->stream_bytes += stream_bytes - call->stream_bytes;
   call->stream_bytes = stream_bytes;
 }
@@ -155,7 +155,7 @@ static void trim(struct client *client) {
   const struct call *first = client_first_call(client);
   if (stream->in.n == 0) bytes_close(&stream->in);
   if (stream->out.n == 0) bytes_close(&stream->out);
-  if (client->parser == NULL || client->deferred || (first != NULL && !first->api.follows)) return;
+  if (client->parser == NULL || client->deferred || (first != NULL && !first->api.is_watching)) return;
   if (http_parser_waiting(client->parser) != HTTP_WAITING_IDLE) return;
   http_parser_trim(client->parser);
   client->request->body.n = 0;

@@ -237,7 +237,7 @@ void call_went_on(struct call *call, enum api_action action) {
   case API_WORKING:
     call->state = CALL_WORKS;
     return;
-  case API_STARVED: /* there has to be more to come, and room for it */
+  case API_NEEDS_BODY: /* there has to be more to come, and room for it */
     assert(!call->api.body_ended && call->api.body.n < call->api.body_bytes_max);
     call->state = CALL_STARVES;
     call->starved_bytes = call->api.body.n;
@@ -254,9 +254,9 @@ void call_went_on(struct call *call, enum api_action action) {
 
 void call_hurry(struct clients *c, struct client *client) {
   struct call *call = client_first_call(client);
-  if (call == NULL || !call->api.follows) return;
-  if (call->api.hurries) return; /* if it sleeps all the same, it waits for the disk */
-  call->api.hurries = true;
+  if (call == NULL || !call->api.is_watching) return;
+  if (call->api.must_finish) return; /* if it sleeps all the same, it waits for the disk */
+  call->api.must_finish = true;
   if (call->state != CALL_SLEEPS) return;
   call->state = CALL_WORKS;
   call_wake(c, call);
@@ -400,12 +400,12 @@ void calls_release(struct clients *c, struct client *client) {
     const bool is_done = call->state == CALL_IS_DONE;
     /* The answer of a second leader need not hold for the first attempt. */
     if (is_done && call->in_doubt && !call->begun && call->request != NULL && call->answer.n > 0 &&
-        !api_forward_is_decided(call->request, slice_of_bytes(&call->answer))) {
+        !api_forward_is_decided(&call->api, slice_of_bytes(&call->answer))) {
       call->answer.n = 0;
       forward_fail(c, call);
     }
     if (is_done || (call->api.streams && !call_is_held(call))) put_out(c, call);
-    if (is_done || (call->api.follows && call->begun)) timing_end(c, call);
+    if (is_done || (call->api.is_watching && call->begun)) timing_end(c, call);
     if (!is_done) {
       accounts_count_call(c, call);
       call_wake(c, call);
@@ -442,7 +442,7 @@ void clients_begin_turn(struct clients *c, const struct api_view *view) {
   c->turn_worked = false;
   log_slow_rest(c);
   log_tokenless(c);
-  api_look_for_leader(c->api, view);
+  api_poll_leader(c->api, view);
   log_openness(c);
   continue_put_off(c, RANK_FIRST, NODE_TURN_UNITS);
   continue_put_off(c, RANK_STRANGER, STRANGERS_UNITS);
@@ -458,7 +458,7 @@ bool clients_work(struct clients *c, const struct api_view *view) {
   accounts_resume(c);
   accounts_enforce(c);
   if (api_changes_are_due(c->api, c->replica, c->outbox->now_ms)) {
-    api_look_for_changes(c->api, view, c->replica);
+    api_poll_changes(c->api, view, c->replica);
     for (struct call *call; (call = api_next_awake(c->api)) != NULL;) {
       call->state = CALL_WORKS;
       call_wake(c, call);
@@ -503,9 +503,9 @@ static void abandon(struct clients *c, struct client *client) {
     if (call->state == CALL_IS_DUE && !call->is_write) call->api.result.verdict = REPLICA_NOT_LEADER;
     if (call->state == CALL_IS_DUE) complete_due(c, call);
     const bool can_go_on = call->state == CALL_WORKS || call->state == CALL_SLEEPS;
-    if (can_go_on && call->api.follows && c->view->stops) { /* it gets a proper end */
+    if (can_go_on && call->api.is_watching && c->view->stops) { /* it gets a proper end */
       size_t left = SLICE_UNITS;
-      call->api.hurries = true;
+      call->api.must_finish = true;
       call_went_on(call, api_work(c->api, c->view, c->replica, &call->api, call, &left, &call->answer));
     }
     /* An answer of which some has left can only be cut off, which its client sees. */

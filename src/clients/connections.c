@@ -28,7 +28,7 @@ struct clients *clients_new(const struct clients_options *options) {
   c->numbers.bytes_max = CLIENTS_BYTES_DEFAULT;
   c->document_bytes_max = options->document_bytes_max;
   c->give_up_ms = c->again_ms = UINT64_MAX;
-  c->numbers.requests = api_requests_new();
+  c->numbers.requests = api_requests_new(c->api);
   return c;
 }
 
@@ -123,7 +123,7 @@ static struct api_arrival arrival_of(struct clients *c, const struct client *cli
                               .is_local = address_is_loopback(&client->stream->client),
                               .client = client->stream->client,
                               .is_proven = client->is_proven,
-                              .is_turned_away = strangers_are_turned_away(c, client)};
+                              .is_rate_limited = strangers_are_turned_away(c, client)};
 }
 
 /* Only a lack of rights is answered here. Other mistakes are found again when the request is begun. */
@@ -289,7 +289,7 @@ void client_evict(struct clients *c, struct client *client, const char *detail) 
   bytes_close(&stream->in);
   if (is_told) {
     http_parser_headers(client->parser, client->request);
-    api_refuse_busy(c->api, c->view, client->request, detail, &stream->out);
+    api_reject_busy(c->api, c->view, client->request, detail, &stream->out);
     outbox_stream_close_after_flush(c->outbox, stream);
   } else {
     places_cut_off(c, client);
@@ -447,7 +447,7 @@ static void settle_buffers(struct clients *c, struct client *client) {
   /* A silent client that waits for a leader or for changes is read, to see when it goes. */
   const struct call *first = client_first_call(client);
   const bool is_heard =
-      (list_is_linked(&client->leaderless) || (first != NULL && first->api.follows)) && stream->in.n == 0;
+      (list_is_linked(&client->leaderless) || (first != NULL && first->api.is_watching)) && stream->in.n == 0;
   const bool pauses = !may_take_more(c, client) && !client->last_request && !is_heard;
   if (!stream->closing && pauses != stream->paused) {
     client->progress_ms = c->outbox->now_ms;
@@ -561,7 +561,7 @@ void clients_drained(struct clients *c, const struct api_view *view, struct node
   /* Thousands of requests may sleep until something changes, so each keeps little. Nothing is read behind an
    * event stream: its parser and its request are released once it has begun. */
   call = client_first_call(client);
-  if (call == NULL || !call->api.follows || call->state != CALL_SLEEPS) return;
+  if (call == NULL || !call->api.is_watching || call->state != CALL_SLEEPS) return;
   bytes_close(&call->answer);
   accounts_count_call(c, call);
   if (stream->out.n == 0) bytes_close(&stream->out);
@@ -631,7 +631,7 @@ void clients_drain(struct clients *c) {
     if (stream->kind != STREAM_CLIENT) continue;
     struct client *client = client_of(stream);
     const struct call *first = client_first_call(client);
-    if (first != NULL && first->api.follows && !stream->closing) {
+    if (first != NULL && first->api.is_watching && !stream->closing) {
       call_hurry(c, client);
       if (stream->undrained_bytes > 0 && now_ms >= stream->undrained_since_ms + STOP_UNDRAINED_MS) {
         stream->ends_at_once = true;

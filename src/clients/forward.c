@@ -169,7 +169,7 @@ void forward_receive(struct clients *c, struct node_stream *stream, const uint8_
     stream->deadline_ms = f->calls.n > 0 ? c->outbox->now_ms + BODY_DEADLINE_MS : UINT64_MAX;
     /* A request that the leader has refused unseen is sent again, and its client hears nothing of it. */
     const bool is_refused =
-        api_forward_is_refused(response.status, slice_of_bytes(&response.body), call->in_doubt);
+        api_forward_can_retry(response.status, slice_of_bytes(&response.body), call->in_doubt);
     if (!is_refused || !resend_later(c, call)) {
       api_forward_response(c->api, &call->api, response.status, slice_of_bytes(&response.head),
                            slice_of_bytes(&response.body), &call->answer);

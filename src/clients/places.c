@@ -25,7 +25,7 @@
  *   connections end with the answer too.
  *
  * For any other request of a guest a stream without a token is closed, or a client of the token that has most
- * places (api_gives_way()). If nobody has to give way, the request is refused. A guest whose request is not
+ * places (api_must_yield()). If nobody has to give way, the request is refused. A guest whose request is not
  * here after a second is closed, however much of it has come. When there are many guests, the first of these
  * go earlier, so that there is always room for the newcomers of the next turn. */
 #include "api/api.h"
@@ -82,7 +82,7 @@ static void places_refuse(struct clients *c, struct client *client) {
                c->places_max < c->connections_max ? "give the node more memory" : "raise --max-connections");
   }
   struct call *call = call_new(client);
-  if (api_refuse_connection(c->api, c->view, client->request, &call->answer)) {
+  if (api_reject_connection(c->api, c->view, client->request, &call->answer)) {
     call_done(call);
     client->last_request = true;
     client->stream->ends_at_once = !client->request->streams || c->guests_n > GUESTS_MAX / 2;
@@ -104,7 +104,7 @@ static struct client *find_dispensable(const struct account *account, bool only_
     if (client->is_guest || client->is_follower || client->is_shared || client->stream->closing ||
         client->upgraded)
       continue;
-    if (first != NULL && first->api.follows) stream = client;
+    if (first != NULL && first->api.is_watching) stream = client;
     if (first == NULL || !first->is_write) other = client;
   }
   return stream != NULL || only_streams ? stream : other;
@@ -120,7 +120,7 @@ static bool displace(struct clients *c, const struct account *own, bool is_strea
     if (strcmp(account->name, GRANT_ANYONE) == 0) anyone = account;
     if (strcmp(account->name, ACCOUNT_OF_NEWCOMERS) == 0) continue; /* their tokens are not known yet */
     if (most != NULL && account->clients_n <= most->clients_n) continue;
-    if (api_gives_way(holder, account->clients_n, asker, own->clients_n - 1)) most = account;
+    if (api_must_yield(holder, account->clients_n, asker, own->clients_n - 1)) most = account;
   }
   struct client *client = NULL;
   if (anyone != NULL && !(own == anyone && is_stream)) client = find_dispensable(anyone, true);
@@ -137,9 +137,9 @@ bool places_admit(struct clients *c, struct client *client) {
     places_take(c, client);
     return true;
   }
-  const enum api_place place = api_place_of(c->api, client->request);
-  if (place == API_PLACE_MEMBER) return true;
-  if (place == API_PLACE_SPARED) {
+  const enum api_class place = api_classify(c->api, client->request);
+  if (place == API_CLASS_MEMBER) return true;
+  if (place == API_CLASS_STATUS) {
     client->request->keep_alive = false;
     return true;
   }
@@ -148,12 +148,12 @@ bool places_admit(struct clients *c, struct client *client) {
     return false;
   }
   const struct account *own = client->account;
-  const bool manages = own->manages || (place == API_PLACE_MANAGE && !api_is_closed(c->api));
-  if (manages && place != API_PLACE_STREAM && c->reserved_n < RESERVED_GUESTS_MAX) {
+  const bool manages = own->manages || (place == API_CLASS_TOKENS && !api_is_closed(c->api));
+  if (manages && place != API_CLASS_STREAM && c->reserved_n < RESERVED_GUESTS_MAX) {
     client->is_reserved = true;
     c->reserved_n++;
     client->request->keep_alive = false;
-  } else if (displace(c, own, place == API_PLACE_STREAM)) {
+  } else if (displace(c, own, place == API_CLASS_STREAM)) {
     places_take(c, client);
   } else {
     places_refuse(c, client);

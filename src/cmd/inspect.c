@@ -1,7 +1,7 @@
 /* `coracle inspect`: prints the contents of a data directory, as text or as JSON. */
 #include "cmd/inspect.h"
 
-#include "api/access.h"
+#include "auth/grants.h"
 #include "cli/options.h"
 #include "cmd/commands.h"
 #include "join/join.h"

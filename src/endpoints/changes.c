@@ -10,14 +10,17 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "api/internal.h"
+#include "api/access.h"
+#include "api/content.h"
+#include "api/job.h"
+#include "api/parameters.h"
+#include "api/reads.h"
 #include "base/address.h"
-#include "base/bytes.h"
 #include "base/codec.h"
 #include "base/memory.h"
-#include "http/response.h"
+#include "endpoints/endpoints.h"
 #include "watch/tail.h"
-#include "json/order.h"
+#include "watch/watchers.h"
 
 /* A position that is ahead of this node never was, if the node is up to date SETTLED_MS after the request
  * came, or SETTLED_HEARTBEATS if that is longer. */
@@ -58,6 +61,7 @@ struct choice {
 struct feed {
   struct job job;
   struct api *api;
+  const struct selection *selection; /* the request's filters and fields, or NULL */
   struct watcher watcher;
   struct position since;
   bool reads; /* `tail` is open */
@@ -81,6 +85,21 @@ struct feed {
   struct bytes followed;      /* names of collections, as in watchers.h; empty: all */
 };
 
+const struct parameter changes_parameters[] = {
+    {"since", .kind = PARAMETER_TEXT},
+    {"collection", PARAMETER_LIST, .allowed = "cards,columns"},
+    {0},
+};
+
+static size_t *streams_counter(struct api *api) {
+  static const struct state_type type = {.bytes = sizeof(size_t)};
+  return api_state(api, &type);
+}
+
+size_t changes_streams_n(struct api *api) {
+  return *streams_counter(api);
+}
+
 /* ---- Rights ---- */
 
 /* The scope is the same on every node, and for every order of the grant's collections. */
@@ -88,7 +107,7 @@ static uint32_t scope_of(const struct grant *grant) {
   struct slice rest = slice_of_bytes(&grant->collections), pattern;
   uint32_t scope = 0;
   if (rest.n == 0) return 0;
-  while (http_list_next(&rest, &pattern)) {
+  while (names_next(&rest, &pattern)) {
     uint8_t hash[crypto_generichash_BYTES_MIN];
     crypto_generichash(hash, sizeof hash, (const uint8_t *)pattern.at, pattern.n, NULL, 0);
     struct reader r = reader_of(hash, sizeof hash);
@@ -231,7 +250,7 @@ static void write_document(struct feed *f, const struct selection *s, struct byt
 /* Writes changes until all that are applied were told (END), there is no room or budget left (MORE), or the
  * next ones have to come from the disk (WAITS). */
 static enum tail_result write_changes(struct exchange *x, struct feed *f, struct bytes *out, size_t *budget) {
-  const struct selection *s = x->call->selection;
+  const struct selection *s = f->selection;
   const size_t before = x->response.out->n;
   struct change change;
   while (*budget > 0 && before + out->n < API_STREAM_BYTES) {
@@ -274,20 +293,14 @@ static enum tail_result write_changes(struct exchange *x, struct feed *f, struct
 static void begin_response(const struct exchange *x, const struct feed *f) {
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_header(x->response.out, "X-Accel-Buffering", slice_of("no")); /* nginx would keep it */
-  http_response_stream(x->response.out, media_name(f->media), x->response.keep_alive, x->call->http_1_0);
+  response_stream(&x->response, media_name(f->media));
   x->call->streams = true;
 }
 
 /* Sends the text, and releases it. The head of a long poll's answer leaves with the first change. */
 static void send_text(struct exchange *x, const struct feed *f, struct bytes *text) {
   if (text->n > 0 && !x->call->streams) begin_response(x, f);
-  http_response_chunk(x->response.out, slice_of_bytes(text), x->call->http_1_0);
-  bytes_close(text);
-}
-
-static enum api_action end_stream(struct exchange *x) {
-  http_response_last_chunk(x->response.out, x->call->http_1_0);
-  return API_RESPONDED;
+  response_chunk(&x->response, text);
 }
 
 static enum api_action end_poll(struct exchange *x, struct feed *f, const uint8_t cluster[CLUSTER_ID_BYTES],
@@ -295,11 +308,9 @@ static enum api_action end_poll(struct exchange *x, struct feed *f, const uint8_
   tell_position(f, cluster, revision, text);
   if (x->call->streams) {
     send_text(x, f, text);
-    return end_stream(x);
+    return response_end_stream(&x->response);
   }
-  response_begin(&x->response, 200, CACHE_NO_STORE);
-  response_end_json(&x->response, text);
-  return API_RESPONDED;
+  return respond_json(&x->response, 200, text);
 }
 
 /* ---- The work ---- */
@@ -340,8 +351,8 @@ static enum api_action wait_for_node(struct exchange *x, struct feed *f) {
   const uint64_t index = f->reads || f->since.type != POSITION_OF_CLUSTER ? 0 : f->since.revision;
   uint64_t until_ms = now_ms + LOOK_AGAIN_MS;
   struct bytes text = {0};
-  if (x->call->hurries || now_ms >= f->until_ms) {
-    if (x->call->streams && f->is_stream) return end_stream(x);
+  if (x->call->must_finish || now_ms >= f->until_ms) {
+    if (x->call->streams && f->is_stream) return response_end_stream(&x->response);
     if (f->since.type == POSITION_OF_CLUSTER)
       return end_poll(x, f, f->since.cluster, f->since.revision, &text);
     if (x->call->streams)
@@ -377,11 +388,10 @@ static enum api_action wait_for_changes(struct exchange *x, struct feed *f, stru
       f->told_ms = now_ms;
     }
     send_text(x, f, text);
-    if (x->call->hurries) return end_stream(x);
+    if (x->call->must_finish) return response_end_stream(&x->response);
     until_ms = f->told_ms + QUIET_MS;
-  } else if (f->has_news || f->since.type == POSITION_NOW || x->call->hurries || now_ms >= until_ms) {
+  } else if (f->has_news || f->since.type == POSITION_NOW || x->call->must_finish || now_ms >= until_ms)
     return end_poll(x, f, scoped_id(x->view, f->scope, id), f->tail.index, text);
-  }
   if (f->choice != NULL) judge_close(&f->choice->judge);
   free(f->choice);
   f->choice = NULL;
@@ -390,15 +400,11 @@ static enum api_action wait_for_changes(struct exchange *x, struct feed *f, stru
   return API_SLEEPING;
 }
 
-static bool store_is_whole(const struct api_view *view) {
-  return view->has_cluster && !view->incomplete;
-}
-
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct feed *f = CONTAINER_OF(job, struct feed, job);
   struct bytes text = {0};
-  if (watcher_is_in(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher); /* call->hurries */
-  if (x->view->stops && f->is_stream) return end_stream(x);
+  if (watcher_is_in(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher); /* call->must_finish */
+  if (x->view->stops && f->is_stream) return response_end_stream(&x->response);
   if (!store_is_whole(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
   follow_grant(x, f);
   const enum tail_result result = write_changes(x, f, &text, budget);
@@ -423,7 +429,7 @@ static void release(struct replica *replica, struct job *job) {
   if (f->choice != NULL) judge_close(&f->choice->judge);
   free(f->choice);
   bytes_close(&f->followed);
-  f->api->feeds_n--;
+  --*streams_counter(f->api);
   free(f);
 }
 
@@ -433,9 +439,8 @@ static bool parse_position(struct slice text, struct position *position) {
   *position = (struct position){.type = POSITION_START};
   if (slice_is(text, "0")) return true;
   if (text.n < POSITION_DIGITS + 2 || text.at[POSITION_DIGITS] != '-' ||
-      sodium_hex2bin(position->cluster, CLUSTER_ID_BYTES, text.at, POSITION_DIGITS, NULL, NULL, NULL) != 0) {
+      sodium_hex2bin(position->cluster, CLUSTER_ID_BYTES, text.at, POSITION_DIGITS, NULL, NULL, NULL) != 0)
     return false;
-  }
   position->type = POSITION_OF_CLUSTER;
   return slice_to_u64((struct slice){text.at + POSITION_DIGITS + 1, text.n - POSITION_DIGITS - 1},
                       &position->revision);
@@ -443,19 +448,17 @@ static bool parse_position(struct slice text, struct position *position) {
 
 /* Reads ?collection= as watchers.h wants it. False: answered. */
 static bool read_followed(struct exchange *x, struct bytes *followed) {
-  struct slice names[FOLLOWED_MAX], rest = x->followed;
+  struct slice names[FOLLOWED_MAX], rest = parameter_text(x, "collection");
   size_t n = 0;
   for (bool has_more = rest.at != NULL; has_more;) {
     const char *comma = memchr(rest.at, ',', rest.n);
     const struct slice name = {rest.at, comma != NULL ? (size_t)(comma - rest.at) : rest.n};
     has_more = comma != NULL;
     if (has_more) rest = (struct slice){comma + 1, rest.n - name.n - 1};
-    if (!collection_name_is_valid(name)) {
-      respond_problem(&x->response, PROBLEM_INVALID_COLLECTION,
-                      "collection can be a name, or several with commas: collection=cards,columns. %s",
-                      invalid_collection_detail);
-      return false;
-    }
+    if (!collection_name_is_valid(name))
+      return reject_request(x, PROBLEM_INVALID_COLLECTION,
+                            "collection can be a name, or several with commas: collection=cards,columns. %s",
+                            invalid_collection_detail);
     struct error error;
     if (!access_check(x, NEED_READ, name, &error)) {
       respond_error(&x->response, &error);
@@ -464,12 +467,10 @@ static bool read_followed(struct exchange *x, struct bytes *followed) {
     size_t place = n;
     while (place > 0 && slice_compare(names[place - 1], name) > 0) place--;
     if (place > 0 && slice_equal(names[place - 1], name)) continue;
-    if (n == FOLLOWED_MAX) {
-      respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                      "collection has more than %d names; leave it out to follow all collections.",
-                      FOLLOWED_MAX);
-      return false;
-    }
+    if (n == FOLLOWED_MAX)
+      return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                            "collection has more than %d names; leave it out to follow all collections.",
+                            FOLLOWED_MAX);
     memmove(names + place + 1, names + place, (n - place) * sizeof *names);
     names[place] = name;
     n++;
@@ -483,62 +484,40 @@ static bool read_followed(struct exchange *x, struct bytes *followed) {
 
 enum api_action changes_get(struct exchange *x) {
   static const struct job_type type = {.step = step, .release = release};
-  if (x->consistency.has_wait_ms && x->media != MEDIA_JSON) {
-    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                    "wait_ms comes with Accept: application/json only: as %s, changes come until the client "
-                    "closes; leave it out.",
-                    media_name(x->media));
-    return API_RESPONDED;
-  }
+  if (x->consistency.has_wait_ms && x->media != MEDIA_JSON)
+    return respond_problem(
+        &x->response, PROBLEM_INVALID_PARAMETER,
+        "wait_ms comes with Accept: application/json only: as %s, changes come until the client "
+        "closes; leave it out.",
+        media_name(x->media));
   /* EventSource sends the last position when it connects again, to the same URL. */
   const struct slice last = http_request_header(x->request, HTTP_LAST_EVENT_ID);
   const bool resumes = last.n > 0;
-  const struct slice text = resumes ? last : x->since;
+  const struct slice text = resumes ? last : parameter_text(x, "since");
   struct position since = {.type = POSITION_NOW};
-  if (text.at != NULL && !parse_position(text, &since)) {
-    respond_problem(
+  if (text.at != NULL && !parse_position(text, &since))
+    return respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,
         "%s is \"%.*s\"; it can be a position that GET /v1/changes has given, as it stands, or 0 for "
         "everything there is.%s",
         resumes ? "Last-Event-ID" : "since", (int)text.n, text.at,
         resumes ? "" : " Leave it out to follow what changes from now on.");
-    return API_RESPONDED;
-  }
   struct bytes followed = {0};
   if (!read_followed(x, &followed)) return API_RESPONDED;
   struct feed *f = memory_zalloc(sizeof *f);
   f->api = x->api;
-  f->api->feeds_n++;
+  ++*streams_counter(f->api);
+  f->selection = listing_of(x) != NULL ? &listing_of(x)->selection : NULL;
   f->since = since;
   f->media = x->media;
   f->is_stream = x->media != MEDIA_JSON;
   f->began_ms = f->told_ms = x->view->now_ms;
   f->until_ms = f->is_stream ? UINT64_MAX : x->view->now_ms + x->consistency.wait_ms;
   f->followed = followed;
-  x->call->follows = true;
+  x->call->is_watching = true;
   if (f->is_stream) x->call->keep_alive = x->response.keep_alive = false; /* the answer has no end */
   if (f->is_stream || x->response.head_only) begin_response(x, f);
   if (!x->response.head_only) return job_begin(x, &f->job, &type);
   release(NULL, &f->job);
   return API_RESPONDED;
-}
-
-/* ---- Requests that sleep ---- */
-
-bool api_changes_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
-  return watchers_are_due(api->watchers, replica, now_ms);
-}
-
-void api_look_for_changes(struct api *api, const struct api_view *view, const struct replica *replica) {
-  grants_refresh(&api->grants, replica_store(replica));
-  watchers_poll(api->watchers, replica, store_is_whole(view), view->now_ms);
-}
-
-void *api_next_awake(struct api *api) {
-  const struct watcher *watcher = watchers_next_awake(api->watchers);
-  return watcher != NULL ? watcher->owner : NULL;
-}
-
-uint64_t api_wakeup_ms(const struct api *api) {
-  return watchers_wakeup_ms(api->watchers);
 }

@@ -3,17 +3,14 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "api/internal.h"
+#include "api/leader.h"
+#include "api/parameters.h"
+#include "api/reads.h"
+#include "api/writes.h"
 #include "base/commit.h"
 #include "coracle/version.h"
+#include "endpoints/endpoints.h"
 #include "endpoints/health.h"
-#include "http/response.h"
-
-static enum api_action respond_object(struct exchange *x, struct bytes *body) {
-  response_begin(&x->response, 200, CACHE_NO_STORE);
-  response_end_json(&x->response, body);
-  return API_RESPONDED;
-}
 
 enum api_action root_get(struct exchange *x) {
   static const struct {
@@ -48,7 +45,7 @@ enum api_action root_get(struct exchange *x) {
     bytes_close(&path);
   }
   bytes_append_string(&body, "}}");
-  return respond_object(x, &body);
+  return respond_json(&x->response, 200, &body);
 }
 
 /* ---- Members that may be null ---- */
@@ -190,22 +187,33 @@ enum api_action cluster_get(struct exchange *x) {
   if (facts.writes_refused != NULL) field_string(&body, "writes_refused", slice_of(facts.writes_refused));
   if (view->stays != NULL) field_string(&body, "stays", slice_of(view->stays));
   bytes_append_string(&body, "}");
-  return respond_object(x, &body);
+  return respond_json(&x->response, 200, &body);
+}
+
+/* A follower whose data directory is gone asks its leader whether a voter may fail, with the leader's write
+ * token. That token travels unencrypted, so it opens this one number only. */
+bool cluster_respond_to_member(struct exchange *x) {
+  struct bytes body = {0};
+  if (!x->view->may_fail_known) return false;
+  bytes_append_string(&body, "{");
+  field_u64(&body, "may_fail", x->view->may_fail);
+  bytes_append_string(&body, "}");
+  respond_json(&x->response, 200, &body);
+  return true;
 }
 
 /* ---- GET /v1/cluster/events ---- */
+
+const struct parameter events_parameters[] = {
+    {"after", PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "the number of the last event that you have"},
+    {0},
+};
 
 enum api_action events_get(struct exchange *x) {
   const struct api_events *events = x->view->events;
   const uint64_t n = events != NULL ? events->n : 0;
   struct bytes body = {0};
-  uint64_t after = 0;
-  if (x->after.at != NULL && !slice_to_u64(x->after, &after)) {
-    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                    "after is \"%.*s\"; it can be the number of the last event that you have.",
-                    (int)x->after.n, x->after.at);
-    return API_RESPONDED;
-  }
+  const uint64_t after = parameter_number(x, "after", 0);
   bytes_append_string(&body, "{");
   field_string(&body, "node", slice_of(x->api->name));
   field_name(&body, "events");
@@ -229,7 +237,7 @@ enum api_action events_get(struct exchange *x) {
     separator = ",";
   }
   bytes_append_string(&body, "]}");
-  return respond_object(x, &body);
+  return respond_json(&x->response, 200, &body);
 }
 
 /* ---- GET /livez and GET /readyz ----
@@ -250,7 +258,7 @@ enum {
 enum api_action livez_get(struct exchange *x) {
   struct bytes body = {0};
   bytes_append_string(&body, "{\"status\":\"ok\"}");
-  return respond_object(x, &body);
+  return respond_json(&x->response, 200, &body);
 }
 
 /* A full disk keeps nobody from reading, so the answer only mentions it. */
@@ -259,20 +267,18 @@ static enum api_action respond_ready(struct exchange *x) {
   bytes_append_string(&body, "{\"status\":\"ok\"");
   field_storage(&body, x->view->storage);
   bytes_append_string(&body, "}");
-  return respond_object(x, &body);
+  return respond_json(&x->response, 200, &body);
 }
 
 /* Says what the node waits for, as far as it is known here. */
-static void respond_behind(const struct exchange *x) {
+static enum api_action respond_behind(const struct exchange *x) {
   const struct api_view *view = x->view;
   char why[120];
-  if (view->image_bytes > 0 || view->applied < known_commit_index(view)) {
-    respond_catching_up(&x->response, known_commit_index(view));
-    return;
-  }
+  if (view->image_bytes > 0 || view->applied < known_commit_index(view))
+    return respond_catching_up(&x->response, known_commit_index(view));
   snprintf(why, sizeof why, "The leader did not confirm within %" PRIu64 " ms that this node has everything.",
            x->consistency.wait_ms);
-  respond_not_ready(&x->response, why);
+  return respond_not_ready(&x->response, why);
 }
 
 /* Says why a read would not be answered, if that is known without asking the leader. False: it is not. */
@@ -296,12 +302,9 @@ static bool is_out_of_question(const struct exchange *x) {
   return true;
 }
 
-static void reject_ready(const struct exchange *x, enum replica_verdict verdict) {
-  if (is_out_of_question(x)) return;
-  if (verdict == REPLICA_BUSY)
-    respond_read_failed(x, verdict);
-  else
-    respond_behind(x);
+static enum api_action reject_ready(const struct exchange *x, enum replica_verdict verdict) {
+  if (is_out_of_question(x)) return API_RESPONDED;
+  return verdict == REPLICA_BUSY ? respond_read_failed(x, verdict) : respond_behind(x);
 }
 
 enum api_action readyz_get(struct exchange *x) {

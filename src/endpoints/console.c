@@ -1,12 +1,11 @@
 /* Files that are part of the program, and the same on every node: the page that browsers show at /, its other
  * files below /page/, and /openapi.json. */
-#include "console/console.h"
-
 #include <assert.h>
 #include <sodium.h>
 
-#include "api/internal.h"
-#include "http/response.h"
+#include "api/content.h"
+#include "console/console.h"
+#include "endpoints/endpoints.h"
 
 /* openapi.json, byte for byte, as it was at the build, which makes these two (cmake/CoracleEmbed.cmake).
  * It is written by hand; test/house/docs.py compares it with the code, and test/clients with the answers of
@@ -25,9 +24,7 @@ enum api_action openapi_get(struct exchange *x) {
   bytes_append(&text, file.at, before);
   bytes_append_slice(&text, prefix);
   bytes_append(&text, file.at + behind, file.n - behind);
-  response_begin(&x->response, 200, CACHE_NO_STORE);
-  response_end_json(&x->response, &text);
-  return API_RESPONDED;
+  return respond_json(&x->response, 200, &text);
 }
 
 /* The request's If-None-Match has the tag. Tags are compared weakly (RFC 9110, 13.1.2). One without quotes
@@ -152,6 +149,5 @@ enum api_action page_get(struct exchange *x) {
 enum api_action page_file_get(struct exchange *x) {
   struct console_file file;
   if (console_file(x->id, &file)) return respond_file(x, &file, (struct slice){0});
-  respond_problem(&x->response, PROBLEM_NOT_FOUND, "The page has no file of that name.");
-  return API_RESPONDED;
+  return respond_problem(&x->response, PROBLEM_NOT_FOUND, "The page has no file of that name.");
 }

@@ -12,7 +12,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "api/internal.h"
+#include "api/exchange.h"
 
 #define INFO "info"         /* the operator should know, but the cluster is healthy */
 #define WARNING "warning"   /* the cluster needs attention */

@@ -1,43 +1,35 @@
 /* Indexes on members: requests declare, remove and show them. store/member_index.c builds them, and matches.c
  * uses them for lists. */
-
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "api/internal.h"
+#include "api/access.h"
+#include "api/content.h"
+#include "api/job.h"
+#include "api/leader.h"
+#include "api/writes.h"
 #include "base/memory.h"
-#include "http/response.h"
+#include "endpoints/endpoints.h"
+#include "write/index.h"
 #include "json/paths.h"
 
-bool index_member_is_right(struct exchange *x) {
+bool index_path_check(struct exchange *x) {
   struct json_paths paths = {0};
   const struct slice member = x->id;
-  if (index_member_is_valid(member)) return true;
+  if (index_member_is_valid(member))
+    return x->route->method != HTTP_PUT_ || body_is_blank(x) ||
+           reject_request(x, PROBLEM_MALFORMED_REQUEST,
+                          "An index has no options, and does not make values unique; leave the body out. To "
+                          "keep a value "
+                          "unique, use it as a document's id.");
   const char *error = json_paths_add(&paths, member);
   json_paths_close(&paths);
   if (error == NULL) error = member.n > MEMBER_BYTES_MAX ? "is too long" : "has control characters";
-  respond_problem(
-      &x->response, PROBLEM_INVALID_MEMBER,
+  return reject_request(
+      x, PROBLEM_INVALID_MEMBER,
       "\"%.*s\" is no member that can have an index: it %s. Examples: price, address.city, tags.0; "
       "or, for a name with a dot, a JSON pointer whose slashes are %%2F, as %%2Fa.b.",
       (int)member.n, member.at, error);
-  return false;
-}
-
-bool index_is_known(const struct exchange *x, struct slice collection, struct slice member,
-                    struct error *error) {
-  struct store_index index;
-  if (store_find_index(replica_store(x->replica), collection, member, &index)) return true;
-  if (x->view->older_members == NULL) return slot_take_index(x, error);
-  return error_set(error, PROBLEM_CLUSTER_TOO_OLD, "Indexes %s", x->view->older_members);
-}
-
-bool index_refuse_more(struct error *error) {
-  return error_set(
-      error, PROBLEM_TOO_MANY_INDEXES,
-      "A collection can have %d indexes, and all collections %d together; DELETE one that no list "
-      "needs. GET /v1/indexes shows them.",
-      STORE_INDEXES_OF_ONE_MAX, STORE_INDEXES_MAX);
 }
 
 /* ---- Showing ---- */
@@ -55,15 +47,12 @@ static void append_index(struct bytes *out, const struct store_index *index) {
 static enum api_action respond_index(const struct exchange *x, int status, const struct store_index *index) {
   struct bytes body = {0};
   append_index(&body, index);
-  response_begin(&x->response, status, CACHE_NO_STORE);
-  response_end_json(&x->response, &body);
-  return API_RESPONDED;
+  return respond_json(&x->response, status, &body);
 }
 
 static enum api_action respond_not_found(const struct exchange *x) {
-  respond_problem(&x->response, PROBLEM_INDEX_NOT_FOUND,
-                  "There is no index on this member of this collection; GET /v1/indexes shows all.");
-  return API_RESPONDED;
+  return respond_problem(&x->response, PROBLEM_INDEX_NOT_FOUND,
+                         "There is no index on this member of this collection; GET /v1/indexes shows all.");
 }
 
 enum api_action index_get(struct exchange *x) {
@@ -84,9 +73,7 @@ enum api_action indexes_get(struct exchange *x) {
     append_index(&body, &index);
   }
   bytes_append_string(&body, "]");
-  response_begin(&x->response, 200, CACHE_NO_STORE);
-  response_end_json(&x->response, &body);
-  return API_RESPONDED;
+  return respond_json(&x->response, 200, &body);
 }
 
 /* ---- Declaring and removing ----
@@ -99,11 +86,6 @@ struct index_change {
   struct command command; /* its slices point into `names` */
   struct bytes names;     /* owned */
 };
-
-static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
-  (void)budget;
-  return job_read(x, job);
-}
 
 /* This node's estimate decides. A node that has less memory gives the index up by itself. */
 static bool has_memory_for(const struct exchange *x, const struct command *command, struct error *error) {
@@ -127,11 +109,9 @@ static enum api_action propose(struct exchange *x, struct index_change *c) {
   if (declares && is_there) return respond_index(x, 200, &index);
   if (!declares && !is_there) return respond_not_found(x);
   if (!leader_can_write(x->view, &error) ||
-      (declares && !index_is_known(x, command->collection, command->id, &error)) ||
-      (declares && !has_memory_for(x, command, &error))) {
-    respond_error(&x->response, &error);
-    return API_RESPONDED;
-  }
+      (declares && !index_may_be_declared(x, command->collection, command->id, &error)) ||
+      (declares && !has_memory_for(x, command, &error)))
+    return respond_error(&x->response, &error);
   return job_propose(x, &c->job, command, 0);
 }
 
@@ -141,25 +121,19 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   struct error error;
   if (of->verdict == REPLICA_READABLE) return propose(x, c);
   if (of->verdict == REPLICA_TOO_LATE) return job_reject_read(x, of->verdict);
-  if (of->verdict != REPLICA_APPLIED) {
-    respond_not_applied(&x->response, of->verdict);
-    return API_RESPONDED;
-  }
+  if (of->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, of->verdict);
   switch (of->store.outcome) {
   case STORE_CREATED:
   case STORE_EXISTS:
     store_find_index(replica_store(x->replica), index.collection, index.member, &index);
     return respond_index(x, of->store.outcome == STORE_CREATED ? 201 : 200, &index);
   case STORE_DELETED:
-    response_begin(&x->response, 204, CACHE_NO_STORE);
-    response_end_empty(&x->response);
-    return API_RESPONDED;
+    return respond_empty(&x->response, 204);
   case STORE_NOT_FOUND:
     return respond_not_found(x);
   default:
-    index_refuse_more(&error);
-    respond_error(&x->response, &error);
-    return API_RESPONDED;
+    outcome_error(of->store.outcome, NULL, &error);
+    return respond_error(&x->response, &error);
   }
 }
 
@@ -171,7 +145,7 @@ static void release(struct replica *replica, struct job *job) {
 }
 
 static enum api_action begin(struct exchange *x, enum command_type type) {
-  static const struct job_type job_type = {step, result, release};
+  static const struct job_type job_type = {job_step_read, result, release};
   if (!preconditions_forbid(x, "An index has no ETag; leave If-Match and If-None-Match out."))
     return API_RESPONDED;
   struct index_change *c = memory_zalloc(sizeof *c);

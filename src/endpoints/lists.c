@@ -1,23 +1,27 @@
 /* Lists, a page at a time: the collections, and the documents of one.
  *
  * A plain page is answered at once. A page with conditions, an order, an offset or the like is a work: all
- * documents that may be on it go by in slices, as of one revision (matches.h). Of a sorted list no more
+ * documents that may be on it go by in slices, as of one revision (query/scan.h). Of a sorted list no more
  * documents are kept than there are up to the end of the page. */
-
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "api/internal.h"
-#include "base/bytes.h"
+#include "api/job.h"
+#include "api/parameters.h"
 #include "base/memory.h"
-#include "http/response.h"
+#include "bulk/bulk.h"
+#include "endpoints/endpoints.h"
 #include "query/scan.h"
-#include "json/order.h"
 
 enum {
+  PAGE_BYTES_MAX = 2 * 1024 * 1024,                  /* a page ends early when it reaches this size */
   ENTRY_UNITS = 64,                                  /* what it takes to find an entry of a plain page */
   LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32, /* of a URL that can be asked for */
 };
+
+static const struct slot_kind list_slots = {64, "lists with conditions or an order"};
+
+static enum api_action selection_page(struct exchange *, const struct selection *);
 
 /* ---- Plain pages ---- */
 
@@ -40,7 +44,7 @@ static void link_plain_page(struct exchange *x, struct slice last) {
   struct bytes link = {0};
   bytes_append_slice(&link, x->request->path);
   bytes_append_string(&link, "?limit=");
-  bytes_append_u64(&link, x->limit);
+  bytes_append_u64(&link, list_limit(x));
   if (wanted->stale) bytes_append_string(&link, "&consistency=stale");
   if (wanted->bounded) bytes_printf(&link, "&max_stale_ms=%" PRIu64, wanted->stale_ms_max);
   if (wanted->min_revision > 0) bytes_printf(&link, "&min_revision=%" PRIu64, wanted->min_revision);
@@ -51,14 +55,21 @@ static void link_plain_page(struct exchange *x, struct slice last) {
 }
 
 enum api_action collection_get(struct exchange *x) {
-  if (x->call->selection != NULL) return selection_get(x);
-  if (x->media == MEDIA_NDJSON) return collection_export(x);
+  const struct listing *listing = listing_of(x);
+  if (listing != NULL) {
+    const struct selection *s = &listing->selection;
+    if (x->media == MEDIA_CSV) return csv_export(x, s);
+    if (!slot_take(x, &list_slots)) return API_RESPONDED;
+    return x->media == MEDIA_NDJSON ? selection_export(x, s) : selection_page(x, s);
+  }
+  const uint64_t limit = list_limit(x);
+  if (x->media == MEDIA_NDJSON) return collection_export(x, limit);
   const struct store *store = replica_store(x->replica);
-  const struct store_record *record = store_after(store, x->collection, x->after);
+  const struct store_record *record = store_after(store, x->collection, parameter_text(x, "after"));
   struct bytes body = {0};
   struct slice last = {0};
   bytes_append_string(&body, "[");
-  for (uint64_t n = 0; record != NULL && n < x->limit && body.n < LIST_PAGE_BYTES_MAX; n++) {
+  for (uint64_t n = 0; record != NULL && n < limit && body.n < PAGE_BYTES_MAX; n++) {
     if (n > 0) bytes_append_string(&body, ",");
     bytes_append_slice(&body, store_record_body(record));
     last = store_record_id(record);
@@ -73,35 +84,23 @@ enum api_action collection_get(struct exchange *x) {
   return API_RESPONDED;
 }
 
-bool next_collection(const struct exchange *x, struct slice after, struct slice *name, uint64_t *count) {
-  const struct store *store = replica_store(x->replica);
-  bool is_there = store_collection_after(store, after, name, count);
-  while (is_there && !access_sees(x, *name)) {
-    struct store_record *const *records;
-    const struct slice from = grant_from(x->call->grant, *name);
-    is_there = from.at != NULL && store_records_after(store, from, (struct slice){0}, &records) > 0;
-    if (!is_there) break;
-    *name = store_record_collection(records[0]);
-    *count = store_count(store, *name);
-  }
-  return is_there;
-}
-
 enum api_action collections_get(struct exchange *x) {
   if (x->media == MEDIA_NDJSON) return backup_get(x);
+  const uint64_t limit = list_limit(x);
   struct bytes body = {0};
   struct slice name, last = {0};
   uint64_t count;
-  bool more = next_collection(x, x->after, &name, &count);
+  bool more = grant_next_collection(x->call->grant, replica_store(x->replica), parameter_text(x, "after"),
+                                    &name, &count);
   bytes_append_string(&body, "[");
-  for (uint64_t n = 0; more && n < x->limit; n++) {
+  for (uint64_t n = 0; more && n < limit; n++) {
     if (n > 0) bytes_append_string(&body, ",");
     bytes_append_string(&body, "{");
     field_string(&body, "name", name);
     field_u64(&body, "count", count);
     bytes_append_string(&body, "}");
     last = name;
-    more = next_collection(x, last, &name, &count);
+    more = grant_next_collection(x->call->grant, replica_store(x->replica), last, &name, &count);
     x->call->units += ENTRY_UNITS;
   }
   bytes_append_string(&body, "]");
@@ -113,39 +112,15 @@ enum api_action collections_get(struct exchange *x) {
 
 /* ---- Pages with conditions, an order or the like ---- */
 
-bool selected_row_write(struct selected_row *row, const struct selection *s,
-                        const struct store_record *record, struct bytes *out, size_t *budget) {
-  enum { ROW_UNITS = 32, COPIED_PER_UNIT = 16 };
-  const struct slice body = store_record_body(record);
-  if (!row->has_begun && s->with_revision) {
-    bytes_append_string(out, "{");
-    field_u64(out, "revision", record->revision);
-    field_name(out, "document");
-  }
-  if (!row->has_begun && s->query.fields.n > 0) json_finder_begin(&row->finder, &s->query.fields, body, out);
-  row->has_begun = true;
-  if (s->query.fields.n == 0) {
-    bytes_append_slice(out, body);
-    budget_spend(budget, body.n / COPIED_PER_UNIT);
-  } else if (!json_finder_go_on(&row->finder, budget)) {
-    return false;
-  }
-  if (s->with_revision) bytes_append_string(out, "}");
-  budget_spend(budget, ROW_UNITS);
-  row->has_begun = false;
-  return true;
-}
-
 struct page {
   struct job job;
   struct bytes head; /* of the answer, as of the view */
   enum { PAGE_LOOKS, PAGE_SORTS, PAGE_WRITES } stage;
   bool goes_through; /* it looks at all documents, to count the matches */
   bool is_ranked;    /* the documents do not come in the order of the list */
-  uint64_t limit;
   uint64_t total;  /* matches, as far as they are known */
   uint64_t behind; /* matches behind `after` */
-  struct matches matches;
+  struct scan scan;
   struct best best;    /* if it is ranked: the first matches behind `after` */
   struct ranked *rows; /* the documents of the page, up to `limit`; owned */
   size_t rows_n, written_n;
@@ -155,29 +130,29 @@ struct page {
 
 /* False: the budget is used up. True: nothing further can be on the page, or has to be known. */
 static bool look(struct page *p, size_t *budget) {
-  const struct selection *s = p->matches.selection;
+  const struct selection *s = p->scan.selection;
   for (;;) {
-    const enum matching matching = matches_next(&p->matches, budget);
-    if (matching == MATCHING_MORE) return false;
-    if (matching == MATCHING_END) return true;
-    struct ranked row = {.place.id = store_record_id(p->matches.record), .document = p->matches.record};
-    judge_place(&p->matches.judge, &row.place);
+    const enum scan_result matching = scan_next(&p->scan, budget);
+    if (matching == SCAN_MORE) return false;
+    if (matching == SCAN_END) return true;
+    struct ranked row = {.place.id = store_record_id(p->scan.record), .document = p->scan.record};
+    judge_place(&p->scan.judge, &row.place);
     if (p->goes_through) p->total++;
     if (s->after.n > 0 && order_compare(&s->query, &row.place, &s->after_place) <= 0) continue;
     p->behind++;
     if (p->is_ranked)
       best_add(&p->best, &row, budget);
-    else if (p->behind > s->offset && p->rows_n < p->limit)
+    else if (p->behind > s->offset && p->rows_n < s->limit)
       p->rows[p->rows_n++] = row;
     /* One match behind the page is looked for: it shows that there is a next page. */
-    if (!p->goes_through && !p->is_ranked && p->behind > s->offset && p->behind - s->offset > p->limit)
+    if (!p->goes_through && !p->is_ranked && p->behind > s->offset && p->behind - s->offset > s->limit)
       return true;
   }
 }
 
 /* The page consists of the last documents that were kept. They come out from its end on. */
 static bool sort(struct page *p, size_t *budget) {
-  const uint64_t offset = p->matches.selection->offset;
+  const uint64_t offset = p->scan.selection->offset;
   if (p->best.n <= offset) return true;
   if (p->rows_n == 0) p->rows_n = p->best.n - (size_t)offset;
   while (p->best.n > offset) {
@@ -189,10 +164,10 @@ static bool sort(struct page *p, size_t *budget) {
 }
 
 static bool write_rows(struct page *p, size_t *budget) {
-  while (p->written_n < p->rows_n && (p->row.has_begun || p->body.n < LIST_PAGE_BYTES_MAX)) {
+  while (p->written_n < p->rows_n && (p->row.has_begun || p->body.n < PAGE_BYTES_MAX)) {
     if (*budget == 0) return false;
     if (!p->row.has_begun) bytes_append_string(&p->body, p->written_n == 0 ? "[" : ",");
-    if (!selected_row_write(&p->row, p->matches.selection, p->rows[p->written_n].document, &p->body, budget))
+    if (!selected_row_write(&p->row, p->scan.selection, p->rows[p->written_n].document, &p->body, budget))
       return false;
     p->written_n++;
   }
@@ -202,14 +177,14 @@ static bool write_rows(struct page *p, size_t *budget) {
 
 /* Links to the page behind the last document of this one. Where its place makes the URL too long, the page is
  * given by numbers. */
-static void link_next_page(const struct page *p, const struct response *a) {
-  const struct selection *s = p->matches.selection;
+static void link_next_page(const struct page *p, const struct listing *listing, const struct response *a) {
+  const struct selection *s = p->scan.selection;
   const uint64_t next = s->offset + p->written_n;
   const struct place *last = &p->rows[p->written_n - 1].place;
   struct bytes link = {0}, place = {0};
-  bytes_append_slice(&link, slice_of_bytes(&s->link));
-  if (s->has_plain_page) {
-    bytes_printf(&link, "_start=%" PRIu64 "&_end=%" PRIu64, next, next + p->limit);
+  bytes_append_slice(&link, slice_of_bytes(&listing->link));
+  if (listing->has_json_server_page) {
+    bytes_printf(&link, "_start=%" PRIu64 "&_end=%" PRIu64, next, next + s->limit);
     write_link(a, &link);
     return;
   }
@@ -218,12 +193,12 @@ static void link_next_page(const struct page *p, const struct response *a) {
     order_write(&s->query, last, &place);
   else
     bytes_append_slice(&place, last->id);
-  bytes_printf(&link, "limit=%" PRIu64 "&after=", p->limit);
+  bytes_printf(&link, "limit=%" PRIu64 "&after=", s->limit);
   if (place.n < LINK_BYTES_MAX) percent_encode(&link, slice_of_bytes(&place));
   if (place.n >= LINK_BYTES_MAX || link.n > LINK_BYTES_MAX) {
     link.n = before;
-    bytes_append_slice(&link, slice_of_bytes(&s->link_after));
-    bytes_printf(&link, "limit=%" PRIu64 "&offset=%" PRIu64, p->limit, next);
+    bytes_append_slice(&link, slice_of_bytes(&listing->link_after));
+    bytes_printf(&link, "limit=%" PRIu64 "&offset=%" PRIu64, s->limit, next);
   }
   bytes_close(&place);
   write_link(a, &link);
@@ -231,9 +206,9 @@ static void link_next_page(const struct page *p, const struct response *a) {
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct page *p = CONTAINER_OF(job, struct page, job);
-  const struct selection *s = p->matches.selection;
+  const struct selection *s = p->scan.selection;
   struct bytes *out = x->response.out;
-  job->bytes = (p->best.capacity + (size_t)p->limit) * sizeof *p->rows + p->body.capacity;
+  job->bytes = (p->best.capacity + (size_t)s->limit) * sizeof *p->rows + p->body.capacity;
   if (p->stage == PAGE_LOOKS) {
     if (!look(p, budget)) return API_WORKING;
     p->stage = PAGE_SORTS;
@@ -245,14 +220,15 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   if (!write_rows(p, budget)) return API_WORKING;
   bytes_append_slice(out, slice_of_bytes(&p->head));
   if (!s->is_uncounted) http_response_header_u64(out, "X-Total-Count", p->total);
-  if (p->written_n > 0 && p->behind > s->offset + p->written_n) link_next_page(p, &x->response);
+  if (p->written_n > 0 && p->behind > s->offset + p->written_n)
+    link_next_page(p, listing_of(x), &x->response);
   response_end_json(&x->response, &p->body);
   return API_RESPONDED;
 }
 
 static void release(struct replica *replica, struct job *job) {
   struct page *p = CONTAINER_OF(job, struct page, job);
-  matches_close(&p->matches, replica);
+  job_release_view(replica, scan_close(&p->scan));
   best_close(&p->best);
   free(p->rows);
   bytes_close(&p->head);
@@ -260,34 +236,30 @@ static void release(struct replica *replica, struct job *job) {
   free(p);
 }
 
-enum api_action selection_page(struct exchange *x) {
+static enum api_action selection_page(struct exchange *x, const struct selection *s) {
   static const struct job_type type = {.step = step, .release = release};
-  const struct selection *s = x->call->selection;
   const bool is_sorted = s->query.keys_n > 0, selects = query_selects(&s->query);
   const uint64_t total = store_count(replica_store(x->replica), x->collection);
   /* Documents up to the end of the page; beyond the end of the collection there is nothing to keep. */
-  const uint64_t kept = s->offset < total ? s->offset + x->limit : 1;
-  if (is_sorted && kept > SELECTION_SORTED_MAX) {
-    respond_problem(
+  const uint64_t kept = s->offset < total ? s->offset + s->limit : 1;
+  if (is_sorted && kept > SELECTION_SORTED_MAX)
+    return respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,
         "A sorted list ends at its document number %d for who skips documents by their number, and this page "
         "at %" PRIu64 ". Follow Link from page to page, which has no end; or add conditions.",
         SELECTION_SORTED_MAX, kept);
-    return API_RESPONDED;
-  }
   struct page *p = memory_zalloc(sizeof *p);
-  p->limit = x->limit;
   p->goes_through = selects && !s->is_uncounted;
   p->total = p->goes_through ? 0 : total;
   p->best = (struct best){.query = &s->query, .max = (size_t)kept};
-  p->rows = memory_alloc((size_t)x->limit * sizeof *p->rows);
+  p->rows = memory_alloc((size_t)s->limit * sizeof *p->rows);
   const bool needs_all = p->goes_through || (selects && is_sorted);
   const bool begins_behind = !p->goes_through && !is_sorted;
-  const struct reading reading = {.after = begins_behind ? slice_of_bytes(&s->after) : (struct slice){0},
-                                  .first = needs_all ? UINT64_MAX : kept + 1, /* is there a next page? */
-                                  .by_id = !is_sorted && kept > SELECTION_SORTED_MAX};
-  matches_open(&p->matches, x, &reading);
-  p->is_ranked = is_sorted || !matches_are_by_id(&p->matches);
+  const struct scan_goal goal = {.after = begins_behind ? slice_of_bytes(&s->after) : (struct slice){0},
+                                 .first = needs_all ? UINT64_MAX : kept + 1, /* is there a next page? */
+                                 .by_id = !is_sorted && kept > SELECTION_SORTED_MAX};
+  scan_open(&p->scan, replica_store(x->replica), x->collection, s, &goal);
+  p->is_ranked = is_sorted || !scan_is_by_id(&p->scan);
   struct response head = x->response;
   head.out = &p->head;
   response_begin(&head, 200, CACHE_NO_STORE);

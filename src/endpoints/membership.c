@@ -5,10 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/internal.h"
+#include "api/access.h"
+#include "api/content.h"
+#include "api/job.h"
+#include "api/leader.h"
 #include "base/memory.h"
 #include "base/protocol.h"
-#include "http/response.h"
+#include "endpoints/endpoints.h"
 
 /* Between two looks at what has become of a change. A new leader is noticed at once, by the first entry of
  * its term, and a change of members by its commit. */
@@ -53,9 +56,7 @@ static enum api_action respond_leader(struct exchange *x) {
   field_leader(&body, x->view);
   field_u64(&body, "term", x->view->term);
   bytes_append_string(&body, "}");
-  response_begin(&x->response, 200, CACHE_NO_STORE);
-  response_end_json(&x->response, &body);
-  return API_RESPONDED;
+  return respond_json(&x->response, 200, &body);
 }
 
 static enum api_action transfer_step(struct exchange *x, struct job *job, size_t *budget) {
@@ -64,15 +65,13 @@ static enum api_action transfer_step(struct exchange *x, struct job *job, size_t
   const struct api_view *view = x->view;
   const bool leads = view->role == CORACLE_RAFT_LEADER;
   if (!leads && view->leader != NULL) return respond_leader(x);
-  if (leads && !view->hands_on) {
-    respond_problem(&x->response, PROBLEM_CANNOT_LEAD,
-                    "The other node did not take over within an election timeout, so %s leads on; try again.",
-                    view->name);
-    return API_RESPONDED;
-  }
+  if (leads && !view->hands_on)
+    return respond_problem(
+        &x->response, PROBLEM_CANNOT_LEAD,
+        "The other node did not take over within an election timeout, so %s leads on; try again.",
+        view->name);
   if (view->now_ms < t->deadline_ms) return job_wait(x, &t->job, LEADER_LOOK_MS);
-  respond_not_leader(&x->response);
-  return API_RESPONDED;
+  return respond_not_leader(&x->response);
 }
 
 static void transfer_release(struct replica *replica, struct job *job) {
@@ -140,15 +139,10 @@ enum api_action leader_post(struct exchange *x) {
     error_set(&error, PROBLEM_INVALID_LEADER,
               "Send the name of the node that is to lead, {\"name\": \"b\"}, or no body for the best one.");
   bytes_close(&name);
-  if (!is_chosen) {
-    respond_error(&x->response, &error);
-    return API_RESPONDED;
-  }
+  if (!is_chosen) return respond_error(&x->response, &error);
   if (id == x->view->id) return respond_leader(x);
-  if (x->view->hands_on) {
-    respond_problem(&x->response, PROBLEM_BUSY, "Leadership is being handed on already; try again.");
-    return API_RESPONDED;
-  }
+  if (x->view->hands_on)
+    return respond_problem(&x->response, PROBLEM_BUSY, "Leadership is being handed on already; try again.");
   struct transfer *t = memory_zalloc(sizeof *t);
   t->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
   access_audit(x, "asks for another leader");
@@ -173,19 +167,17 @@ static enum api_action order_step(struct exchange *x, struct job *job, size_t *b
   case ORDER_DONE:
     return cluster_get(x);
   case ORDER_REFUSED:
-    respond_problem(&x->response, c->order.too_old ? PROBLEM_CLUSTER_TOO_OLD : PROBLEM_MEMBER_NEEDED, "%s.",
-                    c->order.why);
-    return API_RESPONDED;
+    return respond_problem(&x->response, c->order.too_old ? PROBLEM_CLUSTER_TOO_OLD : PROBLEM_MEMBER_NEEDED,
+                           "%s.", c->order.why);
   case ORDER_PENDING:
     if (x->view->now_ms < c->deadline_ms) return job_wait(x, &c->job, MEMBERS_LOOK_MS);
     break;
   case ORDER_LOST:
     break;
   }
-  respond_problem(
+  return respond_problem(
       &x->response, PROBLEM_OUTCOME_UNKNOWN,
       "It is not known yet whether the members were changed; look at GET /v1/cluster, and try again.");
-  return API_RESPONDED;
 }
 
 static void order_release(struct replica *replica, struct job *job) {
@@ -201,8 +193,7 @@ static enum api_action give_order(struct exchange *x, const struct replica_order
   c->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
   if (replica_give_order(x->replica, &c->order)) return job_begin(x, &c->job, &type);
   free(c);
-  respond_problem(&x->response, PROBLEM_BUSY, "The members are being changed already; try again.");
-  return API_RESPONDED;
+  return respond_problem(&x->response, PROBLEM_BUSY, "The members are being changed already; try again.");
 }
 
 enum api_action member_delete(struct exchange *x) {
@@ -218,9 +209,9 @@ enum api_action member_delete(struct exchange *x) {
     access_audit(x, "removes the node %s", member->name);
     return give_order(x, &(struct replica_order){.remove = member->id});
   }
-  respond_problem(&x->response, PROBLEM_MEMBER_NOT_FOUND,
-                  "The cluster has no member \"%.*s\"; GET /v1/cluster lists them.", (int)x->id.n, x->id.at);
-  return API_RESPONDED;
+  return respond_problem(&x->response, PROBLEM_MEMBER_NOT_FOUND,
+                         "The cluster has no member \"%.*s\"; GET /v1/cluster lists them.", (int)x->id.n,
+                         x->id.at);
 }
 
 enum api_action size_put(struct exchange *x) {
@@ -233,9 +224,8 @@ enum api_action size_put(struct exchange *x) {
     return give_order(x, &(struct replica_order){.size = (uint32_t)size});
   }
   _Static_assert(CORACLE_RAFT_MEMBERS_MAX == 16, "the sentence says so");
-  respond_problem(&x->response, PROBLEM_INVALID_SIZE,
-                  "Send how many members are to vote, from 1 to 16: {\"size\": 3}.");
-  return API_RESPONDED;
+  return respond_problem(&x->response, PROBLEM_INVALID_SIZE,
+                         "Send how many members are to vote, from 1 to 16: {\"size\": 3}.");
 }
 
 /* ---- The streams of a leader ----
@@ -272,24 +262,19 @@ enum api_action replication_get(struct exchange *x) {
     response_end_problem(a, &body);
     return API_RESPONDED;
   case AUTHORIZATION_WRONG:
-    respond_problem(
+    return respond_problem(
         a, PROBLEM_TOKEN_WRONG,
         "The token is not this node's, which makes a new one at every start; ask for its credentials again.");
-    return API_RESPONDED;
   case AUTHORIZATION_RIGHT:
     break;
   }
   bool votes = false;
   for (size_t i = 0; i < x->view->members_n; i++)
     if (x->view->members[i].self) votes = x->view->members[i].voter;
-  if (x->view->stops && !votes) {
-    respond_problem(a, PROBLEM_NOT_READY, "This node is stopping, and is to get no vote now.");
-    return API_RESPONDED;
-  }
-  if (request->body.n > 0) {
-    respond_problem(a, PROBLEM_MALFORMED_REQUEST, "A request to upgrade has no body here; send none.");
-    return API_RESPONDED;
-  }
+  if (x->view->stops && !votes)
+    return respond_problem(a, PROBLEM_NOT_READY, "This node is stopping, and is to get no vote now.");
+  if (request->body.n > 0)
+    return respond_problem(a, PROBLEM_MALFORMED_REQUEST, "A request to upgrade has no body here; send none.");
   response_begin(a, 101, CACHE_NO_STORE);
   http_response_header(a->out, "Upgrade", slice_of(protocol));
   http_response_header(a->out, "Connection", slice_of("Upgrade"));

@@ -1,15 +1,14 @@
 /* GET /metrics, in the text format of Prometheus, version 0.0.4. docs/metrics.md has a line for each metric,
  * which a test holds against this file. All is known already when the request comes, so the answer takes
  * microseconds. */
-
 #include <inttypes.h>
 
-#include "api/internal.h"
+#include "api/counters.h"
+#include "api/reads.h"
 #include "base/commit.h"
 #include "base/measures.h"
-#include "base/memory.h"
 #include "coracle/version.h"
-#include "http/response.h"
+#include "endpoints/endpoints.h"
 
 /* ---- The text format ----
  *
@@ -139,97 +138,22 @@ static void durations(struct bytes *out, const char *name, const char *help,
 
 /* ---- Requests ---- */
 
-/* All statuses that nodes answer with. Any other, which a leader of a newer version may send, is OTHER. */
-/* clang-format off */
-#define STATUSES(X) \
-  X(101) \
-  X(200) X(201) X(202) X(204) X(206) \
-  X(304) X(307) X(308) \
-  X(400) X(401) X(403) X(404) X(405) X(406) X(408) X(409) X(410) X(411) X(412) X(413) X(414) X(415) X(416) \
-  X(417) X(421) X(422) X(426) X(428) X(429) X(431) \
-  X(500) X(501) X(502) X(503) X(504) X(505) X(507)
-/* clang-format on */
-
-enum status_place {
-  STATUS_OTHER,
-#define X(status) STATUS_##status,
-  STATUSES(X)
-#undef X
-      STATUSES_N
-};
-
-static const uint8_t places[600] = {
-#define X(status) [status] = STATUS_##status,
-    STATUSES(X)
-#undef X
-};
-
 static const char *const texts[] = {[STATUS_OTHER] = "other",
 #define X(status) [STATUS_##status] = #status,
                                     STATUSES(X)
 #undef X
 };
 
-/* The requests of one method of one route. */
-struct row {
-  uint64_t answers[STATUSES_N];
-  struct histogram durations;
-};
-
-/* The first row is for requests without a route. Then each route has two: for its own method, and for HEAD.
- */
-struct api_requests {
-  uint64_t without_token; /* of them, those for which call->lacks_token is set */
-  size_t rows_n;
-  struct row rows[];
-};
-
-struct api_requests *api_requests_new(void) {
-  const size_t rows_n = 1 + 2 * api_routes_n;
-  struct api_requests *requests = memory_zalloc(sizeof *requests + rows_n * sizeof(struct row));
-  requests->rows_n = rows_n;
-  return requests;
-}
-
-void api_requests_count(struct api_requests *requests, const struct api_call *call, int status, uint64_t us) {
-  size_t i = 0;
-  if (call->route != NULL) i = 1 + 2 * (size_t)(call->route - api_routes) + call->head_only;
-  struct row *row = &requests->rows[i];
-  requests->without_token += call->lacks_token;
-  row->answers[status > 0 && status < 600 ? places[status] : STATUS_OTHER]++;
-  histogram_add(&row->durations, us, 1);
-}
-
-static const char *method_text(const struct route *route, bool head_only) {
-  static const char *const methods[] = {
-      [HTTP_GET_] = "GET",     [HTTP_HEAD_] = "HEAD",     [HTTP_POST_] = "POST",       [HTTP_PUT_] = "PUT",
-      [HTTP_PATCH_] = "PATCH", [HTTP_DELETE_] = "DELETE", [HTTP_OPTIONS_] = "OPTIONS",
-  };
-  return methods[head_only ? HTTP_HEAD_ : route->method];
-}
-
-bool api_call_route(const struct api_call *call, const char **method, const char **pattern) {
-  if (call->route == NULL) return false;
-  *method = method_text(call->route, call->head_only);
-  *pattern = call->route->pattern;
-  return true;
-}
-
-bool api_call_is_prompt(const struct api_call *call) {
-  if (call->route == NULL || call->streams || call->read.min_revision != 0) return false;
-  return call->route->responder == BY_READER || call->route->responder == BY_WRITER;
-}
-
 /* Sets the labels of a row. False: it has counted no request, and is left out. */
 static bool begin_row(const struct api_requests *requests, size_t i, struct bytes *labels) {
-  const struct route *route = i > 0 ? &api_routes[(i - 1) / 2] : NULL;
+  const struct route *route = i > 0 ? &requests->routes->all[(i - 1) / 2] : NULL;
   const uint64_t *counts = requests->rows[i].durations.counts;
   size_t bucket = 0;
   while (bucket <= HISTOGRAM_BUCKETS && counts[bucket] == 0) bucket++;
   if (bucket > HISTOGRAM_BUCKETS) return false;
   labels->n = 0;
   append_label(labels, "route", slice_of(route != NULL ? route->pattern : "other"));
-  append_label(labels, "method", slice_of(route != NULL ? method_text(route, i % 2 == 0) : "other"));
+  append_label(labels, "method", slice_of(route != NULL ? route_method_name(route, i % 2 == 0) : "other"));
   return true;
 }
 
@@ -238,9 +162,10 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
   static const char duration[] = "coracle_http_request_duration_seconds";
   struct bytes labels = {0};
   uint64_t failed_writes = 0;
-  for (size_t i = 0; i < api_routes_n; i++) {
-    const uint64_t *answers = requests->rows[1 + 2 * i].answers;
-    if (api_routes[i].responder == BY_WRITER) failed_writes += answers[STATUS_503] + answers[STATUS_504];
+  for (size_t i = 0; i < requests->routes->n; i++) {
+    const uint64_t *responses = requests->rows[1 + 2 * i].responses;
+    if (requests->routes->all[i].responder == BY_WRITER)
+      failed_writes += responses[STATUS_503] + responses[STATUS_504];
   }
   counter(out, "coracle_proposals_failed_total",
           "Writes that this node answered with 503 or 504, for want of a leader or a majority.",
@@ -250,10 +175,10 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
     if (!begin_row(requests, i, &labels)) continue;
     const size_t before = labels.n;
     for (size_t status = 0; status < STATUSES_N; status++) {
-      const uint64_t answers = requests->rows[i].answers[status];
-      if (answers == 0) continue;
+      const uint64_t responses = requests->rows[i].responses[status];
+      if (responses == 0) continue;
       append_label(&labels, "status", slice_of(texts[status]));
-      append_value(out, total, slice_of_bytes(&labels), answers);
+      append_value(out, total, slice_of_bytes(&labels), responses);
       labels.n = before;
     }
   }
@@ -430,7 +355,8 @@ enum api_action metrics_get(struct exchange *x) {
   expose_documents(x, &text);
   gauge(&text, "coracle_connections", "Connections of clients.", view->connections);
   gauge(&text, "coracle_connections_limit", "Their limit (--max-connections).", view->connections_max);
-  gauge(&text, "coracle_change_streams", "Requests that follow changes (GET /v1/changes).", x->api->feeds_n);
+  gauge(&text, "coracle_change_streams", "Requests that follow changes (GET /v1/changes).",
+        changes_streams_n(x->api));
   if (view->requests != NULL) expose_requests(view->requests, &text);
   if (view->measures != NULL) expose_process(view, &text);
   response_begin(&x->response, 200, CACHE_NO_STORE);

@@ -1,6 +1,10 @@
-/* The table of endpoints. api.c finds the route of a request here, and tells from it what 404, 405 and
- * OPTIONS say. The documentation is held against it. */
-#include "api/internal.h"
+/* The route table. The framework also derives 405 responses and the Allow header from it, and a test compares
+ * it with openapi.json. Routes are searched in order, so the most frequent ones come first. */
+#include "endpoints/routes.h"
+
+#include "api/parameters.h"
+#include "bulk/bulk.h"
+#include "endpoints/endpoints.h"
 
 #define PATH_COLLECTIONS "/v1/collections"
 #define PATH_COLLECTION PATH_COLLECTIONS "/{collection}"
@@ -9,71 +13,109 @@
 #define PATH_TOKEN PATH_TOKENS "/{id}"
 #define PATH_INDEX PATH_COLLECTION "/indexes/{member}"
 
-/* Sets of query parameters. */
-enum {
-  READING = PARAMETER_CONSISTENCY | PARAMETER_MAX_STALE | PARAMETER_MIN_REVISION | PARAMETER_WAIT,
-  LISTING = READING | PARAMETER_LIMIT | PARAMETER_AFTER,
-  ORDERING = PARAMETER_SORT | PARAMETER_PLAIN_SORT | PARAMETER_PLAIN_ORDER,
-  PAGING = PARAMETER_OFFSET | PARAMETER_COUNT | PARAMETER_PLAIN_START | PARAMETER_PLAIN_END |
-           PARAMETER_PLAIN_PAGE | PARAMETER_PLAIN_LIMIT,
-  FOLLOWING = PARAMETER_SINCE | PARAMETER_COLLECTION | PARAMETER_WAIT | PARAMETER_FIELDS | PARAMETER_SEARCH,
-  WRITING = PARAMETER_WAIT | PARAMETER_EXPIRES_IN,
-  PATCHING = WRITING | PARAMETER_CREATE,
-  POSTING =
-      WRITING | PARAMETER_EXISTING | PARAMETER_SUMMARY | PARAMETER_DRY_RUN | PARAMETER_ROWS | PARAMETER_TABLE,
-  RESTORING = PARAMETER_EXISTING | PARAMETER_TOKENS | PARAMETER_WAIT,
-  SELECTING = LISTING | ORDERING | PAGING | PARAMETER_FIELDS | PARAMETER_SEARCH | PARAMETER_WITH,
-};
+/* Lists the parameter tables of a route. */
+#define TAKES(...) .parameters = ((const struct parameter *const[]){__VA_ARGS__, NULL})
+#define READ_PARAMETERS staleness_parameters, revision_parameters, wait_parameters
 
-/* Media types of bodies. */
 #define TYPE_JSON "application/json"
-#define TYPES_POSTED TYPE_JSON ", " API_STREAMED_TYPES
-#define TYPES_MERGED "application/merge-patch+json, " TYPE_JSON
-#define TYPES_OF_PATCHES "application/merge-patch+json, application/json-patch+json, " TYPE_JSON
+#define TYPE_MERGE_PATCH "application/merge-patch+json"
 
-const struct route api_routes[] = {
-    {PATH_DOCUMENT, HTTP_GET_, BY_READER, NEED_READ, READING, MEDIA_JSON, NULL, document_get},
-    {PATH_DOCUMENT, HTTP_PUT_, BY_WRITER, NEED_WRITE, WRITING, 0, TYPE_JSON, document_put},
-    {PATH_DOCUMENT, HTTP_PATCH_, BY_WRITER, NEED_WRITE, PATCHING, 0, TYPES_OF_PATCHES, document_patch},
-    {PATH_DOCUMENT, HTTP_DELETE_, BY_WRITER, NEED_WRITE, PARAMETER_WAIT, 0, NULL, document_delete},
-    {PATH_COLLECTIONS, HTTP_GET_, BY_READER, NEED_READ, LISTING | PARAMETER_TOKENS, MEDIA_JSON | MEDIA_NDJSON,
-     NULL, collections_get},
-    {PATH_COLLECTIONS, HTTP_POST_, BY_WRITER, NEED_WRITE, RESTORING, 0, API_STREAMED_TYPE, backup_post},
-    {PATH_COLLECTION, HTTP_GET_, BY_READER, NEED_READ, SELECTING, MEDIA_JSON | MEDIA_EXPORTS, NULL,
-     collection_get},
-    {PATH_COLLECTION, HTTP_POST_, BY_WRITER, NEED_WRITE, POSTING, 0, TYPES_POSTED, document_post},
-    {PATH_COLLECTION, HTTP_DELETE_, BY_WRITER, NEED_WRITE, PARAMETER_WAIT, 0, NULL, collection_drop},
-    {PATH_INDEX, HTTP_GET_, BY_READER, NEED_READ, READING, MEDIA_JSON, NULL, index_get},
-    {PATH_INDEX, HTTP_PUT_, BY_WRITER, NEED_WRITE, PARAMETER_WAIT, 0, NULL, index_put},
-    {PATH_INDEX, HTTP_DELETE_, BY_WRITER, NEED_WRITE, PARAMETER_WAIT, 0, NULL, index_delete},
-    {"/v1/indexes", HTTP_GET_, BY_READER, NEED_READ, READING, MEDIA_JSON, NULL, indexes_get},
-    {"/v1/changes", HTTP_GET_, BY_ANY, NEED_READ, FOLLOWING, MEDIA_JSON | MEDIA_NDJSON | MEDIA_EVENTS, NULL,
-     changes_get},
-    {"/", HTTP_GET_, BY_ANY, NEED_STATUS, 0, MEDIA_JSON | MEDIA_PAGE, NULL, root_get},
-    {"/page/{id}", HTTP_GET_, BY_ANY, NEED_NOTHING, 0, 0, NULL, page_file_get},
-    {"/livez", HTTP_GET_, BY_ANY, NEED_NOTHING, 0, MEDIA_JSON, NULL, livez_get},
-    {"/readyz", HTTP_GET_, BY_ANY, NEED_NOTHING, PARAMETER_CONSISTENCY | PARAMETER_MAX_STALE, MEDIA_JSON,
-     NULL, readyz_get},
-    {"/metrics", HTTP_GET_, BY_ANY, NEED_WATCH, 0, MEDIA_TEXT, NULL, metrics_get},
-    {"/openapi.json", HTTP_GET_, BY_ANY, NEED_NOTHING, 0, MEDIA_JSON, NULL, openapi_get},
-    {"/v1/cluster", HTTP_GET_, BY_ANY, NEED_STATUS, 0, MEDIA_JSON, NULL, cluster_get},
-    {"/v1/cluster/events", HTTP_GET_, BY_ANY, NEED_WATCH, PARAMETER_AFTER, MEDIA_JSON, NULL, events_get},
-    {"/v1/cluster/members/{id}", HTTP_DELETE_, BY_LEADER, NEED_MANAGE, PARAMETER_WAIT, 0, NULL,
-     member_delete},
-    {"/v1/cluster/size", HTTP_PUT_, BY_LEADER, NEED_MANAGE, PARAMETER_WAIT, 0, TYPE_JSON, size_put},
-    {"/v1/cluster/leader", HTTP_POST_, BY_LEADER, NEED_MANAGE, PARAMETER_WAIT, 0, TYPE_JSON, leader_post},
-    {PATH_TOKENS, HTTP_GET_, BY_READER, NEED_MANAGE, READING, MEDIA_JSON, NULL, tokens_get},
-    {PATH_TOKENS, HTTP_POST_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, TYPE_JSON, token_add},
-    {PATH_TOKEN, HTTP_PUT_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, TYPE_JSON, token_set},
-    {PATH_TOKEN, HTTP_PATCH_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, TYPES_MERGED, token_set},
-    {PATH_TOKEN, HTTP_POST_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, TYPE_JSON, token_renew},
-    {PATH_TOKEN, HTTP_DELETE_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, NULL, token_remove},
-    {PATH_TOKEN "/former", HTTP_DELETE_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, NULL,
-     token_remove_former},
-    {PATH_TOKEN "/latter", HTTP_DELETE_, BY_WRITER, NEED_MANAGE, PARAMETER_WAIT, 0, NULL,
-     token_remove_latter},
-    {"/v1/replication", HTTP_GET_, BY_ANY, NEED_NOTHING, 0, 0, NULL, replication_get},
-    {"/v1/transactions", HTTP_POST_, BY_WRITER, NEED_WRITE, PARAMETER_WAIT, 0, TYPE_JSON, transaction_post},
+static const struct route routes[] = {
+    {PATH_DOCUMENT, HTTP_GET_, BY_READER, NEED_READ, document_get, TAKES(READ_PARAMETERS),
+     .produces = MEDIA_JSON},
+    {PATH_DOCUMENT, HTTP_PUT_, BY_WRITER, NEED_WRITE, document_put, TAKES(wait_parameters, expiry_parameters),
+     .body_types = TYPE_JSON},
+    {PATH_DOCUMENT, HTTP_PATCH_, BY_WRITER, NEED_WRITE, document_patch,
+     TAKES(wait_parameters, expiry_parameters, patch_parameters),
+     .body_types = TYPE_MERGE_PATCH ", application/json-patch+json, " TYPE_JSON},
+    {PATH_DOCUMENT, HTTP_DELETE_, BY_WRITER, NEED_WRITE, document_delete, TAKES(wait_parameters),
+     .flags = ROUTE_IGNORES_BODY, .check = document_delete_check},
+    {PATH_COLLECTIONS, HTTP_GET_, BY_READER, NEED_READ, collections_get,
+     TAKES(READ_PARAMETERS, paging_parameters, backup_parameters), .produces = MEDIA_JSON | MEDIA_NDJSON},
+    {PATH_COLLECTIONS, HTTP_POST_, BY_WRITER, NEED_WRITE, backup_post,
+     TAKES(wait_parameters, restore_parameters), .body_types = API_STREAMED_TYPE},
+    {PATH_COLLECTION, HTTP_GET_, BY_READER, NEED_READ, collection_get,
+     TAKES(READ_PARAMETERS, paging_parameters, order_parameters, filter_parameters),
+     .produces = MEDIA_JSON | MEDIA_EXPORTS, .check = listing_check},
+    {PATH_COLLECTION, HTTP_POST_, BY_WRITER, NEED_WRITE, document_post,
+     TAKES(wait_parameters, expiry_parameters, import_parameters, csv_parameters),
+     .body_types = TYPE_JSON ", " API_STREAMED_TYPES, .check = document_post_check},
+    {PATH_COLLECTION, HTTP_DELETE_, BY_WRITER, NEED_WRITE, collection_drop,
+     TAKES(wait_parameters, drop_parameters), .check = collection_drop_check},
+
+    {PATH_INDEX, HTTP_GET_, BY_READER, NEED_READ, index_get, TAKES(READ_PARAMETERS), .produces = MEDIA_JSON,
+     .flags = ROUTE_ANY_ID, .check = index_path_check},
+    {PATH_INDEX, HTTP_PUT_, BY_WRITER, NEED_WRITE, index_put, TAKES(wait_parameters), .flags = ROUTE_ANY_ID,
+     .check = index_path_check},
+    {PATH_INDEX, HTTP_DELETE_, BY_WRITER, NEED_WRITE, index_delete, TAKES(wait_parameters),
+     .flags = ROUTE_ANY_ID, .check = index_path_check},
+    {"/v1/indexes", HTTP_GET_, BY_READER, NEED_READ, indexes_get, TAKES(READ_PARAMETERS),
+     .produces = MEDIA_JSON},
+    {"/v1/changes", HTTP_GET_, BY_ANY, NEED_READ, changes_get,
+     TAKES(wait_parameters, changes_parameters, filter_parameters),
+     .produces = MEDIA_JSON | MEDIA_NDJSON | MEDIA_EVENTS, .flags = ROUTE_ENDLESS, .check = listing_check},
+
+    {"/", HTTP_GET_, BY_ANY, NEED_STATUS, root_get, .produces = MEDIA_JSON | MEDIA_PAGE},
+    {"/page/{id}", HTTP_GET_, BY_ANY, NEED_NOTHING, page_file_get, .flags = ROUTE_FOR_BROWSERS},
+    {"/livez", HTTP_GET_, BY_ANY, NEED_NOTHING, livez_get, .produces = MEDIA_JSON, .flags = ROUTE_PLAIN_HTTP},
+    {"/readyz", HTTP_GET_, BY_ANY, NEED_NOTHING, readyz_get, TAKES(staleness_parameters),
+     .produces = MEDIA_JSON, .flags = ROUTE_PLAIN_HTTP},
+    {"/metrics", HTTP_GET_, BY_ANY, NEED_WATCH, metrics_get, .produces = MEDIA_TEXT},
+    {"/openapi.json", HTTP_GET_, BY_ANY, NEED_NOTHING, openapi_get, .produces = MEDIA_JSON},
+
+    {"/v1/cluster", HTTP_GET_, BY_ANY, NEED_STATUS, cluster_get, .produces = MEDIA_JSON,
+     .flags = ROUTE_ALL_COLLECTIONS, .respond_to_member = cluster_respond_to_member},
+    {"/v1/cluster/events", HTTP_GET_, BY_ANY, NEED_WATCH, events_get, TAKES(events_parameters),
+     .produces = MEDIA_JSON},
+    {"/v1/cluster/members/{id}", HTTP_DELETE_, BY_LEADER, NEED_MANAGE, member_delete, TAKES(wait_parameters)},
+    {"/v1/cluster/size", HTTP_PUT_, BY_LEADER, NEED_MANAGE, size_put, TAKES(wait_parameters),
+     .body_types = TYPE_JSON},
+    {"/v1/cluster/leader", HTTP_POST_, BY_LEADER, NEED_MANAGE, leader_post, TAKES(wait_parameters),
+     .body_types = TYPE_JSON},
+
+    {PATH_TOKENS, HTTP_GET_, BY_READER, NEED_MANAGE, tokens_get, TAKES(READ_PARAMETERS),
+     .produces = MEDIA_JSON},
+    {PATH_TOKENS, HTTP_POST_, BY_WRITER, NEED_MANAGE, token_add, TAKES(wait_parameters),
+     .body_types = TYPE_JSON, .flags = ROUTE_ALWAYS_AUDITED},
+    {PATH_TOKEN, HTTP_PUT_, BY_WRITER, NEED_MANAGE, token_set, TAKES(wait_parameters),
+     .body_types = TYPE_JSON, .flags = ROUTE_ALWAYS_AUDITED},
+    {PATH_TOKEN, HTTP_PATCH_, BY_WRITER, NEED_MANAGE, token_set, TAKES(wait_parameters),
+     .body_types = TYPE_MERGE_PATCH ", " TYPE_JSON, .flags = ROUTE_ALWAYS_AUDITED},
+    {PATH_TOKEN, HTTP_POST_, BY_WRITER, NEED_MANAGE, token_renew, TAKES(wait_parameters),
+     .body_types = TYPE_JSON, .flags = ROUTE_ALWAYS_AUDITED | ROUTE_OPTIONAL_BODY},
+    {PATH_TOKEN, HTTP_DELETE_, BY_WRITER, NEED_MANAGE, token_remove, TAKES(wait_parameters),
+     .flags = ROUTE_ALWAYS_AUDITED},
+    {PATH_TOKEN "/former", HTTP_DELETE_, BY_WRITER, NEED_MANAGE, token_remove_former, TAKES(wait_parameters),
+     .flags = ROUTE_ALWAYS_AUDITED},
+    {PATH_TOKEN "/latter", HTTP_DELETE_, BY_WRITER, NEED_MANAGE, token_remove_latter, TAKES(wait_parameters),
+     .flags = ROUTE_ALWAYS_AUDITED},
+
+    {"/v1/replication", HTTP_GET_, BY_ANY, NEED_NOTHING, replication_get, .flags = ROUTE_PLAIN_HTTP},
+    {"/v1/transactions", HTTP_POST_, BY_WRITER, NEED_WRITE, transaction_post, TAKES(wait_parameters),
+     .body_types = TYPE_JSON, .flags = ROUTE_READS_FIRST},
 };
 
-const size_t api_routes_n = sizeof api_routes / sizeof *api_routes;
+/* Says that there is nothing at the path. Other servers have collections at /NAME, /api/NAME or /v1/NAME;
+ * those are told where it is here. */
+static enum api_action respond_unknown_path(struct exchange *x) {
+  static const char *const prefixes[] = {"/v1/collections/", "/collections/", "/api/", "/v1/", "/"};
+  const struct slice path = x->request->path;
+  struct slice rest = path;
+  for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes && rest.n == path.n; i++) {
+    const size_t n = strlen(prefixes[i]);
+    if (path.n > n && memcmp(path.at, prefixes[i], n) == 0) rest = (struct slice){path.at + n, path.n - n};
+  }
+  const char *slash = rest.n < path.n ? memchr(rest.at, '/', rest.n) : NULL;
+  const struct slice name = {rest.at, slash != NULL ? (size_t)(slash - rest.at) : rest.n};
+  const bool is_document = slash == NULL || memchr(slash + 1, '/', rest.n - name.n - 1) == NULL;
+  if (rest.n < path.n && is_document && collection_name_is_valid(name) &&
+      memchr(name.at, '.', name.n) == NULL)
+    return respond_problem(
+        &x->response, PROBLEM_NOT_FOUND,
+        "There is nothing at %.*s; did you mean %.*s/v1/collections/%.*s? GET / shows where things are.",
+        (int)path.n, path.at, (int)x->response.prefix.n, x->response.prefix.at, (int)rest.n, rest.at);
+  return respond_problem(&x->response, PROBLEM_NOT_FOUND,
+                         "There is nothing at %.*s; GET / shows where things are.", (int)path.n, path.at);
+}
+
+const struct api_routes endpoint_routes = {routes, sizeof routes / sizeof *routes, respond_unknown_path};

@@ -1,5 +1,5 @@
-/* The tokens of the cluster, over HTTP: who may do what, new tokens, and their end. access.h says what they
- * are for.
+/* The tokens of the cluster, over HTTP: who may do what, new tokens, and their end. auth/grants.h says what
+ * they are for.
  *
  * A change reads the store first, makes the whole record of the name anew, and proposes it on the condition
  * that the record is still the one that was read. */
@@ -8,9 +8,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/internal.h"
+#include "api/access.h"
+#include "api/content.h"
+#include "api/job.h"
+#include "api/leader.h"
+#include "api/parameters.h"
+#include "api/writes.h"
 #include "base/memory.h"
-#include "http/response.h"
+#include "endpoints/endpoints.h"
 
 enum {
   ATTEMPTS_MAX = 8, /* while others change the same name */
@@ -24,7 +29,7 @@ struct token_change {
   enum kind kind;
   unsigned attempts;
   bool is_proposed;
-  struct list_link proposed; /* in api->proposed_tokens, with a token that the store may not have yet */
+  struct list_link proposed; /* in token_state.proposed, with a token that the store may not have yet */
   struct grant wanted; /* the name and, as far as the request has them, rights, collections and one token */
   char token[TOKEN_TEXT_BYTES]; /* to be shown; empty: the client has it */
   bool is_patch;                /* rights that the request does not name stay as they are */
@@ -33,6 +38,21 @@ struct token_change {
   bool has_lasts;               /* the request has an expires_in */
   uint64_t lasts_ms;            /* 0: the token does not expire */
 };
+
+struct token_state {
+  uint64_t created_n;   /* number of tokens that this process has generated */
+  struct list proposed; /* the changes that are in the log, linked by token_change.proposed */
+};
+
+static void token_state_init(const struct api *api, void *state) {
+  (void)api;
+  list_init(&((struct token_state *)state)->proposed);
+}
+
+static struct token_state *token_state_of(struct api *api) {
+  static const struct state_type type = {sizeof(struct token_state), token_state_init};
+  return api_state(api, &type);
+}
 
 /* ---- Showing ---- */
 
@@ -46,7 +66,7 @@ static void append_grant(struct bytes *out, const struct grant *grant, const str
   field_string(out, "may", slice_of(right_name(grant->may)));
   if (rest.n > 0) {
     field_name(out, "collections");
-    for (const char *separator = "["; http_list_next(&rest, &pattern); separator = ",") {
+    for (const char *separator = "["; names_next(&rest, &pattern); separator = ",") {
       bytes_append_string(out, separator);
       json_append_string(out, pattern);
     }
@@ -73,26 +93,14 @@ enum api_action tokens_get(struct exchange *x) {
                  x->response.clock_ms);
   }
   bytes_append_string(&body, "}]}");
-  response_begin(&x->response, 200, CACHE_NO_STORE);
-  response_end_json(&x->response, &body);
-  return API_RESPONDED;
+  return respond_json(&x->response, 200, &body);
 }
 
 /* ---- Reading a request ---- */
 
-bool token_name_is_valid(struct slice name) {
-  return collection_name_is_valid(name) && name.n <= GRANT_NAME_BYTES_MAX;
-}
-
 /* Leaves the name empty if that is none. */
 static void read_name(struct slice name, struct grant *wanted) {
   if (token_name_is_valid(name)) snprintf(wanted->name, sizeof wanted->name, "%.*s", (int)name.n, name.at);
-}
-
-bool token_pattern_is_valid(struct slice pattern) {
-  const bool is_beginning = pattern.n > 1 && pattern.at[pattern.n - 1] == '*';
-  if (is_beginning) pattern.n--;
-  return pattern.n > 0 && (collection_name_is_valid(pattern) || (is_beginning && slice_is(pattern, ".")));
 }
 
 static bool reject(struct error *error, const char *detail) {
@@ -182,7 +190,7 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
       is_fine = c->has_collections = read_collections(value, c->is_patch, &c->wanted.collections, error);
     } else if (json_strings_equal(name, slice_of("\"expires_in\""))) {
       c->has_lasts = true;
-      is_fine = json_type(value) == JSON_NULL || expiry_read(value, &c->lasts_ms) ||
+      is_fine = json_type(value) == JSON_NULL || expiry_parse(value, &c->lasts_ms) ||
                 reject(error, "\"expires_in\" is " EXPIRES_IN_ALLOWED ", or null.");
     } else if (c->kind != TOKEN_SET && json_strings_equal(name, slice_of("\"token\""))) {
       is_fine = read_token(value, &c->wanted, error);
@@ -208,11 +216,7 @@ static enum api_action respond_change(struct exchange *x, struct token_change *c
                                       const struct store_record *record) {
   struct bytes body = {0};
   struct grant grant = {0};
-  if (c->kind == TOKEN_REMOVED) {
-    response_begin(&x->response, 204, CACHE_NO_STORE);
-    response_end_empty(&x->response);
-    return API_RESPONDED;
-  }
+  if (c->kind == TOKEN_REMOVED) return respond_empty(&x->response, 204);
   memcpy(grant.name, c->wanted.name, sizeof grant.name);
   const bool is_known = grant_decode(store_record_body(record), &grant);
   append_grant(&body, &grant, record, x->response.clock_ms);
@@ -227,8 +231,8 @@ static enum api_action respond_change(struct exchange *x, struct token_change *c
 }
 
 /* Another request, whose change is on its way, has brought the same token. */
-static bool is_proposed(const struct api *api, const struct token_change *c) {
-  const struct list *list = &api->proposed_tokens;
+static bool is_proposed(struct api *api, const struct token_change *c) {
+  const struct list *list = &token_state_of(api)->proposed;
   for (struct list_link *at = list_first(list); at != NULL; at = list_next(list, at)) {
     const struct token_change *other = CONTAINER_OF(at, struct token_change, proposed);
     if (other != c && memcmp(other->wanted.tokens[0], c->wanted.tokens[0], TOKEN_HASH_BYTES) == 0)
@@ -327,8 +331,7 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
     is_fine = reject(&error, "A newer version of Coracle has made this token; upgrade the leader.");
   if (!is_fine || !change_grant(x, c, current != NULL, &grant, &error)) {
     bytes_close(&grant.collections);
-    respond_error(&x->response, &error);
-    return API_RESPONDED;
+    return respond_error(&x->response, &error);
   }
   grant_encode(&grant, &record);
   bytes_close(&grant.collections);
@@ -345,31 +348,22 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
   }
   c->is_proposed = true;
   if (c->wanted.tokens_n > 0 && !list_is_linked(&c->proposed))
-    list_append(&x->api->proposed_tokens, &c->proposed);
+    list_append(&token_state_of(x->api)->proposed, &c->proposed);
   const enum api_action action = job_propose(x, &c->job, &command, 0);
   bytes_close(&record);
   if (c->attempts++ == 0) access_audit(x, "%s %s", verbs[c->kind], c->wanted.name);
   return action;
 }
 
-static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
-  (void)budget;
-  return job_read(x, job);
-}
-
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
   struct token_change *c = CONTAINER_OF(job, struct token_change, job);
   if (!c->is_proposed)
     return of->verdict == REPLICA_READABLE ? propose(x, c) : job_reject_read(x, of->verdict);
-  if (of->verdict != REPLICA_APPLIED) {
-    respond_not_applied(&x->response, of->verdict);
-    return API_RESPONDED;
-  }
+  if (of->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, of->verdict);
   if (of->store.outcome != STORE_PRECONDITION_FAILED && of->store.outcome != STORE_NOT_FOUND)
     return respond_change(x, c, of->store.record);
   if (c->attempts < ATTEMPTS_MAX) return propose(x, c); /* another change came first */
-  respond_problem(&x->response, PROBLEM_WRITE_CONFLICT, "Others change the same token; try again.");
-  return API_RESPONDED;
+  return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT, "Others change the same token; try again.");
 }
 
 static void release(struct replica *replica, struct job *job) {
@@ -384,7 +378,7 @@ static void release(struct replica *replica, struct job *job) {
 /* Makes a token: a keyed hash of its number, under a key that is as random as this process's write token. */
 static void make_token(struct api *api, struct token_change *c) {
   uint8_t random[TOKEN_RANDOM_BYTES];
-  const uint64_t number = ++api->tokens_created;
+  const uint64_t number = ++token_state_of(api)->created_n;
   crypto_generichash(random, sizeof random, (const uint8_t *)&number, sizeof number, api->token_key,
                      sizeof api->token_key);
   token_write(random, c->token);
@@ -394,7 +388,7 @@ static void make_token(struct api *api, struct token_change *c) {
 }
 
 static enum api_action begin(struct exchange *x, enum kind kind) {
-  static const struct job_type job_type = {step, result, release};
+  static const struct job_type job_type = {job_step_read, result, release};
   const bool has_body = kind == TOKEN_ADDED || kind == TOKEN_SET || kind == TOKEN_RENEWED;
   const struct slice object = has_body ? json_trim(x->body) : (struct slice){0};
   struct error error;
@@ -421,8 +415,7 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
     is_fine = reject(&error, "What \"anyone\" may do does not expire; leave \"expires_in\" out.");
   if (!is_fine) {
     release(x->replica, &c->job);
-    respond_error(&x->response, &error);
-    return API_RESPONDED;
+    return respond_error(&x->response, &error);
   }
   if ((kind == TOKEN_ADDED || kind == TOKEN_RENEWED) && c->wanted.tokens_n == 0) make_token(x->api, c);
   return job_begin(x, &c->job, &job_type);

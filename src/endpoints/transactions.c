@@ -8,17 +8,19 @@
  *
  * A patch that changes nothing is a write as well, as a PUT of the same bytes is: clients differ on which
  * documents are "the same" (order, spelling, white space), and one more revision does no harm. */
-#include "endpoints/transactions.h"
-
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/internal.h"
-#include "base/bytes.h"
+#include "api/access.h"
+#include "api/content.h"
+#include "api/job.h"
+#include "api/parameters.h"
+#include "api/writes.h"
 #include "base/memory.h"
-#include "http/request.h"
-#include "http/response.h"
+#include "endpoints/endpoints.h"
+#include "write/document.h"
+#include "write/patch.h"
 
 enum {
   OPERATION_UNITS = 1024, /* of the budget, for each operation beside its bytes */
@@ -38,7 +40,7 @@ struct operation {
   bool creates;              /* where there is no document, an empty one is patched */
   struct store_record *base; /* the document before the patch, while that is calculated; owned; NULL: none */
   uint64_t base_revision;    /* revision of `base` when the patch was proposed; 0: there was none */
-  struct list_link proposed; /* in its bucket of api->proposed_patches, while it is in the log */
+  struct list_link proposed; /* in bucket_of(), while it is in the log */
   struct bytes patched;      /* the document after the patch; owned */
 };
 
@@ -54,94 +56,11 @@ struct change {
   unsigned attempts;       /* to calculate the patches */
   size_t at;               /* the operation that is calculated */
   size_t patched_bytes;    /* of the documents calculated so far */
-  struct patched patched;  /* the patch of operation `at` */
+  struct patcher patcher;  /* the patch of operation `at` */
   uint64_t deadline_ms;    /* until then it waits for others that patch the same document */
   size_t operations_n;
   struct operation operations[]; /* room for one, or for COMMAND_TRANSACTION_MAX */
 };
-
-/* ---- Calculating one patch ---- */
-
-bool patched_is_open(const struct patched *p) {
-  return p->patch != NULL;
-}
-
-bool patched_open(struct patched *p, struct api *api, enum json_patch_kind kind, struct slice document,
-                  struct slice patch, size_t *budget) {
-  const bool is_large = document.n + patch.n > PATCHED_SMALL_BYTES;
-  if (api->patched_n == PATCHED_MAX || (is_large && api->has_large_patch)) {
-    *budget = 0; /* the patches that are under way need it */
-    return false;
-  }
-  api->patched_n++;
-  if (is_large) api->has_large_patch = true;
-  p->text_bytes = document.n + patch.n;
-  p->api = api;
-  p->kind = kind;
-  p->document = document;
-  p->patch = json_patch_new(kind, document, patch, api->document_bytes_max, api->secret);
-  return true;
-}
-
-void patched_close(struct patched *p) {
-  if (!patched_is_open(p)) return;
-  p->api->patched_n--;
-  if (p->text_bytes > PATCHED_SMALL_BYTES) p->api->has_large_patch = false;
-  json_patch_free(p->patch);
-  *p = (struct patched){0};
-}
-
-enum json_patch_progress patched_go_on(struct patched *p, size_t *budget, struct error *error) {
-  const enum json_patch_progress progress = json_patch_go_on(p->patch, budget);
-  if (progress != JSON_PATCH_FAILED) return progress;
-  const struct json_patch_fault found = json_patch_fault(p->patch);
-  if (found.kind == JSON_PATCH_TOO_LARGE) {
-    error_set_too_large(error, p->api);
-    return progress;
-  }
-  enum problem problem = PROBLEM_PATCH_NOT_APPLICABLE; /* RFC 5789, 2.2: "unprocessable request" */
-  if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* "malformed patch document" */
-  if (found.kind == JSON_PATCH_TEST_FAILED) problem = PROBLEM_PATCH_TEST_FAILED;
-  if (found.kind == JSON_PATCH_OUT_OF_RANGE) problem = PROBLEM_INCREMENT_OUT_OF_RANGE;
-  /* Limits for the client's own texts, so that the sentence around them is not cut. */
-  enum { PATH_BYTES_MAX = 512, NUMBER_BYTES_MAX = 100 };
-  char limit[2 * NUMBER_BYTES_MAX + 100] = "";
-  if (found.limit.n > 0) {
-    const struct slice there = found.number.n > 0 ? found.number : slice_of("nothing yet");
-    snprintf(limit, sizeof limit, " There is %.*s%s, and the limit is %.*s%s.",
-             (int)(there.n < NUMBER_BYTES_MAX ? there.n : NUMBER_BYTES_MAX), there.at,
-             there.n > NUMBER_BYTES_MAX ? "..." : "",
-             (int)(found.limit.n < NUMBER_BYTES_MAX ? found.limit.n : NUMBER_BYTES_MAX), found.limit.at,
-             found.limit.n > NUMBER_BYTES_MAX ? "..." : "");
-  }
-  if (found.path.n > 0 && found.path.n <= PATH_BYTES_MAX)
-    error_set(error, problem, "At %.*s: %s%s", (int)found.path.n, found.path.at, found.detail, limit);
-  else
-    error_set(error, problem, "%s%s", found.detail, limit);
-  error->has_operation = p->kind == JSON_PATCH;
-  error->operation = found.operation;
-  return progress;
-}
-
-bool patched_take(const struct patched *p, struct slice id, struct bytes *document, struct error *error) {
-  struct body body;
-  const struct slice result = json_patch_result(p->patch);
-  if (!body_take(result, body_find_id(result), &body, error))
-    return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
-                     "The patch would leave no JSON object, which a document is.");
-  const bool is_right = !body.has_id || slice_equal(slice_of_bytes(&body.id), id);
-  document->n = 0;
-  if (is_right) {
-    const struct slice text = body_document(&body, id, p->document, document);
-    if (document->n == 0) bytes_append_slice(document, text); /* `text` is the patch's own */
-  }
-  bytes_close(&body.id);
-  if (!is_right)
-    return error_set(
-        error, PROBLEM_PATCH_NOT_APPLICABLE,
-        "The patch would change the document's id; store a new document instead, and delete this one.");
-  return document->n <= p->api->document_bytes_max || error_set_too_large(error, p->api);
-}
 
 /* ---- Reading an operation of a transaction ----
  *
@@ -308,7 +227,7 @@ static bool read_body(struct exchange *x, struct slice value, enum method method
                      "The body of a patch is an object (a merge patch) or an array (a JSON patch).");
   }
   const struct slice id = method == METHOD_POST ? (struct slice){0} : op->command.id;
-  if (!new_document_take(x, value, body_find_id(value), op->command.collection, id, &op->document, error))
+  if (!new_document_take(x, value, document_find_id(value), op->command.collection, id, &op->document, error))
     return false;
   op->command.id = op->document.id;
   op->command.body = op->document.text;
@@ -346,7 +265,7 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "A delete has no expires_in; a put, post or patch can have one, " EXPIRES_IN_ALLOWED
                      ".");
-  if (expires_in.at != NULL && !expiry_read(expires_in, &command->lasts_ms))
+  if (expires_in.at != NULL && !expiry_parse(expires_in, &command->lasts_ms))
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "expires_in is %.*s; it can be " EXPIRES_IN_ALLOWED ".",
                      (int)(expires_in.n < 32 ? expires_in.n : 32), expires_in.at);
@@ -367,8 +286,7 @@ static enum api_action reject_operation(struct exchange *x, const struct change 
     error->has_operation = true;
     error->operation = operation;
   }
-  respond_error(&x->response, error);
-  return API_RESPONDED;
+  return respond_error(&x->response, error);
 }
 
 /* One of the operations has failed, and with it the whole. A transaction is answered with 409, which contains
@@ -389,9 +307,7 @@ static enum api_action fail_operation(struct exchange *x, const struct change *c
   field_name(&body, "problem");
   bytes_append_slice(&body, slice_of_bytes(&inner));
   bytes_close(&inner);
-  response_begin_problem(a, PROBLEM_TRANSACTION_FAILED);
-  response_end_problem(a, &body);
-  return API_RESPONDED;
+  return respond_problem_body(a, PROBLEM_TRANSACTION_FAILED, &body);
 }
 
 /* The documents together have more bytes than an entry of the log can have. */
@@ -401,19 +317,18 @@ static enum api_action reject_size(struct exchange *x) {
             "The documents of one transaction can have about %d bytes together; split it.",
             CORACLE_RAFT_ENTRY_BYTES_MAX);
   error.limit = CORACLE_RAFT_ENTRY_BYTES_MAX;
-  respond_error(&x->response, &error);
-  return API_RESPONDED;
+  return respond_error(&x->response, &error);
 }
 
 static void append_operation_result(struct bytes *body, const struct command *command,
                                     const struct store_operation *done) {
   struct bytes path = {0};
-  const int status = done->outcome == STORE_CREATED ? 201 : done->outcome == STORE_REPLACED ? 200 : 204;
+
   percent_encode(&path, command->collection);
   bytes_append_string(&path, "/");
   percent_encode(&path, command->id);
   bytes_append_string(body, "{");
-  field_u64(body, "status", (uint64_t)status);
+  field_u64(body, "status", (uint64_t)outcome_status(done->outcome));
   field_string(body, "path", slice_of_bytes(&path));
   if (done->record != NULL) {
     field_etag(body, done->record->revision);
@@ -429,12 +344,7 @@ static enum api_action respond_success(struct exchange *x, const struct change *
                                        const struct store_result *result) {
   const struct response *a = &x->response;
   struct bytes body = {0};
-  if (!c->is_transaction) {
-    const bool is_new = result->outcome == STORE_CREATED;
-    assert(is_new || result->outcome == STORE_REPLACED);
-    respond_stored(a, x->call, is_new ? 201 : 200, result->record, is_new);
-    return API_RESPONDED;
-  }
+  if (!c->is_transaction) return respond_stored(x, result, result->outcome == STORE_CREATED);
   assert(result->operations_n == c->operations_n);
   /* All documents of a transaction have the revision in its ETag. A client that lost the answer gets this
    * revision from a replay. */
@@ -467,8 +377,18 @@ static uint64_t revision_of(const struct store_record *record) {
   return record != NULL ? record->revision : 0;
 }
 
+enum { PROPOSED_BUCKETS = 256 };
+
+static void buckets_init(const struct api *api, void *state) {
+  (void)api;
+  for (size_t i = 0; i < PROPOSED_BUCKETS; i++) list_init((struct list *)state + i);
+}
+
+/* The node keeps all proposed patches in a hash table, by document. */
 static struct list *bucket_of(struct api *api, const struct operation *op) {
-  return &api->proposed_patches[secret_hash(api, op->names.data, op->names.n) % PROPOSED_BUCKETS];
+  static const struct state_type type = {PROPOSED_BUCKETS * sizeof(struct list), buckets_init};
+  struct list *buckets = api_state(api, &type);
+  return &buckets[secret_hash(api, op->names.data, op->names.n) % PROPOSED_BUCKETS];
 }
 
 /* Another patch is in the log that was calculated from the same revision. (If the document has changed since,
@@ -497,7 +417,7 @@ static void forget_proposed(struct change *c) {
  * next round begins. */
 
 static void end_round(struct change *c) {
-  patched_close(&c->patched);
+  patcher_close(&c->patcher);
   for (size_t i = 0; i < c->operations_n; i++) {
     store_record_unref(c->operations[i].base);
     c->operations[i].base = NULL;
@@ -534,12 +454,9 @@ static enum api_action begin_round(struct exchange *x, struct change *c) {
 static enum api_action try_again(struct exchange *x, struct change *c) {
   end_round(c);
   if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_round(x, c);
-  respond_problem(
-      &x->response, PROBLEM_WRITE_CONFLICT,
-      "Other writes changed what is to be patched %d times while it was calculated, and nothing took "
-      "effect; try again.",
-      PATCH_ATTEMPTS_MAX);
-  return API_RESPONDED;
+  struct error error;
+  outcome_error(STORE_BASE_MOVED, NULL, &error);
+  return respond_error(&x->response, &error);
 }
 
 /* The operation as it is proposed. A patch has the condition that its base is still the same, or that there
@@ -619,13 +536,11 @@ static enum api_action calculate(struct exchange *x, struct change *c, size_t *b
   if (has_moved(x, c)) return try_again(x, c);
   if (has_to_wait(x, c)) {
     end_round(c);
-    if (x->view->now_ms >= c->deadline_ms) {
-      respond_problem(
+    if (x->view->now_ms >= c->deadline_ms)
+      return respond_problem(
           &x->response, PROBLEM_WRITE_CONFLICT,
           "Other patches of the same document have not let this one through, so nothing has taken "
           "effect; try again.");
-      return API_RESPONDED;
-    }
     /* This takes until something is applied, or a moment, since the other patch may end without that. */
     c->awaited = AWAITED_OTHER;
     return job_wait(x, &c->job, PATCH_WAIT_MS);
@@ -634,21 +549,20 @@ static enum api_action calculate(struct exchange *x, struct change *c, size_t *b
     struct operation *op = &c->operations[c->at];
     if (!op->is_patch) continue;
     const struct slice document = op->base != NULL ? store_record_body(op->base) : slice_of("{}");
-    if (!patched_is_open(&c->patched) && !has_memory_for(x, document, op->patch)) {
-      respond_problem(&x->response, PROBLEM_BUSY,
-                      "There is not enough memory for so large a patch now; try again, or PUT the document.");
-      return API_RESPONDED;
+    if (!patcher_is_open(&c->patcher) && !has_memory_for(x, document, op->patch))
+      return respond_problem(
+          &x->response, PROBLEM_BUSY,
+          "There is not enough memory for so large a patch now; try again, or PUT the document.");
+    if (!patcher_is_open(&c->patcher)) {
+      if (!patcher_open(&c->patcher, x->api, op->kind, document, op->patch, budget)) return API_WORKING;
+      if (op->is_plain) json_patch_reject_mistakes(c->patcher.patch);
     }
-    if (!patched_is_open(&c->patched)) {
-      if (!patched_open(&c->patched, x->api, op->kind, document, op->patch, budget)) return API_WORKING;
-      if (op->is_plain) json_patch_reject_mistakes(c->patched.patch);
-    }
-    const enum json_patch_progress progress = patched_go_on(&c->patched, budget, &error);
+    const enum json_patch_progress progress = patcher_step(&c->patcher, budget, &error);
     if (progress == JSON_PATCH_MORE) return API_WORKING;
-    if (progress == JSON_PATCH_FAILED || !patched_take(&c->patched, op->command.id, &op->patched, &error))
+    if (progress == JSON_PATCH_FAILED || !patcher_result(&c->patcher, op->command.id, &op->patched, &error))
       return fail_operation(x, c, c->at, &error);
     op->command.body = slice_of_bytes(&op->patched);
-    patched_close(&c->patched);
+    patcher_close(&c->patcher);
     c->patched_bytes += op->command.body.n; /* no more of them are kept than an entry can have */
     if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_size(x);
   }
@@ -673,11 +587,9 @@ static enum api_action read_operations(struct exchange *x, struct change *c, siz
     budget_spend(budget, OPERATION_UNITS + value.n);
     if (*budget == 0) return API_WORKING;
   }
-  if (c->operations_n == 0 || json_next_element(&c->left, &value)) {
-    respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION, "A transaction has 1 to %d operations.",
-                    COMMAND_TRANSACTION_MAX);
-    return API_RESPONDED;
-  }
+  if (c->operations_n == 0 || json_next_element(&c->left, &value))
+    return respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION, "A transaction has 1 to %d operations.",
+                           COMMAND_TRANSACTION_MAX);
   c->is_read = true;
   for (size_t i = 0; i < c->operations_n; i++) has_patches = has_patches || c->operations[i].is_patch;
   if (has_patches) return job_read(x, &c->job);
@@ -688,7 +600,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct change *c = CONTAINER_OF(job, struct change, job);
   const enum api_action action = c->is_read ? calculate(x, c, budget) : read_operations(x, c, budget);
   /* Each result is in the log and in the answer as well. */
-  job->bytes = c->text.capacity + c->patched.text_bytes + 3 * c->patched_bytes;
+  job->bytes = c->text.capacity + c->patcher.text_bytes + 3 * c->patched_bytes;
   return action;
 }
 
@@ -701,10 +613,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
     return may_read ? begin_round(x, c) : job_reject_read(x, of->verdict);
   }
   forget_proposed(c);
-  if (of->verdict != REPLICA_APPLIED) {
-    respond_not_applied(&x->response, of->verdict);
-    return API_RESPONDED;
-  }
+  if (of->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, of->verdict);
   if (stored->outcome == STORE_EXISTS) return try_again(x, c); /* another has created it: that is patched */
   if (replay_result(&x->response, x->call, stored)) return API_RESPONDED;
   if (stored->outcome == STORE_BASE_MOVED) return try_again(x, c);
@@ -744,12 +653,18 @@ static struct change *change_new(struct exchange *x, size_t operations_max) {
   return c;
 }
 
+const struct parameter patch_parameters[] = {
+    {"create", .kind = PARAMETER_BOOLEAN},
+    {0},
+};
+
 enum api_action document_patch(struct exchange *x) {
+  const bool creates = parameter_is(x, "create", "true");
   struct command command = {.type = COMMAND_PUT,
                             .condition = COMMAND_ALWAYS,
                             .collection = x->collection,
                             .id = x->id,
-                            .lasts_ms = x->lasts_ms};
+                            .lasts_ms = parameter_ttl_ms(x)};
   struct error error;
   if (!body_require_json(x)) return API_RESPONDED;
 
@@ -760,11 +675,10 @@ enum api_action document_patch(struct exchange *x) {
   const bool is_json_patch =
       content_is(x->request, "application/json-patch+json") || (is_plain && json_type(patch) == JSON_ARRAY);
   if (is_plain && json_type(patch) == JSON_OBJECT &&
-      !is_merge_patch(patch, "send Content-Type: application/merge-patch+json", &error)) {
-    respond_error(&x->response, &error);
+      !is_merge_patch(patch, "send Content-Type: application/merge-patch+json", &error))
+    return respond_error(&x->response, &error);
+  if (!preconditions_of_write(x, &command) || !idempotency_begin(x, creates ? "create" : NULL))
     return API_RESPONDED;
-  }
-  if (!preconditions_of_write(x, &command) || !idempotency_begin(x)) return API_RESPONDED;
 
   struct change *c = change_new(x, 1);
   struct operation *op = &c->operations[0];
@@ -778,10 +692,10 @@ enum api_action document_patch(struct exchange *x) {
   op->kind = is_json_patch ? JSON_PATCH : JSON_MERGE_PATCH;
   op->patch = slice_of_bytes(&c->text);
   op->is_plain = is_plain;
-  op->creates = x->creates;
+  op->creates = creates;
   c->operations_n = 1;
   c->is_read = true;
-  if (x->creates) idempotency_set_location(x, x->id, false);
+  if (creates) idempotency_set_location(x, x->id, false);
   job_begin(x, &c->job, &change_type);
   return job_read(x, &c->job);
 }
@@ -793,25 +707,22 @@ static bool find_operations(struct exchange *x, struct slice text, struct slice 
     struct json_cursor cursor = json_open(text);
     if (json_next_member(&cursor, &name, operations) &&
         json_strings_equal(name, slice_of("\"operations\"")) && json_type(*operations) == JSON_ARRAY &&
-        !json_next_member(&cursor, &name, &other)) {
+        !json_next_member(&cursor, &name, &other))
       return true;
-    }
   }
-  respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION,
-                  "A transaction is {\"operations\": [...]}, and nothing else beside.");
-  return false;
+  return reject_request(x, PROBLEM_INVALID_TRANSACTION,
+                        "A transaction is {\"operations\": [...]}, and nothing else beside.");
 }
 
 enum api_action transaction_post(struct exchange *x) {
   struct slice operations;
   if (!preconditions_forbid(x,
                             "A transaction's conditions are if_match and if_none_match in its operations.") ||
-      !body_require_json(x)) {
+      !body_require_json(x))
     return API_RESPONDED;
-  }
   struct change *c = change_new(x, COMMAND_TRANSACTION_MAX);
   c->is_transaction = true;
-  if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_begin(x)) {
+  if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_begin(x, NULL)) {
     release(x->replica, &c->job);
     return API_RESPONDED;
   }

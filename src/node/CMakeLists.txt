@@ -1,4 +1,5 @@
 coracle_module(node)
 target_link_libraries(coracle_node
   PUBLIC Coracle::api Coracle::base Coracle::outbox
-  PRIVATE Coracle::clients Coracle::join Coracle::peers Coracle::raft Coracle::replica Coracle::store)
+  PRIVATE Coracle::clients Coracle::endpoints Coracle::join Coracle::peers Coracle::raft Coracle::replica
+    Coracle::store)

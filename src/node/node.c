@@ -1,6 +1,7 @@
 /* The calls of node.h: a node begins and ends, takes events, gives out effects, and ends its turns. */
 #include "base/memory.h"
 #include "base/protocol.h"
+#include "endpoints/routes.h"
 #include "node/internal.h"
 
 #include <assert.h>
@@ -31,7 +32,8 @@ struct node *node_new(const struct node_options *options, uint64_t now_ms) {
   outbox_open(&node->outbox, now_ms);
   node->progress.batches = QUEUE_OF(struct proposed_batch);
 
-  struct api_options api = {.name = node->name,
+  struct api_options api = {.routes = &endpoint_routes,
+                            .name = node->name,
                             .seed = random_next(&node->random),
                             .document_bytes_max = settings->document_bytes_max,
                             .data_bytes_max = settings->data_bytes_max,

@@ -7,9 +7,9 @@
 
 #include "base/bytes.h"
 
-/* `beginning` is in lower case. */
-bool beginning_is_at(struct slice beginning, struct slice id);
+/* `prefix` is in lower case. */
+bool id_prefix_matches(struct slice prefix, struct slice id);
 /* Sets *next to the first such id that could be at `from` or behind it. False: there is none. */
-bool beginning_next(struct slice beginning, struct slice from, struct bytes *next);
+bool id_prefix_next(struct slice prefix, struct slice from, struct bytes *next);
 
 #endif

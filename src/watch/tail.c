@@ -4,7 +4,6 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
-#include "http/request.h"
 #include "store/store.h"
 
 /* The cost of each, in units. */
@@ -24,7 +23,7 @@ void tail_open(struct tail *t, struct slice collections, uint64_t index, bool re
 static struct slice followed_from(const struct tail *t, struct slice name) {
   struct slice rest = t->collections, followed;
   if (rest.at == NULL) return t->grant != NULL ? grant_from(t->grant, name) : name;
-  while (http_list_next(&rest, &followed))
+  while (names_next(&rest, &followed))
     if (slice_compare(followed, name) >= 0) return followed;
   return (struct slice){0};
 }

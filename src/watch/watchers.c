@@ -4,8 +4,8 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "auth/grants.h"
 #include "base/memory.h"
-#include "http/request.h"
 
 enum {
   BUCKETS = 4096,      /* a power of two */
@@ -120,7 +120,7 @@ static struct topic *topic_add(struct watchers *s, struct slice name, size_t buc
   topic->next = s->buckets[bucket];
   s->buckets[bucket] = topic;
   if (memchr(name.at, ',', name.n) == NULL) return topic;
-  for (struct slice collection; http_list_next(&name, &collection);) {
+  for (struct slice collection; names_next(&name, &collection);) {
     struct part *part = memory_zalloc(sizeof *part);
     *part = (struct part){.whole = topic, .collection = topic_join(s, collection), .next = topic->parts};
     list_append(&part->collection->unions, &part->link);

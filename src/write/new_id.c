@@ -4,9 +4,7 @@
  * at the beginning of each of its terms a leader looks for the newest ULID that is ahead of its clock,
  * collection by collection, and continues behind that. In the rest of the term that costs nothing, since new
  * ULIDs are its own. */
-#include "api/internal.h"
-
-/* ---- New ids ---- */
+#include "write/document.h"
 
 enum {
   /* How far ahead of the clock an id may be to be followed. A clock that shows local time in place of UTC is
@@ -16,6 +14,24 @@ enum {
   COLLECTIONS_AT_ONCE = 64, /* looked at for one id */
   ENTRIES_MAX = 128,        /* of the log, looked at in a term */
 };
+
+struct new_ids {
+  struct ulids ulids;
+  uint64_t term;                        /* the term to which the following fields apply */
+  uint64_t commit;                      /* the commit index when this node first made an id in that term */
+  bool is_done;                         /* all collections have been searched */
+  char looked_at[COLLECTION_BYTES_MAX]; /* name of the last collection that was searched */
+  size_t looked_at_n;
+};
+
+static void new_ids_init(const struct api *api, void *state) {
+  ulids_init(&((struct new_ids *)state)->ulids, api->seed);
+}
+
+static struct new_ids *new_ids_of(struct exchange *x) {
+  static const struct state_type type = {sizeof(struct new_ids), new_ids_init};
+  return api_state(x->api, &type);
+}
 
 /* Is there an id between the first ULIDs of these two milliseconds? */
 static bool has_between(const struct store *store, struct slice collection, uint64_t from_ms,
@@ -30,7 +46,7 @@ static bool has_between(const struct store *store, struct slice collection, uint
 /* Goes beyond the newest ULID of the collection that is ahead of the clock. Mostly there is none, as one
  * search tells. */
 static void look_at_collection(struct exchange *x, struct slice collection) {
-  struct ulids *ulids = &x->api->new_ids.ulids;
+  struct ulids *ulids = &new_ids_of(x)->ulids;
   const struct store *store = replica_store(x->replica);
   const uint64_t now_ms = x->view->wall_ms, end_ms = now_ms + AHEAD_MS_MAX;
   uint64_t from_ms = now_ms > ulids->earliest_ms ? now_ms : ulids->earliest_ms, to_ms = end_ms;
@@ -49,14 +65,14 @@ static void look_at_id(struct exchange *x, struct slice id) {
   const uint64_t now_ms = x->view->wall_ms;
   uint64_t ms;
   if (ulid_read_ms(id.at, id.n, &ms) && ms >= now_ms && ms < now_ms + AHEAD_MS_MAX)
-    ulids_go_beyond(&x->api->new_ids.ulids, ms);
+    ulids_go_beyond(&new_ids_of(x)->ulids, ms);
 }
 
 /* After a restart all of the log may be still to be applied, in many turns. Its last entries have the newest
  * ids. */
 static void look_at_log(struct exchange *x) {
   const uint64_t applied = replica_applied(x->replica);
-  uint64_t index = x->api->new_ids.commit;
+  uint64_t index = new_ids_of(x)->commit;
   for (int i = 0; i < ENTRIES_MAX && index > applied; i++, index--) {
     const struct coracle_raft_entry *entry = replica_entry(x->replica, index);
     struct command command, operation;
@@ -71,7 +87,7 @@ static void look_at_log(struct exchange *x) {
 }
 
 void new_id_make(struct exchange *x, struct slice collection, char text[ULID_CHARACTERS]) {
-  struct new_ids *ids = &x->api->new_ids;
+  struct new_ids *ids = new_ids_of(x);
   if (ids->term != x->view->term) {
     ids->term = x->view->term;
     ids->commit = x->view->commit;

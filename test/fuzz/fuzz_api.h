@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "api/api.h"
+#include "endpoints/routes.h"
 #include "fake_replica.h"
 
 enum { STEPS_MAX = 100000 };
@@ -22,7 +22,8 @@ struct node {
 };
 
 static inline void node_open(struct node *node, size_t document_bytes_max) {
-  const struct api_options options = {.name = "a", .seed = 1, .document_bytes_max = document_bytes_max};
+  const struct api_options options = {
+      .routes = &endpoint_routes, .name = "a", .seed = 1, .document_bytes_max = document_bytes_max};
   *node = (struct node){
       .document_bytes_max = document_bytes_max, .api = api_new(&options), .replica = fake_replica_new()};
   node->self = (struct api_member){.id = 1, .name = "a", .http = "127.0.0.1:1", .voter = true, .self = true};
@@ -98,7 +99,7 @@ static inline void post_as(const char *type, struct node *node, const char *targ
   for (unsigned steps = 0; action != API_RESPONDED; steps++) {
     size_t budget = slice_units;
     FUZZ_CHECK(steps < STEPS_MAX);
-    if (action == API_STARVED) receive(&wire, piece_bytes, &call);
+    if (action == API_NEEDS_BODY) receive(&wire, piece_bytes, &call);
     action = action == API_WAITING
                  ? finish(node, &call, out)
                  : api_work(node->api, &node->view, node->replica, &call, &call, &budget, out);

@@ -13,7 +13,7 @@
  * A token that is there is unknown to nobody. */
 #include "sim.h"
 
-#include "api/access.h"
+#include "auth/grants.h"
 #include "base/memory.h"
 #include "world_record.h"
 

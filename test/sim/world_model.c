@@ -12,7 +12,7 @@
  * sent again, forwarded, proposed twice or replayed. */
 #include "world_model.h"
 
-#include "api/access.h"
+#include "auth/grants.h"
 #include "base/memory.h"
 #include "world_core.h"
 

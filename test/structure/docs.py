@@ -2,7 +2,7 @@
 
     docs.py SOURCE
 
-SOURCE is the project's folder. openapi.json has every route of src/api/routes.c, with its methods and query
+SOURCE is the project's folder. openapi.json has every route of src/endpoints/routes.c, with its methods and query
 parameters, and no other. It says of each that needs a right that the answer can be 401. Every code of a problem, with its
 status, is in openapi.json and in the table of docs/api.md, and no other. What "coracle serve --help" prints is in
 docs/options.md; that is looked at when the binary is named as a second argument.
@@ -15,12 +15,11 @@ import re
 import subprocess
 import sys
 
-ROUTE = re.compile(
-    r"^    \{((?:\"[^\"]*\"|[A-Z_]+)(?: \"[^\"]*\")?), HTTP_(\w+)_, \w+, NEED_(\w+), ([^,]+),", re.MULTILINE
-)
+ROUTE = re.compile(r'^    \{((?:"[^"]*"|[A-Z_]+)(?: "[^"]*")?), HTTP_(\w+)_, \w+, NEED_(\w+),([^}]*)\}', re.MULTILINE)
 DEFINE = re.compile(r"^#define (PATH_\w+) (.+)$", re.MULTILINE)
-PARAMETER_SET = re.compile(r"^  (\w+) =\s+((?:\w+ \|\s+)*\w+),$", re.MULTILINE)
-PARAMETER = re.compile(r'^    \{"(\w+)", (PARAMETER_\w+), ', re.MULTILINE)
+TABLE = re.compile(r"^const struct parameter (\w+)\[\] = \{$(.*?)^\};", re.MULTILINE | re.DOTALL)
+TABLE_SET = re.compile(r"^#define (\w+_PARAMETERS) (.+)$", re.MULTILINE)
+PARAMETER = re.compile(r'^    \{"(\w+)",', re.MULTILINE)
 PROBLEM = re.compile(r'X\(\w+, (\d+), "(\w+)",')
 TIMEOUT = re.compile(r'(408), "(\w+)",')  # the one problem that is made where the clock is
 ROW = re.compile(r"^\| ([\d, ]+) \| ((?:`\w+`(?:, )?)+) \|", re.MULTILINE)
@@ -37,17 +36,14 @@ def paths_of(text):
 def routes_of(source):
     """({path: {method: set of query parameters}}, {(path, method)} that need a right), of the route table. It has
     neither HEAD nor OPTIONS, which openapi.json states as a rule (test/clients/lib/described.js)."""
-    text = (source / "src/api/routes.c").read_text()
-    names = PARAMETER.findall((source / "src/api/parameters.c").read_text())
-    paths, sets = paths_of(text), {}
+    text = (source / "src/endpoints/routes.c").read_text()
+    code = "".join(path.read_text() for path in source.glob("src/*/*.c"))
+    paths, sets = paths_of(text), {name: set(PARAMETER.findall(rows)) for name, rows in TABLE.findall(code)}
 
     def parameters(expression):
-        found = set()
-        for word in (part.strip() for part in expression.split("|")):
-            found |= sets[word] if word in sets else {name for name, bit in names if bit == word}
-        return found
+        return set().union(*(sets.get(word, ()) for word in re.findall(r"\w+", expression)))
 
-    for name, value in PARAMETER_SET.findall(text):
+    for name, value in TABLE_SET.findall(text):
         sets[name] = parameters(value)
     routes, guarded = {}, set()
     for words, method, need, expression in ROUTE.findall(text):

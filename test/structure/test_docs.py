@@ -12,12 +12,13 @@ import docs
 
 ROUTES = """#define PATH_ITEMS "/items"
 #define PATH_ITEM PATH_ITEMS "/{id}"
-  LISTING = PARAMETER_LIMIT,
-    {PATH_ITEMS, HTTP_GET_, BY_READER, NEED_READ, LISTING, MEDIA_JSON, NULL, items_get},
-    {PATH_ITEM, HTTP_PUT_, BY_WRITER, NEED_WRITE, 0, 0, NULL, item_put},
-    {PATH_ITEM "/lid", HTTP_GET_, BY_ANY, NEED_NOTHING, 0, 0, NULL, lid_get},
+#define LIST_PARAMETERS paging_parameters
+    {PATH_ITEMS, HTTP_GET_, BY_READER, NEED_READ, items_get, TAKES(LIST_PARAMETERS),
+     .produces = MEDIA_JSON},
+    {PATH_ITEM, HTTP_PUT_, BY_WRITER, NEED_WRITE, item_put, .body_types = TYPE_JSON},
+    {PATH_ITEM "/lid", HTTP_GET_, BY_ANY, NEED_NOTHING, lid_get, .produces = MEDIA_JSON},
 """
-PARAMETERS = '    {"limit", PARAMETER_LIMIT, read_limit},\n'
+PARAMETERS = 'const struct parameter paging_parameters[] = {\n    {"limit", .read = read_limit},\n    {0},\n};\n'
 PROBLEMS = '  X(NOT_FOUND, 404, "not_found", "There is nothing") \\\n'
 FAULTS = '  X(HEADER, 400, "malformed_request", "A header is wrong.")\n'
 CLIENTS = '      408, "request_timeout",\n'
@@ -37,7 +38,7 @@ class Docs(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.source = pathlib.Path(folder.name)
-        self.write("src/api/routes.c", ROUTES)
+        self.write("src/endpoints/routes.c", ROUTES)
         self.write("src/api/parameters.c", PARAMETERS)
         self.write("src/api/problem.h", PROBLEMS)
         self.write("src/http/fault.h", FAULTS)

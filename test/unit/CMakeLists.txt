@@ -91,9 +91,12 @@ coracle_unit(MODULE join
   USES join base)
 coracle_unit(MODULE replica
   USES replica peers raft store base)
+coracle_unit(MODULE watch
+  SUPPORT ../api/fake_replica.c
+  USES watch http)
 coracle_unit(MODULE api
   SUPPORT api_client.c fake_replica.c transaction_case.c
-  USES api console
+  USES endpoints console
   LIBRARIES PkgConfig::jansson)
 target_compile_definitions(unit_api PRIVATE OPENAPI_FILE="${PROJECT_SOURCE_DIR}/src/endpoints/openapi.json")
 coracle_unit(MODULE clients

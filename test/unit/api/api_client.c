@@ -38,6 +38,7 @@ static void view_init(struct client *c, enum client_view which) {
 }
 
 void client_open_with(struct client *c, enum client_view which, struct api_options options) {
+  options.routes = &endpoint_routes;
   options.name = "a";
   options.seed = 1;
   options.document_bytes_max = CLIENT_DOCUMENT_BYTES_MAX;
@@ -184,7 +185,7 @@ bool ask_on(struct client *c) {
   case API_WAITING:
     c->next = complete(c);
     break;
-  case API_STARVED:
+  case API_NEEDS_BODY:
     feed(c);
     /* fall through */
   case API_WORKING:
@@ -193,7 +194,7 @@ bool ask_on(struct client *c) {
     c->next = api_work(c->api, &c->view, c->replica, &c->call, c, &budget, &c->piece);
     break;
   case API_SLEEPING:
-    api_look_for_changes(c->api, &c->view, c->replica);
+    api_poll_changes(c->api, &c->view, c->replica);
     if (api_next_awake(c->api) == NULL) return false;
     c->next = API_WORKING;
     break;

@@ -20,7 +20,7 @@
 #include <cmocka.h>
 #include <jansson.h>
 
-#include "api/api.h"
+#include "endpoints/routes.h"
 #include "fake_replica.h"
 
 #define JSON "Content-Type: application/json\r\n"

@@ -263,7 +263,8 @@ static void nobody_else_gets_it(void **state) {
 
 static void the_token_is_compared_as_written(void **state) {
   (void)state;
-  struct api_options options = {.name = "a", .seed = 1, .document_bytes_max = 1024};
+  struct api_options options = {
+      .routes = &endpoint_routes, .name = "a", .seed = 1, .document_bytes_max = 1024};
   struct client c;
   client_open(&c, FOLLOWER, API_REDIRECT);
   memset(options.token, 0xab, sizeof options.token);

@@ -108,7 +108,7 @@ static void a_node_that_stops_ends_it(void **state) {
   client_open(&c, LEADER, API_REDIRECT);
   follow(&c, CHANGES, LINES);
   c.view.stops = true;
-  c.call.hurries = true;
+  c.call.must_finish = true;
   c.next = API_WORKING;
   while (ask_on(&c)) continue;
   assert_int_equal(c.next, API_RESPONDED);

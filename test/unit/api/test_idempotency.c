@@ -400,7 +400,8 @@ static void the_log_decides(void **state) {
   struct client c;
   char location[128];
   struct api_call first, second, third;
-  struct api_options options = {.name = "b", .seed = 2, .document_bytes_max = CLIENT_DOCUMENT_BYTES_MAX};
+  struct api_options options = {
+      .routes = &endpoint_routes, .name = "b", .seed = 2, .document_bytes_max = CLIENT_DOCUMENT_BYTES_MAX};
   struct api *next = api_new(&options);
   struct api *third_node = api_new(&options);
   open_leader(&c);

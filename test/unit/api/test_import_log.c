@@ -204,7 +204,7 @@ static void a_client_that_goes_ends_it(void **state) {
   assert_non_null(stored(&c, "a"));
   ask_begin(&c, "POST", ITEMS, NDJSON, slice_of("{\"id\":\"d\"}\n{\"id\":\"e\"}\n{\"id\":\"f\"}\n"));
   assert_true(ask_on(&c));
-  assert_int_equal(c.next, API_STARVED);
+  assert_int_equal(c.next, API_NEEDS_BODY);
   assert_true(api_cancel(c.replica, &c.call));
   c.answer.n = 0;
   ask_end(&c);

@@ -87,7 +87,7 @@ static void begin_behind_others(struct client *c, const char *lines, const char 
   const struct command command = {
       .type = COMMAND_PUT, .collection = slice_of("items"), .id = slice_of(id), .body = slice_of(body)};
   fake_replica_propose(c->replica, &command);
-  while (c->next == API_WORKING || c->next == API_STARVED) assert_true(ask_on(c));
+  while (c->next == API_WORKING || c->next == API_NEEDS_BODY) assert_true(ask_on(c));
   assert_int_equal(c->next, API_WAITING);
   struct replica_result result;
   assert_true(fake_replica_finish(c->replica, REPLICA_APPLIED, &result));

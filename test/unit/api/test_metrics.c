@@ -2,7 +2,6 @@
  * their route and not by their path, so clients cannot make it longer. Text of users is escaped. */
 #include <stdio.h>
 
-#include "api/api.h"
 #include "api_client.h"
 #include "unit.h"
 
@@ -45,8 +44,8 @@ static void whoever_scrapes_gets_it(void **state) {
 static void requests_are_counted_by_route(void **state) {
   (void)state;
   struct client c;
-  struct api_requests *requests = api_requests_new();
   client_open(&c, LEADER, API_REDIRECT);
+  struct api_requests *requests = api_requests_new(c.api);
   c.view.requests = requests;
   for (int i = 0; i < 40; i++) {
     char path[64];
@@ -107,8 +106,8 @@ static void peers_are_told_by_name(void **state) {
 static void rights_are_told(void **state) {
   (void)state;
   struct client c;
-  struct api_requests *requests = api_requests_new();
   client_open(&c, LEADER, API_REDIRECT);
+  struct api_requests *requests = api_requests_new(c.api);
   c.view.requests = requests;
   ask(&c, "GET", "/v1/collections", NULL, NULL);
   api_requests_count(requests, &c.call, c.status, 1);

@@ -170,7 +170,8 @@ static struct id put_ahead(struct client *c, const char *collection, int64_t ahe
 }
 
 static void restart(struct client *c, int64_t clock_ms) {
-  struct api_options options = {.name = "a", .seed = 2, .document_bytes_max = CLIENT_DOCUMENT_BYTES_MAX};
+  struct api_options options = {
+      .routes = &endpoint_routes, .name = "a", .seed = 2, .document_bytes_max = CLIENT_DOCUMENT_BYTES_MAX};
   api_free(c->api);
   c->api = api_new(&options);
   c->view.wall_ms += (uint64_t)clock_ms;

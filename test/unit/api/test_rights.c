@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "api_client.h"
+#include "http/authorization.h"
 #include "unit.h"
 
 #define COLLECTIONS "/v1/collections"

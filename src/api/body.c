@@ -1,0 +1,106 @@
+/* Validates JSON request bodies, and explains syntax errors. */
+#include <stdio.h>
+
+#include "api/content.h"
+
+_Static_assert((int)API_SECRET_BYTES == (int)JSON_SEED_BYTES, "the secret is a seed");
+
+struct slice body_text(struct slice sent) {
+  static const char mark[] = "\xef\xbb\xbf";
+  enum { MARK_BYTES = sizeof mark - 1 };
+  const bool is_marked = sent.n >= MARK_BYTES && memcmp(sent.at, mark, MARK_BYTES) == 0;
+  return is_marked ? (struct slice){sent.at + MARK_BYTES, sent.n - MARK_BYTES} : sent;
+}
+
+struct slice body_check(const struct api *api, struct slice text, struct json_error *syntax) {
+  struct slice id;
+  json_check_and_find(text, api->secret, "id", &id, syntax);
+  return id;
+}
+
+struct json_checker *body_checker_new(const struct api *api, struct slice text) {
+  struct json_checker *checker = json_checker_new(text, api->secret);
+  json_checker_seek(checker, "id");
+  return checker;
+}
+
+void body_syntax_error(const struct json_error *syntax, struct error *error) {
+  switch (syntax->fault) {
+  case JSON_EMPTY:
+    error_set(error, PROBLEM_INVALID_JSON, "The text is empty; send JSON.");
+    break;
+  case JSON_MARK:
+    error_set(error, PROBLEM_INVALID_JSON, "The JSON begins with two byte order marks; send it without.");
+    break;
+  case JSON_UTF16:
+    error_set(error, PROBLEM_INVALID_JSON, "This is UTF-16; save the text as UTF-8 and send it again.");
+    break;
+  case JSON_UTF8:
+    error_set(error, PROBLEM_INVALID_JSON,
+              "The byte at the offset is no UTF-8, which JSON is written in; save the text as UTF-8 and "
+              "send it again.");
+    break;
+  case JSON_UNQUOTED:
+    error_set(error, PROBLEM_INVALID_JSON,
+              "JSON has double quotes around names and texts: {\"name\": \"value\"}. Windows' command "
+              "line takes them away; there write \"{\\\"name\\\": \\\"value\\\"}\".");
+    break;
+  case JSON_SEVERAL:
+    error_set(error, PROBLEM_INVALID_JSON,
+              "Something follows the end of the value. Documents of an import have a line each; curl "
+              "keeps the line ends with --data-binary, and takes them away with -d.");
+    break;
+  case JSON_NAME_TWICE:
+    error_set(error, PROBLEM_INVALID_JSON,
+              "An object has two members of the same name, the second at the offset; leave one out.");
+    break;
+  case JSON_TOO_DEEP:
+    error_set(error, PROBLEM_TOO_DEEP, "A document can be %d levels deep; nest it less.", JSON_DEPTH_MAX);
+    break;
+  case JSON_TOO_MANY_MEMBERS:
+    error_set(error, PROBLEM_TOO_MANY_KEYS, "An object can have %d members; split it.", JSON_MEMBERS_MAX);
+    break;
+  case JSON_FINE:
+  case JSON_SYNTAX:
+  case JSON_SURROGATE:
+    error_set(error, PROBLEM_INVALID_JSON, "Correct the JSON at the offset: %s.", syntax->detail);
+  }
+  error->has_offset = true;
+  error->offset = syntax->offset;
+  error->is_many = syntax->fault == JSON_SEVERAL;
+}
+
+void body_reject(struct exchange *x, struct error *error) {
+  struct bytes import = {0};
+  if (error->is_many && x->request->method == HTTP_POST_) {
+    request_append_upload_command(x, API_STREAMED_TYPE, &import);
+    snprintf(error->detail, sizeof error->detail,
+             "This takes one document, a JSON object. To store many, from a file: %.*s", (int)import.n,
+             (const char *)import.data);
+    bytes_close(&import);
+  }
+  respond_error(&x->response, error);
+}
+
+bool body_require_json(struct exchange *x) {
+  struct json_error syntax;
+  struct error error;
+  if (x->checked != NULL) {
+    syntax = *x->checked;
+  } else {
+    x->body_id = body_check(x->api, x->body, &syntax);
+    x->call->units += x->body.n;
+  }
+  if (syntax.fault == JSON_FINE) return true;
+  body_syntax_error(&syntax, &error);
+  error.offset += x->request->body.n - x->body.n; /* of the byte order mark */
+  body_reject(x, &error);
+  return false;
+}
+
+bool body_is_blank(const struct exchange *x) {
+  const struct slice body = json_trim(x->body);
+  if (body.n >= 2 && body.at[0] == '{' && body.at[body.n - 1] == '}')
+    return json_trim((struct slice){body.at + 1, body.n - 2}).n == 0;
+  return !x->request->streams && (body.n == 0 || slice_is(body, "null") || slice_is(body, "\"\""));
+}

@@ -1,0 +1,311 @@
+/* Parses header values, and negotiates the media types of request and response bodies. */
+#include "api/content.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+/* ---- The values of headers ---- */
+
+struct slice header_take(struct slice *rest, char separator) {
+  const struct slice s = *rest;
+  bool is_quoted = false;
+  size_t n = 0;
+  for (; n < s.n && (s.at[n] != separator || is_quoted); n++) {
+    if (s.at[n] == '"') is_quoted = !is_quoted;
+    if (s.at[n] == '\\' && is_quoted) n++;
+  }
+  if (n > s.n) n = s.n; /* a backslash was the last byte */
+  const size_t taken = n < s.n ? n + 1 : n;
+  *rest = (struct slice){s.at + taken, s.n - taken};
+  return http_trim((struct slice){s.at, n});
+}
+
+bool header_next_item(struct slice *list, struct slice *item) {
+  while (list->n > 0) {
+    *item = header_take(list, ',');
+    if (item->n > 0) return true;
+  }
+  return false;
+}
+
+bool header_has_item(struct slice list, struct slice name) {
+  struct slice item;
+  while (http_list_next(&list, &item))
+    if (slice_equal_caseless(item, name)) return true;
+  return false;
+}
+
+bool prefers_minimal(const struct http_request *request) {
+  struct slice list, preference;
+  for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);) {
+    while (header_next_item(&list, &preference)) {
+      struct slice value = header_take(&preference, ';'); /* without parameters: `return=minimal; foo` */
+      if (!slice_is_caseless(header_take(&value, '='), "return")) continue;
+      value = http_trim(value);
+      /* The first of several counts (RFC 7240, 2). */
+      return slice_is_caseless(value, "minimal") || slice_is_caseless(value, "\"minimal\"");
+    }
+  }
+  return false;
+}
+
+/* ---- Accept: the type of the answer ----
+ *
+ * Errors ignore Accept (RFC 9110, 12.5.1), and so do the answers to writes: these have taken effect whatever
+ * the client can read. */
+
+static const struct {
+  enum media media;
+  const char *name;
+  bool is_fallback; /* it is taken only when nothing else will do, however well it is liked */
+} media_types[] = {
+    {MEDIA_JSON, "application/json", false},
+    {MEDIA_NDJSON, API_STREAMED_TYPE, false},
+    {MEDIA_CSV, "text/csv", true}, /* a client that also accepts JSON has always been given that */
+    {MEDIA_TEXT, "text/plain", false},
+    {MEDIA_EVENTS, "text/event-stream", false},
+    /* Only browsers name application/xhtml+xml. Java and others name text/html first, and want JSON. */
+    {MEDIA_PAGE, "application/xhtml+xml", false},
+    {MEDIA_PAGE, "text/html", true},
+};
+enum { TYPES_N = sizeof media_types / sizeof *media_types };
+
+const char *media_name(enum media media) {
+  size_t i = 0;
+  while (media_types[i].media != media) i++;
+  return media_types[i].name;
+}
+
+/* How closely a media range names a type. The closest range in the header decides about the type. */
+enum match { MATCH_NONE, MATCH_ANY, MATCH_TYPE, MATCH_EXACT };
+
+enum { QUALITY_MAX = 1000 }; /* q=1, in thousandths: section 12.4.2 has three decimals */
+
+struct preference {
+  enum match match;
+  int quality;
+};
+
+static enum match match_of(struct slice range, const char *name) {
+  const size_t type_n = (size_t)(strchr(name, '/') - name) + 1; /* with the slash */
+  if (slice_is(range, "*/*")) return MATCH_ANY;
+  if (slice_is_caseless(range, name)) return MATCH_EXACT;
+  const bool whole_type = range.n == type_n + 1 && range.at[type_n] == '*';
+  return whole_type && strncasecmp(range.at, name, type_n) == 0 ? MATCH_TYPE : MATCH_NONE;
+}
+
+/* Reads a q, in thousandths; -1: it is malformed. Takes more than the grammar, for programs that print
+ * numbers in their own way: ".2" and "0.8999999761581421" too. */
+static int quality_of(struct slice value) {
+  const struct slice whole = header_take(&value, '.'), decimals = value;
+  int quality = 0, unit = whole.n > 0 ? QUALITY_MAX : QUALITY_MAX / 10;
+  if (whole.n > 1 || whole.n + decimals.n == 0) return -1;
+  for (size_t i = 0; i < whole.n + decimals.n; i++) {
+    const char digit = i < whole.n ? whole.at[i] : decimals.at[i - whole.n];
+    if (digit < '0' || digit > '9') return -1;
+    quality += (digit - '0') * unit;
+    unit /= 10;
+  }
+  return quality <= QUALITY_MAX ? quality : -1;
+}
+
+/* False: the request says nothing about types. Malformed ranges say nothing. */
+static bool read_accept(const struct http_request *request, struct preference preferences[TYPES_N]) {
+  bool any = false;
+  struct slice list, item;
+  for (size_t i = 0; http_request_next_header(request, HTTP_ACCEPT, &i, &list);) {
+    while (header_next_item(&list, &item)) {
+      /* "RANGE;charset=utf-8;q=0.5": parameters other than q change nothing, since no type here has any. */
+      struct slice range = header_take(&item, ';');
+      int quality = QUALITY_MAX;
+      while (item.n > 0) {
+        struct slice value = header_take(&item, ';');
+        if (slice_is_caseless(header_take(&value, '='), "q")) quality = quality_of(http_trim(value));
+      }
+      if (slice_is(range, "*")) range = slice_of("*/*"); /* sent by Java up to version 18 */
+      if (quality < 0 || memchr(range.at, '/', range.n) == NULL) continue;
+      any = true;
+      for (size_t t = 0; t < TYPES_N; t++) {
+        const enum match match = match_of(range, media_types[t].name);
+        struct preference *known = &preferences[t];
+        if (match == MATCH_NONE || match < known->match) continue;
+        if (match > known->match || quality > known->quality) *known = (struct preference){match, quality};
+      }
+    }
+  }
+  return any;
+}
+
+static void append_types(struct bytes *out, unsigned produced, const char *quote) {
+  const char *separator = "";
+  for (size_t i = 0; i < TYPES_N; i++) {
+    if (!(produced & media_types[i].media)) continue;
+    bytes_printf(out, "%s%s%s%s", separator, quote, media_types[i].name, quote);
+    separator = ", ";
+  }
+}
+
+enum media preferred_media(const struct http_request *request, unsigned produced) {
+  struct preference preferences[TYPES_N] = {{0}}, best = {0};
+  enum media media = (enum media)0;
+  const bool has_accept = read_accept(request, preferences);
+  for (size_t i = 0; i < TYPES_N; i++) {
+    if (!(produced & media_types[i].media)) continue;
+    const struct preference p = has_accept ? preferences[i] : (struct preference){MATCH_ANY, QUALITY_MAX};
+    const bool is_better =
+        p.quality != best.quality ? p.quality > best.quality : p.quality > 0 && p.match > best.match;
+    if (!is_better || (media_types[i].is_fallback && best.quality > 0)) continue;
+    best = p;
+    media = media_types[i].media;
+  }
+  return media;
+}
+
+bool accept_choose(struct exchange *x) {
+  const unsigned produced = x->route->produces;
+  struct bytes body = {0}, names = {0};
+  x->media = produced != 0 ? preferred_media(x->request, produced) : (enum media)0;
+  if (produced == 0 || x->media != 0) return true;
+  append_types(&names, produced, "");
+  bytes_append(&names, "", 1);
+  problem_open(&body, PROBLEM_NOT_ACCEPTABLE,
+               "Accept allows nothing that there is here; it can be had as: %s.", (const char *)names.data);
+  field_name(&body, "available");
+  bytes_append_string(&body, "[");
+  append_types(&body, produced, "\"");
+  bytes_append_string(&body, "]");
+  respond_problem_body(&x->response, PROBLEM_NOT_ACCEPTABLE, &body);
+  bytes_close(&names);
+  return false;
+}
+
+/* ---- Content-Encoding and Content-Type: the type of the body ---- */
+
+/* Documents are small, and a compressed megabyte may become a gigabyte. */
+bool content_check_encoding(struct exchange *x) {
+  const struct http_request *request = x->request;
+  struct bytes body = {0};
+  bool plain = true;
+  struct slice list, coding;
+  for (size_t i = 0; http_request_next_header(request, HTTP_CONTENT_ENCODING, &i, &list);) {
+    while (http_list_next(&list, &coding)) plain = plain && slice_is_caseless(coding, "identity");
+  }
+  if (plain || (request->body.n == 0 && !request->streams)) return true;
+  problem_open(&body, PROBLEM_UNSUPPORTED_CONTENT_ENCODING,
+               "Bodies are taken as they are; send it without Content-Encoding.");
+  response_begin_problem(&x->response, PROBLEM_UNSUPPORTED_CONTENT_ENCODING);
+  http_response_header(x->response.out, "Accept-Encoding", slice_of("identity")); /* RFC 9110, 12.5.3 */
+  response_end_problem(&x->response, &body);
+  return false;
+}
+
+/* Returns the only Content-Type without its parameters, which change nothing; else one with n == 0. */
+static struct slice sent_type(const struct http_request *request) {
+  struct slice value = http_request_header(request, HTTP_CONTENT_TYPE);
+  return http_request_header_count(request, HTTP_CONTENT_TYPE) == 1 ? header_take(&value, ';')
+                                                                    : (struct slice){0};
+}
+
+bool content_is(const struct http_request *request, const char *types) {
+  return header_has_item(slice_of(types), sent_type(request));
+}
+
+void request_append_url(const struct exchange *x, struct bytes *out) {
+  const struct slice authority = http_request_header(x->request, HTTP_HOST); /* HTTP/1.0 may have none */
+  struct bytes url = {0};
+  bytes_append_string(&url, api_scheme(x->call->by_https));
+  bytes_append_slice(&url, authority.n > 0 ? authority : slice_of(x->api->http_text));
+  bytes_append_slice(&url, x->response.prefix);
+  bytes_append_slice(&url, x->request->path);
+  bool is_plain = true;
+  for (size_t i = 0; i < url.n; i++)
+    is_plain = is_plain && (isalnum(url.data[i]) || strchr("-._~:/%@+,=[]", url.data[i]) != NULL);
+  if (!is_plain) bytes_append_string(out, "'");
+  for (size_t i = 0; i < url.n; i++) {
+    if (url.data[i] == '\'')
+      bytes_append_string(out, "%27");
+    else
+      bytes_append(out, &url.data[i], 1);
+  }
+  if (!is_plain) bytes_append_string(out, "'");
+  bytes_close(&url);
+}
+
+void request_append_upload_command(const struct exchange *x, const char *type, struct bytes *out) {
+  /* --data-binary, since -d would take the line ends away. */
+  bytes_printf(out, "curl -L --data-binary @FILE -H 'Content-Type: %s' ", type);
+  request_append_url(x, out);
+}
+
+/* Types that clients declare for a file with many documents. */
+static const struct {
+  const char *type;
+  bool is_table;
+} bulk_types[] = {
+    {"application/ndjson", false},
+    {"application/jsonl", false},
+    {"application/x-jsonl", false},
+    {"application/jsonlines", false},
+    {"application/x-ldjson", false},
+    {"application/x-jsonlines", false},
+    {"text/x-ndjson", false},
+    {"text/jsonl", false},
+    {"application/csv", true},
+    {"application/vnd.ms-excel", true},
+    {"application/vnd.openxmlformats-officedocument.spreadsheetml.sheet", true},
+    {"application/vnd.oasis.opendocument.spreadsheet", true},
+    {"text/tab-separated-values", true},
+};
+enum { BULK_TYPES_N = sizeof bulk_types / sizeof *bulk_types };
+
+/* Shows how curl would send the request right. `curl -d` alone declares the content type of a form. */
+static void append_advice(const struct exchange *x, struct bytes *out) {
+  const struct http_request *request = x->request;
+  const struct slice types_taken = slice_of(x->route->body_types);
+  const struct slice type = sent_type(request), method = request->method_name;
+  size_t i = header_has_item(types_taken, slice_of(API_STREAMED_TYPE)) ? 0 : BULK_TYPES_N;
+  while (i < BULK_TYPES_N && !slice_is_caseless(type, bulk_types[i].type)) i++;
+  if (slice_is(types_taken, API_STREAMED_TYPE)) {
+    /* The client may mean to make a collection. */
+    bytes_append_string(
+        out, "A collection is there once it has a document: POST that to /v1/collections/NAME. Here a "
+             "backup is restored: ");
+    request_append_upload_command(x, API_STREAMED_TYPE, out);
+  } else if (header_has_item(types_taken, slice_of("application/json-patch+json"))) {
+    bytes_append_string(out, "Send the members to change with Content-Type: application/merge-patch+json (or "
+                             "application/json), or a list of operations with application/json-patch+json.");
+  } else if (i < BULK_TYPES_N && bulk_types[i].is_table) {
+    bytes_append_string(out, "Save the table as CSV, and send: ");
+    request_append_upload_command(x, API_TABLE_TYPE, out);
+  } else if (i < BULK_TYPES_N) {
+    bytes_append_string(out, "To store many documents, a line each, send: ");
+    request_append_upload_command(x, API_STREAMED_TYPE, out);
+  } else {
+    bytes_append_string(
+        out, "Send Content-Type: application/json, as does: curl -L --json '{\"name\": \"value\"}' ");
+    if (request->method != HTTP_POST_) bytes_printf(out, "-X %.*s ", (int)method.n, method.at);
+    request_append_url(x, out);
+  }
+}
+
+void content_types_header(const struct route *route, struct bytes *out) {
+  if (route->body_types == NULL) return;
+  if (route->method == HTTP_PATCH_)
+    http_response_header(out, "Accept-Patch", slice_of(route->body_types)); /* RFC 5789, 2.2 and 3.1 */
+  else if (route->method == HTTP_POST_)
+    http_response_header(out, "Accept-Post", slice_of(route->body_types)); /* Linked Data Platform, 7.1 */
+  else
+    http_response_header(out, "Accept", slice_of(route->body_types)); /* RFC 9110, 12.5.1 and 15.5.16 */
+}
+
+bool content_check_type(struct exchange *x) {
+  struct bytes body = {0}, advice = {0};
+  if (x->route->body_types == NULL || content_is(x->request, x->route->body_types)) return true;
+  append_advice(x, &advice);
+  problem_open(&body, PROBLEM_UNSUPPORTED_MEDIA_TYPE, "%.*s", (int)advice.n, (const char *)advice.data);
+  response_begin_problem(&x->response, PROBLEM_UNSUPPORTED_MEDIA_TYPE);
+  content_types_header(x->route, x->response.out);
+  response_end_problem(&x->response, &body);
+  bytes_close(&advice);
+  return false;
+}

@@ -1,0 +1,59 @@
+/* The content of requests: header values, media types, and JSON bodies. */
+#ifndef CORACLE_API_CONTENT_H
+#define CORACLE_API_CONTENT_H
+
+#include "api/exchange.h"
+
+/* ---- Header values: content.c ---- */
+
+/* Removes the text up to the first `separator` from *rest, and returns it trimmed. A separator inside a
+ * quoted string (RFC 9110, 5.6.4) does not count. */
+struct slice header_take(struct slice *rest, char separator);
+/* Removes the next non-empty item from a comma-separated list. Returns false at the end of the list. */
+bool header_next_item(struct slice *list, struct slice *item);
+/* Returns true if a comma-separated list without quoted strings has the item, ignoring case. */
+bool header_has_item(struct slice list, struct slice item);
+/* Returns true if the client sent Prefer: return=minimal (RFC 7240). */
+bool prefers_minimal(const struct http_request *);
+
+/* ---- Media types: content.c ---- */
+
+/* Returns the name of a media type, such as "application/json". */
+const char *media_name(enum media);
+/* Returns the type among `produced` (enum media bits) that Accept prefers, or 0 if it allows none. */
+enum media preferred_media(const struct http_request *, unsigned produced);
+/* Sets x->media to the best type that the route produces, or rejects the request with 406. */
+bool accept_choose(struct exchange *);
+/* Returns true if the request's Content-Type, without its parameters, is one of the comma-separated types. */
+bool content_is(const struct http_request *, const char *types);
+/* Rejects a compressed or otherwise encoded body with 415. */
+bool content_check_encoding(struct exchange *);
+/* Rejects a body with 415 if the route does not accept its media type. */
+bool content_check_type(struct exchange *);
+/* Writes the header that lists the route's body types: Accept-Patch, Accept-Post, or Accept for PUT. */
+void content_types_header(const struct route *, struct bytes *out);
+/* Appends the request's URL for use in an error message, quoted for a shell if necessary. */
+void request_append_url(const struct exchange *, struct bytes *out);
+/* Appends a curl command that posts a file of the given media type to the request's URL. */
+void request_append_upload_command(const struct exchange *, const char *type, struct bytes *out);
+
+/* ---- JSON bodies: body.c ---- */
+
+enum { BODY_SMALL_BYTES = 16 * 1024 }; /* a longer text is validated over several turns of the event loop */
+
+/* Returns the text without a leading byte order mark (RFC 8259, 8.1). */
+struct slice body_text(struct slice sent);
+/* Validates JSON text, and returns the raw value of its "id" field; .at is NULL if it has none. */
+struct slice body_check(const struct api *, struct slice text, struct json_error *);
+/* Starts the same validation in steps, for a long text. json_checker_found() then returns the id. */
+struct json_checker *body_checker_new(const struct api *, struct slice text);
+/* Turns a JSON syntax error into an error for the client. */
+void body_syntax_error(const struct json_error *, struct error *);
+/* Rejects the request unless its body is valid JSON. Sets x->body_id. */
+bool body_require_json(struct exchange *);
+/* Responds with an error about the body. If the body holds several documents, explains how to import them. */
+void body_reject(struct exchange *, struct error *);
+/* Returns true if the body is empty, or a placeholder such as {} that some libraries always send. */
+bool body_is_blank(const struct exchange *);
+
+#endif

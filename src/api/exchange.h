@@ -1,0 +1,137 @@
+/* The state that the framework and the endpoints share: struct api for the node, and struct exchange for one
+ * request.
+ *
+ * By convention, a function that takes an exchange and returns false or API_RESPONDED has already written the
+ * response. A function that takes a struct error only fills that in, and its caller responds. */
+#ifndef CORACLE_API_EXCHANGE_H
+#define CORACLE_API_EXCHANGE_H
+
+#include <time.h>
+
+#include "api/response.h"
+#include "api/route.h"
+#include "http/authorization.h"
+#include "json/text.h"
+
+enum {
+  TOKEN_DIGITS = 2 * WRITE_TOKEN_BYTES,
+  API_SECRET_BYTES = 16,
+  IN_FLIGHT_BUCKETS = 1024,
+  WARNING_BYTES_MAX = 480,
+  WARNINGS_PER_HOUR = 16,
+  WAIT_DEFAULT_MS = 5000, /* how long a request waits for a leader or a read, without ?wait_ms= */
+};
+
+/* The origins that --cors-origin allows. */
+struct origins {
+  struct bytes text; /* the origins in the form that browsers send, each followed by a NUL; owned */
+  bool any;          /* the option is "*" */
+};
+
+/* Limits the rate of the log warnings that requests cause. */
+struct warnings {
+  uint64_t logged[WARNINGS_PER_HOUR]; /* hashes of the warnings that were already logged */
+  size_t logged_n;
+  uint64_t since_ms;            /* time of the first warning; a full table is emptied one hour later */
+  char text[WARNING_BYTES_MAX]; /* the most recent warning */
+};
+
+/* Caches the text of the Date header for one second. */
+struct date_cache {
+  time_t s;
+  char text[sizeof "Sun, 06 Nov 1994 08:49:37 GMT" + 8]; /* empty before the first response */
+};
+
+/* The fields up to `origins` are copied from struct api_options. */
+struct api {
+  const struct api_routes *routes;
+  char *name; /* owned */
+  uint64_t seed;
+  size_t document_bytes_max;
+  uint64_t data_bytes_max;
+  enum api_follower_writes follower_writes;
+  struct address http;
+  char http_text[ADDRESS_TEXT_MAX]; /* the HTTP address as HOST:PORT */
+  const char *host;
+  bool loopback;
+  bool has_tls;
+  uint64_t level;
+  struct origins origins;
+
+  char token[TOKEN_DIGITS + 1];                /* the write token in lower-case hex */
+  uint8_t proof_keys[2][HTTP_PROOF_KEY_BYTES]; /* one key derived from each of the cluster's secrets */
+  uint8_t token_key[HTTP_PROOF_KEY_BYTES];     /* the key from which new tokens are derived */
+  uint8_t secret[API_SECRET_BYTES];            /* this process's random key for hash tables */
+  struct grants grants;
+  struct nonces nonces;
+  bool has_logged_open;   /* the log has warned that other hosts have full access without a token */
+  uint64_t rejected_n[3]; /* numbers of TOKEN_NEEDED, NOT_ALLOWED and TOO_MANY_REQUESTS responses */
+  struct warnings warnings;
+  char notice[WARNING_BYTES_MAX]; /* the most recent audit line */
+  struct date_cache date;
+  uint64_t leader_seen_ms;                  /* when a leader was last known, or else when the node started */
+  struct watchers *watchers;                /* the jobs that sleep until something changes; owned */
+  struct list in_flight[IN_FLIGHT_BUCKETS]; /* hash table of api_call.in_flight, by idempotency key */
+  struct list slots;                        /* the slots that jobs hold, oldest first */
+  struct list displaced;                    /* the slots that were taken away from jobs that must now end */
+  struct state *states;                     /* the list that api_state() searches; owned */
+};
+
+/* Describes node-wide state that an endpoint keeps between requests. Its address identifies the state. */
+struct state_type {
+  size_t bytes;
+  void (*init)(const struct api *, void *state); /* optional; the state starts as all zero */
+};
+/* Returns the state of that type, which is created on first use and freed with the api. */
+void *api_state(struct api *, const struct state_type *);
+
+/* Hashes client input with a random key, so that clients cannot provoke hash collisions. */
+uint64_t secret_hash(const struct api *, const void *data, size_t n);
+
+/* Returns true if other hosts can reach the HTTP port, and have full access without a token. */
+static inline bool api_is_open(const struct api *api) {
+  return !api->loopback && api->grants.anyone->may == RIGHT_MANAGE;
+}
+
+/* An endpoint embeds this struct in data that must live as long as the request (api_call.attachment). */
+struct attachment {
+  size_t bytes; /* estimated size, which counts against the memory limit for clients */
+  void (*release)(struct attachment *);
+};
+
+/* How current the store must be for a read, according to the query parameters. */
+struct consistency {
+  bool stale;            /* ?consistency=stale: this node's own state is good enough */
+  bool bounded;          /* ?max_stale_ms= was given */
+  uint64_t stale_ms_max; /* the value of ?max_stale_ms= */
+  uint64_t min_revision; /* the value of ?min_revision=, or 0 */
+  uint64_t wait_ms;      /* the value of ?wait_ms=, or WAIT_DEFAULT_MS */
+  bool has_wait_ms;      /* ?wait_ms= was given, so the request waits even if the leader is long gone */
+};
+
+/* The context of a request during one call into the api. A job continues with a new exchange for each step,
+ * in which only the fields up to `waiter` are set. */
+struct exchange {
+  struct response response;
+  struct api *api;
+  const struct api_view *view;
+  struct replica *replica;
+  struct api_call *call;
+  const struct route *route;
+  void *waiter; /* the caller's handle for the request, which the replica returns with each result */
+  const struct http_request *request;
+  const struct api_arrival *arrival; /* all zero once the request has waited */
+  struct slice collection;           /* the collection in the path; .at is NULL if the route has none */
+  struct slice id;                   /* the id in the path; .at is NULL if the route has none */
+  struct slice body;                 /* the request body without a byte order mark */
+  const struct json_error *checked;  /* the result of validating a large body; NULL for a small body */
+  struct slice body_id;              /* the body's "id" field; set by body_require_json() */
+  struct consistency consistency;
+  enum media media; /* the media type that was chosen for the response */
+};
+
+/* Returns the exchange with which a request continues after it has waited. */
+struct exchange exchange_resume(struct api *, const struct api_view *, struct replica *, struct api_call *,
+                                void *waiter, struct bytes *out);
+
+#endif

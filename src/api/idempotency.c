@@ -1,0 +1,221 @@
+/* Reads idempotency keys, and replays the outcome of the original request for a retry. */
+#include <sodium.h>
+
+#include "api/parameters.h"
+#include "api/writes.h"
+#include "base/ulid.h"
+
+#define KEY_HEADER "Idempotency-Key"
+enum { IDEMPOTENCY_KEY_BYTES_MAX = 255 };
+
+bool idempotency_is_asked(const struct http_request *request) {
+  return http_request_header(request, HTTP_IDEMPOTENCY_KEY).at != NULL;
+}
+
+bool idempotency_forbid(struct exchange *x, const char *detail) {
+  if (!idempotency_is_asked(x->request)) return true;
+  return reject_request(x, PROBLEM_INVALID_IDEMPOTENCY_KEY, "%s", detail);
+}
+
+const struct command_once *idempotency_once(const struct api_call *call) {
+  return list_is_linked(&call->in_flight) ? &call->once : NULL;
+}
+
+void idempotency_end(struct api_call *call) {
+  if (list_is_linked(&call->in_flight)) list_remove(&call->in_flight);
+  bytes_close(&call->location);
+}
+
+static bool is_printable(char c) {
+  return c >= 0x20 && c <= 0x7e;
+}
+
+/* Reads a key as it is, or as a string in quotes (RFC 8941, 3.3.3). */
+static bool read_key(struct slice text, struct bytes *key) {
+  size_t i = 0;
+  if (text.n > 0 && text.at[0] == '"') {
+    for (i = 1; i < text.n && text.at[i] != '"'; i++) {
+      if (text.at[i] == '\\' && (++i == text.n || (text.at[i] != '"' && text.at[i] != '\\'))) return false;
+      if (!is_printable(text.at[i])) return false;
+      bytes_append(key, &text.at[i], 1);
+    }
+    i++; /* the closing quote, which is the last byte */
+  } else {
+    while (i < text.n && is_printable(text.at[i])) i++;
+    bytes_append_slice(key, text);
+  }
+  return i == text.n && key->n >= 1 && key->n <= IDEMPOTENCY_KEY_BYTES_MAX;
+}
+
+/* Each part has its length in front, so that no two requests are the same row of bytes. */
+static void digest_part(crypto_generichash_state *state, struct slice part) {
+  uint8_t length[8];
+  for (size_t i = 0; i < sizeof length; i++) length[i] = (uint8_t)((uint64_t)part.n >> 8 * i);
+  crypto_generichash_update(state, length, sizeof length);
+  crypto_generichash_update(state, (const uint8_t *)part.at, part.n);
+}
+
+/* Hashes the parts of the request that its effect depends on. Prefer, which only the answer depends on, is
+ * left out, and so is the sender: a retry may come by another node, with other headers of its own. Nodes of
+ * all versions must get the same result, so a parameter that was not given adds nothing. */
+static void digest_request(const struct exchange *x, const char *variant,
+                           uint8_t digest[COMMAND_DIGEST_BYTES]) {
+  static const enum http_header headers[] = {HTTP_IF_MATCH, HTTP_IF_NONE_MATCH, HTTP_CONTENT_TYPE};
+  const struct http_request *request = x->request;
+  struct bytes text = {0};
+  crypto_generichash_state state;
+  crypto_generichash_init(&state, NULL, 0, COMMAND_DIGEST_BYTES);
+  digest_part(&state, request->method_name);
+  if (parameter_ttl_ms(x) > 0) {
+    bytes_append_u64(&text, parameter_ttl_ms(x));
+    digest_part(&state, slice_of("expires_in"));
+    digest_part(&state, slice_of_bytes(&text));
+  }
+  if (variant != NULL) digest_part(&state, slice_of(variant));
+  for (size_t i = 0; i < request->segments_n; i++) digest_part(&state, request->segments[i]);
+  for (size_t n = 0; n < sizeof headers / sizeof *headers; n++) {
+    struct slice value;
+    digest_part(&state, slice_of(http_header_name(headers[n])));
+    for (size_t i = 0; http_request_next_header(request, headers[n], &i, &value);) {
+      if (headers[n] == HTTP_IF_MATCH) {
+        text.n = 0;
+        etags_append_normalized(&text, value);
+        value = slice_of_bytes(&text);
+      }
+      digest_part(&state, value);
+    }
+  }
+  digest_part(&state, request->body);
+  crypto_generichash_final(&state, digest, COMMAND_DIGEST_BYTES);
+  bytes_close(&text);
+}
+
+bool idempotency_begin(struct exchange *x, const char *variant) {
+  const struct http_request *request = x->request;
+  struct command_once *once = &x->call->once;
+  struct bytes key = {0}, body = {0};
+  if (!idempotency_is_asked(request)) return true;
+  if (http_request_header_count(request, HTTP_IDEMPOTENCY_KEY) > 1 ||
+      !read_key(http_request_header(request, HTTP_IDEMPOTENCY_KEY), &key)) {
+    respond_problem(&x->response, PROBLEM_INVALID_IDEMPOTENCY_KEY,
+                    KEY_HEADER " is one key of 1 to %d printable ASCII characters, in quotes or without.",
+                    IDEMPOTENCY_KEY_BYTES_MAX);
+    bytes_close(&key);
+    return false;
+  }
+  crypto_generichash(once->key, sizeof once->key, key.data, key.n, NULL, 0);
+  bytes_close(&key);
+
+  struct list *bucket =
+      &x->api->in_flight[secret_hash(x->api, once->key, sizeof once->key) % IN_FLIGHT_BUCKETS];
+  for (struct list_link *link = list_first(bucket); link != NULL; link = list_next(bucket, link)) {
+    const struct api_call *other = CONTAINER_OF(link, struct api_call, in_flight);
+    if (memcmp(other->once.key, once->key, sizeof once->key) != 0) continue;
+    problem_open(&body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT,
+                 "A request with this " KEY_HEADER
+                 " has not been answered yet; send this one again in a moment.");
+    response_begin_problem(&x->response, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
+    http_response_header_u64(x->response.out, "Retry-After", 1);
+    response_end_problem(&x->response, &body);
+    return false;
+  }
+  digest_request(x, variant, once->request);
+  list_append(bucket, &x->call->in_flight);
+  return true;
+}
+
+void idempotency_set_location(struct exchange *x, struct slice id, bool is_generated) {
+  struct api_call *call = x->call;
+  if (idempotency_once(call) == NULL) return;
+  response_document_path(&x->response, x->collection, id, &call->location);
+  if (is_generated) ulid_pack(id.at, call->once.note);
+}
+
+/* The call stays in the list of its first key's bucket, where nobody finds it any more. That only spares a
+ * second request a 409: the log decides. */
+void idempotency_skip_lost_create(struct exchange *x) {
+  struct command_once *once = &x->call->once;
+  struct store_key known;
+  if (idempotency_once(x->call) == NULL) return;
+  while (store_find_key(replica_store(x->replica), once->key, &known) && known.outcome == STORE_EXISTS &&
+         memcmp(known.once.request, once->request, sizeof once->request) == 0) {
+    uint8_t next[COMMAND_DIGEST_BYTES];
+    crypto_generichash(next, sizeof next, once->key, sizeof once->key, NULL, 0);
+    memcpy(once->key, next, sizeof next);
+  }
+}
+
+/* ---- Answers to retries ---- */
+
+/* Repeats a success, without its body. */
+static void replay_success(const struct response *a, const struct api_call *call,
+                           const struct store_result *first) {
+  const int status = outcome_status(first->outcome);
+  static const uint8_t none[COMMAND_DIGEST_BYTES];
+  response_begin(a, preferred_status(call, status), CACHE_NO_STORE);
+  http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
+  if (status != 204 && call->minimal)
+    http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
+  if (status != 204) response_etag(a, first->revision);
+  if (status == 201 && call->location.n > 0) {
+    struct bytes location = {0};
+    char made[ULID_CHARACTERS];
+    bytes_append_slice(&location, slice_of_bytes(&call->location));
+    /* The id in `location` was made for the retry. The note has the one of the first request. */
+    if (memcmp(first->note, none, sizeof none) != 0) {
+      ulid_unpack(first->note, made);
+      memcpy(&location.data[location.n - sizeof made], made, sizeof made);
+    }
+    http_response_header(a->out, "Location", slice_of_bytes(&location));
+    bytes_close(&location);
+  }
+  response_end_empty(a);
+}
+
+/* Repeats a failure. The document that caused it may be gone, and the one of now did not cause it, so neither
+ * is shown. */
+static void replay_problem(const struct response *a, const struct store_result *first) {
+  const enum problem problem = outcome_problem(first->outcome);
+  struct bytes body = {0};
+  problem_open(
+      &body, problem,
+      "This is the outcome of the first request with this Idempotency-Key; to try anew, take another key.");
+  if (first->outcome == STORE_REFUSED) {
+    field_u64(&body, "operation", first->failed);
+    field_name(&body, "problem");
+    problem_open(&body, outcome_problem(first->failed_outcome), "That was what the first time failed of.");
+    bytes_append_string(&body, "}");
+  }
+  response_begin_problem(a, problem);
+  http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
+  response_end_problem(a, &body);
+}
+
+bool replay_result(const struct response *a, const struct api_call *call, const struct store_result *result) {
+  struct error error;
+  if (result->outcome == STORE_KEY_REUSED) {
+    outcome_error(result->outcome, NULL, &error);
+    respond_error(a, &error);
+    return true;
+  }
+  if (!result->replayed) return false;
+  if (outcome_status(result->outcome) < 400)
+    replay_success(a, call, result);
+  else
+    replay_problem(a, result);
+  return true;
+}
+
+bool replay_if_known(struct exchange *x) {
+  const struct command_once *once = idempotency_once(x->call);
+  struct store_key key;
+  if (once == NULL || !store_find_key(replica_store(x->replica), once->key, &key)) return false;
+  struct store_result first = {.outcome = key.outcome,
+                               .revision = key.revision,
+                               .replayed = true,
+                               .failed = key.failed,
+                               .failed_outcome = key.failed_outcome};
+  memcpy(first.note, key.once.note, sizeof first.note);
+  if (memcmp(once->request, key.once.request, sizeof once->request) != 0) first.outcome = STORE_KEY_REUSED;
+  return replay_result(&x->response, x->call, &first);
+}

@@ -1,0 +1,133 @@
+/* Runs jobs: their steps, their results from the replica, and their end. */
+#include "api/job.h"
+
+#include <assert.h>
+
+#include "api/access.h"
+#include "api/reads.h"
+#include "api/writes.h"
+#include "watch/watchers.h"
+
+enum api_action job_begin(struct exchange *x, struct job *job, const struct job_type *type) {
+  job->type = type;
+  job->is_reading = job->abandoned = job->is_denied = false;
+  job->proposals_n = 0;
+  x->call->job = job;
+  return API_WORKING;
+}
+
+enum api_action job_read(struct exchange *x, struct job *job) {
+  assert(job->proposals_n == 0);
+  job->is_reading = true;
+  x->call->read = (struct replica_read){
+      .waiter = x->waiter, .linearizable = true, .deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS};
+  replica_read(x->replica, &x->call->read);
+  return API_WAITING;
+}
+
+enum api_action job_step_read(struct exchange *x, struct job *job, size_t *budget) {
+  (void)budget;
+  return job_read(x, job);
+}
+
+enum api_action job_wait(struct exchange *x, struct job *job, uint64_t wait_ms) {
+  assert(job->proposals_n == 0);
+  job->is_reading = true;
+  x->call->read = (struct replica_read){.waiter = x->waiter,
+                                        .min_revision = replica_applied(x->replica) + 1,
+                                        .deadline_ms = x->view->now_ms + wait_ms};
+  replica_read(x->replica, &x->call->read);
+  return API_WAITING;
+}
+
+enum api_action job_reject_read(struct exchange *x, enum replica_verdict verdict) {
+  x->consistency = (struct consistency){.wait_ms = WAIT_DEFAULT_MS};
+  return respond_read_failed(x, verdict);
+}
+
+enum api_action job_propose(struct exchange *x, struct job *job, const struct command *command,
+                            uint64_t growth_bytes) {
+  if (!writes_propose(x, command, growth_bytes)) return API_RESPONDED;
+  job->proposals_n++;
+  return API_WAITING;
+}
+
+bool job_try_propose(struct exchange *x, struct job *job, const struct command *command,
+                     uint64_t growth_bytes) {
+  if (!writes_try_propose(x, command, growth_bytes)) return false;
+  job->proposals_n++;
+  return true;
+}
+
+/* The replica frees one view at a time, a little in each turn, but many short lists can finish in one turn.
+ * Most of their views share all records with the store, and are freed here at once. */
+void job_release_view(struct replica *replica, struct store_view *view) {
+  enum { RECORDS_AT_ONCE = 64 };
+  if (replica == NULL)
+    store_view_free(view);
+  else if (!store_view_free_some(view, RECORDS_AT_ONCE))
+    replica_retire_view(replica, view);
+}
+
+void job_close(struct replica *replica, struct api_call *call) {
+  if (call->job != NULL) call->job->type->release(replica, call->job);
+  call->job = NULL;
+  slot_release(call);
+}
+
+/* Releases a work that has responded. It may also have ended by itself, or begun another one. */
+static enum api_action end_when_responded(struct exchange *x, enum api_action action) {
+  const struct job *job = x->call->job;
+  assert(action != API_RESPONDED || job == NULL || job->proposals_n == 0);
+  if (action == API_RESPONDED) job_close(x->replica, x->call);
+  return action;
+}
+
+/* The rights with which the work was begun have ended. Its proposals are in the log, and get their results.
+ */
+static enum api_action reject_job(struct exchange *x, struct job *job) {
+  job->is_denied = true;
+  x->call->body_bytes_max = 0;
+  if (job->proposals_n > 0) return API_WAITING;
+  if (!job->abandoned) access_end(x);
+  return API_RESPONDED;
+}
+
+enum api_action api_work(struct api *api, const struct api_view *view, struct replica *replica,
+                         struct api_call *call, void *waiter, size_t *budget, struct bytes *out) {
+  struct exchange x = exchange_resume(api, view, replica, call, waiter, out);
+  struct job *job = call->job;
+  if (job->is_denied || !access_is_still_valid(&x)) return end_when_responded(&x, reject_job(&x, job));
+  return end_when_responded(&x, job->type->step(&x, job, budget));
+}
+
+enum api_action job_complete(struct exchange *x, struct replica_result *result) {
+  struct job *job = x->call->job;
+  if (job->is_reading)
+    job->is_reading = false;
+  else
+    job->proposals_n--;
+  if (job->is_denied) return end_when_responded(x, reject_job(x, job));
+  if (!job->abandoned) return end_when_responded(x, job->type->result(x, job, result));
+  return end_when_responded(x, job->proposals_n > 0 ? API_WAITING : API_RESPONDED);
+}
+
+/* ---- Requests that sleep ---- */
+
+bool api_changes_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
+  return watchers_are_due(api->watchers, replica, now_ms);
+}
+
+void api_poll_changes(struct api *api, const struct api_view *view, const struct replica *replica) {
+  grants_refresh(&api->grants, replica_store(replica));
+  watchers_poll(api->watchers, replica, store_is_whole(view), view->now_ms);
+}
+
+void *api_next_awake(struct api *api) {
+  const struct watcher *watcher = watchers_next_awake(api->watchers);
+  return watcher != NULL ? watcher->owner : NULL;
+}
+
+uint64_t api_wakeup_ms(const struct api *api) {
+  return watchers_wakeup_ms(api->watchers);
+}

@@ -1,0 +1,395 @@
+/* Checks where a request comes from. */
+#include "api/origin.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+#include "api/access.h"
+#include "api/content.h"
+#include "base/memory.h"
+
+/* ---- Origins ----
+ *
+ * A browser sends requests for any web page, with the reach of the person before it. Pages are recognised by
+ * two headers that scripts cannot set (docs/clients.md#browsers).
+ *
+ * The first is Host. A page may have its own name resolve to 127.0.0.1 (DNS rebinding), and then counts as
+ * one of this node's pages. But its requests have that name in Host. The right names are known on loopback
+ * only.
+ *
+ * The second is Origin, which has the name of a page from elsewhere. Such a page may use the node if
+ * --cors-origin has its origin (CORS: the Fetch standard, 3.2).
+ *
+ * The page that comes with the program (page/) continues with other nodes when the one that served it is
+ * gone. So each node treats pages that a member of the cluster has served as its own. A program that can
+ * serve pages at a member's address could as well pose as that member. The log has the members' addresses; a
+ * node that was removed is no member any more. Pages of any other host or port, on loopback too, get no more
+ * than without this.
+ *
+ * To insist on a JSON content type would keep forms out, but no page from reading the answer to a plain GET.
+ * Images and links of a page send GET without Origin, and the page does not see the answer. */
+
+enum { PORT_OF_HTTP = 80, PORT_OF_HTTPS = 443 };
+
+/* Splits HOST[:PORT]. Returns the host; the port is empty where there is none. */
+static struct slice take_host(struct slice authority, struct slice *port) {
+  size_t n = authority.n;
+  while (n > 0 && isdigit((unsigned char)authority.at[n - 1])) n--;
+  *port = (struct slice){0};
+  if (n == 0 || authority.at[n - 1] != ':') return authority;
+  *port = (struct slice){authority.at + n, authority.n - n};
+  return (struct slice){authority.at, n - 1};
+}
+
+static bool is_port(struct slice s, uint64_t *port) {
+  return s.n <= 5 && slice_to_u64(s, port) && *port >= 1 && *port <= UINT16_MAX;
+}
+
+/* A name or an address. Browsers send names that are not ASCII in their ASCII form. */
+static bool is_host_name(struct slice s) {
+  const bool in_brackets = s.n > 2 && s.at[0] == '[' && s.at[s.n - 1] == ']';
+  if (in_brackets) s = (struct slice){s.at + 1, s.n - 2};
+  for (size_t i = 0; i < s.n; i++)
+    if (!isalnum((unsigned char)s.at[i]) && strchr(in_brackets ? ":." : "-._", s.at[i]) == NULL) return false;
+  return s.n > 0;
+}
+
+/* Splits SCHEME://HOST[:PORT]. Returns NULL, or a description of the mistake for api_origins_fault(). */
+static const char *split_origin(struct slice origin, struct slice *scheme, struct slice *host,
+                                struct slice *port) {
+  static const char malformed[] = "is not a list of origins: each is SCHEME://HOST or SCHEME://HOST:PORT";
+  const char *behind = origin.n > 0 ? memmem(origin.at, origin.n, "://", 3) : NULL;
+  uint64_t number;
+  if (behind == NULL) return malformed;
+  *scheme = (struct slice){origin.at, (size_t)(behind - origin.at)};
+  const struct slice authority = {behind + 3, origin.n - scheme->n - 3};
+  if (authority.n > 0 && memchr(authority.at, '/', authority.n) != NULL)
+    return "has an origin with a path: an origin ends with its host or port, without a slash";
+  *host = take_host(authority, port);
+  if (!is_host_name(*host) || (port->at != NULL && !is_port(*port, &number))) return malformed;
+  if (scheme->n == 0 || !isalpha((unsigned char)scheme->at[0])) return malformed;
+  for (size_t i = 1; i < scheme->n; i++)
+    if (!isalnum((unsigned char)scheme->at[i]) && strchr("+-.", scheme->at[i]) == NULL) return malformed;
+  return NULL;
+}
+
+/* Takes the next origin off the front of a list with commas; false at its end. */
+static bool next_origin(const char **list, struct slice *origin) {
+  if (*list == NULL) return false;
+  const size_t n = strcspn(*list, ",");
+  *origin = (struct slice){*list, n};
+  *list = (*list)[n] == ',' ? *list + n + 1 : NULL;
+  return true;
+}
+
+const char *api_origins_fault(const char *list) {
+  struct slice origin, scheme, host, port;
+  if (strcmp(list, "*") == 0) return NULL;
+  while (next_origin(&list, &origin)) {
+    if (slice_is(origin, "*")) return "has * beside others: * alone stands for all";
+    const char *error = split_origin(origin, &scheme, &host, &port);
+    if (error != NULL) return error;
+  }
+  return NULL;
+}
+
+static void append_lower(struct bytes *out, struct slice s) {
+  for (size_t i = 0; i < s.n; i++) {
+    const char c = (char)tolower((unsigned char)s.at[i]);
+    bytes_append(out, &c, 1);
+  }
+}
+
+/* Keeps the origins as browsers send them: in lower case, and without the default port (RFC 6454, 6.1). */
+void origins_init(struct origins *origins, const char *list) {
+  struct slice origin, scheme, host, port;
+  struct bytes *text = &origins->text;
+  uint64_t number = 0;
+  *origins = (struct origins){.any = list != NULL && strcmp(list, "*") == 0};
+  if (list == NULL || *list == '\0' || origins->any) return;
+  while (next_origin(&list, &origin)) {
+    if (split_origin(origin, &scheme, &host, &port) != NULL) continue;
+    append_lower(text, scheme);
+    bytes_append_string(text, "://");
+    append_lower(text, host);
+    const bool has_port = port.at != NULL && is_port(port, &number);
+    const bool is_default = (number == PORT_OF_HTTP && slice_is_caseless(scheme, "http")) ||
+                            (number == PORT_OF_HTTPS && slice_is_caseless(scheme, "https"));
+    if (has_port && !is_default) {
+      bytes_append_string(text, ":");
+      bytes_append_u64(text, number);
+    }
+    bytes_append(text, "", 1);
+  }
+}
+
+/* Reads the address in the host of HOST[:PORT]. False: the host is a name. */
+static bool is_address(struct slice host, struct address *address) {
+  static const char port[] = ":0";
+  char text[ADDRESS_TEXT_MAX];
+  if (host.n == 0 || host.n + sizeof port > sizeof text || slice_is_caseless(host, "localhost")) return false;
+  memcpy(text, host.at, host.n);
+  memcpy(text + host.n, port, sizeof port);
+  return address_parse(text, address) == 0;
+}
+
+static bool is_same_host(const struct address *a, const struct address *b) {
+  return a->family == b->family && memcmp(a->ip, b->ip, sizeof a->ip) == 0;
+}
+
+/* Only a host's own resolver answers for such a name (RFC 6761, 6.3). */
+static bool is_localhost(struct slice host) {
+  static const char end[] = ".localhost";
+  const size_t n = sizeof end - 1;
+  return slice_is_caseless(host, "localhost") ||
+         (host.n > n && strncasecmp(host.at + host.n - n, end, n) == 0);
+}
+
+/* The host is a name for localhost, a loopback address, or the name or address that the node was started
+ * with. No page has a say in those. */
+static bool is_name_of_this_host(const struct api *api, struct slice authority) {
+  if (slice_is(authority, api->http_text)) return true; /* the usual case, for which nothing is parsed */
+  struct slice port, host = take_host(authority, &port);
+  struct address address;
+  if (is_localhost(host) || (api->host != NULL && slice_is_caseless(host, api->host))) return true;
+  return is_address(host, &address) && (address_is_loopback(&address) || is_same_host(&address, &api->http));
+}
+
+/* The text is empty, or segments of plain characters, each behind a slash. */
+static bool is_plain_path(struct slice path) {
+  while (path.n > 0) {
+    size_t n = 1;
+    while (n < path.n && (isalnum((unsigned char)path.at[n]) || strchr("-._~", path.at[n]) != NULL)) n++;
+    const struct slice segment = {path.at + 1, n - 1};
+    if (path.at[0] != '/' || segment.n == 0 || slice_is(segment, ".") || slice_is(segment, ".."))
+      return false;
+    path = (struct slice){path.at + n, path.n - n};
+  }
+  return true;
+}
+
+void proxy_prefix_append(const struct http_request *request, struct bytes *prefix) {
+  enum { PREFIX_BYTES_MAX = 256 };
+  struct slice list, path;
+  for (size_t i = 0; http_request_next_header(request, HTTP_X_FORWARDED_PREFIX, &i, &list);) {
+    while (http_list_next(&list, &path)) {
+      if (path.at[path.n - 1] == '/') path.n--;
+      bytes_append_slice(prefix, path);
+      if (is_plain_path(path) && prefix->n <= PREFIX_BYTES_MAX) continue;
+      prefix->n = 0;
+      return;
+    }
+  }
+}
+
+bool origin_host_is_own(const struct exchange *x) {
+  const struct api *api = x->api;
+  const struct slice authority = http_request_header(x->request, HTTP_HOST);
+  struct slice port, host = take_host(authority, &port);
+  struct address address;
+  uint64_t number = x->call->by_https ? PORT_OF_HTTPS : PORT_OF_HTTP;
+  if ((port.n > 0 && !is_port(port, &number)) || number != api->http.port) return false;
+  /* Where nodes have names, a client that came by an address may not be able to resolve the leader's name. */
+  if (api->host != NULL) return slice_is_caseless(host, api->host);
+  return (is_address(host, &address) && is_same_host(&address, &api->http)) ||
+         (api->loopback && is_name_of_this_host(api, authority));
+}
+
+/* This very port has served the page: its origin is the scheme by which the request came, and the value of
+ * Host. A proxy may speak HTTPS, and may send another Host here. Then Sec-Fetch-Site tells. Browsers send
+ * that over HTTPS and on loopback, where no other program can have taken the page's name (Fetch Metadata, 2.3
+ * and 4). */
+static bool is_own_origin(const struct http_request *request, struct slice origin, bool by_https) {
+  const char *scheme = api_scheme(by_https);
+  const size_t n = strlen(scheme);
+  if (slice_is(http_request_header(request, HTTP_SEC_FETCH_SITE), "same-origin")) return true;
+  if (origin.n <= n || strncasecmp(origin.at, scheme, n) != 0) return false;
+  struct slice ports[2];
+  struct slice of_page = take_host((struct slice){origin.at + n, origin.n - n}, &ports[0]);
+  struct slice of_node = take_host(http_request_header(request, HTTP_HOST), &ports[1]);
+  for (size_t i = 0; i < 2; i++)
+    if (ports[i].n == 0) ports[i] = slice_of(by_https ? "443" : "80");
+  return slice_equal_caseless(of_page, of_node) && slice_equal(ports[0], ports[1]);
+}
+
+const char *cors_allowed_origin(const struct api *api, const struct api_view *view,
+                                const struct http_request *request, char **member_origin) {
+  const struct slice origin = http_request_header(request, HTTP_ORIGIN);
+  const struct bytes *allowed = &api->origins.text;
+  struct slice scheme, host, port;
+  struct address address;
+  *member_origin = NULL;
+  if (api->origins.any) return "*";
+  if (origin.at == NULL || http_request_header_count(request, HTTP_ORIGIN) != 1) return NULL;
+  const char *at = (const char *)allowed->data, *end = at + allowed->n;
+  for (; at < end; at += strlen(at) + 1)
+    if (slice_is(origin, at)) return at;
+
+  if (is_own_origin(request, origin, false) || is_own_origin(request, origin, true)) return NULL;
+  if (split_origin(origin, &scheme, &host, &port) != NULL) return NULL;
+  const bool is_https = slice_is(scheme, "https");
+  uint64_t number = is_https ? PORT_OF_HTTPS : PORT_OF_HTTP;
+  if ((!is_https && !slice_is(scheme, "http")) || (port.n > 0 && !is_port(port, &number))) return NULL;
+  const bool has_address = is_address(host, &address);
+  const bool is_loopback = has_address ? address_is_loopback(&address) : is_localhost(host);
+  for (const struct api_member *member = view->members; member < view->members + view->members_n; member++) {
+    struct slice member_port, member_host = take_host(slice_of(member->http), &member_port);
+    uint64_t member_number;
+    if (!is_port(member_port, &member_number) || member_number != number) continue;
+    /* A member with a certificate serves pages in plain HTTP over loopback alone. Elsewhere somebody on the
+     * way may have written such a page. */
+    if (is_https != member->has_tls && (is_https || !is_loopback)) continue;
+    /* The page's host is the member's own name, or an address that the name leads to. */
+    if (slice_equal_caseless(host, member_host) ||
+        (is_localhost(host) && address_is_loopback(&member->address)) ||
+        (has_address && is_same_host(&address, &member->address)))
+      return *member_origin = memory_strndup(origin.at, origin.n);
+  }
+  return NULL;
+}
+
+bool origin_check(struct exchange *x) {
+  enum { WARNED_NAME_BYTES_MAX = 160 }; /* browsers send short names; a longer one comes from no page */
+  const struct http_request *request = x->request;
+  const size_t origins_n = http_request_header_count(request, HTTP_ORIGIN);
+  const struct slice origin = http_request_header(request, HTTP_ORIGIN);
+  const struct slice authority = http_request_header(request, HTTP_HOST);
+  const bool host_is_fine =
+      !x->api->loopback || is_name_of_this_host(x->api, authority) ||
+      http_request_header_count(request, HTTP_HOST) == 0; /* HTTP/1.0; browsers always send it */
+  const bool origin_is_fine =
+      origins_n == 0 ||
+      (origins_n == 1 && (x->call->origin != NULL || is_own_origin(request, origin, x->call->by_https)));
+  if ((host_is_fine && origin_is_fine) || is_from_member(x)) return true;
+
+  struct slice scheme, host, port;
+  const int n = (int)origin.n;
+  if (origins_n > 1)
+    return reject_request(x, PROBLEM_MALFORMED_REQUEST, "Origin is there twice; send it once or not at all.");
+  if (!host_is_fine) {
+    respond_problem(
+        &x->response, PROBLEM_HOST_NOT_ALLOWED,
+        "This port is for programs on its own host, and \"%.*s\" is none of that host's names; send "
+        "localhost or the address itself as Host.",
+        (int)authority.n, authority.at);
+    host = take_host(authority, &port);
+    if (authority.n <= WARNED_NAME_BYTES_MAX && is_host_name(host))
+      access_warn(
+          x, "a request to the host %.*s was refused: a proxy before this port has to send localhost as Host",
+          (int)host.n, host.at);
+    return false;
+  }
+  respond_problem(&x->response, PROBLEM_ORIGIN_NOT_ALLOWED,
+                  "Web pages of \"%.*s\" may not use this node; --cors-origin names those that may.", n,
+                  origin.at);
+  if (slice_is(origin, "null"))
+    access_warn(
+        x, "a web page without an origin, such as a file, was refused: only --cors-origin '*' lets it in");
+  else if (origin.n > WARNED_NAME_BYTES_MAX || split_origin(origin, &scheme, &host, &port) != NULL)
+    return false;
+  else if (x->api->origins.text.n == 0)
+    access_warn(x, "a web page of %.*s was refused: to let it in, start each node with --cors-origin %.*s", n,
+                origin.at, n, origin.at);
+  else
+    access_warn(x, "a web page of %.*s was refused: to let it in, add it to --cors-origin on each node", n,
+                origin.at);
+  return false;
+}
+
+void cors_headers(const struct origins *origins, const char *granted, struct bytes *out) {
+  /* Vary: Origin keeps a cache from giving one page's answer to a page of another origin. Where no origins
+   * are configured, answers to other programs than pages do without it: a cache asks this node each time
+   * before it uses them (Cache-Control: no-cache), and then gets the headers for the page that asks. */
+  const bool names_member = granted != NULL && !origins->any;
+  if (origins->text.n > 0 || names_member) http_response_header(out, "Vary", slice_of("Origin"));
+  if (granted == NULL) return;
+  http_response_header(out, "Access-Control-Allow-Origin", slice_of(granted));
+  http_response_header(out, "Access-Control-Expose-Headers",
+                       slice_of("Accept-Patch, Accept-Post, Allow, Coracle-Expires-In, Coracle-Node, "
+                                "Coracle-Revision, Coracle-Role, "
+                                "Coracle-Staleness-Ms, Coracle-Term, Date, ETag, Idempotency-Replayed, Link, "
+                                "Location, Preference-Applied, Retry-After, Server, X-Total-Count"));
+}
+
+/* A page may send the headers that the API knows, and all others that it asks for: libraries add headers of
+ * their own (X-Requested-With, traceparent, baggage, Cache-Control, ...), and no list has them all. That is
+ * safe. Only pages of --cors-origin and of the members come here, which may send every request anyway. No
+ * header gives them more, since no cookies are used, and no page knows the write token. "*" would not do, for
+ * it does not cover Authorization. */
+void cors_preflight_headers(const struct exchange *x, struct slice methods) {
+  enum { PREFLIGHT_MAX_AGE_S = 7200 }; /* the greatest value that all browsers take */
+  const struct http_request *request = x->request;
+  const struct slice known =
+      slice_of("Accept, Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, "
+               "Last-Event-ID, Prefer");
+  struct bytes headers = {0};
+  if (x->call->origin == NULL || http_request_header(request, HTTP_ACCESS_CONTROL_REQUEST_METHOD).at == NULL)
+    return;
+  bytes_append_slice(&headers, known);
+  struct slice asked, name;
+  for (size_t i = 0; http_request_next_header(request, HTTP_ACCESS_CONTROL_REQUEST_HEADERS, &i, &asked);) {
+    while (http_list_next(&asked, &name)) {
+      if (!http_is_token(name) || header_has_item(known, name)) continue;
+      bytes_append_string(&headers, ", ");
+      bytes_append_slice(&headers, name);
+    }
+  }
+  http_response_header(x->response.out, "Access-Control-Allow-Methods", methods);
+  http_response_header(x->response.out, "Access-Control-Allow-Headers", slice_of_bytes(&headers));
+  http_response_header_u64(x->response.out, "Access-Control-Max-Age", PREFLIGHT_MAX_AGE_S);
+  bytes_close(&headers);
+}
+
+/* ---- HTTPS ----
+ *
+ * The HTTP port of a node with a certificate speaks TLS, and plain HTTP too. Programs on the node's own host
+ * may go on with that: commands, probes, a proxy. A request of another host is refused, so that nobody sends
+ * documents and tokens in the clear for months without a notice. */
+
+/* Somebody has typed or followed a URL of this node in a browser, or a page of the console wants its files.
+ */
+static bool is_navigation(const struct exchange *x) {
+  const enum http_method method = x->request->method;
+  if ((method != HTTP_GET_ && method != HTTP_HEAD_) || x->request->http_1_0) return false;
+  return x->route->flags & ROUTE_FOR_BROWSERS ||
+         preferred_media(x->request, MEDIA_JSON | MEDIA_PAGE) == MEDIA_PAGE;
+}
+
+bool https_check(struct exchange *x) {
+  const struct http_request *request = x->request;
+  const struct api_arrival *arrival = x->arrival;
+  struct bytes url = {0}, body = {0};
+  if (!x->api->has_tls || arrival->is_encrypted || arrival->is_local || arrival->by_follower) return true;
+  /* Probes learn nothing. Nodes seal what they say to each other, but for the question of a follower, and the
+   * writes that those of the first releases pass on. Both come with the write token. */
+  if (x->route->flags & ROUTE_PLAIN_HTTP) return true;
+  if (request_is_forwarded(request) || authorization_of(x->api, request) == AUTHORIZATION_RIGHT) return true;
+
+  const bool is_of_proxy = http_request_is_of_proxy(request), redirects = !is_of_proxy && is_navigation(x);
+  const char *advice =
+      access_report_exposed_token(x)
+          ? " The token came unencrypted, so others may know it: replace it ('coracle token renew')."
+          : "";
+  const enum problem problem = redirects ? PROBLEM_HTTPS_REDIRECT : PROBLEM_HTTPS_REQUIRED;
+  x->call->by_https = true;
+  request_append_url(x, &url);
+  if (is_of_proxy)
+    problem_open(&body, problem,
+                 "A proxy on another host passed this on unencrypted: have it ask this node over HTTPS.%s",
+                 advice);
+  else
+    problem_open(&body, problem,
+                 "This node takes requests of other hosts over HTTPS alone: send this one to %.*s.%s",
+                 (int)url.n, (const char *)url.data, advice);
+  response_begin_problem(&x->response, problem);
+  if (redirects) {
+    url.n = 0;
+    bytes_append_string(&url, api_scheme(true));
+    bytes_append_slice(&url, http_request_header(request, HTTP_HOST));
+    bytes_append_slice(&url, request->target);
+    http_response_header(x->response.out, "Location", slice_of_bytes(&url));
+  }
+  response_end_problem(&x->response, &body);
+  bytes_close(&url);
+  return false;
+}

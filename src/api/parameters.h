@@ -1,0 +1,44 @@
+/* Validates a request's query parameters against the tables of its route (api/route.h), and reads their
+ * values. The values stay in the request, so they are available wherever x->request is. */
+#ifndef CORACLE_API_PARAMETERS_H
+#define CORACLE_API_PARAMETERS_H
+
+#include "api/exchange.h"
+
+enum { EXPIRES_IN_MAX_S = 315360000 };
+#define EXPIRES_IN_ALLOWED "a whole number of seconds from 1 to 315360000 (ten years)"
+
+/* The framework itself acts on the parameters in these tables, if a route lists them. */
+extern const struct parameter staleness_parameters[], revision_parameters[], wait_parameters[],
+    expiry_parameters[];
+
+/* Validates all query parameters, and fills in x->consistency. */
+bool parameters_check(struct exchange *);
+/* Returns the table's row for a parameter name, or NULL. */
+const struct parameter *parameter_find(const struct parameter *table, struct slice name);
+
+/* Returns a parameter's value; .at is NULL if the request does not have the parameter. */
+static inline struct slice parameter_text(const struct exchange *x, const char *name) {
+  return x->request->parameters_n > 0 ? http_request_parameter(x->request, name) : (struct slice){0};
+}
+static inline bool parameter_is_given(const struct exchange *x, const char *name) {
+  return parameter_text(x, name).at != NULL;
+}
+static inline bool parameter_is(const struct exchange *x, const char *name, const char *value) {
+  return slice_is(parameter_text(x, name), value);
+}
+/* Returns the value of a numeric parameter, or `fallback` if the request does not have it. */
+uint64_t parameter_number(const struct exchange *, const char *name, uint64_t fallback);
+/* Returns the time to live from ?expires_in= in milliseconds, or 0 if the request does not have it. */
+uint64_t parameter_ttl_ms(const struct exchange *);
+/* Parses an expires_in value from a request body or a backup. Returns false if it is out of range. */
+bool expiry_parse(struct slice seconds, uint64_t *ttl_ms);
+
+/* Rejects the request for an invalid value. `allowed` describes the valid values. */
+bool parameter_reject_value(const struct exchange *, struct slice name, struct slice value,
+                            const char *allowed);
+/* Rejects the request for an unknown parameter. The message suggests a similar name if there is one, and
+ * otherwise gives `advice`, which may be NULL. */
+bool parameter_reject_unknown(const struct exchange *, struct slice name, const char *advice);
+
+#endif

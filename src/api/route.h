@@ -1,0 +1,111 @@
+/* A route connects a method and a path to an endpoint, and declares what the framework checks first.
+ *
+ * To add an endpoint, write its function and its table of query parameters in a file of endpoints/, declare
+ * them in endpoints/endpoints.h, and add a row to endpoints/routes.c. Before it calls the endpoint, api.c:
+ *
+ * 1. checks the origin of a web page (origin.c), and finds the route (router.c);
+ * 2. chooses the response's media type (content.c), and checks the client's rights (access.c);
+ * 3. validates the query parameters (parameters.c) and the path, and calls the route's `check`;
+ * 4. lets a read wait until the store is current (reads.c), or sends a write to the leader (forwarding.c).
+ *
+ * The endpoint then responds (response.h), proposes a write (writes.h), or starts a job (job.h). */
+#ifndef CORACLE_API_ROUTE_H
+#define CORACLE_API_ROUTE_H
+
+#include "api/api.h"
+
+struct exchange;
+
+/* An endpoint responds to the request, or returns what the request waits for. */
+typedef enum api_action endpoint(struct exchange *);
+
+/* ---- Query parameters ----
+ *
+ * A request is rejected if a parameter is unknown, repeated or invalid: a node that ignored min_revision, for
+ * example, would silently return the wrong data. Endpoints read the validated values with api/parameters.h.
+ */
+
+enum parameter_kind {
+  PARAMETER_TEXT,    /* any text */
+  PARAMETER_LIST,    /* comma-separated values; `allowed` is an example */
+  PARAMETER_NUMBER,  /* an integer from `min` to `max` */
+  PARAMETER_BOOLEAN, /* "true" or "false" */
+  PARAMETER_CHOICE,  /* one of `choices` */
+};
+
+/* One row of a parameter table. A row without a name ends the table. */
+struct parameter {
+  const char *name; /* "*" matches every name that no earlier row has, and may be repeated */
+  enum parameter_kind kind;
+  uint64_t min, max;      /* inclusive limits of a number */
+  const char *choices;    /* comma-separated valid values */
+  const char *allowed;    /* describes the valid values in the error message, after "it can be" */
+  const char *body_types; /* the parameter is only valid with these media types; NULL means with any */
+  const char *wrong_type; /* the error message for any other media type, after "The parameter NAME" */
+  /* Optionally validates or parses the value further. Returns false if it has rejected the request. */
+  bool (*read)(struct exchange *, struct slice name, struct slice value);
+};
+
+/* ---- Routes ---- */
+
+/* The media types of responses, as bits. */
+enum media {
+  MEDIA_JSON = 1,
+  MEDIA_NDJSON = 2,
+  MEDIA_TEXT = 4,
+  MEDIA_EVENTS = 8,
+  MEDIA_PAGE = 16,
+  MEDIA_CSV = 32,
+};
+
+/* Which nodes may run an endpoint. */
+enum responder {
+  BY_ANY,    /* every node, at any time */
+  BY_READER, /* a node whose store is as current as the request demands */
+  BY_WRITER, /* a leader that accepts writes */
+  BY_LEADER, /* a leader, even if it rejects writes */
+};
+
+enum route_flag {
+  ROUTE_ENDLESS = 1 << 0,         /* the response may never end */
+  ROUTE_PLAIN_HTTP = 1 << 1,      /* other hosts may use plain HTTP even if the node has a certificate */
+  ROUTE_FOR_BROWSERS = 1 << 2,    /* a request in plain HTTP is redirected to HTTPS instead of rejected */
+  ROUTE_ALL_COLLECTIONS = 1 << 3, /* the response depends on which collections the client may see */
+  ROUTE_ALWAYS_AUDITED = 1 << 4,  /* access_audit() logs even while the cluster has no tokens */
+  ROUTE_OPTIONAL_BODY = 1 << 5,   /* a write with an empty body needs no Content-Type */
+  ROUTE_IGNORES_BODY = 1 << 6,    /* an unexpected body is ignored, as it is for GET, instead of rejected */
+  ROUTE_ANY_ID = 1 << 7,          /* the path's {id} need not be a valid document id */
+  ROUTE_READS_FIRST = 1 << 8,     /* the write may fail with 4xx without reaching the log, as a PATCH may */
+};
+
+struct route {
+  const char *pattern; /* the path; {collection} and one other {placeholder}, the id, match any segment */
+  enum http_method method;
+  enum responder responder;
+  enum need need; /* the right that the client must have */
+  endpoint *run;
+  const struct parameter *const *parameters; /* NULL-terminated list of parameter tables; may be NULL */
+  unsigned produces;      /* enum media bits; 0 if the response does not depend on Accept */
+  const char *body_types; /* comma-separated media types of the request body; NULL if it takes no body */
+  unsigned flags;         /* enum route_flag bits */
+  /* Optionally validates the request on the node that receives it, before the request waits or is forwarded.
+   * Returns false if it has rejected the request. */
+  bool (*check)(struct exchange *);
+  /* Optionally responds to another member that has this node's write token, but lacks the route's right.
+   * Returns false if it has not responded. */
+  bool (*respond_to_member)(struct exchange *);
+};
+
+struct api_routes {
+  const struct route *all;
+  size_t n;
+  endpoint *not_found; /* responds to a path that matches no route */
+};
+
+/* Returns the route's method as text, or "HEAD" if `head_only` is set. */
+const char *route_method_name(const struct route *, bool head_only);
+/* Returns the request's route, and sets the exchange's collection and id. HEAD uses the route of GET. Returns
+ * NULL if it has responded instead, as it does to OPTIONS and to an unknown path or method. */
+const struct route *route_find(struct exchange *);
+
+#endif

@@ -1,0 +1,162 @@
+/* Finds the route of a request, and counts requests by route. */
+#include "api/access.h"
+#include "api/content.h"
+#include "api/counters.h"
+#include "api/exchange.h"
+#include "api/origin.h"
+#include "base/memory.h"
+
+/* Takes the next segment off a pattern; one with at == NULL when there is none. */
+static struct slice next_segment(const char **pattern) {
+  if (**pattern != '/' || (*pattern)[1] == '\0') return (struct slice){0};
+  const char *start = *pattern + 1;
+  const char *end = strchrnul(start, '/');
+  *pattern = end;
+  return (struct slice){start, (size_t)(end - start)};
+}
+
+/* Fills in the exchange's collection and id on the way. */
+static bool matches(const char *pattern, struct exchange *x) {
+  for (size_t i = 0; i < x->request->segments_n; i++) {
+    struct slice wanted = next_segment(&pattern), segment = x->request->segments[i];
+    if (wanted.at == NULL) return false;
+    if (slice_is(wanted, "{collection}"))
+      x->collection = segment;
+    else if (wanted.at[0] == '{')
+      x->id = segment;
+    else if (!slice_equal(wanted, segment))
+      return false;
+  }
+  return next_segment(&pattern).at == NULL;
+}
+
+/* The path is COLLECTION/, and the method is for one document: the id is missing. An empty variable of a
+ * shell leaves such a path, and so does an id that begins with '#' or '?', which ends the path. The request
+ * must never be taken for one on the collection, since DELETE would drop all of it. */
+static bool lacks_id(const char *pattern, const struct http_request *request) {
+  const struct slice path = request->path;
+  return path.at[path.n - 1] == '/' && strcmp(strrchr(pattern, '/'), "/{collection}") == 0 &&
+         (request->method == HTTP_DELETE_ || request->method == HTTP_PUT_ || request->method == HTTP_PATCH_);
+}
+
+/* Answers OPTIONS, and methods that the routes of the pattern do not have. */
+static void respond_other_method(struct exchange *x, const char *pattern) {
+  const struct route *first = x->api->routes->all, *end = first + x->api->routes->n;
+  const struct slice method = x->request->method_name;
+  struct bytes allow = {0}, body = {0}; /* `allow` is the value of Allow (RFC 9110, 10.2.1) */
+  for (const struct route *route = first; route < end; route++) {
+    if (strcmp(route->pattern, pattern) != 0) continue;
+    if (allow.n == 0 && route->method != HTTP_GET_) bytes_append_string(&allow, "OPTIONS");
+    if (allow.n > 0) bytes_append_string(&allow, ", ");
+    bytes_append_string(&allow, route_method_name(route, false));
+    if (route->method == HTTP_GET_) bytes_append_string(&allow, ", HEAD, OPTIONS");
+  }
+  if (x->request->method == HTTP_OPTIONS_) {
+    response_begin(&x->response, 204, CACHE_NO_STORE);
+    http_response_header(x->response.out, "Allow", slice_of_bytes(&allow));
+    for (const struct route *route = first; route < end; route++)
+      if (strcmp(route->pattern, pattern) == 0 && route->method != HTTP_PUT_)
+        content_types_header(route, x->response.out);
+    cors_preflight_headers(x, slice_of_bytes(&allow));
+    response_end_empty(&x->response);
+  } else {
+    problem_open(&body, PROBLEM_METHOD_NOT_ALLOWED, "%.*s is not allowed here; use one of %.*s.",
+                 (int)method.n, method.at, (int)allow.n, (char *)allow.data);
+    response_begin_problem(&x->response, PROBLEM_METHOD_NOT_ALLOWED);
+    http_response_header(x->response.out, "Allow", slice_of_bytes(&allow));
+    response_end_problem(&x->response, &body);
+  }
+  bytes_close(&allow);
+}
+
+const struct route *route_find(struct exchange *x) {
+  const struct route *first = x->api->routes->all, *end = first + x->api->routes->n;
+  const struct http_request *request = x->request;
+  const enum http_method method = request->method == HTTP_HEAD_ ? HTTP_GET_ : request->method;
+  const char *pattern = NULL; /* of routes with this path, and another method */
+  if (slice_is(request->path, "*")) {
+    const struct slice allow = slice_of("GET, HEAD, OPTIONS, POST, PUT, PATCH, DELETE");
+    response_begin(&x->response, 204, CACHE_NO_STORE);
+    http_response_header(x->response.out, "Allow", allow);
+    cors_preflight_headers(x, allow);
+    response_end_empty(&x->response);
+    return NULL;
+  }
+  for (const struct route *route = first; route < end; route++) {
+    if (!matches(route->pattern, x)) continue;
+    if (lacks_id(route->pattern, request)) {
+      respond_problem(
+          &x->response, PROBLEM_INVALID_ID,
+          "There is no id behind the last slash of %.*s; put one there, with # as %%23 and ? as %%3F.%s",
+          (int)request->path.n, request->path.at,
+          request->method == HTTP_DELETE_ ? " To drop the whole collection, leave out the slash." : "");
+      return NULL;
+    }
+    if (route->method == method) return route;
+    pattern = route->pattern;
+  }
+  if (pattern != NULL)
+    respond_other_method(x, pattern);
+  else
+    x->api->routes->not_found(x);
+  return NULL;
+}
+
+/* ---- Requests without a place ---- */
+
+enum api_class api_classify(const struct api *api, const struct http_request *request) {
+  const enum http_method method = request->method == HTTP_HEAD_ ? HTTP_GET_ : request->method;
+  const struct route *first = api->routes->all, *end = first + api->routes->n;
+  struct exchange x = {.request = request};
+  if (authorization_of(api, request) == AUTHORIZATION_RIGHT) return API_CLASS_MEMBER;
+  for (const struct route *route = first; route < end; route++) {
+    if (route->method != method || !matches(route->pattern, &x)) continue;
+    if (route->flags & ROUTE_ENDLESS) return API_CLASS_STREAM;
+    if (route->responder != BY_READER && route->responder != BY_WRITER) return API_CLASS_STATUS;
+    return route->need == NEED_MANAGE ? API_CLASS_TOKENS : API_CLASS_DATA;
+  }
+  return API_CLASS_DATA;
+}
+
+const char *route_method_name(const struct route *route, bool head_only) {
+  static const char *const names[] = {[HTTP_GET_] = "GET",
+                                      [HTTP_POST_] = "POST",
+                                      [HTTP_PUT_] = "PUT",
+                                      [HTTP_PATCH_] = "PATCH",
+                                      [HTTP_DELETE_] = "DELETE"};
+  return head_only ? "HEAD" : names[route->method];
+}
+
+bool api_call_route(const struct api_call *call, const char **method, const char **pattern) {
+  if (call->route == NULL) return false;
+  *method = route_method_name(call->route, call->head_only);
+  *pattern = call->route->pattern;
+  return true;
+}
+
+bool api_call_is_prompt(const struct api_call *call) {
+  if (call->route == NULL || call->streams || call->read.min_revision != 0) return false;
+  return call->route->responder == BY_READER || call->route->responder == BY_WRITER;
+}
+
+/* ---- Counters ---- */
+
+struct api_requests *api_requests_new(const struct api *api) {
+  const size_t rows_n = 1 + 2 * api->routes->n;
+  struct api_requests *requests = memory_zalloc(sizeof *requests + rows_n * sizeof requests->rows[0]);
+  requests->routes = api->routes;
+  requests->rows_n = rows_n;
+  return requests;
+}
+
+void api_requests_count(struct api_requests *requests, const struct api_call *call, int status, uint64_t us) {
+#define X(status) [status] = STATUS_##status,
+  static const uint8_t status_indexes[600] = {STATUSES(X)};
+#undef X
+  size_t i = 0;
+  if (call->route != NULL) i = 1 + 2 * (size_t)(call->route - requests->routes->all) + call->head_only;
+  struct route_counters *row = &requests->rows[i];
+  requests->without_token += call->lacks_token;
+  row->responses[status > 0 && status < 600 ? status_indexes[status] : STATUS_OTHER]++;
+  histogram_add(&row->durations, us, 1);
+}

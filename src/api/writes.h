@@ -1,0 +1,108 @@
+/* The steps of a write: preconditions, the idempotency key, the check for free space, the proposal, and the
+ * response to its outcome. */
+#ifndef CORACLE_API_WRITES_H
+#define CORACLE_API_WRITES_H
+
+#include "api/exchange.h"
+
+/* ---- Preconditions: preconditions.c ----
+ *
+ * If-Match and If-None-Match (RFC 9110, 13) compare against a document's ETag. A read evaluates them at once.
+ * A write turns them into its command's condition, which the store evaluates when it applies the command.
+ * Documents have no date, so If-Modified-Since and If-Unmodified-Since are ignored (13.1.3 and 13.1.4). */
+
+enum preconditions {
+  PRECONDITIONS_HOLD,
+  PRECONDITIONS_NOT_MODIFIED, /* If-None-Match names the document's revision: respond with 304 */
+  PRECONDITIONS_FAILED,       /* If-Match does not name the document's revision: respond with 412 */
+  PRECONDITIONS_INVALID,      /* a header is malformed; the response is written */
+};
+
+/* Evaluates the preconditions of GET and HEAD against a document's revision. */
+enum preconditions preconditions_of_read(struct exchange *, uint64_t revision);
+/* Sets the command's condition from the headers. Without them the command keeps its default condition. */
+bool preconditions_of_write(struct exchange *, struct command *);
+/* Sets the command's condition from the fields of a transaction's operation; .at is NULL for a missing field.
+ * Returns NULL, or an error message. */
+const char *preconditions_of_operation(struct slice if_match, struct slice if_none_match, struct command *);
+/* A DELETE of a missing document must get 404 whatever its If-Match says (RFC 9110, 13.2.1), but the store
+ * checks the condition first. This replaces the condition by an equivalent one that lets the store report
+ * the missing document. Other commands are unchanged. preconditions_of_write() already calls this. */
+void preconditions_adjust_delete(const struct exchange *, struct command *);
+/* Rejects the request with `detail` if it has preconditions. Use this for resources without an ETag. */
+bool preconditions_forbid(struct exchange *, const char *detail);
+/* Appends a list of ETags without the changes that proxies make to them, such as W/ or a -gzip suffix. */
+void etags_append_normalized(struct bytes *out, struct slice value);
+
+/* ---- Idempotency keys: idempotency.c ----
+ *
+ * A write with an Idempotency-Key (draft-ietf-httpapi-idempotency-key-header) takes effect once, however
+ * often and to whichever node it is sent. The store records keys as it applies the log, and detects retries
+ * there. The API also looks the key up beforehand. Otherwise a retry could be rejected because of the first
+ * request's own changes, such as a PATCH whose test no longer holds. */
+
+/* Reads the key, if there is one, and hashes the request. `variant` names an option that changes the write's
+ * effect, or is NULL. Rejects a malformed key with 400. Rejects a key that is in flight on this node with
+ * 409, so that the client learns that its timeout is too short. */
+bool idempotency_begin(struct exchange *, const char *variant);
+/* Saves the new document's path for the Location header of a replay. A generated id is also recorded with the
+ * key, because a retry would generate a different one. */
+void idempotency_set_location(struct exchange *, struct slice id, bool is_generated);
+/* A PATCH that creates may have lost the race to create the document, which leaves its key recorded with no
+ * effect. This switches to a new key derived from the old one. Every retry derives the same key. */
+void idempotency_skip_lost_create(struct exchange *);
+/* Returns the key to put into the command, or NULL if the request has none. */
+const struct command_once *idempotency_once(const struct api_call *);
+/* Rejects the request with `detail` if it has an idempotency key. */
+bool idempotency_forbid(struct exchange *, const char *detail);
+/* Releases the key when the request ends. */
+void idempotency_end(struct api_call *);
+/* Returns true, and responds, if the store already knows the key: with the original outcome, or with 422. */
+bool replay_if_known(struct exchange *);
+/* Returns true, and responds, if the result shows a retry, or a key that another request has used. */
+bool replay_result(const struct response *, const struct api_call *, const struct store_result *);
+
+/* ---- Proposing: writes.c ---- */
+
+/* Returns false if the command sets a time to live, and some member may be too old to support that. */
+bool expiry_is_known(const struct exchange *, uint64_t lasts_ms, struct error *);
+/* Returns the number of bytes by which the command would grow the store. While memory is full, every PUT
+ * counts as at least one byte, because the replaced document stays in memory for a while. */
+uint64_t writes_growth(const struct exchange *, const struct command *);
+/* Returns true if the disk, the memory and --max-data-bytes allow that growth. Writes no response. */
+bool writes_fit(const struct exchange *, uint64_t growth_bytes);
+/* Describes why writes_fit() returned false. */
+void writes_space_error(const struct exchange *, uint64_t growth_bytes, struct error *);
+/* Rejects a write that does not fit with 507, or with 503 if space will soon be free. */
+bool writes_check_space(const struct exchange *, uint64_t growth_bytes);
+/* Proposes the command with the request's idempotency key. Rejects the request if memory runs out. */
+bool writes_propose(struct exchange *, const struct command *, uint64_t growth_bytes);
+/* Like writes_propose(), but writes no response on failure. */
+bool writes_try_propose(struct exchange *, const struct command *, uint64_t growth_bytes);
+
+/* ---- Outcomes: writes.c ---- */
+
+/* Returns the HTTP status for a store outcome. */
+int outcome_status(enum store_outcome);
+/* Returns the problem for an outcome that is a failure. */
+enum problem outcome_problem(enum store_outcome);
+/* Fills in the error for an outcome that is a failure, and returns false. `current` is the document as it is
+ * now, or NULL. */
+bool outcome_error(enum store_outcome, const struct store_record *current, struct error *);
+/* Returns the outcome of a DELETE as the client should see it: a precondition that failed because the
+ * document is gone becomes STORE_NOT_FOUND. With an idempotency key it does not, since a replay could not
+ * tell. */
+enum store_outcome outcome_of_delete(const struct api_call *, enum store_outcome,
+                                     const struct store_record *current);
+/* Returns 204 instead of 200 if the client prefers no body. 201 stays, since it says more (RFC 7240, 4.2). */
+static inline int preferred_status(const struct api_call *call, int status) {
+  return call->minimal && status == 200 ? 204 : status;
+}
+/* Responds with the document that a write has stored, or without a body if the client prefers that. */
+enum api_action respond_stored(const struct exchange *, const struct store_result *, bool with_location);
+/* Responds to a proposal whose verdict is not REPLICA_APPLIED, with 503 or 504. */
+enum api_action respond_not_applied(const struct response *, enum replica_verdict);
+/* Responds to the result of a write whose endpoint returned API_WAITING without starting a job. */
+enum api_action writes_complete(struct exchange *, const struct replica_result *);
+
+#endif

@@ -1,0 +1,26 @@
+/* Bulk transfers stream many documents in one request: export and import of a collection, and backup and
+ * restore of the whole store. The functions here start them, and each runs as a job (api/job.h). */
+#ifndef CORACLE_BULK_BULK_H
+#define CORACLE_BULK_BULK_H
+
+#include "api/job.h"
+#include "query/selection.h"
+
+/* Exports up to `limit` documents of x->collection as NDJSON, starting after the id in ?after=. */
+enum api_action collection_export(struct exchange *, uint64_t limit);
+/* Exports the selected documents as NDJSON or as CSV. The selection must outlive the request. */
+enum api_action selection_export(struct exchange *, const struct selection *);
+enum api_action csv_export(struct exchange *, const struct selection *);
+extern const struct slot_kind export_slots;
+
+/* Imports NDJSON or CSV into x->collection. */
+endpoint collection_import;
+extern const struct parameter import_parameters[], csv_parameters[];
+/* Checks the head of a CSV import on the node that receives it: its parameters, its size, and that no node on
+ * its way is too old for CSV. */
+bool import_table_check(struct exchange *);
+
+endpoint backup_get, backup_post;
+extern const struct parameter backup_parameters[], restore_parameters[];
+
+#endif

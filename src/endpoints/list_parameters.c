@@ -1,0 +1,249 @@
+/* Parses the query parameters that filter, sort and page a list into a struct listing. The changes endpoint
+ * takes the same filters. Parameters that start with an underscore are those of json-server 0.17, which some
+ * front-end libraries send. */
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "api/content.h"
+#include "api/parameters.h"
+#include "base/memory.h"
+#include "endpoints/endpoints.h"
+
+enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, JSON_SERVER_LIMIT_DEFAULT = 10 };
+
+static void listing_release(struct attachment *attachment) {
+  struct listing *listing = CONTAINER_OF(attachment, struct listing, attachment);
+  selection_close(&listing->selection);
+  bytes_close(&listing->link);
+  bytes_close(&listing->link_after);
+  free(listing);
+}
+
+const struct listing *listing_of(const struct exchange *x) {
+  return x->call->attachment != NULL ? CONTAINER_OF(x->call->attachment, struct listing, attachment) : NULL;
+}
+
+/* Returns the request's listing, and creates it if there is none yet. */
+static struct listing *listing_ensure(struct exchange *x) {
+  if (x->call->attachment == NULL) {
+    struct listing *listing = memory_zalloc(sizeof *listing);
+    listing->attachment.release = listing_release;
+    x->call->attachment = &listing->attachment;
+  }
+  return CONTAINER_OF(x->call->attachment, struct listing, attachment);
+}
+
+uint64_t list_limit(const struct exchange *x) {
+  return parameter_number(x, "limit", x->media & MEDIA_EXPORTS ? UINT64_MAX : LIMIT_DEFAULT);
+}
+
+/* ---- Single parameters ---- */
+
+static bool reject(const struct exchange *x, const char *message) {
+  return reject_request(x, PROBLEM_INVALID_PARAMETER, "%s", message);
+}
+
+/* Rejects the request with the message from json/query.h unless `is_valid` is set. Releases the message. */
+static bool reject_unless(const struct exchange *x, bool is_valid, struct bytes *message) {
+  if (!is_valid) reject(x, bytes_text(message));
+  bytes_close(message);
+  return is_valid;
+}
+
+/* An export is streamed, so only a page has a maximum size. */
+static bool read_limit(struct exchange *x, struct slice name, struct slice value) {
+  const bool is_export = x->media & MEDIA_EXPORTS;
+  uint64_t limit;
+  return (slice_to_u64(value, &limit) && limit >= 1 && (is_export || limit <= LIMIT_MAX)) ||
+         parameter_reject_value(x, name, value, is_export ? "a number from 1 on" : "a number from 1 to 1000");
+}
+
+/* Creates the listing, and parses sort, fields and q into it. listing_check() reads the other parameters. */
+static bool read_option(struct exchange *x, struct slice name, struct slice value) {
+  struct query *query = &listing_ensure(x)->selection.query;
+  struct bytes message = {0};
+  if (slice_is(name, "sort")) return reject_unless(x, query_set_order(query, value, &message), &message);
+  if (slice_is(name, "fields")) return reject_unless(x, query_set_fields(query, value, &message), &message);
+  if (slice_is(name, "q")) return reject_unless(x, query_set_search(query, value, &message), &message);
+  return true;
+}
+
+static bool has_json_server_page(const struct exchange *x) {
+  return parameter_is_given(x, "_start") || parameter_is_given(x, "_end") || parameter_is_given(x, "_page") ||
+         parameter_is_given(x, "_limit");
+}
+
+/* Splits where=left:lt=5 into the name and value of left:lt=5. Generated clients need this form, since they
+ * can only send parameters with fixed names. Any other value is left alone: a field may be called "where". */
+static void unwrap_where(struct slice *name, struct slice *value) {
+  const char *equals = value->n > 0 ? memchr(value->at, '=', value->n) : NULL, *op = equals;
+  if (equals == NULL) return;
+  while (op > value->at && isalpha((unsigned char)op[-1])) op--;
+  if (op == value->at || op[-1] != ':') return;
+  *name = (struct slice){value->at, (size_t)(equals - value->at)};
+  *value = (struct slice){equals + 1, value->n - name->n - 1};
+}
+
+/* Reads a parameter that is in no table. It is a filter if it has an operator, as in price:lt=5, or is "id".
+ * In a request in the style of json-server, any field name is a filter. */
+static bool read_filter(struct exchange *x, struct slice name, struct slice value) {
+  struct bytes message = {0};
+  if (slice_is(name, "where")) unwrap_where(&name, &value);
+  if (name.n > 0 && memchr(name.at, ':', name.n) != NULL)
+    return reject_unless(x, query_add_condition(&listing_ensure(x)->selection.query, name, value, &message),
+                         &message);
+  if (slice_is(name, "id") ||
+      (name.n > 0 && name.at[0] != '_' && (has_json_server_page(x) || parameter_is_given(x, "_sort"))))
+    return reject_unless(x, query_add_plain(&listing_ensure(x)->selection.query, name, value, &message),
+                         &message);
+  if (slice_is(name, "where"))
+    return reject(x, "The parameter where takes one filter, as in where=left:lt=5.");
+  if (x->collection.at == NULL)
+    return parameter_reject_unknown(
+        x, name, "Use since, collection, wait_ms, fields, q, or a filter such as left:lt=5.");
+  bytes_printf(&message, "To filter by a field of that name, write %.*s:eq=VALUE.", (int)name.n, name.at);
+  parameter_reject_unknown(x, name, bytes_text(&message));
+  bytes_close(&message);
+  return false;
+}
+
+const struct parameter paging_parameters[] = {
+    {"limit", .read = read_limit},
+    {"after", .kind = PARAMETER_TEXT},
+    {0},
+};
+
+#define ANY_NUMBER PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "a number from 0 on"
+
+const struct parameter order_parameters[] = {
+    {"sort", PARAMETER_LIST, .allowed = "price,name", .read = read_option},
+    {"offset", ANY_NUMBER, .read = read_option},
+    {"count", PARAMETER_BOOLEAN, .allowed = "true (the default) or false", .read = read_option},
+    {"with", PARAMETER_CHOICE, .choices = "revision", .allowed = "revision", .read = read_option},
+    {"_sort", PARAMETER_LIST, .allowed = "price,name", .read = read_option},
+    {"_order", .read = read_option},
+    {"_start", ANY_NUMBER, .read = read_option},
+    {"_end", ANY_NUMBER, .read = read_option},
+    {"_page", ANY_NUMBER, .read = read_option},
+    {"_limit", ANY_NUMBER, .read = read_option},
+    {0},
+};
+
+/* This table takes all remaining names, so a route must list it last. */
+const struct parameter filter_parameters[] = {
+    {"fields", PARAMETER_LIST, .allowed = "price,name", .read = read_option},
+    {"q", .read = read_option},
+    {"*", .read = read_filter},
+    {0},
+};
+
+/* ---- The parameters together ---- */
+
+/* Sets the offset and limit from _start and _end, _start and _limit, or _page and _limit. */
+static bool read_json_server_page(const struct exchange *x, struct selection *s) {
+  const bool has_page = parameter_is_given(x, "_page"), has_limit = parameter_is_given(x, "_limit"),
+             has_end = parameter_is_given(x, "_end");
+  if (parameter_is_given(x, "limit") || parameter_is_given(x, "offset") || parameter_is_given(x, "after"))
+    return reject(
+        x, "The parameters _start, _end, _page and _limit cannot be combined with limit, offset or after.");
+  if ((has_page && (has_end || parameter_is_given(x, "_start"))) || (has_limit && has_end))
+    return reject(x, "Choose a page with only one pair of parameters: _start and _end, _start and _limit, or "
+                     "_page and _limit.");
+  s->offset = parameter_number(x, "_start", 0);
+  if (has_page || has_limit) {
+    const uint64_t page = parameter_number(x, "_page", 1);
+    s->limit = parameter_number(x, "_limit", JSON_SERVER_LIMIT_DEFAULT);
+    if (s->limit < 1 || s->limit > LIMIT_MAX || page < 1 || page > UINT32_MAX)
+      return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                            "The parameter _limit can be 1 to %d, and _page a number from 1 on.", LIMIT_MAX);
+    s->offset += (page - 1) * s->limit;
+  }
+  if (!has_end) return true;
+  const uint64_t end = parameter_number(x, "_end", 0);
+  s->limit = end - s->offset;
+  if (end > s->offset && (s->limit <= LIMIT_MAX || x->media & MEDIA_EXPORTS)) return true;
+  return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "The parameter _end is %" PRIu64
+                        "; it can be 1 to %d greater than _start, which is %" PRIu64 ".",
+                        end, LIMIT_MAX, s->offset);
+}
+
+/* Saves the request's URL without its paging parameters, for the Link header. The non-empty pieces of the
+ * query string correspond to the parsed parameters, in the same order. */
+static void save_link(const struct http_request *request, struct listing *listing) {
+  static const char *const paging[] = {"limit", "offset", "_start", "_end", "_page", "_limit", "_"};
+  const char *at = request->target.at + request->path.n + 1, *end = request->target.at + request->target.n;
+  bytes_append_slice(&listing->link, request->path);
+  bytes_append_string(&listing->link, "?");
+  for (size_t i = 0; i < request->parameters_n;) {
+    const char *ampersand = memchr(at, '&', (size_t)(end - at));
+    const struct slice piece = {at, (size_t)((ampersand != NULL ? ampersand : end) - at)};
+    at = ampersand != NULL ? ampersand + 1 : end;
+    if (piece.n == 0) continue;
+    const struct slice name = request->parameters[i++].name;
+    struct bytes *out = slice_is(name, "after") ? &listing->link_after : &listing->link;
+    size_t p = 0;
+    while (p < sizeof paging / sizeof *paging && !slice_is(name, paging[p])) p++;
+    if (p < sizeof paging / sizeof *paging) continue;
+    /* Copy the piece as it was sent, but escape the characters that would end the URL in the header. */
+    for (size_t c = 0; c < piece.n; c++) {
+      if (strchr("<>\"", piece.at[c]) == NULL)
+        bytes_append(out, &piece.at[c], 1);
+      else
+        bytes_printf(out, "%%%02X", (unsigned)piece.at[c]);
+    }
+    bytes_append_string(out, "&");
+  }
+}
+
+/* Returns an upper bound of the memory that the listing and the evaluation of its filters take. */
+static size_t listing_bytes(const struct listing *listing) {
+  enum { BYTES_PER_URL_BYTE = 32, OPERAND_BYTES = 256 };
+  const struct selection *s = &listing->selection;
+  size_t bytes = sizeof *listing + sizeof(struct judge) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
+  for (size_t i = 0; i < s->query.conditions_n; i++)
+    bytes += s->query.conditions[i].operands_n * OPERAND_BYTES;
+  return bytes;
+}
+
+bool listing_check(struct exchange *x) {
+  if (!body_is_blank(x))
+    return reject_request(x, PROBLEM_MALFORMED_REQUEST,
+                          "A GET request cannot have a body. Put filters and options into the URL, such as "
+                          "?name:eq=Ada, and leave the body out.");
+  if (listing_of(x) == NULL && x->media != MEDIA_CSV) return true; /* a CSV export always needs a selection */
+  struct listing *listing = listing_ensure(x);
+  struct selection *s = &listing->selection;
+  s->offset = parameter_number(x, "offset", 0);
+  s->limit = list_limit(x);
+  s->is_uncounted = parameter_is(x, "count", "false");
+  s->with_revision = parameter_is(x, "with", "revision");
+
+  const struct slice sort_fields = parameter_text(x, "_sort"), directions = parameter_text(x, "_order");
+  struct bytes message = {0};
+  if (sort_fields.at != NULL && parameter_is_given(x, "sort"))
+    return reject(x, "The parameters sort and _sort cannot be combined. Use only one of them.");
+  if (sort_fields.at == NULL && directions.at != NULL)
+    return reject(x, "The parameter _order requires _sort, as in _sort=price&_order=desc.");
+  if (sort_fields.at != NULL &&
+      !reject_unless(x, query_set_plain_order(&s->query, sort_fields, directions, &message), &message))
+    return false;
+  if (x->media == MEDIA_NDJSON && s->query.keys_n > 0)
+    return reject(x, "An NDJSON export is always in id order. Leave out sort, or request pages with Accept: "
+                     "application/json.");
+
+  listing->has_json_server_page = has_json_server_page(x);
+  if (listing->has_json_server_page) {
+    if (!read_json_server_page(x, s)) return false;
+  } else if (!parameter_is_given(x, "limit") && !(x->media & MEDIA_EXPORTS) && query_ids(&s->query) != NULL) {
+    s->limit = LIMIT_MAX; /* a request that lists ids wants all of those documents */
+  }
+  if (!selection_set_after(s, parameter_text(x, "after")))
+    return reject(x,
+                  "In a sorted list, the parameter after must hold a document's sort values and id, such as "
+                  "after=[12.5,\"grace\"]. Request the first page without it, then follow the Link header.");
+  save_link(x->request, listing);
+  listing->attachment.bytes = listing_bytes(listing);
+  return true;
+}

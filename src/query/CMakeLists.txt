@@ -1,0 +1,3 @@
+coracle_module(query)
+target_link_libraries(coracle_query
+  PUBLIC Coracle::base Coracle::json Coracle::store)

@@ -1,0 +1,38 @@
+/* Parses the cursor of a selection, and formats the selected documents. */
+#include "query/selection.h"
+
+bool selection_set_after(struct selection *s, struct slice after) {
+  bytes_append_slice(&s->after, after);
+  if (s->query.keys_n > 0 && after.n > 0)
+    return order_read(&s->query, slice_of_bytes(&s->after), &s->after_place, &s->after_id);
+  s->after_place.id = slice_of_bytes(&s->after);
+  return true;
+}
+
+void selection_close(struct selection *s) {
+  query_close(&s->query);
+  bytes_close(&s->after);
+  bytes_close(&s->after_id);
+}
+
+bool selected_row_write(struct selected_row *row, const struct selection *s,
+                        const struct store_record *record, struct bytes *out, size_t *budget) {
+  enum { ROW_UNITS = 32, COPIED_PER_UNIT = 16 };
+  const struct slice body = store_record_body(record);
+  if (!row->has_begun && s->with_revision) {
+    bytes_append_string(out, "{\"revision\":");
+    bytes_append_u64(out, record->revision);
+    bytes_append_string(out, ",\"document\":");
+  }
+  if (!row->has_begun && s->query.fields.n > 0) json_finder_begin(&row->finder, &s->query.fields, body, out);
+  row->has_begun = true;
+  if (s->query.fields.n == 0) {
+    bytes_append_slice(out, body);
+    budget_spend(budget, body.n / COPIED_PER_UNIT);
+  } else if (!json_finder_go_on(&row->finder, budget))
+    return false;
+  if (s->with_revision) bytes_append_string(out, "}");
+  budget_spend(budget, ROW_UNITS);
+  row->has_begun = false;
+  return true;
+}

@@ -1,0 +1,40 @@
+/* A selection says which documents of a collection are wanted, in which order, and which of their fields.
+ * query/scan.h finds the documents, and selected_row_write() formats each. json/query.h has the grammar of
+ * filters and evaluates them, and json/order.h compares documents. */
+#ifndef CORACLE_QUERY_SELECTION_H
+#define CORACLE_QUERY_SELECTION_H
+
+#include "store/store.h"
+#include "json/order.h"
+
+enum { SELECTION_SORTED_MAX = 100000 }; /* limit of offset + limit for a sorted result, which is in memory */
+
+struct selection {
+  struct query query; /* filters, search words, sort keys and fields */
+  uint64_t offset;    /* number of matching documents to skip */
+  uint64_t limit;     /* maximum number of documents in the result */
+  bool is_uncounted;  /* the total number of matches is not needed */
+  bool with_revision; /* each document is wrapped in an object with its revision */
+
+  struct bytes after;       /* the cursor after which the result starts, as the client gave it; owned */
+  struct bytes after_id;    /* the decoded id in the cursor of a sorted result; owned */
+  struct place after_place; /* the parsed cursor, which points into the two buffers above */
+};
+
+/* Sets the cursor: an id, or for a sorted selection the sort values and the id. Set the sort keys first.
+ * Returns false if the cursor does not fit them. */
+bool selection_set_after(struct selection *, struct slice after);
+void selection_close(struct selection *);
+
+/* The state for writing one document in steps, since finding fields in a large document takes time. It must
+ * be all zero before the first use. */
+struct selected_row {
+  bool has_begun;
+  struct json_finder finder; /* finds the selected fields */
+};
+
+/* Appends the document, or its selected fields. Returns false if the budget ran out; then call it again. */
+bool selected_row_write(struct selected_row *, const struct selection *, const struct store_record *,
+                        struct bytes *out, size_t *budget);
+
+#endif

@@ -1,0 +1,4 @@
+coracle_module(watch)
+target_link_libraries(coracle_watch
+  PUBLIC Coracle::auth Coracle::base Coracle::replica Coracle::store
+  PRIVATE Coracle::raft PkgConfig::libsodium)

@@ -1,0 +1,36 @@
+/* A job's slot can be taken back when another token needs it, but an index cannot. So a token that is limited
+ * to some collections only ever gets a share of the indexes. */
+#include "write/index.h"
+
+#include "api/access.h"
+#include "api/job.h"
+
+enum { INDEXES_RESERVED = 4 }; /* kept free for tokens that have all collections */
+
+/* Counts the declarations that are proposed but not yet applied. */
+static const struct slot_kind pending_indexes = {STORE_INDEXES_MAX, "index declarations"};
+
+static bool is_within_share(const struct exchange *x, struct error *error) {
+  size_t own_n = slots_count(x->api, &pending_indexes, x->call->grant->name);
+  size_t all_n = slots_count(x->api, &pending_indexes, NULL);
+  struct store_index index;
+  if (x->call->grant->collections.n == 0) return true;
+  for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++, all_n++)
+    own_n += access_sees(x, index.collection);
+  if (all_n + own_n >= STORE_INDEXES_MAX || all_n + INDEXES_RESERVED >= STORE_INDEXES_MAX)
+    return error_set(
+        error, PROBLEM_TOO_MANY_INDEXES,
+        "A token for some collections can have half of the indexes that others leave, and this one "
+        "has %zu. DELETE one that no list needs, or declare it with a token for all collections.",
+        own_n);
+  if (x->call->slot == NULL) slot_add(x, &pending_indexes);
+  return true;
+}
+
+bool index_may_be_declared(const struct exchange *x, struct slice collection, struct slice field,
+                           struct error *error) {
+  struct store_index index;
+  if (store_find_index(replica_store(x->replica), collection, field, &index)) return true;
+  if (x->view->older_members == NULL) return is_within_share(x, error);
+  return error_set(error, PROBLEM_CLUSTER_TOO_OLD, "Indexes %s", x->view->older_members);
+}

@@ -1,0 +1,100 @@
+/* Limits the number of concurrent patches, and turns a failed patch into an error for the client. */
+#include "write/patch.h"
+
+#include <stdio.h>
+
+#include "write/document.h"
+
+enum {
+  PATCHERS_MAX = 16,             /* number of patches that a node applies at a time */
+  PATCH_SMALL_BYTES = 32 * 1024, /* only one of these patches may be larger, together with its document */
+};
+
+struct patch_load {
+  size_t open_n;  /* number of open patchers */
+  bool has_large; /* one of them exceeds PATCH_SMALL_BYTES */
+};
+static const struct state_type patch_load_type = {.bytes = sizeof(struct patch_load)};
+
+bool patcher_is_open(const struct patcher *p) {
+  return p->patch != NULL;
+}
+
+bool patcher_open(struct patcher *p, struct api *api, enum json_patch_kind kind, struct slice document,
+                  struct slice patch, size_t *budget) {
+  struct patch_load *load = api_state(api, &patch_load_type);
+  const bool is_large = document.n + patch.n > PATCH_SMALL_BYTES;
+  if (load->open_n == PATCHERS_MAX || (is_large && load->has_large)) {
+    *budget = 0; /* the patches that are under way need it */
+    return false;
+  }
+  load->open_n++;
+  if (is_large) load->has_large = true;
+  p->text_bytes = document.n + patch.n;
+  p->api = api;
+  p->kind = kind;
+  p->document = document;
+  p->patch = json_patch_new(kind, document, patch, api->document_bytes_max, api->secret);
+  return true;
+}
+
+void patcher_close(struct patcher *p) {
+  if (!patcher_is_open(p)) return;
+  struct patch_load *load = api_state(p->api, &patch_load_type);
+  load->open_n--;
+  if (p->text_bytes > PATCH_SMALL_BYTES) load->has_large = false;
+  json_patch_free(p->patch);
+  *p = (struct patcher){0};
+}
+
+enum json_patch_progress patcher_step(struct patcher *p, size_t *budget, struct error *error) {
+  const enum json_patch_progress progress = json_patch_go_on(p->patch, budget);
+  if (progress != JSON_PATCH_FAILED) return progress;
+  const struct json_patch_fault found = json_patch_fault(p->patch);
+  if (found.kind == JSON_PATCH_TOO_LARGE) {
+    error_set_too_large(error, p->api);
+    return progress;
+  }
+  enum problem problem = PROBLEM_PATCH_NOT_APPLICABLE; /* RFC 5789, 2.2: "unprocessable request" */
+  if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* "malformed patch document" */
+  if (found.kind == JSON_PATCH_TEST_FAILED) problem = PROBLEM_PATCH_TEST_FAILED;
+  if (found.kind == JSON_PATCH_OUT_OF_RANGE) problem = PROBLEM_INCREMENT_OUT_OF_RANGE;
+  /* Limits for the client's own texts, so that the sentence around them is not cut. */
+  enum { PATH_BYTES_MAX = 512, NUMBER_BYTES_MAX = 100 };
+  char limit[2 * NUMBER_BYTES_MAX + 100] = "";
+  if (found.limit.n > 0) {
+    const struct slice value = found.number.n > 0 ? found.number : slice_of("nothing yet");
+    snprintf(limit, sizeof limit, " There is %.*s%s, and the limit is %.*s%s.",
+             (int)(value.n < NUMBER_BYTES_MAX ? value.n : NUMBER_BYTES_MAX), value.at,
+             value.n > NUMBER_BYTES_MAX ? "..." : "",
+             (int)(found.limit.n < NUMBER_BYTES_MAX ? found.limit.n : NUMBER_BYTES_MAX), found.limit.at,
+             found.limit.n > NUMBER_BYTES_MAX ? "..." : "");
+  }
+  if (found.path.n > 0 && found.path.n <= PATH_BYTES_MAX)
+    error_set(error, problem, "At %.*s: %s%s", (int)found.path.n, found.path.at, found.detail, limit);
+  else
+    error_set(error, problem, "%s%s", found.detail, limit);
+  error->has_operation = p->kind == JSON_PATCH;
+  error->operation = found.operation;
+  return progress;
+}
+
+bool patcher_result(const struct patcher *p, struct slice id, struct bytes *document, struct error *error) {
+  struct parsed_document parsed;
+  const struct slice result = json_patch_result(p->patch);
+  if (!document_parse(result, document_find_id(result), &parsed, error))
+    return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
+                     "The patch would leave no JSON object, which a document is.");
+  const bool keeps_id = !parsed.has_id || slice_equal(slice_of_bytes(&parsed.id), id);
+  document->n = 0;
+  if (keeps_id) {
+    const struct slice text = document_with_id(&parsed, id, p->document, document);
+    if (document->n == 0) bytes_append_slice(document, text); /* `text` is the patch's own */
+  }
+  bytes_close(&parsed.id);
+  if (!keeps_id)
+    return error_set(
+        error, PROBLEM_PATCH_NOT_APPLICABLE,
+        "The patch would change the document's id; store a new document instead, and delete this one.");
+  return document->n <= p->api->document_bytes_max || error_set_too_large(error, p->api);
+}

@@ -1,0 +1,39 @@
+/* Applies a patch (json/patch.h) to a document in steps, for PATCH, transactions and merging imports.
+ *
+ *     if (!patcher_is_open(&p) && !patcher_open(&p, api, kind, document, patch, budget)) ...   // next turn
+ *     if (patcher_step(&p, budget, &error) == JSON_PATCH_MORE) ...                             // next turn
+ *     patcher_result(&p, id, &document, &error);
+ *     patcher_close(&p);
+ *
+ * Applying a patch can take many times the memory of its text, so a node applies only a few at a time. */
+#ifndef CORACLE_WRITE_PATCH_H
+#define CORACLE_WRITE_PATCH_H
+
+#include "api/exchange.h"
+#include "json/patch.h"
+
+enum { PATCH_ATTEMPTS_MAX = 16 }; /* a patch that conflicts with other writes this often fails with 409 */
+
+/* A patcher that is all zero is closed. */
+struct patcher {
+  struct api *api; /* not owned */
+  enum json_patch_kind kind;
+  struct slice document;    /* the document before the patch; not owned */
+  struct json_patch *patch; /* owned */
+  size_t text_bytes;        /* size of the document and the patch together */
+};
+
+/* Both texts must be validated and trimmed JSON, and must outlive the patcher. Returns false if the node is
+ * already applying as many patches as it may; try again in a later turn. */
+bool patcher_open(struct patcher *, struct api *, enum json_patch_kind, struct slice document,
+                  struct slice patch, size_t *budget);
+bool patcher_is_open(const struct patcher *);
+/* Continues to apply the patch. Fills in the error if it returns JSON_PATCH_FAILED. */
+enum json_patch_progress patcher_step(struct patcher *, size_t *budget, struct error *);
+/* Copies the finished document into *document, and restores the id if the patch removed it. Fails if the
+ * result is not an object, is too large, or has a different id. */
+bool patcher_result(const struct patcher *, struct slice id, struct bytes *document, struct error *);
+/* Releases the patcher. Does nothing if it is closed. */
+void patcher_close(struct patcher *);
+
+#endif
