@@ -1,5 +1,4 @@
-/* Judges requests: finds the grant with which a request comes, and refuses it if that does not allow as much.
- */
+/* Finds the grant for a request's credentials, and rejects the request if the grant does not allow it. */
 #include "api/access.h"
 
 #include <inttypes.h>
@@ -9,14 +8,14 @@
 
 #include "api/parameters.h"
 
-/* Why a request has no grant of its own. */
+/* The result of authenticating a request. */
 enum token_status {
-  TOKEN_GIVEN,   /* it has one */
-  TOKEN_LACKING, /* it brings no token */
-  TOKEN_TWICE,   /* it brings two, and a proxy may have looked at the other one */
+  TOKEN_GIVEN,   /* the credentials are valid */
+  TOKEN_LACKING, /* the request has no credentials */
+  TOKEN_TWICE,   /* Authorization appears twice, and a proxy may have checked the other one */
   TOKEN_UNKNOWN,
   TOKEN_CUT_OFF,
-  PROOF_OLD, /* of a nonce that is not good any more */
+  PROOF_OLD, /* the proof's nonce has expired, or was already used */
   PROOF_FALSE,
 };
 
@@ -31,19 +30,19 @@ enum authorization authorization_of(const struct api *api, const struct http_req
   if (http_request_header_count(request, HTTP_AUTHORIZATION) != 1 || value.n != SCHEME_BYTES + TOKEN_DIGITS)
     return AUTHORIZATION_WRONG;
   const bool is_right =
-      sodium_memcmp(value.at + SCHEME_BYTES, api->token, TOKEN_DIGITS) == 0; /* constant time */
+      sodium_memcmp(value.at + SCHEME_BYTES, api->token, TOKEN_DIGITS) == 0; /* compares in constant time */
   return is_right ? AUTHORIZATION_RIGHT : AUTHORIZATION_WRONG;
 }
 
-/* Followers forward writes over a stream that only members have. Older ones send them to the HTTP port with
- * the leader's write token; only for them does the token count. */
+/* Followers forward writes over a stream that only members can open. Older followers use the HTTP port and
+ * the leader's write token instead, so that token is accepted only while there is such a follower. */
 bool is_from_member(const struct exchange *x) {
   if (x->arrival->by_follower) return true;
   const bool may_have_token = x->request->upgrade || x->view->has_older_follower;
   return may_have_token && authorization_of(x->api, x->request) == AUTHORIZATION_RIGHT;
 }
 
-/* ---- The grant of a request ---- */
+/* ---- Authentication ---- */
 
 static bool is_anyone(const struct grant *grant) {
   return strcmp(grant->name, GRANT_ANYONE) == 0;
@@ -53,12 +52,12 @@ static bool is_host(const struct grant *grant) {
   return grant->name[0] == '\0';
 }
 
-/* Names a secret without giving it away. */
+/* Computes a hash that identifies one of the cluster's secrets without revealing it. */
 static void hash_proof_key(const struct api *api, size_t i, uint8_t hash[TOKEN_HASH_BYTES]) {
   token_hash((struct slice){(const char *)api->proof_keys[i], sizeof api->proof_keys[i]}, hash);
 }
 
-/* A command on the host of a node proves that it can read the cluster's secret. */
+/* Verifies the proof by which a command on a node's host shows that it can read the cluster's secret. */
 static enum token_status check_proof(struct exchange *x, struct slice proof) {
   struct api *api = x->api;
   const struct http_request *request = x->request;
@@ -81,7 +80,7 @@ static enum token_status check_proof(struct exchange *x, struct slice proof) {
     if (request->streams || !slice_is((struct slice){dot + 1, claim.n - nonce.n - 1}, wanted))
       return PROOF_FALSE;
   }
-  /* A request that waits for a leader is begun again with the same proof. */
+  /* A request that waited for a leader restarts with the same proof, whose nonce is already used. */
   if (!x->arrival->is_proven && !nonce_use(&api->nonces, nonce, x->view->now_ms | HTTP_NONCE_TAKES_DIGEST))
     return PROOF_OLD;
   x->call->is_proven = true;
@@ -89,7 +88,7 @@ static enum token_status check_proof(struct exchange *x, struct slice proof) {
   return TOKEN_GIVEN;
 }
 
-/* The request was let in by a proof of a secret that this node has dropped since. */
+/* Returns true if the request authenticated with a secret that this node no longer accepts. */
 static bool proved_dropped_secret(const struct exchange *x) {
   uint8_t hash[TOKEN_HASH_BYTES];
   for (size_t i = 0; i < 2 && x->call->is_proven; i++) {
@@ -99,13 +98,13 @@ static bool proved_dropped_secret(const struct exchange *x) {
   return x->call->is_proven;
 }
 
-/* A follower has judged the request, and says with what. */
+/* Returns the token hash that a follower attached to a forwarded request; .at is NULL if there is none. */
 static struct slice forwarded_token(const struct exchange *x) {
   return x->arrival->by_follower ? http_request_header(x->request, HTTP_CORACLE_FORWARDED_TOKEN)
                                  : (struct slice){0};
 }
 
-/* Takes the client's address from the end of FORWARDED_BY, if the follower has put it there. */
+/* Reads the client's address from the end of the FORWARDED_BY header, if the follower included it. */
 static void read_sender(struct exchange *x) {
   const struct slice value = http_request_header(x->request, HTTP_CORACLE_FORWARDED_BY);
   const char *space = value.n > 0 ? memrchr(value.at, ' ', value.n) : NULL;
@@ -122,28 +121,29 @@ static void hold(struct exchange *x, struct grant *grant) {
   x->response.hides_node_details = grant->may == RIGHT_NOTHING;
 }
 
-/* The answer leaves out the collections that the grant does not see, and does not say so. */
+/* Returns true if the response silently omits the collections that the client may not see. */
 static bool spans_collections(const struct exchange *x) {
   if (x->route->flags & ROUTE_ALL_COLLECTIONS) return true;
   if (x->route->need != NEED_READ || x->collection.at != NULL) return false;
   return !parameter_is_given(x, "collection");
 }
 
-/* The value of Authorization has a word that begins as Coracle's tokens do: with or without a scheme, or as a
- * user's name. Other credentials may be meant for a proxy. */
+/* Returns true if the Authorization value contains something that starts like a Coracle token: with or
+ * without a scheme, or as a Basic user name. Other credentials may be meant for a proxy. */
 static bool mentions_token(struct slice value) {
-  static const char as_name[] = "Basic Y29yX"; /* the prefix in base64 */
+  static const char as_name[] = "Basic Y29yX"; /* "cor_" in base64 */
   if (value.n >= strlen(as_name) && memcmp(value.at, as_name, strlen(as_name)) == 0) return true;
   const char *at = memmem(value.at, value.n, TOKEN_PREFIX, strlen(TOKEN_PREFIX));
   return at != NULL && (at == value.at || strchr(HTTP_TOKEN_CHARACTERS, at[-1]) == NULL);
 }
 
-/* The client counts on rights of its own, and would take anyone's part of the data for all of it. */
+/* Returns true if the client tried to authenticate but has only anonymous rights for some collections. It
+ * would mistake the partial response for all data. */
 static bool would_get_less(const struct api_call *call) {
   return call->needs_own_rights && is_anyone(call->grant) && call->grant->collections.n > 0;
 }
 
-/* Sets the call's grant, which is that of anyone so far, if the request has another; and its token. */
+/* Authenticates the request. On success, replaces the call's anonymous grant with the client's own. */
 static enum token_status find_grant(struct exchange *x) {
   const struct grants *grants = &x->api->grants;
   const struct http_request *request = x->request;
@@ -166,7 +166,7 @@ static enum token_status find_grant(struct exchange *x) {
     call->needs_own_rights = spans_collections(x) && (is_twice || scheme == HTTP_SCHEME_PROOF ||
                                                       token_is_ours(token) || mentions_token(value));
     if (is_twice) return TOKEN_TWICE;
-    /* A browser sends the password that somebody once typed with the requests of all pages. */
+    /* A browser attaches a saved password to requests from any page, so Basic from a browser is ignored. */
     if (scheme == HTTP_SCHEME_NONE ||
         (scheme == HTTP_SCHEME_BASIC && http_request_header(request, HTTP_SEC_FETCH_SITE).at != NULL))
       return TOKEN_LACKING;
@@ -180,15 +180,15 @@ static enum token_status find_grant(struct exchange *x) {
   call->has_token = !is_of_host;
   struct grant *found = is_of_host ? grants->host : grants_find(grants, call->token);
   if (found == NULL) return token_is_ours(token) && !token_is_whole(token) ? TOKEN_CUT_OFF : TOKEN_UNKNOWN;
-  call->needs_own_rights = spans_collections(x); /* the token may end while the request waits */
+  call->needs_own_rights = spans_collections(x); /* the token may be revoked while the request waits */
   hold(x, found);
   return TOKEN_GIVEN;
 }
 
-/* ---- Refusals ---- */
+/* ---- Rejections ---- */
 
-/* A browser that is asked for a password opens a dialog, and then sends the password for every page. Over
- * plain HTTP it sends no Sec-Fetch-Site, but every browser's User-Agent has the word Gecko. */
+/* Browsers must not be offered Basic: they would open a dialog, and then send the password for every page.
+ * Over plain HTTP they omit Sec-Fetch-Site, but every browser's User-Agent contains "Gecko". */
 static bool is_browser(const struct http_request *request) {
   const struct slice agent = http_request_header(request, HTTP_USER_AGENT);
   return http_request_header(request, HTTP_SEC_FETCH_SITE).at != NULL ||
@@ -202,7 +202,7 @@ void access_challenge(const struct response *a) {
   snprintf(challenge, sizeof challenge, HTTP_PROOF_SCHEME " nonce=\"%s\"", nonce);
   http_response_header(a->out, "WWW-Authenticate", slice_of("Bearer realm=\"coracle\""));
   http_response_header(a->out, "WWW-Authenticate", slice_of(challenge));
-  /* Wget 1.21 aborts unless this one is the last. */
+  /* Basic must come last, or Wget 1.21 aborts. */
   if (a->offers_basic) http_response_header(a->out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
 }
 
@@ -222,7 +222,7 @@ static void respond_unauthorized(struct exchange *x, enum token_status status) {
   respond_problem(&x->response, PROBLEM_TOKEN_NEEDED, "%s", details[status]);
 }
 
-/* "may write in items,carts-*" */
+/* Describes a grant's rights, as in "may write in items,carts-*". */
 static void describe(const struct grant *grant, char *text, size_t n) {
   const char *limit = grant->collections.n > 0 ? " in " : "";
   snprintf(text, n, "may %s%s%.*s", right_name(grant->may), limit, (int)grant->collections.n,
@@ -239,7 +239,7 @@ static const char *wanted_right(enum need need) {
   return texts[need];
 }
 
-/* Logs ten refusals of a token in a row, and then one a minute. */
+/* Logs a denied request. Each token gets a burst of ten lines, and then one line per minute. */
 static void log_refusal(const struct exchange *x, struct slice collection, const char *may) {
   enum { EACH_MS = 60000, IN_A_ROW = 10 };
   struct api_call *call = x->call;
@@ -259,7 +259,7 @@ static void log_refusal(const struct exchange *x, struct slice collection, const
   if (call->client.family != ADDRESS_NONE) *strrchr(address_format(&call->client, address), ':') = '\0';
   bytes_printf(&line, "a request with the token %s from %s was refused: %s %s", grant->name, address, method,
                pattern);
-  /* A name that is not valid may have any bytes. */
+  /* An invalid name may contain any bytes, so it stays out of the log. */
   if (collection.at != NULL && collection_name_is_valid(collection))
     bytes_printf(&line, ", for the collection %.*s", (int)collection.n, collection.at);
   if (grant->unlogged_n > 0) bytes_printf(&line, " (and %" PRIu64 " more before it)", grant->unlogged_n);
@@ -316,12 +316,12 @@ void access_warn(struct exchange *x, const char *format, ...) {
   x->call->warning = w->text;
 }
 
-/* Fills in the fault, and logs the refusal of a token. Returns false. */
+/* Fills in the error for a missing right, and logs the denial if the client has a token. Returns false. */
 static bool deny(const struct exchange *x, enum need need, struct slice collection, struct error *error) {
   const struct grant *grant = x->call->grant;
   char may[400];
   describe(grant, may, sizeof may);
-  if (is_anyone(grant)) /* a token may help */
+  if (is_anyone(grant)) /* 401, because a token may help */
     return error_set(error, PROBLEM_TOKEN_NEEDED, "A request without a token %s; this needs %s.", may,
                      wanted_right(need));
   log_refusal(x, collection, may);
@@ -333,8 +333,8 @@ bool access_check(const struct exchange *x, enum need need, struct slice collect
   return grant_allows(x->call->grant, need, collection) || deny(x, need, collection, error);
 }
 
-/* Refuses the request: 401 without a token that counts, or 429 after too many of these, 403 with one. The
- * same words say that a collection is missing and that the token does not see it. */
+/* Responds with 401 if there is no valid token, with 429 after too many of those, and otherwise with 403. The
+ * message does not reveal whether the collection exists. */
 static void reject(struct exchange *x, enum need need, enum token_status status) {
   const struct grant *grant = x->call->grant;
   struct error not_allowed;
@@ -354,7 +354,7 @@ static void reject(struct exchange *x, enum need need, enum token_status status)
   respond_error(&x->response, &not_allowed);
 }
 
-/* Tokens in URLs stand in the logs of proxies and browsers. */
+/* A token in the URL is rejected, because it ends up in the logs of proxies and browsers. */
 static bool has_token_in_url(const struct exchange *x) {
   const struct http_request *request = x->request;
   uint8_t hash[TOKEN_HASH_BYTES];
@@ -369,9 +369,9 @@ static bool has_token_in_url(const struct exchange *x) {
   return false;
 }
 
-/* ---- Judging ---- */
+/* ---- Authorization ---- */
 
-/* This node has just joined, or an image is coming in. */
+/* Returns true if this node does not know the tokens yet: it has just joined, or is receiving a snapshot. */
 static bool lacks_tokens(const struct api_view *view) {
   return view->lacks_tokens || view->now_ms < view->tokens_told_ms;
 }
@@ -380,8 +380,8 @@ struct grant *access_default_grant(const struct api *api, const struct api_view 
   return lacks_tokens(view) ? api->grants.nobody : api->grants.anyone;
 }
 
-/* This leader has applied all tokens that were ever acknowledged. One that hears no majority may have been
- * replaced, and lack the newest. */
+/* Returns true on a leader that has applied every acknowledged change of tokens. A leader that has lost
+ * contact with the majority may have been replaced, and may lack the newest changes. */
 static bool knows_all(const struct api_view *view) {
   return view->role == CORACLE_RAFT_LEADER && view->committed_own_term &&
          view->staleness_ms <= view->election_timeout_ms;
@@ -411,7 +411,7 @@ enum access access_evaluate(struct exchange *x) {
   }
   if (status != TOKEN_GIVEN && api_is_closed(x->api))
     x->call->offers_basic = x->response.offers_basic = !is_browser(x->request);
-  /* The endpoint judges the collections that the path does not name. */
+  /* If the path names no collection, the endpoint checks the rights for each collection itself. */
   const bool judges_more = x->collection.at == NULL && x->call->grant->collections.n > 0 &&
                            (need == NEED_READ || need == NEED_WRITE);
   const bool is_allowed = grant_allows(x->call->grant, need, x->collection) && !would_get_less(x->call);
@@ -419,22 +419,22 @@ enum access access_evaluate(struct exchange *x) {
   if (x->route->respond_to_member != NULL && authorization_of(x->api, x->request) == AUTHORIZATION_RIGHT &&
       x->route->respond_to_member(x))
     return ACCESS_DENIED;
-  /* The leader is not asked about each token that somebody guesses. A good one is unknown here only for the
-   * moment after it was made. */
+  /* A rate-limited client is probably guessing tokens, so the leader is not asked. A valid token is unknown
+   * here only for a moment after it was created. */
   const bool is_guess = status == TOKEN_UNKNOWN && x->arrival->is_rate_limited;
   if (is_guess || knows_all(x->view) ||
       (status != TOKEN_UNKNOWN && (status != TOKEN_GIVEN || x->view->leader == NULL))) {
     reject(x, need, status);
     return ACCESS_DENIED;
   }
-  /* The token may be new, or may do more since a moment ago. Until the leader was asked, it may do nothing.
-   */
+  /* The token may be new, or may have just gained rights. It has no rights until the leader has been
+   * asked. */
   hold(x, x->api->grants.nobody);
   x->call->needs_token_check = true;
   return ACCESS_ASK_LEADER;
 }
 
-/* The grant of now for the token that the request has brought. */
+/* Looks up the request's token again, and returns the grant that it has now. */
 static struct grant *grant_of_now(const struct exchange *x, enum token_status *status) {
   const struct grants *grants = &x->api->grants;
   const struct api_call *call = x->call;
@@ -459,7 +459,7 @@ bool access_is_still_valid(struct exchange *x) {
   enum token_status status;
   if (!x->call->grant->has_ended && !proved_dropped_secret(x)) return true;
   struct grant *now = grant_of_now(x, &status);
-  /* A reader of changes would never learn that its token has ended. */
+  /* A watcher whose token was revoked must not silently continue with anonymous rights. */
   if (x->call->is_watching && is_anyone(now) && !is_anyone(x->call->grant)) return false;
   if (!grant_covers(now, x->call->grant)) return false;
   hold(x, now);
@@ -469,7 +469,7 @@ bool access_is_still_valid(struct exchange *x) {
 void access_end(struct exchange *x) {
   enum token_status status;
   if (!x->call->is_shared || x->call->streams) x->call->keep_alive = x->response.keep_alive = false;
-  if (x->call->streams) return; /* a part of the answer has left, and the rest will not come */
+  if (x->call->streams) return; /* the response has begun, so closing the connection is the only signal */
   hold(x, grant_of_now(x, &status));
   reject(x, x->route->need, status);
 }

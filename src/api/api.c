@@ -1,5 +1,4 @@
-/* The door of the API: a request passes from its head to its endpoint, and a request that waits continues
- * here. */
+/* Dispatches a request: checks it step by step, and calls its endpoint. api/route.h lists the steps. */
 #include <assert.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -34,7 +33,7 @@ struct api *api_new(const struct api_options *options) {
   origins_init(&api->origins, options->cors_origins);
   sodium_bin2hex(api->token, sizeof api->token, options->token, sizeof options->token);
   grants_init(&api->grants);
-  /* The seed would not do: it can be calculated from the ids that clients see. */
+  /* The seed cannot serve as the secret, because clients can derive it from generated ids. */
   crypto_generichash(api->secret, sizeof api->secret, (const uint8_t *)"api", 3, options->token,
                      sizeof options->token);
   api->watchers = watchers_new(api->secret);
@@ -45,11 +44,12 @@ struct api *api_new(const struct api_options *options) {
 }
 
 void api_set_secrets(struct api *api, const uint8_t *secret, const uint8_t *other) {
-  /* Everybody knows the secret that is all zero. */
+  /* An all-zero secret means that there is none, and must never be accepted as a proof. */
   const bool has_other = !sodium_is_zero(other, HTTP_SECRET_BYTES);
   http_proof_key(secret, api->proof_keys[0]);
   http_proof_key(has_other ? other : secret, api->proof_keys[1]);
-  /* The write token travels in the clear, so it alone must not tell which tokens this process makes. */
+  /* The write token is sent unencrypted, so it must not be enough to predict the tokens that this process
+   * generates. */
   crypto_generichash(api->token_key, sizeof api->token_key, (const uint8_t *)api->token, sizeof api->token,
                      api->proof_keys[0], sizeof api->proof_keys[0]);
   _Static_assert(sizeof api->nonces.key == sizeof api->token_key, "one is a copy of the other");
@@ -106,7 +106,7 @@ void api_poll_leader(struct api *api, const struct api_view *view) {
 
 void api_look_at_openness(struct api *api, const struct api_view *view, const struct replica *replica,
                           struct bytes *out) {
-  /* A node that has just started, or joined a cluster, does not know yet whether that is open. */
+  /* A node that has just started or joined does not know yet whether the cluster requires tokens. */
   if (api->loopback || view->leader == NULL || view->lacks_tokens || !view->freshness_known) return;
   grants_refresh(&api->grants, replica_store(replica));
   if (api_is_open(api) && !api->has_logged_open)
@@ -117,22 +117,23 @@ void api_look_at_openness(struct api *api, const struct api_view *view, const st
   api->has_logged_open = api_is_open(api);
 }
 
-/* ---- Which node answers ---- */
+/* ---- Whether the leader accepts a write ---- */
 
-/* False: answered. */
+/* Rejects the write if this leader cannot accept it now. */
 static bool leader_takes_write(struct exchange *x) {
   struct error error;
   if (leader_can_write(x->view, &error)) return true;
-  if (x->view->has_reserve && x->route->need == NEED_MANAGE) return true; /* a leaked token must end */
-  /* A request with a key may be a retry of one that had room. The endpoint looks the key up, and then refuses
-   * other requests with writes_check_space(). */
+  if (x->view->has_reserve && x->route->need == NEED_MANAGE)
+    return true; /* so that a leaked token can be revoked */
+  /* A request with an idempotency key may be a retry of a write that succeeded before the disk was full. The
+   * endpoint looks the key up first, and rejects new writes with writes_check_space(). */
   if (error.problem == PROBLEM_DISK_FULL && x->view->committed_own_term && idempotency_is_asked(x->request))
     return true;
   respond_error(&x->response, &error);
   return false;
 }
 
-/* A leader that cannot take writes for longer says so at once. */
+/* Returns true if this leader will accept writes shortly, so that a write should wait instead of failing. */
 static bool leads_in_a_moment(const struct api_view *view) {
   if (view->disk_full != NULL) return false;
   if (view->writes_stopped != NULL) return view->writes_begin;
@@ -141,7 +142,7 @@ static bool leads_in_a_moment(const struct api_view *view) {
 
 /* ---- Rejecting a request by its head alone ---- */
 
-/* Answers a request that has no call, and closes the connection. */
+/* Responds with an error to a request for which no call was started, and closes the connection. */
 static void reject_head(struct api *api, const struct api_view *view, const struct http_request *head,
                         enum problem problem, const char *detail, struct bytes *out) {
   char *member_origin;
@@ -175,11 +176,11 @@ void api_reject_busy(struct api *api, const struct api_view *view, const struct 
 
 /* ---- Large bodies ---- */
 
-/* A body whose check would take too much of a turn is checked in slices. Then its endpoint runs as it does
- * with a small one, with the result in x->checked. */
+/* A large body is validated by a job, so that it does not block the event loop. The endpoint then runs as it
+ * does for a small body, with the result of the validation in x->checked. */
 struct large_body {
   struct job job;
-  struct http_request *request; /* a copy, since the parser's is gone by the time of the endpoint; owned */
+  struct http_request *request; /* a copy, because the parser reuses its buffers; owned */
   struct json_checker *checker; /* owned */
 };
 
@@ -192,11 +193,11 @@ static void large_body_release(struct replica *replica, struct job *job) {
 }
 
 static enum api_action large_body_step(struct exchange *x, struct job *job, size_t *budget) {
-  enum { ENDPOINT_BYTES_PER_UNIT = 4 }; /* the endpoint looks at the whole text at once, but is faster */
+  enum { ENDPOINT_BYTES_PER_UNIT = 4 }; /* the endpoint reads the whole body again, but faster */
   struct large_body *l = CONTAINER_OF(job, struct large_body, job);
   struct json_error syntax;
   if (json_checker_go_on(l->checker, budget, &syntax) == JSON_CHECK_MORE) return API_WORKING;
-  /* From here on the request is the endpoint's, which may make another work of it. */
+  /* This job is finished. The endpoint may start a job of its own. */
   x->call->job = NULL;
   x->request = l->request;
   x->body = body_text(l->request->body);
@@ -221,9 +222,9 @@ static enum api_action large_body_begin(struct exchange *x) {
   return job_begin(x, &l->job, &type);
 }
 
-/* ---- A request comes ---- */
+/* ---- Starting a request ---- */
 
-/* Fills in the call of a request that has come, and returns its first exchange. */
+/* Initializes the call of a new request, and returns its first exchange. */
 static struct exchange exchange_first(struct api *api, const struct api_view *view, struct replica *replica,
                                       const struct http_request *request, const struct api_arrival *arrival,
                                       struct api_call *call, void *waiter, struct bytes *out) {
@@ -256,15 +257,15 @@ static struct exchange exchange_first(struct api *api, const struct api_view *vi
   return x;
 }
 
-/* Finds the route, and checks where the request comes from and what it may do. */
+/* Finds the route, and checks the request's origin and the client's rights. */
 static enum access check_head(struct exchange *x) {
   const struct http_request *request = x->request;
   if (!origin_check(x)) return ACCESS_DENIED;
   const struct route *route = x->call->route = x->route = route_find(x);
   if (route == NULL || !https_check(x) || !content_check_encoding(x)) return ACCESS_DENIED;
   if (request_is_forwarded(request) && !is_from_member(x)) {
-    /* An older follower forwards as soon as it has the token. That may be before this node's stream has told
-     * its version, or after this node has ceased to lead. Its client has done nothing wrong. */
+    /* An older follower forwards writes as soon as it has the write token, even if this node does not know
+     * the follower's version yet, or no longer leads. The client is not at fault, and should retry. */
     if (authorization_of(x->api, request) == AUTHORIZATION_RIGHT)
       respond_problem(&x->response, PROBLEM_NOT_READY,
                       "This node has no stream to the follower that passed the write on; try again.");
@@ -294,7 +295,7 @@ enum api_action api_request_head(struct api *api, const struct api_view *view, s
   struct exchange x = exchange_first(api, view, replica, request, arrival, call, waiter, out);
   char storage[HTTP_TOKEN_BYTES_MAX];
   struct slice proof;
-  /* A proof of the secret covers the body. */
+  /* A proof of the secret includes a hash of the body, so it cannot be checked before the body arrives. */
   if (lacks_body && http_credentials(http_request_header(request, HTTP_AUTHORIZATION), storage, &proof) ==
                         HTTP_SCHEME_PROOF)
     return API_RESPONDED;
@@ -327,12 +328,12 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   const struct route *route = x.route;
   if (access == ACCESS_DENIED) return API_RESPONDED;
   if (access == ACCESS_RETRY_LATER) return API_LEADERLESS;
-  /* Of a request that is passed on, the follower tells. */
+  /* A forwarded request is counted and logged by the follower that received it. */
   call->lacks_token = access == ACCESS_GRANTED && route->need != NEED_NOTHING && api->grants.tokens_n > 0 &&
                       call->grant == api->grants.anyone && !request_is_forwarded(request);
   if (!is_well_formed(&x)) return API_RESPONDED;
 
-  /* The request is well formed. It goes to its endpoint if this node may answer it. */
+  /* The request is valid. Call its endpoint if this node is the right one for it. */
   enum api_action action;
   switch (route->responder) {
   case BY_READER:
@@ -356,15 +357,15 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
     if (access == ACCESS_ASK_LEADER) return reads_begin(&x, route->run);
     break;
   }
-  /* Only a leader comes here with a token that it does not know: a new one, which knows all in a moment, or
-   * one that hears no majority, and ends to lead. */
+  /* Only a leader gets here with an unknown token. It was either just elected and is about to catch up, or
+   * has lost contact with the majority and is about to step down. */
   if (access == ACCESS_ASK_LEADER)
     return respond_not_ready(
         &x.response, "This leader does not know at this moment whether it has all tokens; try again.");
   return route->run(&x);
 }
 
-/* ---- A request continues, or ends ---- */
+/* ---- Continuing and ending a request ---- */
 
 struct exchange exchange_resume(struct api *api, const struct api_view *view, struct replica *replica,
                                 struct api_call *call, void *waiter, struct bytes *out) {

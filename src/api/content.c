@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <strings.h>
 
-/* ---- The values of headers ---- */
+/* ---- Header values ---- */
 
 struct slice header_take(struct slice *rest, char separator) {
   const struct slice s = *rest;
@@ -39,32 +39,32 @@ bool prefers_minimal(const struct http_request *request) {
   struct slice list, preference;
   for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);) {
     while (header_next_item(&list, &preference)) {
-      struct slice value = header_take(&preference, ';'); /* without parameters: `return=minimal; foo` */
+      struct slice value = header_take(&preference, ';'); /* drops parameters, as in `return=minimal; foo` */
       if (!slice_is_caseless(header_take(&value, '='), "return")) continue;
       value = http_trim(value);
-      /* The first of several counts (RFC 7240, 2). */
+      /* Only the first "return" preference counts (RFC 7240, 2). */
       return slice_is_caseless(value, "minimal") || slice_is_caseless(value, "\"minimal\"");
     }
   }
   return false;
 }
 
-/* ---- Accept: the type of the answer ----
+/* ---- Accept: the media type of the response ----
  *
- * Errors ignore Accept (RFC 9110, 12.5.1), and so do the answers to writes: these have taken effect whatever
- * the client can read. */
+ * Error responses ignore Accept (RFC 9110, 12.5.1). So do responses to writes, because the write has taken
+ * effect whether or not the client can read the response. */
 
 static const struct {
   enum media media;
   const char *name;
-  bool is_fallback; /* it is taken only when nothing else will do, however well it is liked */
+  bool is_fallback; /* chosen only if no other type is acceptable, whatever its q value */
 } media_types[] = {
     {MEDIA_JSON, "application/json", false},
     {MEDIA_NDJSON, API_STREAMED_TYPE, false},
-    {MEDIA_CSV, "text/csv", true}, /* a client that also accepts JSON has always been given that */
+    {MEDIA_CSV, "text/csv", true}, /* existing clients that accept both expect JSON */
     {MEDIA_TEXT, "text/plain", false},
     {MEDIA_EVENTS, "text/event-stream", false},
-    /* Only browsers name application/xhtml+xml. Java and others name text/html first, and want JSON. */
+    /* Only browsers ask for application/xhtml+xml. Java and others list text/html first, but want JSON. */
     {MEDIA_PAGE, "application/xhtml+xml", false},
     {MEDIA_PAGE, "text/html", true},
 };
@@ -76,10 +76,10 @@ const char *media_name(enum media media) {
   return media_types[i].name;
 }
 
-/* How closely a media range names a type. The closest range in the header decides about the type. */
+/* How specifically a media range matches a type. The most specific range sets the type's q value. */
 enum match { MATCH_NONE, MATCH_ANY, MATCH_TYPE, MATCH_EXACT };
 
-enum { QUALITY_MAX = 1000 }; /* q=1, in thousandths: section 12.4.2 has three decimals */
+enum { QUALITY_MAX = 1000 }; /* q=1 in thousandths; RFC 9110, 12.4.2 allows three decimals */
 
 struct preference {
   enum match match;
@@ -87,15 +87,15 @@ struct preference {
 };
 
 static enum match match_of(struct slice range, const char *name) {
-  const size_t type_n = (size_t)(strchr(name, '/') - name) + 1; /* with the slash */
+  const size_t type_n = (size_t)(strchr(name, '/') - name) + 1; /* includes the slash */
   if (slice_is(range, "*/*")) return MATCH_ANY;
   if (slice_is_caseless(range, name)) return MATCH_EXACT;
   const bool whole_type = range.n == type_n + 1 && range.at[type_n] == '*';
   return whole_type && strncasecmp(range.at, name, type_n) == 0 ? MATCH_TYPE : MATCH_NONE;
 }
 
-/* Reads a q, in thousandths; -1: it is malformed. Takes more than the grammar, for programs that print
- * numbers in their own way: ".2" and "0.8999999761581421" too. */
+/* Parses a q value into thousandths, or returns -1. Also accepts forms outside the grammar that some programs
+ * send, such as ".2" and "0.8999999761581421". */
 static int quality_of(struct slice value) {
   const struct slice whole = header_take(&value, '.'), decimals = value;
   int quality = 0, unit = whole.n > 0 ? QUALITY_MAX : QUALITY_MAX / 10;
@@ -109,13 +109,13 @@ static int quality_of(struct slice value) {
   return quality <= QUALITY_MAX ? quality : -1;
 }
 
-/* False: the request says nothing about types. Malformed ranges say nothing. */
+/* Fills in the client's preference for each media type. Returns false if Accept has no valid media range. */
 static bool read_accept(const struct http_request *request, struct preference preferences[TYPES_N]) {
   bool any = false;
   struct slice list, item;
   for (size_t i = 0; http_request_next_header(request, HTTP_ACCEPT, &i, &list);) {
     while (header_next_item(&list, &item)) {
-      /* "RANGE;charset=utf-8;q=0.5": parameters other than q change nothing, since no type here has any. */
+      /* An item looks like "RANGE;charset=utf-8;q=0.5". All parameters but q are ignored. */
       struct slice range = header_take(&item, ';');
       int quality = QUALITY_MAX;
       while (item.n > 0) {
@@ -179,9 +179,9 @@ bool accept_choose(struct exchange *x) {
   return false;
 }
 
-/* ---- Content-Encoding and Content-Type: the type of the body ---- */
+/* ---- Content-Encoding and Content-Type: the media type of the request ---- */
 
-/* Documents are small, and a compressed megabyte may become a gigabyte. */
+/* Compression is not supported: documents are small, and a compressed megabyte can expand to a gigabyte. */
 bool content_check_encoding(struct exchange *x) {
   const struct http_request *request = x->request;
   struct bytes body = {0};
@@ -199,7 +199,7 @@ bool content_check_encoding(struct exchange *x) {
   return false;
 }
 
-/* Returns the only Content-Type without its parameters, which change nothing; else one with n == 0. */
+/* Returns the request's Content-Type without parameters. It is empty if the header is missing or repeated. */
 static struct slice sent_type(const struct http_request *request) {
   struct slice value = http_request_header(request, HTTP_CONTENT_TYPE);
   return http_request_header_count(request, HTTP_CONTENT_TYPE) == 1 ? header_take(&value, ';')
@@ -232,12 +232,13 @@ void request_append_url(const struct exchange *x, struct bytes *out) {
 }
 
 void request_append_upload_command(const struct exchange *x, const char *type, struct bytes *out) {
-  /* --data-binary, since -d would take the line ends away. */
+  /* The command uses --data-binary because -d would remove the line breaks. */
   bytes_printf(out, "curl -L --data-binary @FILE -H 'Content-Type: %s' ", type);
   request_append_url(x, out);
 }
 
-/* Types that clients declare for a file with many documents. */
+/* Unsupported media types that clients use for files with many documents. They get a hint on how to
+ * import. */
 static const struct {
   const char *type;
   bool is_table;
@@ -258,7 +259,7 @@ static const struct {
 };
 enum { BULK_TYPES_N = sizeof bulk_types / sizeof *bulk_types };
 
-/* Shows how curl would send the request right. `curl -d` alone declares the content type of a form. */
+/* Appends advice for a body of the wrong media type. The usual cause is `curl -d`, which declares a form. */
 static void append_advice(const struct exchange *x, struct bytes *out) {
   const struct http_request *request = x->request;
   const struct slice types_taken = slice_of(x->route->body_types);
@@ -266,7 +267,7 @@ static void append_advice(const struct exchange *x, struct bytes *out) {
   size_t i = header_has_item(types_taken, slice_of(API_STREAMED_TYPE)) ? 0 : BULK_TYPES_N;
   while (i < BULK_TYPES_N && !slice_is_caseless(type, bulk_types[i].type)) i++;
   if (slice_is(types_taken, API_STREAMED_TYPE)) {
-    /* The client may mean to make a collection. */
+    /* The client may be trying to create a collection. */
     bytes_append_string(
         out, "A collection is there once it has a document: POST that to /v1/collections/NAME. Here a "
              "backup is restored: ");

@@ -1,5 +1,5 @@
-/* A request that only the leader can answer has come to another node. The node lets it wait for a leader,
- * says why there is none, names the leader, or forwards the request (--follower-writes). */
+/* Handles a request that needs the leader but has reached another node. The request waits for a leader, or is
+ * rejected, redirected or forwarded, depending on --follower-writes. */
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -16,10 +16,10 @@ bool leader_can_write(const struct api_view *view, struct error *error) {
                                 : error_set(error, PROBLEM_NO_LEADER, "%s", view->no_leader_reason);
   if (view->writes_stopped != NULL)
     return error_set(error, PROBLEM_WRITES_STOPPED, "%s", view->writes_stopped);
-  /* This comes before the term: without room an entry of the leader's own term may not get through either. */
+  /* Report a full disk first, since it may be the reason why no entry of this term is committed. */
   if (view->disk_full != NULL) return error_set(error, PROBLEM_DISK_FULL, "%s", view->disk_full);
-  /* A leader may serve once an entry of its own term is committed: until then it may not know all entries
-   * that were acknowledged before it (dissertation, section 6.4). */
+  /* A new leader may serve only after committing an entry of its own term. Until then it does not know which
+   * earlier entries are committed (Raft dissertation, section 6.4). */
   return view->committed_own_term ||
          error_set(error, PROBLEM_NOT_READY,
                    "This node was just elected and has not committed anything in its term yet; try again.");
@@ -27,7 +27,7 @@ bool leader_can_write(const struct api_view *view, struct error *error) {
 
 /* ---- No leader ---- */
 
-/* Ends a problem with the leader, as far as it is known, and the term. */
+/* Adds the fields "leader" and "term" to a problem, and ends the response. */
 static void end_leader_problem(const struct response *a, struct bytes *body) {
   field_leader(body, a->view);
   field_u64(body, "term", a->view->term);
@@ -78,18 +78,17 @@ enum api_action respond_outcome_unknown(const struct response *a) {
 
 /* ---- Another node leads ---- */
 
-/* The client can follow a redirect: it reaches the leader by the address that the leader has itself, and can
- * send the request again. A client that came by a proxy or a published port reaches one node only. A proxy
- * that says nothing of itself mostly speaks HTTP/1.0, which has no 307, or leaves the name by which it was
- * reached. Browsers send Origin with the writes of pages. */
+/* Returns true if the client can probably follow a redirect to the leader's own address. A client behind a
+ * proxy or a published port can reach only one node. A proxy that adds no headers usually shows itself by
+ * using HTTP/1.0, or by a foreign name in Host. Web pages are recognised by Origin. */
 static bool can_follow(const struct exchange *x) {
   const struct http_request *request = x->request;
   if (http_request_is_of_proxy(request) || http_request_header(request, HTTP_ORIGIN).at != NULL) return false;
-  /* A client in plain HTTP may not know the authority of the leader's certificate, and one that encrypts is
-   * not to send the same in the clear. */
+  /* A plain HTTP client may not trust the leader's certificate, and an HTTPS client must not be sent to plain
+   * HTTP. */
   if (x->call->by_https != x->view->leader->has_tls) return false;
-  /* A client that makes its import while it sends it has nothing left to send after a 307. It would send an
-   * empty import, and nobody would notice. */
+  /* A client that generates a chunked import on the fly cannot send it again after a 307. It would send an
+   * empty import, which would succeed unnoticed. */
   if (request->streams && http_request_header(request, HTTP_TRANSFER_ENCODING).at != NULL) return false;
   return origin_host_is_own(x);
 }
@@ -107,11 +106,12 @@ static enum api_action follower_write(struct exchange *x) {
     end_leader_problem(&x->response, &body);
     return API_RESPONDED;
   case API_REDIRECT:
-    /* A browser that is redirected to another origin says "Origin: null" there, which no node lets in. */
+    /* After a cross-origin redirect a browser sends "Origin: null", which the leader would reject. */
     redirects = x->call->member_origin == NULL;
     break;
   case API_AUTO:
-    /* Clients send no Authorization to another port. In a cluster without tokens it means nothing. */
+    /* Clients drop Authorization when redirected to another port. That matters only if the cluster has
+     * tokens. */
     redirects = !x->view->leader_closed && can_follow(x) && !x->call->is_proven &&
                 (!x->call->has_token || x->api->grants.n == 0);
     break;
@@ -119,7 +119,7 @@ static enum api_action follower_write(struct exchange *x) {
     break;
   }
   if (redirects) {
-    /* RFC 9110, 15.4.8: 307 has the client send the same method and body again, at the leader. */
+    /* With 307, the client repeats the same method and body at the leader (RFC 9110, 15.4.8). */
     bytes_append_string(&location, scheme);
     bytes_append_string(&location, leader);
     bytes_append_slice(&location, x->request->target);
@@ -143,8 +143,8 @@ static enum api_action follower_write(struct exchange *x) {
 bool leader_is_here(struct exchange *x, enum api_action *action) {
   *action = API_RESPONDED;
   if (x->view->role == CORACLE_RAFT_LEADER) return true;
-  /* A request that was forwarded here is not forwarded again: two nodes that each take the other for the
-   * leader would pass it back and forth. */
+  /* A request is never forwarded twice. Two nodes that each believe the other leads would pass it back and
+   * forth. */
   const bool is_forwarded = request_is_forwarded(x->request);
   if (x->view->leader != NULL && !is_forwarded)
     *action = follower_write(x);
@@ -153,7 +153,7 @@ bool leader_is_here(struct exchange *x, enum api_action *action) {
   return false;
 }
 
-/* ---- A forwarded request ---- */
+/* ---- Forwarding a request ---- */
 
 static bool is_one_of(struct slice name, const char *const *names) {
   while (*names != NULL && !slice_is_caseless(name, *names)) names++;
@@ -169,7 +169,7 @@ static void append_line(struct bytes *out, struct slice name, struct slice value
 
 void api_forward_request(struct api *api, const struct api_view *view, const struct api_call *call,
                          const struct http_request *request, struct bytes *out) {
-  /* These headers are about this connection only, or are written anew. */
+  /* These headers are hop-by-hop, or are replaced below. */
   static const char *const left_out[] = {
       "Authorization",
       "Connection",
@@ -179,7 +179,7 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
       FORWARDED_BY,
       FORWARDED_TOKEN,
       "Keep-Alive",
-      "Origin", /* it was checked here */
+      "Origin", /* this node has already checked it */
       "Proxy-Connection",
       "TE",
       "Trailer",
@@ -200,14 +200,14 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
   for (size_t i = 0; i < request->headers_n; i++) {
     const struct http_field *field = &request->headers[i];
     bool goes_along = !is_one_of(field->name, left_out);
-    /* Connection names further headers that are about this connection only (RFC 9110, 7.6.1). */
+    /* The Connection header lists further hop-by-hop headers (RFC 9110, 7.6.1). */
     struct slice options;
     for (size_t c = 0; goes_along && http_request_next_header(request, HTTP_CONNECTION, &c, &options);)
       goes_along = !header_has_item(options, field->name);
     if (goes_along) append_line(out, field->name, field->value);
   }
   access_write_sender(api, call, out);
-  if (view->leader_token == NULL) access_write_token(call, out);      /* an older leader knows none */
+  if (view->leader_token == NULL) access_write_token(call, out);      /* an older leader has no tokens */
   bytes_printf(out, "Via: 1.1 coracle-%016" PRIx64 "\r\n", view->id); /* RFC 9110, 7.6.3 */
   if (request->streams) {
     bytes_append_string(out, "Transfer-Encoding: chunked\r\n\r\n");
@@ -217,10 +217,10 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
   }
 }
 
-/* ---- The leader's answer ---- */
+/* ---- Relaying the leader's response ---- */
 
-/* Appends the status line and the leader's headers, without those that http_response_end() and cors_headers()
- * write: this node decides which pages may read the answer, since they have asked here. */
+/* Copies the leader's status and headers, except for framing and CORS headers. This node writes those itself,
+ * because only it has seen the client's connection and Origin. */
 static void begin_response(struct api *api, const struct api_call *call, int status, struct slice head,
                            struct bytes *out) {
   static const char *const left_out[] = {
@@ -238,7 +238,7 @@ static void begin_response(struct api *api, const struct api_call *call, int sta
     const char *end = memchr(head.at, '\r', head.n);
     if (end == NULL) break;
     const struct slice line = {head.at, (size_t)(end - head.at)};
-    const size_t taken = line.n + 2 < head.n ? line.n + 2 : head.n; /* with the CRLF */
+    const size_t taken = line.n + 2 < head.n ? line.n + 2 : head.n; /* includes the CRLF */
     struct slice rest = line;
     head = (struct slice){head.at + taken, head.n - taken};
     if (is_one_of(header_take(&rest, ':'), left_out)) continue;
@@ -260,7 +260,8 @@ void api_forward_stream(struct api *api, const struct api_call *call, int status
   http_response_stream(out, NULL, call->keep_alive, call->http_1_0);
 }
 
-/* Text from a client does not look like this member, since its quotes are escaped. */
+/* Returns true if the body has the problem's code. Client text in the body cannot fake it, because its quotes
+ * are escaped. */
 static bool has_code(struct slice body, enum problem problem) {
   char member[64];
   const int n = snprintf(member, sizeof member, "\"code\":\"%s\"", problem_code(problem));
@@ -281,9 +282,9 @@ bool api_forward_can_retry(int status, struct slice body, bool sent_before) {
   }
 }
 
-/* A leader that takes no writes now has not looked whether the first attempt took effect. A patch that finds
- * no document, or another one than it wants, is answered without an entry in the log, and its key is not
- * kept: the first attempt may yet find the right document. */
+/* A 5xx response settles nothing: the leader has not checked whether the first attempt took effect. Neither
+ * does a 4xx response to a patch, unless it is a replay. Such a patch never reached the log, so its key is
+ * not recorded, and the first attempt may still succeed. */
 bool api_forward_is_decided(const struct api_call *call, struct slice response) {
   static const char version[] = "HTTP/1.1 ", replayed[] = "\r\nIdempotency-Replayed: ";
   enum { VERSION_BYTES = sizeof version - 1 };

@@ -30,7 +30,7 @@ static bool is_printable(char c) {
   return c >= 0x20 && c <= 0x7e;
 }
 
-/* Reads a key as it is, or as a string in quotes (RFC 8941, 3.3.3). */
+/* Parses a key that is bare, or a quoted string (RFC 8941, 3.3.3). Returns false if it is malformed. */
 static bool read_key(struct slice text, struct bytes *key) {
   size_t i = 0;
   if (text.n > 0 && text.at[0] == '"') {
@@ -39,7 +39,7 @@ static bool read_key(struct slice text, struct bytes *key) {
       if (!is_printable(text.at[i])) return false;
       bytes_append(key, &text.at[i], 1);
     }
-    i++; /* the closing quote, which is the last byte */
+    i++; /* skips the closing quote, which must be the last byte */
   } else {
     while (i < text.n && is_printable(text.at[i])) i++;
     bytes_append_slice(key, text);
@@ -47,7 +47,7 @@ static bool read_key(struct slice text, struct bytes *key) {
   return i == text.n && key->n >= 1 && key->n <= IDEMPOTENCY_KEY_BYTES_MAX;
 }
 
-/* Each part has its length in front, so that no two requests are the same row of bytes. */
+/* Each part is hashed with its length in front, so that different requests never produce the same input. */
 static void digest_part(crypto_generichash_state *state, struct slice part) {
   uint8_t length[8];
   for (size_t i = 0; i < sizeof length; i++) length[i] = (uint8_t)((uint64_t)part.n >> 8 * i);
@@ -55,9 +55,9 @@ static void digest_part(crypto_generichash_state *state, struct slice part) {
   crypto_generichash_update(state, (const uint8_t *)part.at, part.n);
 }
 
-/* Hashes the parts of the request that its effect depends on. Prefer, which only the answer depends on, is
- * left out, and so is the sender: a retry may come by another node, with other headers of its own. Nodes of
- * all versions must get the same result, so a parameter that was not given adds nothing. */
+/* Hashes the parts of the request that determine its effect. Prefer and the sender are left out, because a
+ * retry may come through another node. All versions of Coracle must compute the same hash, so a parameter
+ * that is absent must add nothing. */
 static void digest_request(const struct exchange *x, const char *variant,
                            uint8_t digest[COMMAND_DIGEST_BYTES]) {
   static const enum http_header headers[] = {HTTP_IF_MATCH, HTTP_IF_NONE_MATCH, HTTP_CONTENT_TYPE};
@@ -131,8 +131,8 @@ void idempotency_set_location(struct exchange *x, struct slice id, bool is_gener
   if (is_generated) ulid_pack(id.at, call->once.note);
 }
 
-/* The call stays in the list of its first key's bucket, where nobody finds it any more. That only spares a
- * second request a 409: the log decides. */
+/* The call stays in the hash bucket of its original key, where it is no longer found. A concurrent retry then
+ * gets no 409, which is harmless: the store still applies only one of them. */
 void idempotency_skip_lost_create(struct exchange *x) {
   struct command_once *once = &x->call->once;
   struct store_key known;
@@ -145,9 +145,9 @@ void idempotency_skip_lost_create(struct exchange *x) {
   }
 }
 
-/* ---- Answers to retries ---- */
+/* ---- Replays ---- */
 
-/* Repeats a success, without its body. */
+/* Replays a successful response. The original body is not stored, so the replay has none. */
 static void replay_success(const struct response *a, const struct api_call *call,
                            const struct store_result *first) {
   const int status = outcome_status(first->outcome);
@@ -161,7 +161,7 @@ static void replay_success(const struct response *a, const struct api_call *call
     struct bytes location = {0};
     char made[ULID_CHARACTERS];
     bytes_append_slice(&location, slice_of_bytes(&call->location));
-    /* The id in `location` was made for the retry. The note has the one of the first request. */
+    /* `location` ends with an id that was generated for this retry. The key's note holds the original id. */
     if (memcmp(first->note, none, sizeof none) != 0) {
       ulid_unpack(first->note, made);
       memcpy(&location.data[location.n - sizeof made], made, sizeof made);
@@ -172,8 +172,7 @@ static void replay_success(const struct response *a, const struct api_call *call
   response_end_empty(a);
 }
 
-/* Repeats a failure. The document that caused it may be gone, and the one of now did not cause it, so neither
- * is shown. */
+/* Replays a failure without the field "current", because the document may have changed since. */
 static void replay_problem(const struct response *a, const struct store_result *first) {
   const enum problem problem = outcome_problem(first->outcome);
   struct bytes body = {0};

@@ -75,7 +75,7 @@ void job_close(struct replica *replica, struct api_call *call) {
   slot_release(call);
 }
 
-/* Releases a work that has responded. It may also have ended by itself, or begun another one. */
+/* Releases the job if `action` shows that its response is complete. Returns `action`. */
 static enum api_action end_when_responded(struct exchange *x, enum api_action action) {
   const struct job *job = x->call->job;
   assert(action != API_RESPONDED || job == NULL || job->proposals_n == 0);
@@ -83,8 +83,7 @@ static enum api_action end_when_responded(struct exchange *x, enum api_action ac
   return action;
 }
 
-/* The rights with which the work was begun have ended. Its proposals are in the log, and get their results.
- */
+/* Ends a job whose client has lost its rights, but only after all of its proposals have results. */
 static enum api_action reject_job(struct exchange *x, struct job *job) {
   job->is_denied = true;
   x->call->body_bytes_max = 0;
@@ -112,7 +111,7 @@ enum api_action job_complete(struct exchange *x, struct replica_result *result) 
   return end_when_responded(x, job->proposals_n > 0 ? API_WAITING : API_RESPONDED);
 }
 
-/* ---- Requests that sleep ---- */
+/* ---- Jobs that sleep until something changes ---- */
 
 bool api_changes_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
   return watchers_are_due(api->watchers, replica, now_ms);

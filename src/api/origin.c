@@ -10,28 +10,25 @@
 
 /* ---- Origins ----
  *
- * A browser sends requests for any web page, with the reach of the person before it. Pages are recognised by
- * two headers that scripts cannot set (docs/clients.md#browsers).
+ * Any web page can make a browser send requests to hosts that only the browser's user can reach. Coracle
+ * recognises web pages by two headers that scripts cannot set (docs/clients.md#browsers).
  *
- * The first is Host. A page may have its own name resolve to 127.0.0.1 (DNS rebinding), and then counts as
- * one of this node's pages. But its requests have that name in Host. The right names are known on loopback
- * only.
+ * Host reveals DNS rebinding, in which a page makes its own name resolve to 127.0.0.1 to pass as a page of
+ * this node. Host is checked only on loopback, because only there are all valid names known.
  *
- * The second is Origin, which has the name of a page from elsewhere. Such a page may use the node if
- * --cors-origin has its origin (CORS: the Fetch standard, 3.2).
+ * Origin names a page from another site. That page may use the node if --cors-origin lists its origin (CORS,
+ * in the Fetch standard, 3.2).
  *
- * The page that comes with the program (page/) continues with other nodes when the one that served it is
- * gone. So each node treats pages that a member of the cluster has served as its own. A program that can
- * serve pages at a member's address could as well pose as that member. The log has the members' addresses; a
- * node that was removed is no member any more. Pages of any other host or port, on loopback too, get no more
- * than without this.
+ * The console switches to another node when the node that served it fails. So each node also allows the
+ * origins of all current members. This adds no risk: a program that can serve pages at a member's address
+ * could also pose as that member. Other hosts and ports, even on loopback, gain nothing from this rule.
  *
- * To insist on a JSON content type would keep forms out, but no page from reading the answer to a plain GET.
- * Images and links of a page send GET without Origin, and the page does not see the answer. */
+ * Requiring a JSON content type would not be enough: it blocks forms, but lets a page read the response to a
+ * plain GET. Images and links send GET without Origin, but the page cannot read those responses. */
 
 enum { PORT_OF_HTTP = 80, PORT_OF_HTTPS = 443 };
 
-/* Splits HOST[:PORT]. Returns the host; the port is empty where there is none. */
+/* Splits HOST[:PORT], and returns the host. *port is empty if there is none. */
 static struct slice take_host(struct slice authority, struct slice *port) {
   size_t n = authority.n;
   while (n > 0 && isdigit((unsigned char)authority.at[n - 1])) n--;
@@ -45,7 +42,7 @@ static bool is_port(struct slice s, uint64_t *port) {
   return s.n <= 5 && slice_to_u64(s, port) && *port >= 1 && *port <= UINT16_MAX;
 }
 
-/* A name or an address. Browsers send names that are not ASCII in their ASCII form. */
+/* Returns true for a host name or IP address. Browsers send international names in their ASCII form. */
 static bool is_host_name(struct slice s) {
   const bool in_brackets = s.n > 2 && s.at[0] == '[' && s.at[s.n - 1] == ']';
   if (in_brackets) s = (struct slice){s.at + 1, s.n - 2};
@@ -54,7 +51,7 @@ static bool is_host_name(struct slice s) {
   return s.n > 0;
 }
 
-/* Splits SCHEME://HOST[:PORT]. Returns NULL, or a description of the mistake for api_origins_fault(). */
+/* Splits SCHEME://HOST[:PORT]. Returns NULL, or an error text for api_origins_fault(). */
 static const char *split_origin(struct slice origin, struct slice *scheme, struct slice *host,
                                 struct slice *port) {
   static const char malformed[] = "is not a list of origins: each is SCHEME://HOST or SCHEME://HOST:PORT";
@@ -73,7 +70,7 @@ static const char *split_origin(struct slice origin, struct slice *scheme, struc
   return NULL;
 }
 
-/* Takes the next origin off the front of a list with commas; false at its end. */
+/* Removes the next origin from a comma-separated list. Returns false at the end of the list. */
 static bool next_origin(const char **list, struct slice *origin) {
   if (*list == NULL) return false;
   const size_t n = strcspn(*list, ",");
@@ -100,7 +97,7 @@ static void append_lower(struct bytes *out, struct slice s) {
   }
 }
 
-/* Keeps the origins as browsers send them: in lower case, and without the default port (RFC 6454, 6.1). */
+/* Origins are stored as browsers send them: in lower case, and without the default port (RFC 6454, 6.1). */
 void origins_init(struct origins *origins, const char *list) {
   struct slice origin, scheme, host, port;
   struct bytes *text = &origins->text;
@@ -123,7 +120,7 @@ void origins_init(struct origins *origins, const char *list) {
   }
 }
 
-/* Reads the address in the host of HOST[:PORT]. False: the host is a name. */
+/* Parses the host as an IP address. Returns false if it is a name. */
 static bool is_address(struct slice host, struct address *address) {
   static const char port[] = ":0";
   char text[ADDRESS_TEXT_MAX];
@@ -137,7 +134,7 @@ static bool is_same_host(const struct address *a, const struct address *b) {
   return a->family == b->family && memcmp(a->ip, b->ip, sizeof a->ip) == 0;
 }
 
-/* Only a host's own resolver answers for such a name (RFC 6761, 6.3). */
+/* Names under "localhost" are always resolved locally, so no web page can control them (RFC 6761, 6.3). */
 static bool is_localhost(struct slice host) {
   static const char end[] = ".localhost";
   const size_t n = sizeof end - 1;
@@ -145,17 +142,18 @@ static bool is_localhost(struct slice host) {
          (host.n > n && strncasecmp(host.at + host.n - n, end, n) == 0);
 }
 
-/* The host is a name for localhost, a loopback address, or the name or address that the node was started
- * with. No page has a say in those. */
+/* Returns true for localhost, a loopback address, or this node's configured name or address. DNS rebinding
+ * cannot produce any of these. */
 static bool is_name_of_this_host(const struct api *api, struct slice authority) {
-  if (slice_is(authority, api->http_text)) return true; /* the usual case, for which nothing is parsed */
+  if (slice_is(authority, api->http_text)) return true; /* fast path for the usual case */
   struct slice port, host = take_host(authority, &port);
   struct address address;
   if (is_localhost(host) || (api->host != NULL && slice_is_caseless(host, api->host))) return true;
   return is_address(host, &address) && (address_is_loopback(&address) || is_same_host(&address, &api->http));
 }
 
-/* The text is empty, or segments of plain characters, each behind a slash. */
+/* Returns true if the path is empty, or consists of segments of unreserved characters other than "." and
+ * "..". */
 static bool is_plain_path(struct slice path) {
   while (path.n > 0) {
     size_t n = 1;
@@ -189,16 +187,15 @@ bool origin_host_is_own(const struct exchange *x) {
   struct address address;
   uint64_t number = x->call->by_https ? PORT_OF_HTTPS : PORT_OF_HTTP;
   if ((port.n > 0 && !is_port(port, &number)) || number != api->http.port) return false;
-  /* Where nodes have names, a client that came by an address may not be able to resolve the leader's name. */
+  /* If nodes have names, a client that used an IP address may be unable to resolve the leader's name. */
   if (api->host != NULL) return slice_is_caseless(host, api->host);
   return (is_address(host, &address) && is_same_host(&address, &api->http)) ||
          (api->loopback && is_name_of_this_host(api, authority));
 }
 
-/* This very port has served the page: its origin is the scheme by which the request came, and the value of
- * Host. A proxy may speak HTTPS, and may send another Host here. Then Sec-Fetch-Site tells. Browsers send
- * that over HTTPS and on loopback, where no other program can have taken the page's name (Fetch Metadata, 2.3
- * and 4). */
+/* Returns true if this node's own port served the page, so that Origin equals the request's scheme and Host.
+ * A proxy may change both, and then Sec-Fetch-Site decides. Browsers send that header only over HTTPS and on
+ * loopback, where the page's name cannot be spoofed (Fetch Metadata, 2.3 and 4). */
 static bool is_own_origin(const struct http_request *request, struct slice origin, bool by_https) {
   const char *scheme = api_scheme(by_https);
   const size_t n = strlen(scheme);
@@ -236,10 +233,10 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
     struct slice member_port, member_host = take_host(slice_of(member->http), &member_port);
     uint64_t member_number;
     if (!is_port(member_port, &member_number) || member_number != number) continue;
-    /* A member with a certificate serves pages in plain HTTP over loopback alone. Elsewhere somebody on the
-     * way may have written such a page. */
+    /* A member with a certificate serves plain HTTP pages only on loopback. Any other plain page from its
+     * address may have been forged in transit. */
     if (is_https != member->has_tls && (is_https || !is_loopback)) continue;
-    /* The page's host is the member's own name, or an address that the name leads to. */
+    /* The page's host must be the member's name, or the address that the name resolves to. */
     if (slice_equal_caseless(host, member_host) ||
         (is_localhost(host) && address_is_loopback(&member->address)) ||
         (has_address && is_same_host(&address, &member->address)))
@@ -249,14 +246,14 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
 }
 
 bool origin_check(struct exchange *x) {
-  enum { WARNED_NAME_BYTES_MAX = 160 }; /* browsers send short names; a longer one comes from no page */
+  enum { WARNED_NAME_BYTES_MAX = 160 }; /* a longer name is unlikely to come from a browser */
   const struct http_request *request = x->request;
   const size_t origins_n = http_request_header_count(request, HTTP_ORIGIN);
   const struct slice origin = http_request_header(request, HTTP_ORIGIN);
   const struct slice authority = http_request_header(request, HTTP_HOST);
   const bool host_is_fine =
       !x->api->loopback || is_name_of_this_host(x->api, authority) ||
-      http_request_header_count(request, HTTP_HOST) == 0; /* HTTP/1.0; browsers always send it */
+      http_request_header_count(request, HTTP_HOST) == 0; /* HTTP/1.0 may omit Host; browsers never do */
   const bool origin_is_fine =
       origins_n == 0 ||
       (origins_n == 1 && (x->call->origin != NULL || is_own_origin(request, origin, x->call->by_https)));
@@ -297,9 +294,9 @@ bool origin_check(struct exchange *x) {
 }
 
 void cors_headers(const struct origins *origins, const char *granted, struct bytes *out) {
-  /* Vary: Origin keeps a cache from giving one page's answer to a page of another origin. Where no origins
-   * are configured, answers to other programs than pages do without it: a cache asks this node each time
-   * before it uses them (Cache-Control: no-cache), and then gets the headers for the page that asks. */
+  /* Vary: Origin stops a cache from serving one origin's response to another. Without configured origins,
+   * only responses to pages need it: a cache revalidates each response (Cache-Control: no-cache), and then
+   * gets the headers for the requesting page. */
   const bool names_member = granted != NULL && !origins->any;
   if (origins->text.n > 0 || names_member) http_response_header(out, "Vary", slice_of("Origin"));
   if (granted == NULL) return;
@@ -311,13 +308,12 @@ void cors_headers(const struct origins *origins, const char *granted, struct byt
                                 "Location, Preference-Applied, Retry-After, Server, X-Total-Count"));
 }
 
-/* A page may send the headers that the API knows, and all others that it asks for: libraries add headers of
- * their own (X-Requested-With, traceparent, baggage, Cache-Control, ...), and no list has them all. That is
- * safe. Only pages of --cors-origin and of the members come here, which may send every request anyway. No
- * header gives them more, since no cookies are used, and no page knows the write token. "*" would not do, for
- * it does not cover Authorization. */
+/* Allows the headers that the API knows, and every other header that the page asks for, because libraries add
+ * their own (X-Requested-With, traceparent, ...). This is safe: only allowed origins get here, and no header
+ * gives them more rights, since there are no cookies and no page knows the write token. The wildcard "*" is
+ * not used because it does not cover Authorization. */
 void cors_preflight_headers(const struct exchange *x, struct slice methods) {
-  enum { PREFLIGHT_MAX_AGE_S = 7200 }; /* the greatest value that all browsers take */
+  enum { PREFLIGHT_MAX_AGE_S = 7200 }; /* the largest value that all browsers accept */
   const struct http_request *request = x->request;
   const struct slice known =
       slice_of("Accept, Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, "
@@ -342,12 +338,11 @@ void cors_preflight_headers(const struct exchange *x, struct slice methods) {
 
 /* ---- HTTPS ----
  *
- * The HTTP port of a node with a certificate speaks TLS, and plain HTTP too. Programs on the node's own host
- * may go on with that: commands, probes, a proxy. A request of another host is refused, so that nobody sends
- * documents and tokens in the clear for months without a notice. */
+ * A node with a certificate accepts both TLS and plain HTTP on its port. Programs on its own host, such as
+ * commands, probes and proxies, may use plain HTTP. Other hosts may not, so that a misconfigured client does
+ * not send documents and tokens unencrypted without anyone noticing. */
 
-/* Somebody has typed or followed a URL of this node in a browser, or a page of the console wants its files.
- */
+/* Returns true if a browser is opening a URL of this node, or loading one of the console's files. */
 static bool is_navigation(const struct exchange *x) {
   const enum http_method method = x->request->method;
   if ((method != HTTP_GET_ && method != HTTP_HEAD_) || x->request->http_1_0) return false;
@@ -360,8 +355,8 @@ bool https_check(struct exchange *x) {
   const struct api_arrival *arrival = x->arrival;
   struct bytes url = {0}, body = {0};
   if (!x->api->has_tls || arrival->is_encrypted || arrival->is_local || arrival->by_follower) return true;
-  /* Probes learn nothing. Nodes seal what they say to each other, but for the question of a follower, and the
-   * writes that those of the first releases pass on. Both come with the write token. */
+  /* Health probes reveal nothing. Nodes encrypt their own traffic, except for a follower's status query and
+   * the writes that old followers forward. Both carry the write token. */
   if (x->route->flags & ROUTE_PLAIN_HTTP) return true;
   if (request_is_forwarded(request) || authorization_of(x->api, request) == AUTHORIZATION_RIGHT) return true;
 

@@ -3,23 +3,23 @@
 
 #include "api/writes.h"
 
-/* The tags of an If-Match or If-None-Match, in all lines of it.
+/* The parsed ETags from all lines of an If-Match or If-None-Match header.
  *
- * Nodes make no weak tags, and no tags but revisions. A proxy that compresses an answer changes its tag on
- * the way: W/"17" (nginx), "17-gzip" (Apache), "17--gzip" (Jetty). The client sends that back, and means
- * "17". So these count as "17", also where RFC 9110, 13.1.1, lets no weak tag match. */
+ * Nodes only send strong ETags that hold a revision. But a proxy that compresses a response changes the tag,
+ * to W/"17" (nginx), "17-gzip" (Apache) or "17--gzip" (Jetty), and the client sends that back. All of these
+ * count as "17", although RFC 9110, 13.1.1, says that a weak tag never matches. */
 struct tags {
   bool present;
-  bool any;        /* "*" */
-  bool matches;    /* some tag names the revision */
-  uint64_t newest; /* the greatest revision that is named; 0: none is */
+  bool any;        /* the value is "*" */
+  bool matches;    /* one of the tags is the document's revision */
+  uint64_t newest; /* the highest revision in any tag, or 0 */
 };
 
 static bool is_tag_character(unsigned char c) {
   return c == 0x21 || (c >= 0x23 && c != 0x7f);
 }
 
-/* Returns the revision that a tag names; 0 for a tag that no node makes, such as "017" or "abc". */
+/* Returns the revision in an ETag's text, or 0 for a tag that no node would send, such as "017" or "abc". */
 static uint64_t revision_of(struct slice opaque) {
   uint64_t revision;
   size_t digits = 0;
@@ -27,7 +27,7 @@ static uint64_t revision_of(struct slice opaque) {
   if (digits == 0 || opaque.at[0] == '0' || !slice_to_u64((struct slice){opaque.at, digits}, &revision))
     return 0;
   if (digits == opaque.n) return revision;
-  /* A proxy adds its coding: "-gzip", "--gzip", ";br". */
+  /* Accept a suffix that a proxy has added: "-gzip", "--gzip" or ";br". */
   size_t i = digits;
   while (i < opaque.n && (opaque.at[i] == '-' || opaque.at[i] == ';')) i++;
   if (i == digits || i == opaque.n) return 0;
@@ -35,7 +35,7 @@ static uint64_t revision_of(struct slice opaque) {
   return i == opaque.n ? revision : 0;
 }
 
-/* Takes one entity-tag from the front of `text` (RFC 9110, 8.8.3). */
+/* Parses one ETag from the start of *text (RFC 9110, 8.8.3). Returns false if it is malformed. */
 static bool take_tag(struct slice *text, uint64_t revision, struct tags *tags) {
   const char *at = text->at, *end = text->at + text->n;
   if (text->n >= 2 && at[0] == 'W' && at[1] == '/') at += 2;
@@ -51,7 +51,7 @@ static bool take_tag(struct slice *text, uint64_t revision, struct tags *tags) {
   return true;
 }
 
-/* Reads one of the two headers. False: it is malformed, which is answered. */
+/* Parses If-Match or If-None-Match, and rejects the request if the header is malformed. */
 static bool read_tags(struct exchange *x, enum http_header header, uint64_t revision, struct tags *tags) {
   const struct http_request *request = x->request;
   const size_t lines = http_request_header_count(request, header);
@@ -62,7 +62,7 @@ static bool read_tags(struct exchange *x, enum http_header header, uint64_t revi
   }
   struct slice text;
   for (size_t i = 0; lines > 0 && http_request_next_header(request, header, &i, &text);) {
-    /* A list of tags; empty elements are let through (RFC 9110, 5.6.1.2). */
+    /* The value is a list of tags, in which empty items are allowed (RFC 9110, 5.6.1.2). */
     text = http_trim(text);
     while (text.n > 0) {
       const bool is_fine = *text.at == ',' || take_tag(&text, revision, tags);
@@ -78,7 +78,7 @@ static bool read_tags(struct exchange *x, enum http_header header, uint64_t revi
   return true;
 }
 
-/* In the order of RFC 9110, 13.2.2. */
+/* If-Match is evaluated before If-None-Match, as RFC 9110, 13.2.2 demands. */
 enum preconditions preconditions_of_read(struct exchange *x, uint64_t revision) {
   struct tags match, none_match;
   if (!read_tags(x, HTTP_IF_MATCH, revision, &match) ||
@@ -89,13 +89,13 @@ enum preconditions preconditions_of_read(struct exchange *x, uint64_t revision) 
   return PRECONDITIONS_HOLD;
 }
 
-/* Makes one condition of both headers. `revision` is the current one of the document. */
+/* Combines both headers into the command's condition. `revision` is the document's current revision. */
 static void set_condition(struct command *command, uint64_t revision, const struct tags *match,
                           const struct tags *none_match) {
   const bool creates = command->condition == COMMAND_CREATE;
   if (match->present && (none_match->present || creates)) {
-    /* This never holds, since no document has revision 0. It is judged when the command is applied all the
-     * same, because the 412 is to have the document as it is then. */
+    /* This condition always fails, since no document has revision 0. The command is still proposed, so that
+     * the 412 shows the document as it is at that point in the log. */
     command->condition = COMMAND_IF_REVISION;
     command->revision = 0;
   } else if (none_match->present) {
@@ -103,8 +103,7 @@ static void set_condition(struct command *command, uint64_t revision, const stru
   } else if (match->any) {
     command->condition = COMMAND_IF_PRESENT;
   } else if (match->present) {
-    /* Of a list, the revision that matches now; else the newest, which a client can name only after it was
-     * applied here. */
+    /* A command holds only one revision. From a list, take the one that matches now, or else the newest. */
     command->condition = COMMAND_IF_REVISION;
     command->revision = match->matches ? revision : match->newest;
   }
@@ -116,9 +115,9 @@ void preconditions_adjust_delete(const struct exchange *x, struct command *comma
   if (command->condition == COMMAND_IF_PRESENT) {
     command->condition = COMMAND_ALWAYS;
   } else if (command->condition == COMMAND_IF_REVISION) {
-    /* A document that is not there will not be at that revision again if the revision was applied here, or is
-     * not committed, so that no client has seen it. A revision between the two may have been read at a node
-     * that is ahead, and is still to be applied here. */
+    /* A missing document cannot reappear with that revision if the revision is already applied here, or is
+     * not yet committed, so that no client has seen it. A revision in between may have been read on a node
+     * that is ahead of this one. */
     const bool is_settled = command->revision <= store_revision(store) || command->revision > x->view->commit;
     if (!is_settled || store_get(store, command->collection, command->id) != NULL) return;
     command->condition = COMMAND_IF_ABSENT;
@@ -143,7 +142,7 @@ bool preconditions_of_write(struct exchange *x, struct command *command) {
   return true;
 }
 
-/* Reads "*", or the text in an entity-tag's quotes, with them or without. */
+/* Parses "*" or a single ETag, whose quotes are optional here. Returns false if it is malformed. */
 static bool read_tag_or_any(struct slice text, struct tags *tags) {
   if (text.n > 2 && text.at[0] == 'W' && text.at[1] == '/') text = (struct slice){text.at + 2, text.n - 2};
   const bool is_quoted = text.n >= 2 && text.at[0] == '"' && text.at[text.n - 1] == '"';
@@ -181,7 +180,7 @@ void etags_append_normalized(struct bytes *out, struct slice value) {
     if (revision != 0) {
       bytes_append_string(out, "\"");
       bytes_append_u64(out, revision);
-      at = close; /* the quote after it is copied next */
+      at = close; /* the closing quote is copied next */
     }
     if (end - at > 2 && at[0] == 'W' && at[1] == '/' && at[2] == '"') {
       at += 2;

@@ -1,8 +1,8 @@
-/* Problem details (RFC 9457): the table of all errors that the API answers with, and struct error, which
- * holds one error while a request is checked.
+/* The table of all errors that the API returns as problem details (RFC 9457), and struct error, which holds
+ * an error until the response is written.
  *
- * Clients tell problems apart by "code", which is stable. The sentence in "detail" is for people, tells them
- * what to do, and may change. "type" is always "about:blank": the code says all that a URI would. */
+ * Clients distinguish problems by "code", which is stable. The text in "detail" is for people, and may
+ * change. "type" is always "about:blank", since the code already identifies the problem. */
 #ifndef CORACLE_API_PROBLEM_H
 #define CORACLE_API_PROBLEM_H
 
@@ -100,31 +100,31 @@ const char *problem_code(enum problem);
 /* The details of PROBLEM_INVALID_ID and PROBLEM_INVALID_COLLECTION. */
 extern const char invalid_id_detail[], invalid_collection_detail[];
 
-enum { PROBLEM_DETAIL_BYTES_MAX = 1024 }; /* a longer detail, with text from a client, is cut */
+enum { PROBLEM_DETAIL_BYTES_MAX = 1024 }; /* a longer detail is truncated */
 
-/* Appends the problem as a JSON object without its closing brace, so that members may follow. */
+/* Appends the problem as a JSON object without its closing brace, so that the caller can add fields. */
 __attribute__((format(printf, 3, 4))) void problem_open(struct bytes *, enum problem, const char *detail,
                                                         ...);
 
-/* Why a request, or one of the writes in it, has failed. */
+/* Describes why a request, or one write within it, has failed. */
 struct error {
   enum problem problem;
-  char detail[PROBLEM_DETAIL_BYTES_MAX + 1]; /* a sentence */
+  char detail[PROBLEM_DETAIL_BYTES_MAX + 1]; /* the message for the client */
   bool has_offset;                           /* `offset` is known */
-  size_t offset;                             /* of the wrong byte in the text that was sent */
-  size_t limit;                              /* the limit that was exceeded; 0: none was */
-  bool has_current;                          /* the answer shows the document of now, or null without one */
-  const struct store_record *current;        /* that document; not owned; NULL: there is none */
-  bool has_operation;                        /* one operation of a JSON patch or a transaction is at fault */
-  size_t operation;                          /* its number, from 0 on */
-  bool is_many; /* one document was expected; the text may be many, to be imported */
+  size_t offset;                             /* byte offset of the error in the text that the client sent */
+  size_t limit;                              /* the limit that was exceeded, or 0 */
+  bool has_current;                          /* the response has the field "current" */
+  const struct store_record *current;        /* the document as it is now, or NULL; not owned */
+  bool has_operation;                        /* `operation` is set */
+  size_t operation; /* the index of the failed operation in a JSON patch or transaction */
+  bool is_many;     /* the body should be one document, but seems to hold several */
 };
 
-/* Fills in the fault. Returns false, for functions that fail with it. */
+/* Fills in the error. Always returns false, so that a failing function can return the result. */
 __attribute__((format(printf, 3, 4))) bool error_set(struct error *, enum problem, const char *detail, ...);
-/* The same for a document that is larger than --max-document-bytes. */
+/* Like error_set(), for a document that exceeds --max-document-bytes. */
 bool error_set_too_large(struct error *, const struct api *);
-/* Appends the fault as a JSON object without its closing brace. */
+/* Appends the error as a JSON object without its closing brace. */
 void error_write(const struct error *, struct bytes *out);
 
 #endif

@@ -1,8 +1,6 @@
-/* When a read is answered, and from how old a state (docs/consistency.md).
- *
- * This node answers a read from its store at once if the read may be stale, and asks for no revision that is
- * not here yet. Any other read waits: the parts of the request that its endpoint needs are kept, and the
- * endpoint runs when the replica says that the store is new enough. */
+/* A stale read is served at once, unless it asks for a revision that this node has not applied yet. Any other
+ * read waits. The request data that its endpoint needs is copied, and the endpoint runs when the replica
+ * reports that the store is current. */
 #include "api/reads.h"
 
 #include <inttypes.h>
@@ -13,7 +11,7 @@
 #include "api/leader.h"
 #include "base/memory.h"
 
-/* ---- How far this node is ---- */
+/* ---- Reporting this node's progress ---- */
 
 uint64_t known_commit_index(const struct api_view *view) {
   return view->leader_commit > view->commit ? view->leader_commit : view->commit;
@@ -30,7 +28,7 @@ enum api_action respond_not_ready(const struct response *a, const char *detail) 
   return respond_problem_body(a, PROBLEM_NOT_READY, &body);
 }
 
-/* A number for people: 12,345. */
+/* A number with thousands separators, such as 12,345. */
 struct grouped {
   char text[sizeof "18,446,744,073,709,551,615"];
 };
@@ -60,9 +58,10 @@ enum api_action respond_catching_up(const struct response *a, uint64_t until) {
   return respond_not_ready(a, detail);
 }
 
-/* ---- Refusals ---- */
+/* ---- Failed reads ---- */
 
-/* A stale read may get old documents, but must not hear that there are none. */
+/* A stale read may return old documents, but an incomplete store would wrongly report documents as
+ * missing. */
 enum api_action respond_store_incomplete(const struct exchange *x) {
   const struct api_view *view = x->view;
   const char *reason = view->no_leader_reason;
@@ -94,9 +93,9 @@ enum api_action respond_read_failed(const struct exchange *x, enum replica_verdi
                          wanted->wait_ms);
 }
 
-/* ---- Answering now or later ---- */
+/* ---- Reading now or later ---- */
 
-/* The store is as new as the read needs it, but for the bounds of stale reads. */
+/* Runs the endpoint, unless the read is stale and the store is incomplete or older than ?max_stale_ms=. */
 static enum api_action respond_read(struct exchange *x, endpoint *reader) {
   const struct consistency *wanted = &x->consistency;
   const struct api_view *view = x->view;
@@ -125,12 +124,12 @@ enum api_action reads_begin(struct exchange *x, endpoint *reader) {
     const uint64_t until_ms = leaderless_until_ms(x);
     if (x->route->responder != BY_READER || x->view->now_ms >= until_ms)
       return respond_not_leader(&x->response);
-    wanted->wait_ms = until_ms - x->view->now_ms; /* the replica asks for a leader until then */
+    wanted->wait_ms = until_ms - x->view->now_ms; /* the replica retries until then */
   }
   return reads_wait(x, reader, respond_read_failed);
 }
 
-/* The parts of a request that waits, in one allocation: the text that the slices point to comes behind. */
+/* The data of a waiting request, in one allocation. The text that the slices point to follows the fields. */
 struct saved_read {
   endpoint *endpoint;
   read_failure_handler *on_failure;
@@ -145,7 +144,7 @@ static bool is_saved(enum http_header header) {
   return header == HTTP_IF_MATCH || header == HTTP_IF_NONE_MATCH || header == HTTP_LAST_EVENT_ID;
 }
 
-/* Copies the text to *at, and moves that behind it. */
+/* Copies the text to *at, advances *at, and returns the copy. */
 static struct slice save_text(char **at, struct slice s) {
   struct slice saved = {*at, s.n};
   if (s.n > 0) memcpy(*at, s.at, s.n);
@@ -186,7 +185,8 @@ enum api_action reads_wait(struct exchange *x, endpoint *reader, read_failure_ha
   saved->parameters_n = request->parameters_n;
   for (size_t i = 0; i < request->parameters_n; i++)
     saved->fields[headers_n + i] = save_field(&text, request->parameters[i]);
-  /* ?wait_ms= may be about something else than a token that this node does not know. */
+  /* A token check always gets the default timeout, because ?wait_ms= may mean something else on this
+   * route. */
   const uint64_t wait_ms =
       x->call->needs_token_check && x->view->leader != NULL ? WAIT_DEFAULT_MS : wanted->wait_ms;
   x->call->saved = saved;

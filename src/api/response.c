@@ -1,5 +1,5 @@
-/* The parts that answers have in common: the status line, the headers that tell where an answer comes from,
- * JSON bodies, and problem details. */
+/* Writes the parts that all responses share: the status line, common headers, JSON fields, and problem
+ * details. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "api/parameters.h"
 #include "coracle/version.h"
 
-/* ---- Members of JSON objects ---- */
+/* ---- JSON fields ---- */
 
 void field_name(struct bytes *out, const char *name) {
   if (out->n > 0 && out->data[out->n - 1] != '{') bytes_append_string(out, ",");
@@ -99,7 +99,7 @@ void field_leader(struct bytes *out, const struct api_view *view) {
   bytes_append_string(out, "}");
 }
 
-/* ---- Heads and ends ---- */
+/* ---- Headers and bodies ---- */
 
 struct response response_for(struct api *api, const struct api_view *view, const struct api_call *call,
                              struct bytes *out) {
@@ -116,7 +116,7 @@ struct response response_for(struct api *api, const struct api_view *view, const
 }
 
 void response_begin(const struct response *a, int status, enum cache cache) {
-  enum { HEAD_BYTES = 512 }; /* most heads are shorter: one allocation for all of it */
+  enum { HEAD_BYTES = 512 }; /* enough for most headers, so that one allocation suffices */
   struct date_cache *date = &a->api->date;
   const time_t now_s = (time_t)(a->view->wall_ms / 1000);
   if (now_s != date->s || date->text[0] == '\0') {
@@ -185,13 +185,11 @@ void response_etag(const struct response *a, uint64_t revision) {
   bytes_append_string(a->out, "\"\r\n");
 }
 
-/* A document is there until its deletion is in the log, also when it was due a moment ago. Reads and lists
- * show it that long, and linearizable ones too, because the log alone decides when a write with If-None-Match
- * finds nothing. A read that went by a clock could say that a document is gone while another node, or the
- * next write, still finds it.
+/* An expired document stays visible until its deletion is applied from the log, and shows one second left
+ * until then. If reads hid it by the clock, one node could report it gone while another node, or the next
+ * write, still finds it.
  *
- * The store adds two thousandths to the time that was asked for, since clocks drift. Clients are told the
- * time without that. */
+ * The store extends each time to live by 0.2 % to allow for clock drift. That margin is subtracted here. */
 uint64_t expiry_left_s(const struct store_record *record, uint64_t clock_ms) {
   enum { MS_PER_S = 1000 };
   const uint64_t expires_ms = store_record_expires_ms(record);
@@ -274,7 +272,7 @@ void response_begin_problem(const struct response *a, enum problem problem) {
   a->api->rejected_n[2] += problem == PROBLEM_TOO_MANY_REQUESTS;
   response_begin(a, status, CACHE_NO_STORE);
   if (status == 503 || status == 429) http_response_header_u64(a->out, "Retry-After", RETRY_AFTER_S);
-  /* A command on the node's host may ask how a node does that does not know the tokens yet. */
+  /* The challenge lets a command on the node's host authenticate even before the node knows the tokens. */
   if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && a->view->lacks_tokens)) access_challenge(a);
 }
 
@@ -347,7 +345,7 @@ enum api_action respond_error(const struct response *a, const struct error *erro
   return API_RESPONDED;
 }
 
-/* The http room has found the mistake, and gives it a status and a code of its own. */
+/* The status and the code come from the HTTP parser, not from the table of problems. */
 void api_malformed(struct api *api, const struct api_view *view, const struct http_request *head,
                    const struct http_error *failure, struct bytes *out) {
   char *member_origin;

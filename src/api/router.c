@@ -6,7 +6,7 @@
 #include "api/origin.h"
 #include "base/memory.h"
 
-/* Takes the next segment off a pattern; one with at == NULL when there is none. */
+/* Removes the next segment from a path pattern, and returns it; .at is NULL at the end. */
 static struct slice next_segment(const char **pattern) {
   if (**pattern != '/' || (*pattern)[1] == '\0') return (struct slice){0};
   const char *start = *pattern + 1;
@@ -15,7 +15,8 @@ static struct slice next_segment(const char **pattern) {
   return (struct slice){start, (size_t)(end - start)};
 }
 
-/* Fills in the exchange's collection and id on the way. */
+/* Returns true if the request's path matches the pattern. Sets the exchange's collection and id as it
+ * goes. */
 static bool matches(const char *pattern, struct exchange *x) {
   for (size_t i = 0; i < x->request->segments_n; i++) {
     struct slice wanted = next_segment(&pattern), segment = x->request->segments[i];
@@ -30,20 +31,20 @@ static bool matches(const char *pattern, struct exchange *x) {
   return next_segment(&pattern).at == NULL;
 }
 
-/* The path is COLLECTION/, and the method is for one document: the id is missing. An empty variable of a
- * shell leaves such a path, and so does an id that begins with '#' or '?', which ends the path. The request
- * must never be taken for one on the collection, since DELETE would drop all of it. */
+/* Detects a document request whose path ends in "COLLECTION/", without an id. An empty shell variable causes
+ * this, and so does an id that starts with '#' or '?'. The request must not be treated as one for the whole
+ * collection, because a DELETE would drop the collection. */
 static bool lacks_id(const char *pattern, const struct http_request *request) {
   const struct slice path = request->path;
   return path.at[path.n - 1] == '/' && strcmp(strrchr(pattern, '/'), "/{collection}") == 0 &&
          (request->method == HTTP_DELETE_ || request->method == HTTP_PUT_ || request->method == HTTP_PATCH_);
 }
 
-/* Answers OPTIONS, and methods that the routes of the pattern do not have. */
+/* Responds to OPTIONS, or with 405 to a method that the path does not support. */
 static void respond_other_method(struct exchange *x, const char *pattern) {
   const struct route *first = x->api->routes->all, *end = first + x->api->routes->n;
   const struct slice method = x->request->method_name;
-  struct bytes allow = {0}, body = {0}; /* `allow` is the value of Allow (RFC 9110, 10.2.1) */
+  struct bytes allow = {0}, body = {0}; /* `allow` becomes the Allow header (RFC 9110, 10.2.1) */
   for (const struct route *route = first; route < end; route++) {
     if (strcmp(route->pattern, pattern) != 0) continue;
     if (allow.n == 0 && route->method != HTTP_GET_) bytes_append_string(&allow, "OPTIONS");
@@ -73,7 +74,7 @@ const struct route *route_find(struct exchange *x) {
   const struct route *first = x->api->routes->all, *end = first + x->api->routes->n;
   const struct http_request *request = x->request;
   const enum http_method method = request->method == HTTP_HEAD_ ? HTTP_GET_ : request->method;
-  const char *pattern = NULL; /* of routes with this path, and another method */
+  const char *pattern = NULL; /* a pattern that matched the path, but has another method */
   if (slice_is(request->path, "*")) {
     const struct slice allow = slice_of("GET, HEAD, OPTIONS, POST, PUT, PATCH, DELETE");
     response_begin(&x->response, 204, CACHE_NO_STORE);
@@ -102,7 +103,7 @@ const struct route *route_find(struct exchange *x) {
   return NULL;
 }
 
-/* ---- Requests without a place ---- */
+/* ---- Describing a request by its route ---- */
 
 enum api_class api_classify(const struct api *api, const struct http_request *request) {
   const enum http_method method = request->method == HTTP_HEAD_ ? HTTP_GET_ : request->method;

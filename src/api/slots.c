@@ -1,9 +1,7 @@
-/* Slots limit how many exports, imports and filtered lists a node runs at a time.
+/* Slots limit how many long jobs of one kind, such as exports, a node runs at a time.
  *
- * One token may take all slots of a kind while nobody else wants one. When another token asks, the token that
- * has most loses its newest request (api_must_yield()). clients/ ends that request.
- *
- */
+ * One token may take all slots of a kind while no other token needs one. When another token asks, the token
+ * with the most slots loses its newest job (api_must_yield()), and clients/ ends that request. */
 #include <stdlib.h>
 
 #include "api/job.h"
@@ -23,9 +21,9 @@ struct slot {
   struct list_link link; /* in api->slots or api->displaced, until api_next_displaced() has returned it */
   const struct slot_kind *kind;
   void *waiter;
-  char name[GRANT_NAME_BYTES_MAX + 1]; /* as in struct api_sender */
+  char name[GRANT_NAME_BYTES_MAX + 1]; /* the name of the token that holds the slot */
   bool manages;
-  bool is_shared; /* as in struct api_call */
+  bool is_shared; /* the job uses a follower's shared connection, and cannot be displaced */
 };
 
 size_t slots_count(const struct api *api, const struct slot_kind *kind, const char *name) {
@@ -37,7 +35,7 @@ size_t slots_count(const struct api *api, const struct slot_kind *kind, const ch
   return n;
 }
 
-/* Returns the slot that is given up for `asker`, or NULL. */
+/* Returns the slot that its holder must give up for `asker`, or NULL. */
 static struct slot *find_displaced(const struct api *api, const struct slot_kind *kind,
                                    struct api_sender asker) {
   const size_t asker_n = slots_count(api, kind, asker.name);

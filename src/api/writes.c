@@ -6,11 +6,11 @@
 
 #include "api/leader.h"
 
-/* ---- Room ---- */
+/* ---- Free space ---- */
 
-enum { REPLACEMENT_GROWTH = 1 }; /* of a replacement that is no larger, while memory is short */
+enum { REPLACEMENT_GROWTH = 1 }; /* bytes charged for a write that does not grow, while memory is full */
 
-/* A deletion that finds nothing frees nothing, and its idempotency key still takes memory. */
+/* Returns true for a delete that would free nothing, but whose idempotency key would take memory. */
 static bool only_adds_a_key(const struct exchange *x, const struct command *command) {
   const struct store *store = replica_store(x->replica);
   if (idempotency_once(x->call) == NULL) return false;
@@ -28,9 +28,9 @@ uint64_t writes_growth(const struct exchange *x, const struct command *command) 
   return command->body.n > replaced ? names + command->body.n - replaced : least;
 }
 
-/* The leader decides when a write comes. No node decides when it is applied, since all nodes must do the same
- * then, whatever their limits are. Writes that wait are counted as if all of them took effect, so the limit
- * may be met a little early; or a little late, where a document that waits to be deleted is written again. */
+/* The leader checks the limits before it proposes. They cannot be checked when the write is applied, because
+ * all nodes must apply it in the same way, whatever their own limits. Pending writes count as if they all
+ * succeed, so the limit is approximate. */
 bool writes_fit(const struct exchange *x, uint64_t growth_bytes) {
   if (x->view->disk_full != NULL || (x->view->memory_short != NULL && growth_bytes > 0)) return false;
   const uint64_t bytes = store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica);
@@ -70,13 +70,13 @@ bool writes_check_space(const struct exchange *x, uint64_t growth_bytes) {
   return false;
 }
 
-/* Where a document expires already, all members know how. */
+/* view->older_members is NULL once any document expires, because all members must support expiry by then. */
 bool expiry_is_known(const struct exchange *x, uint64_t lasts_ms, struct error *error) {
   return lasts_ms == 0 || lasts_ms == COMMAND_LASTS_AS_BEFORE || x->view->older_members == NULL ||
          error_set(error, PROBLEM_CLUSTER_TOO_OLD, "Documents that expire %s", x->view->older_members);
 }
 
-/* ---- The proposal ---- */
+/* ---- Proposing ---- */
 
 bool writes_try_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes) {
   struct command whole = *command;

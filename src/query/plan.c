@@ -10,7 +10,7 @@ enum {
   RANGES_MAX = 256,       /* a filter with more ranges takes too long to plan */
 };
 
-/* Entries of an index. */
+/* `n` consecutive index entries, starting at rank `at`. */
 struct index_range {
   uint64_t at, n;
 };
@@ -23,7 +23,7 @@ static uint64_t rank_after(const struct index *entries, struct slice key) {
   return index_rank(entries, &(struct index_key){.collection = key, .past_collection = true});
 }
 
-/* There must be an entry at `place`. */
+/* Returns the key of the index entry at `rank`, which must exist. */
 static struct slice key_at(const struct index *entries, uint64_t rank) {
   struct store_record *const *records;
   return index_run_at(entries, rank, &records) > 0 ? store_record_collection(records[0]) : (struct slice){0};
@@ -38,7 +38,7 @@ static int compare_ranges(const void *a, const void *b) {
   return x->at < y->at ? -1 : x->at > y->at;
 }
 
-/* Sorts the stretches, joins those that overlap, and counts their documents. */
+/* Sorts the ranges, merges those that overlap, and counts their documents. */
 static void merge_ranges(struct plan *plan) {
   size_t n = 0;
   qsort(plan->ranges, plan->ranges_n, sizeof *plan->ranges, compare_ranges);
@@ -58,13 +58,13 @@ static void merge_ranges(struct plan *plan) {
                                           key_at(plan->entries, plan->ranges[0].at + plan->documents - 1)));
 }
 
-/* False: the index says nothing about the condition, or takes too long to. */
+/* Finds the index ranges for a filter. Returns false if the filter has none, or too many. */
 static bool plan_filter(struct plan *plan, const struct condition *condition) {
   const size_t n = ranges_of_condition(condition);
   struct value_key unknown;
   if (n == 0 || n > RANGES_MAX) return false;
   plan->ranges = memory_alloc((n + 1) * sizeof *plan->ranges);
-  value_key_first(&unknown, KEY_UNKNOWN); /* a value that the index does not know may meet any condition */
+  value_key_first(&unknown, KEY_UNKNOWN); /* a value that is not yet indexed may match any filter */
   add_range(plan, rank_before(plan->entries, value_key_slice(&unknown)),
             rank_after(plan->entries, value_key_slice(&unknown)));
   for (size_t i = 0; i < n; i++) {
@@ -77,10 +77,11 @@ static bool plan_filter(struct plan *plan, const struct condition *condition) {
   return true;
 }
 
-/* Looks up the first `need` documents of an order by one member, and perhaps by others after it.
+/* Finds the index ranges that hold the first `need` documents of a sort order, by its first sort key.
  *
- * The index has documents of one key in the order of their ids. The list wants them in this order too, unless
- * other members count, or the key does not tell all values apart. Then all documents of the key are taken. */
+ * Entries with equal keys are in id order, which is also the order of the result. That does not hold if there
+ * are further sort keys, or if the index key is a truncated value. Then all entries with the key are
+ * included. */
 static void plan_order(struct plan *plan, const struct selection *s, uint64_t need) {
   enum { ORDER_RANGES_MAX = 5 };
   const struct index *entries = plan->entries;
@@ -89,14 +90,14 @@ static void plan_order(struct plan *plan, const struct selection *s, uint64_t ne
   plan->ranges = memory_alloc(ORDER_RANGES_MAX * sizeof *plan->ranges);
   value_key_first(&key, KEY_UNKNOWN);
   const uint64_t known = rank_after(entries, value_key_slice(&key));
-  value_key_first(&key, KEY_MISSING); /* documents without the member come last in both directions */
+  value_key_first(&key, KEY_MISSING); /* documents without the field sort last in both directions */
   const uint64_t missing = rank_before(entries, value_key_slice(&key));
   add_range(plan, 0, known);
 
   if (continues) value_key_of(&key, s->after_place.values[0]);
   const bool descends = s->query.keys[0].descends && !(continues && key.bytes[0] == KEY_MISSING);
   uint64_t from = descends ? missing : known;
-  if (continues) { /* the rest of the documents with the key of the one that the list continues behind */
+  if (continues) { /* include the remaining documents that have the cursor's key */
     const struct slice last = value_key_slice(&key);
     const uint64_t begin = rank_before(entries, last), end = rank_after(entries, last);
     uint64_t rest = begin;
@@ -108,7 +109,7 @@ static void plan_order(struct plan *plan, const struct selection *s, uint64_t ne
     from = descends ? begin : end;
   }
 
-  if (descends && need > 0 && need < from - known) { /* values get less, and the ids of one value greater */
+  if (descends && need > 0 && need < from - known) { /* keys descend, but ids within one key ascend */
     const struct slice last = key_at(entries, from - need);
     const uint64_t begin = rank_before(entries, last);
     uint64_t end = rank_after(entries, last);
@@ -132,7 +133,7 @@ static void plan_order(struct plan *plan, const struct selection *s, uint64_t ne
   merge_ranges(plan);
 }
 
-/* The condition whose index leaves the fewest documents; NULL: no index says anything about any. */
+/* Returns the filter whose index yields the fewest documents, or NULL if no filter has a usable index. */
 static const struct condition *best_filter(const struct plan *empty, const struct query *query) {
   const struct condition *best = NULL;
   uint64_t fewest = 0;
@@ -151,15 +152,14 @@ static const struct condition *best_filter(const struct plan *empty, const struc
   return best;
 }
 
-/* Finding the documents by the index takes less than walking over the collection, which has `total` of them.
- */
+/* Returns true if the plan costs less than scanning all `total` documents of the collection. */
 static bool beats_full_scan(const struct plan *plan, const struct selection *s, const struct scan_goal *goal,
                             uint64_t total) {
   const struct query *query = &s->query;
   uint64_t looked_up = plan->documents, scanned = total;
   if (goal->by_id && !plan->is_by_id) return false;
   if (query->keys_n == 0 && goal->first < plan->documents) {
-    /* The list ends early. A walk finds what it needs as soon as if the matches were spread evenly. */
+    /* A full scan can stop early here. Estimate its length by assuming that the matches are spread evenly. */
     scanned = goal->first * (total / plan->documents);
     if (plan->is_by_id && query->conditions_n == 1 && query->words_n == 0) looked_up = goal->first;
   }
@@ -192,7 +192,7 @@ bool plan_open(struct plan *plan, const struct store_view *view, struct slice co
     return false;
   }
   if (goal->after.n > 0 && plan->is_by_id && plan->ranges_n > 0) {
-    /* All documents have one key, so the ids up to `after` are passed over at once. */
+    /* All entries have the same key, so one lookup skips the ids up to `after`. */
     struct index_range *only = &plan->ranges[0];
     const struct index_key last = {.collection = key_at(plan->entries, only->at), .id = goal->after};
     const uint64_t passed = index_rank(plan->entries, &last) - only->at;

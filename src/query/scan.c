@@ -17,7 +17,7 @@ static int compare_ids(const void *a, const void *b) {
   return slice_compare(store_record_id(*x), store_record_id(*y));
 }
 
-/* Continues at the document; NULL: there are no more. */
+/* Makes `record` the next candidate. NULL ends the scan. */
 static void continue_at(struct scan *scan, struct store_record *record) {
   scan->first = record;
   scan->run = &scan->first;
@@ -37,7 +37,7 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
     scan->prefix = query_id_beginning(&selection->query);
     return;
   }
-  /* A condition names the documents by their ids. The view has all that the store has now, and keeps it. */
+  /* A filter lists the ids, so look them up. The view was just taken, and keeps these records alive. */
   size_t n = 0;
   scan->chosen = memory_alloc((ids->operands_n + 1) * sizeof(struct store_record *));
   for (size_t i = 0; i < ids->operands_n; i++) {
@@ -50,14 +50,14 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
   scan->run = scan->chosen;
 }
 
-/* NULL at the end. */
+/* Returns the next candidate, or NULL at the end. */
 static const struct store_record *next_record(struct scan *scan) {
   if (scan->plan.entries != NULL) return plan_next(&scan->plan);
   if (scan->run_n == 0) {
     if (scan->before == NULL) return NULL;
     scan->run_n = store_view_records(scan->view, scan->before, &scan->run);
     if (scan->run_n == 0) return NULL;
-    /* The view continues with the next collection. */
+    /* The run may extend into the next collection, so cut it off there. */
     const struct slice collection = store_record_collection(scan->before);
     if (!slice_equal(store_record_collection(scan->run[scan->run_n - 1]), collection)) {
       scan->run_n = 0;
@@ -69,7 +69,7 @@ static const struct store_record *next_record(struct scan *scan) {
   scan->run_n--;
   if (scan->before != NULL) scan->before = record;
   scan->has_jumped = scan->prefix.n > 0 && !id_prefix_matches(scan->prefix, store_record_id(record));
-  if (scan->has_jumped) { /* its id begins otherwise: continue at the next one that may be wanted */
+  if (scan->has_jumped) { /* the id lacks the prefix, so seek to the next id that could have it */
     const struct slice collection = store_record_collection(record);
     struct store_record *next = NULL;
     if (id_prefix_next(scan->prefix, store_record_id(record), &scan->target)) {

@@ -15,12 +15,12 @@ bool document_parse(struct slice value, struct slice raw_id, struct parsed_docum
     return false;
   }
   if (raw_id.at == NULL) return true;
-  if (json_type(raw_id) == JSON_NULL) { /* typed clients write null for a member that is not set */
+  if (json_type(raw_id) == JSON_NULL) { /* typed clients send null for a field that is not set */
     parsed->null = raw_id;
     return true;
   }
   parsed->has_id = true;
-  /* An integer is addressed by its digits. -0 is refused, since most programs make 0 of it. */
+  /* An integer id is stored as its digits. -0 is rejected, because most programs would turn it into 0. */
   if (json_type(raw_id) == JSON_STRING)
     json_decode(raw_id, &parsed->id);
   else if (json_type(raw_id) == JSON_NUMBER && json_is_integer(raw_id) && !slice_is(raw_id, "-0"))
@@ -47,7 +47,7 @@ struct slice document_with_id(const struct parsed_document *parsed, struct slice
     bytes_append(storage, after, (size_t)(object.at + object.n - after));
     return slice_of_bytes(storage);
   }
-  const struct slice rest = {object.at + 1, object.n - 1}; /* after the brace */
+  const struct slice rest = {object.at + 1, object.n - 1}; /* everything after the opening brace */
   bytes_reserve(storage,
                 sizeof "\"id\":\"\"," + id.n + object.n); /* one allocation, unless the id has escapes */
   bytes_append_string(storage, "{\"id\":");
@@ -85,7 +85,7 @@ bool new_document_take(struct exchange *x, struct slice value, struct slice raw_
       has_valid_id = error_set(error, PROBLEM_INVALID_ID, "%s", invalid_id_detail);
   }
   if (has_valid_id) {
-    /* The document that is replaced only says how to spell an id that has to be put in. */
+    /* The current document only determines whether an inserted id is written as an integer or a string. */
     const struct store_record *current =
         parsed.has_id ? NULL : store_get(replica_store(x->replica), collection, d->id);
     d->text = document_with_id(&parsed, d->id, current ? store_record_body(current) : (struct slice){0},

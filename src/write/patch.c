@@ -25,7 +25,7 @@ bool patcher_open(struct patcher *p, struct api *api, enum json_patch_kind kind,
   struct patch_load *load = api_state(api, &patch_load_type);
   const bool is_large = document.n + patch.n > PATCH_SMALL_BYTES;
   if (load->open_n == PATCHERS_MAX || (is_large && load->has_large)) {
-    *budget = 0; /* the patches that are under way need it */
+    *budget = 0; /* leaves the rest of this turn to the running patches */
     return false;
   }
   load->open_n++;
@@ -59,7 +59,7 @@ enum json_patch_progress patcher_step(struct patcher *p, size_t *budget, struct 
   if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* "malformed patch document" */
   if (found.kind == JSON_PATCH_TEST_FAILED) problem = PROBLEM_PATCH_TEST_FAILED;
   if (found.kind == JSON_PATCH_OUT_OF_RANGE) problem = PROBLEM_INCREMENT_OUT_OF_RANGE;
-  /* Limits for the client's own texts, so that the sentence around them is not cut. */
+  /* The client's text is truncated to these lengths, so that the rest of the message fits. */
   enum { PATH_BYTES_MAX = 512, NUMBER_BYTES_MAX = 100 };
   char limit[2 * NUMBER_BYTES_MAX + 100] = "";
   if (found.limit.n > 0) {
@@ -89,7 +89,7 @@ bool patcher_result(const struct patcher *p, struct slice id, struct bytes *docu
   document->n = 0;
   if (keeps_id) {
     const struct slice text = document_with_id(&parsed, id, p->document, document);
-    if (document->n == 0) bytes_append_slice(document, text); /* `text` is the patch's own */
+    if (document->n == 0) bytes_append_slice(document, text); /* `text` belongs to the patch, so copy it */
   }
   bytes_close(&parsed.id);
   if (!keeps_id)
