@@ -36,10 +36,6 @@ bool node_can_forward(struct node *node) {
   return node_view(node)->leader_takes;
 }
 
-const char *node_older_members(struct node *node) {
-  return node_view(node)->older_members;
-}
-
 bool node_step_core(struct node *node, struct coracle_raft_event *event) {
   return consensus_step(node, event);
 }

@@ -15,9 +15,6 @@ bool node_is_member(const struct node *);  /* it belongs to a cluster */
 bool node_is_stopping(const struct node *);
 void node_situation(struct node *, struct join_situation *);
 uint64_t node_applied_shown(struct node *); /* the index that answers to clients name now */
-/* Why no index is declared now, and nothing that expires is written: a text that names older nodes, or NULL.
- */
-const char *node_older_members(struct node *);
 bool node_can_forward(struct node *); /* it has a way to pass writes on to its leader */
 /* Gives the core an event, and does what it wants; false when the core refused it. A turn has to follow. */
 bool node_step_core(struct node *, struct coracle_raft_event *);

@@ -110,6 +110,7 @@ static void draw_tokens(struct plan *plan) {
   struct random random = {.state = plan->seed * 0xbf58476d1ce4e5b9u + 1};
   plan->tokens = one_in(&random, 4) && (plan->durable || plan->compact_bytes == 0) &&
                  (plan->older == 0 || plan->upgrades);
+  plan->limited = plan->tokens && plan->keyed_percent > 0 && !one_in(&random, 4);
 }
 
 /* Likewise. That nothing expires early holds for clocks that go wrong by a thousandth at most. */
@@ -276,6 +277,7 @@ void plan_print(const struct plan *plan, struct bytes *out) {
   if (plan->resident_bytes > 0)
     bytes_printf(out, "  %u bytes of the applied log stay in memory\n", plan->resident_bytes);
   if (plan->tokens) bytes_printf(out, "  the cluster gets tokens\n");
+  if (plan->limited) bytes_printf(out, "  writes with a key bring a limited token\n");
   if (plan->operations_per_turn > 0)
     bytes_printf(out, "  %u operations are applied in a turn\n", plan->operations_per_turn);
   if (plan->compact_bytes > 0)

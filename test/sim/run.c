@@ -42,27 +42,30 @@ static void begin(struct sim *s, uint64_t seed) {
   *s = (struct sim){.random.state = seed ^ 0x5bd1e9955bd1e995u};
   plan_draw(&s->plan, seed);
   current = s->plan;
-  s->world = world_new(&(struct world_options){.seed = seed,
-                                               .nodes = s->plan.nodes + (s->plan.every_ms[FAULT_VISITOR] > 0),
-                                               .follower_writes = s->plan.follower_writes,
-                                               .durable = s->plan.durable,
-                                               .disk_faults = true,
-                                               .segment_bytes = s->plan.segment_bytes,
-                                               .peers = s->plan.peers,
-                                               .names = s->plan.names,
-                                               .expect = s->plan.expect,
-                                               .untold = true,
-                                               .older = s->plan.older,
-                                               .tls = s->plan.tls,
-                                               .one_cluster = true,
-                                               .values_once = true,
-                                               .token = s->plan.tokens ? SIM_TOKEN : NULL,
-                                               .disk_us = s->plan.disk_us,
-                                               .compact_bytes = s->plan.compact_bytes,
-                                               .chunk_bytes_max = s->plan.chunk_bytes_max,
-                                               .operations_per_turn = s->plan.operations_per_turn,
-                                               .resident_bytes = s->plan.resident_bytes,
-                                               .deletions_max = s->plan.deletions_max});
+  s->world =
+      world_new(&(struct world_options){.seed = seed,
+                                        .nodes = s->plan.nodes + (s->plan.every_ms[FAULT_VISITOR] > 0),
+                                        .follower_writes = s->plan.follower_writes,
+                                        .durable = s->plan.durable,
+                                        .disk_faults = true,
+                                        .segment_bytes = s->plan.segment_bytes,
+                                        .peers = s->plan.peers,
+                                        .names = s->plan.names,
+                                        .expect = s->plan.expect,
+                                        .untold = true,
+                                        .older = s->plan.older,
+                                        .older_protocol = s->plan.limited ? PROTOCOL_SCOPED_KEYS - 1 : 0,
+                                        .founded_by_older = s->plan.limited,
+                                        .tls = s->plan.tls,
+                                        .one_cluster = true,
+                                        .values_once = true,
+                                        .token = s->plan.tokens ? SIM_TOKEN : NULL,
+                                        .disk_us = s->plan.disk_us,
+                                        .compact_bytes = s->plan.compact_bytes,
+                                        .chunk_bytes_max = s->plan.chunk_bytes_max,
+                                        .operations_per_turn = s->plan.operations_per_turn,
+                                        .resident_bytes = s->plan.resident_bytes,
+                                        .deletions_max = s->plan.deletions_max});
   current_world = s->world;
   for (int i = 0; i < s->plan.nodes; i++) world_set_drift(s->world, i, s->plan.drift_ppm[i]);
   s->history = client_history_new();
@@ -124,7 +127,8 @@ static bool tells_schemes(struct world *w, const struct join_situation *led) {
       node++;
     if (node == w->options.nodes) return true;
     has_tls[i] = w->processes[node].has_tls;
-    has_older = has_older || (w->options.older >> node & 1) != 0;
+    has_older =
+        has_older || ((w->options.older >> node & 1) != 0 && w->options.older_protocol < PROTOCOL_HTTPS);
   }
   for (uint32_t i = 0; i < members->members_n; i++) {
     struct join_member info;

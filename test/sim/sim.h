@@ -90,6 +90,7 @@ struct plan {
   unsigned expiring_percent; /* of the documents written */
   int lockers;
   bool tokens;                             /* the cluster gets some */
+  bool limited; /* clients write with a limited token, so their keys raise the cluster's protocol version */
   unsigned operations_per_turn;            /* that a node applies; 0: as by default, which is all of them */
   unsigned think_ms;                       /* between two requests of a client, on average */
   unsigned compact_bytes, chunk_bytes_max; /* of logs and images; 0: as by default, which is never here */
@@ -115,6 +116,7 @@ struct worker {
   struct asked_part parts[PARTS_MAX];
   size_t parts_n;
   bool is_transaction, is_drop, has_key;
+  bool is_limited; /* the request brings LIMITED_TOKEN */
   bool in_doubt; /* it was sent, and may have had an effect: to be sent again, with its key */
   bool again;    /* it is to be sent again */
   const char *method;
@@ -249,6 +251,9 @@ void locks_end(struct sim *);
 
 /* tokens.c */
 extern const char SIM_TOKEN[]; /* may do everything */
+extern const char LIMITED_TOKEN[]; /* may write to the collection of workload.c */
+/* Whether the token's creation is committed. */
+bool tokens_have(const struct sim *, const char *token);
 void tokens_begin(struct sim *);
 void tokens_due(struct sim *);
 uint64_t tokens_next_ms(const struct sim *);

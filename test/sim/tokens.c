@@ -32,6 +32,7 @@ enum {
 };
 
 const char SIM_TOKEN[] = "of-the-simulator-itself-it-may-do-all";
+const char LIMITED_TOKEN[] = "of-the-clients-limited-to-one-collection";
 
 struct visit {
   const char *method, *target, *body;
@@ -134,12 +135,11 @@ static bool was_so(const struct model *m, uint64_t since, const char *token, con
   return false;
 }
 
-/* The token that all other clients bring is there. */
-static bool has_own_token(const struct sim *s) {
+bool tokens_have(const struct sim *s, const char *token) {
   const struct cluster_record *cluster = main_cluster(s);
   struct grant grant;
   if (cluster == NULL) return false;
-  const bool is_known = find_grant(&cluster->model, cluster->model.applied, SIM_TOKEN, &grant);
+  const bool is_known = find_grant(&cluster->model, cluster->model.applied, token, &grant);
   bytes_close(&grant.collections);
   return is_known;
 }
@@ -207,8 +207,15 @@ static void change(struct sim *s) {
   struct token_client *c = &s->tokens->manager;
   if (expires_in > 0) snprintf(expires, sizeof expires, ",\"expires_in\":%u", expires_in);
   snprintf(target, sizeof target, "/v1/tokens/t%d", (int)name);
-  if (!has_own_token(s)) {
+  if (!tokens_have(s, SIM_TOKEN)) {
     snprintf(body, sizeof body, "{\"name\":\"sim\",\"may\":\"manage\",\"token\":\"%s\"}", SIM_TOKEN);
+    send(s, c, "POST", "/v1/tokens", body);
+    return;
+  }
+  if (s->plan.limited && !tokens_have(s, LIMITED_TOKEN)) {
+    snprintf(body, sizeof body,
+             "{\"name\":\"clients\",\"may\":\"write\",\"collections\":[\"c\"],\"token\":\"%s\"}",
+             LIMITED_TOKEN);
     send(s, c, "POST", "/v1/tokens", body);
     return;
   }

@@ -157,6 +157,8 @@ void workload_draw(struct sim *s, struct worker *worker) {
   const bool writes = worker->parts[0].operation.method != CLIENT_GET;
   worker->has_key = writes && is_drawn(s, s->plan.keyed_percent);
   if (worker->has_key) write_key(s, worker);
+  worker->is_limited = worker->has_key && s->plan.limited && tokens_have(s, LIMITED_TOKEN);
+  if (worker->is_limited) bytes_printf(&worker->headers, BRINGS_TOKEN, LIMITED_TOKEN);
 }
 
 void workload_send(struct worker *worker) {
@@ -164,6 +166,7 @@ void workload_send(struct worker *worker) {
   bytes_append(&worker->body, "", 1);
   worker->headers.n--;
   worker->body.n--;
+  worker->client.is_guest = worker->is_limited;
   client_ask_if(&worker->client, worker->method, worker->target,
                 worker->body.n > 0 ? (const char *)worker->body.data : NULL,
                 (const char *)worker->headers.data);

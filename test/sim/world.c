@@ -30,6 +30,7 @@ struct world *world_new(const struct world_options *options) {
   if (w->options.disk_us == 0) w->options.disk_us = 300;
   if (w->options.segment_bytes == 0) w->options.segment_bytes = 32 * 1024;
   w->random.state = options->seed;
+  if (w->options.older_protocol == 0) w->options.older_protocol = PROTOCOL_EXPIRY;
   w->options.founded_by_older |= options->older != 0;
   w->holder = HOLDER_NOBODY;
   w->trace_at_once = getenv("WORLD_TRACE") != NULL;

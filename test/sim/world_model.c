@@ -317,6 +317,9 @@ void model_apply(struct world *w, struct model *m, const struct coracle_raft_ent
   if (command_decode(entry->data, entry->bytes, &command, &key.once, &has_key) != 0)
     world_fail(w, "what was committed at %" PRIu64 " is no command", entry->index);
   if (has_key && ledger_get(&m->key_places, digest_hash(key.once.key)) != NULL) return;
+  /* No client here uses the key of another, so a shared key that is known is that of the first try. */
+  if (command.shared_key != NULL && ledger_get(&m->key_places, digest_hash(command.shared_key)) != NULL)
+    return;
   key.outcome = apply(w, m, entry->index, &command, &key);
   if (has_key && key.outcome != STORE_BASE_MOVED) remember(w, m, &key);
 }

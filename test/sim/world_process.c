@@ -1,6 +1,5 @@
 /* Processes: their start and end, and their turns, which are as the shell in src/net/ makes them. */
 #include "base/memory.h"
-#include "base/protocol.h"
 #include "world_core.h"
 
 #include <inttypes.h>
@@ -279,19 +278,20 @@ static uint32_t voters_expected(const struct world *w) {
 static void fill_options(struct world *w, int node, struct node_options *options) {
   struct process *p = &w->processes[node];
   p->has_tls = (w->options.tls >> node & 1) != 0;
-  *options = (struct node_options){.id = p->id,
-                                   .start = w->options.durable ? p->disk.directory.started : p->incarnation,
-                                   .seed = random_next(&w->random),
-                                   .udp = p->udp,
-                                   .http = p->http,
-                                   .chunk_bytes_max = w->options.chunk_bytes_max,
-                                   .operations_per_turn = w->options.operations_per_turn,
-                                   .deletions_max = w->options.deletions_max,
-                                   .resident_bytes = w->options.resident_bytes,
-                                   .wall_ms = world_wall_ms(w),
-                                   .level = (w->options.older >> node & 1) != 0 ? PROTOCOL_EXPIRY : 0,
-                                   .founded_by_older = w->options.founded_by_older,
-                                   .durable = w->options.durable};
+  *options =
+      (struct node_options){.id = p->id,
+                            .start = w->options.durable ? p->disk.directory.started : p->incarnation,
+                            .seed = random_next(&w->random),
+                            .udp = p->udp,
+                            .http = p->http,
+                            .chunk_bytes_max = w->options.chunk_bytes_max,
+                            .operations_per_turn = w->options.operations_per_turn,
+                            .deletions_max = w->options.deletions_max,
+                            .resident_bytes = w->options.resident_bytes,
+                            .wall_ms = world_wall_ms(w),
+                            .level = (w->options.older >> node & 1) != 0 ? w->options.older_protocol : 0,
+                            .founded_by_older = w->options.founded_by_older,
+                            .durable = w->options.durable};
   options->settings = (struct node_settings){.election = world_election(),
                                              .expect = voters_expected(w),
                                              .heartbeat_ms = HEARTBEAT_MS,

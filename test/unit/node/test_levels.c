@@ -1,10 +1,10 @@
-/* Goal: a new cluster knows from its first moments that all its members can read what expires, and indexes.
- * So neither needs every node later, and whoever cannot read the log gets nothing of it, and is told why.
- * While an older node is a member, the log gets nothing that this one cannot read. */
+/* Goal: the log holds only what every member can read. A new cluster starts at today's protocol version. An
+ * older cluster is raised when a feature needs it and all members have the version. A node that is too old
+ * gets no log, and is told why. */
 #include "node_impostor.h"
 
 #include "base/protocol.h"
-#include "node_look.h"
+#include "world_core.h"
 
 #include <stdio.h>
 
@@ -15,6 +15,10 @@
 
 static uint64_t clock_of(struct world *w, int node) {
   return store_clock_ms(replica_store(node_replica(world_node(w, node))));
+}
+
+static uint64_t logged_protocol(struct world *w, int node) {
+  return store_protocol(replica_store(node_replica(world_node(w, node))));
 }
 
 static void a_new_cluster_needs_a_majority_for_a_lock(void **state) {
@@ -28,6 +32,7 @@ static void a_new_cluster_needs_a_majority_for_a_lock(void **state) {
     world_kill(w, (world_leader(w) + 1) % 3);
     assert_answer(w, world_leader(w), "PUT", LOCK, "{}", 201, NULL);
     assert_answer(w, world_leader(w), "PUT", INDEX, NULL, 201, NULL);
+    assert_int_equal(logged_protocol(w, world_leader(w)), PROTOCOL_VERSION);
     world_free(w);
   }
 }
@@ -39,8 +44,69 @@ static void a_cluster_of_one_may_join_another(void **state) {
   world_start_all(w);
   world_run(w, 5000);
   assert_int_equal(world_leader(w), 0);
-  assert_int_equal(clock_of(w, 0), 0);
+  assert_answer(w, 0, "GET", "/v1/cluster", NULL, 200, "\"protocol_version\":10,\"members\"");
   assert_false(replica_is_established(node_replica(world_node(w, 0))));
+  world_free(w);
+}
+
+/* ---- Idempotency keys of limited tokens ---- */
+
+/* Posts an order with the key "k" as the token of that name, and returns the status; 0 for a replay. */
+static int post_order(struct world *w, const char *name, const char *body) {
+  char headers[128];
+  struct client client;
+  snprintf(headers, sizeof headers, "Idempotency-Key: k\r\nAuthorization: Bearer %s-%032d\r\n", name, 0);
+  client_open(&client, w, world_leader(w));
+  client_ask_if(&client, "POST", "/v1/collections/orders", body, headers);
+  WORLD_UNTIL(w, client_answers(&client) == 1, 1000);
+  const struct answer_seen *answer = client_answer(&client, 0);
+  const int status = answer_header(answer, "Idempotency-Replayed") != NULL ? 0 : answer->status;
+  client_close(&client);
+  return status;
+}
+
+/* Node c has version 9 at first. A small log limit makes the restart at the end load a snapshot. */
+static void limited_tokens_get_their_own_keys_with_the_raise(void **state) {
+  (void)state;
+  static const char *const names[] = {"shop", "blog", "news"};
+  struct world *w = world_new(&(struct world_options){.seed = 1,
+                                                      .nodes = 3,
+                                                      .durable = true,
+                                                      .peers = true,
+                                                      .compact_bytes = 1,
+                                                      .older = 4,
+                                                      .older_protocol = PROTOCOL_SCOPED_KEYS - 1});
+  world_start_all(w);
+  WORLD_UNTIL(w, world_is_formed(w), 3000);
+  world_run(w, 2 * HEARTBEAT_MS);
+  for (size_t i = 0; i < 3; i++) {
+    char token[160];
+    snprintf(token, sizeof token,
+             "{\"name\":\"%s\",\"may\":\"write\",\"collections\":[\"orders\"],\"token\":\"%s-%032d\"}",
+             names[i], names[i], 0);
+    assert_answer(w, world_leader(w), "POST", "/v1/tokens", token, 201, NULL);
+  }
+  assert_int_equal(post_order(w, "shop", "{}"), 201);
+  assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 422);
+  world_kill(w, 2);
+  WORLD_UNTIL(w, world_is_formed(w), 3000);
+  assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 422); /* c may come back with any version */
+
+  w->options.older = 0;
+  world_start(w, 2);
+  WORLD_UNTIL(w, world_is_formed(w), 3000);
+  world_run(w, 1000);
+  assert_int_equal(logged_protocol(w, world_leader(w)), 0); /* nothing has needed the version yet */
+  assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 201);
+  assert_int_equal(post_order(w, "shop", "{}"), 0);
+
+  for (int i = 0; i < 3; i++) world_kill(w, i);
+  for (int i = 0; i < 2; i++) world_start(w, i);
+  WORLD_UNTIL(w, world_is_formed(w), 5000);
+  assert_int_equal(post_order(w, "news", "{\"n\":2}"), 201);
+  assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 0);
+  assert_int_equal(post_order(w, "blog", "{\"n\":3}"), 422);
+  assert_int_equal(post_order(w, "shop", "{}"), 0);
   world_free(w);
 }
 
@@ -106,6 +172,7 @@ static void the_log_waits_for_an_older_member(void **state) {
     node_situation(world_node(b.world, 0), &situation);
     assert_int_equal(coracle_raft_configuration_voters(situation.configuration), 2);
     assert_int_equal(clock_of(b.world, 0) != 0, i == 1);
+    if (i == 0) assert_answer(b.world, 0, "PUT", LOCK, "{}", 409, "impostor-b001 (older version)");
     world_free(b.world);
   }
 }
@@ -137,9 +204,13 @@ static void the_log_names_no_certificate_to_an_older_member(void **state) {
 static void who_is_too_old_gets_nothing(void **state) {
   (void)state;
   struct impostor b;
-  open_founder(&b, 1, 0);
-  assert_answer(b.world, 0, "PUT", LOCK, "{}", 201, NULL);
-  struct wire *wire = connect(&b, "");
+  struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 1, .expect = 1});
+  impostor_open(&b, w, 1);
+  w->options.founded_by_older = false;
+  world_listen(w, b.http);
+  world_start_all(w);
+  world_run(w, 300);
+  struct wire *wire = connect(&b, "Coracle-Level: 9\r\n");
   WORLD_UNTIL(b.world, wire->ended, 50);
   assert_int_equal(wire->received.n, 0);
   world_run(b.world, HEARTBEAT_MS);
@@ -176,6 +247,7 @@ UNIT(levels) {
   static const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_new_cluster_needs_a_majority_for_a_lock),
       cmocka_unit_test(a_cluster_of_one_may_join_another),
+      cmocka_unit_test(limited_tokens_get_their_own_keys_with_the_raise),
       cmocka_unit_test(the_log_waits_for_an_older_member),
       cmocka_unit_test(the_log_names_no_certificate_to_an_older_member),
       cmocka_unit_test(who_is_too_old_gets_nothing),

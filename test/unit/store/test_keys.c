@@ -83,6 +83,45 @@ static void another_request_is_told_apart(void **state) {
   store_free(store);
 }
 
+/* The shared key 1 is written before the raise, and the shared key 2 after it. */
+static void a_scoped_key_replays_only_a_first_try_from_before_the_raise(void **state) {
+  (void)state;
+  struct store *raised = store_new(test_hash_key);
+  const struct command_once before = once_of(1, 1), after = once_of(2, 1);
+  struct command command = with(put_command("c", "d", "1"), &before);
+  const struct command raise = {.type = COMMAND_RAISE_PROTOCOL, .protocol = PROTOCOL_RAISE};
+  assert_int_equal(outcome(raised, 1, &command), STORE_CREATED);
+  const struct state_hash unraised = store_state_hash(raised);
+  assert_int_equal(outcome(raised, 2, &raise), STORE_DONE);
+  assert_false(state_hash_equal(unraised, store_state_hash(raised)));
+  command.once = &after;
+  assert_int_equal(outcome(raised, 3, &command), STORE_REPLACED);
+  assert_int_equal(outcome(raised, 4, &raise), STORE_DONE); /* a repeated raise changes nothing */
+
+  struct bytes image = encode_store(raised);
+  struct store *store = decode_whole(&image);
+  assert_int_equal(image.data[4], IMAGE_VERSION_PROTOCOL);
+  assert_int_equal(store_protocol(store), PROTOCOL_RAISE);
+  struct command_once scoped[] = {once_of(11, 1), once_of(12, 2), once_of(13, 1)};
+  const uint8_t *const shared[] = {before.key, before.key, after.key};
+  for (uint64_t i = 0; i < 3; i++) {
+    command.once = &scoped[i];
+    command.shared_key = shared[i];
+    struct store_result result = apply(store, 10 + i, &command);
+    assert_int_equal(result.revision, i == 0 ? 1 : 10 + i);
+    assert_int_equal(result.outcome, i == 0 ? STORE_CREATED : STORE_REPLACED);
+    store_result_close(&result);
+  }
+  assert_replayed(store, 20, &command, STORE_REPLACED, 12);
+
+  const uint8_t too_new[9] = {COMMAND_RAISE_PROTOCOL, PROTOCOL_VERSION + 1};
+  assert_int_equal(store_apply(store, 21, too_new, sizeof too_new, &(struct store_result){0}),
+                   CORACLE_EMALFORMED);
+  bytes_close(&image);
+  store_free(store);
+  store_free(raised);
+}
+
 /* One of each; a conflict is decided as a success is. */
 static void every_decision_is_remembered(void **state) {
   (void)state;
@@ -367,6 +406,7 @@ UNIT(keys) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(the_second_time_is_told_of_the_first),
       cmocka_unit_test(another_request_is_told_apart),
+      cmocka_unit_test(a_scoped_key_replays_only_a_first_try_from_before_the_raise),
       cmocka_unit_test(every_decision_is_remembered),
       cmocka_unit_test(which_operation_was_refused_is_remembered),
       cmocka_unit_test(a_base_that_moved_is_not_remembered),
