@@ -193,8 +193,8 @@ def test_too_old_for_a_new_cluster(make_cluster):
     wait_until("all are known", lambda: leader.request("PUT", f"{COUNTED}?expires_in=100", "{}").status < 300)
     old = start_old_node(cluster)
     refused = wait_until("it is told", lambda: "upgrade it" in (a := old.get("/readyz")).body.decode() and a)
-    assert refused.status == 503 and "d is of an older version" in refused.json()["detail"]
-    leader.wait_logged("d is of an older version, which cannot read what this cluster has: upgrade it")
+    assert refused.status == 503 and "d runs an older version" in refused.json()["detail"]
+    leader.wait_logged("d runs an older version that cannot read this cluster's data: upgrade it")
     wait_until("/v1/cluster has it", lambda: "upgrade it" in leader.get("/v1/cluster").body.decode())
     assert old.stop() == 0  # it had not ended
     old.binary = BINARY
@@ -271,7 +271,7 @@ def test_upgraded_and_closed(make_cluster, measured):
 
     late = start_old_node(cluster)
     refused = wait_until("it is told", lambda: "upgrade it" in (a := late.get("/readyz")).body.decode() and a)
-    assert refused.status == 503 and "d is of an older version" in refused.json()["detail"]
+    assert refused.status == 503 and "d runs an older version" in refused.json()["detail"]
     assert late.get("/v1/collections/used/1?consistency=stale").status in (404, 503)  # it has nothing
     assert late.stop() == 0
     for user in users:

@@ -103,7 +103,8 @@ def test_under_another_hostname(host, options):
     host.rename("cafe")
     process, log = host.serve(8001, options)
     assert host.items(8001) == ["a"]
-    assert told(log) == [f"data directory {host.home}/.local/share/coracle/den-8001, since cafe-8001 has no data"]
+    chosen = f"{host.home}/.local/share/coracle/den-8001"
+    assert told(log) == [f"data directory {chosen} was chosen because directory cafe-8001 has no data"]
     host.stop(process)
     assert host.folders() == ["den-8001"]
 
@@ -176,7 +177,7 @@ def test_a_copied_home(host):
     original, _ = host.serve(8001)
     _, log = host.serve(8002, home=copy)
     assert len(host.wait_members(8001, 2)) == 2
-    assert "is new, and data beside it is not used: den-8001" in told(log)[0]
+    assert "is new; these existing data directories next to it are not used: den-8001" in told(log)[0]
 
 
 def test_data_of_several_clusters(host):

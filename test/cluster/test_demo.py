@@ -263,7 +263,7 @@ def test_a_node_that_dies_is_told(start_demo):
     (leader,) = re.findall(r"process (\d+), leader$", demo.text, re.M)
     os.kill(int(leader), signal.SIGKILL)
     demo.wait_for(f"(pid {leader}) ended unexpectedly: killed by signal 9 (Killed)")
-    demo.wait_for("leading term")
+    demo.wait_for("became the leader in term")
     demo.process.send_signal(signal.SIGINT)
     assert demo.status() == 0
     demo.assert_nothing_left()

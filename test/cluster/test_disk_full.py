@@ -224,7 +224,7 @@ def test_the_leader_is_full(make_cluster, tmp_path, kind):
         leader, others = lead(cluster, lambda node: node is small)
         acknowledged = fill(small, lambda: small.about()["role"] != "leader")
         leader = cluster.wait_leader()
-        assert leader is not small and small.logged("hands leadership to .: there is no room for writes")
+        assert leader is not small and small.logged("transferring leadership to .: this node's disk is full")
         disk.take_the_rest()
         more = iter(range(20))
         acknowledged += fill(leader, lambda: next(more, None) is None, len(acknowledged))

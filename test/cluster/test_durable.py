@@ -223,7 +223,7 @@ def test_the_end_does_not_wait_for_a_disk_that_hangs(make_cluster):
         connection.send(request_bytes("PUT", document_path("items", "hangs"), "{}"))
         time.sleep(0.5)
         node.terminate()
-        node.wait_logged("ERROR .* ends: the disk has not written for 5 s")
+        node.wait_logged("ERROR .* exiting: the disk has not finished .* within 5 s")
     tracer.kill()  # which lets go of it
     assert node.exit_status() == 1
     tracer.wait()
@@ -379,7 +379,7 @@ def test_a_damaged_twin_does_no_harm(stopped):
             file.seek(60)
             file.write(b"\xff\xff")
     stopped.start()
-    stopped.wait_logged("WARN .* damaged .* did no harm")
+    stopped.wait_logged("WARN .* damaged .* used an intact one")
     wait_until("it has the document", lambda: stopped.get(document_path("items", "kept")).status == 200)
 
 

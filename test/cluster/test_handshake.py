@@ -26,8 +26,8 @@ def test_three_processes_take_the_eight_steps(make_cluster):
     # 1 and 2: all try to bind, one wins, and the kernel agrees that one process alone has the address.
     for node in cluster.nodes:
         position(node, rf"step 1: .*bind.*{election}")
-    position(leader, rf"step 2: won the election address {election}")
-    position(leader, r"step 2: founded cluster [0-9a-f]{32} in term 1; leading")
+    position(leader, rf"step 2: bound the election address {election}")
+    position(leader, r"step 2: founded cluster [0-9a-f]{32}; this node is its leader in term 1")
     assert len(kernel.udp_inodes(cluster.election_port)) == 1
     assert leader.holds_election_port
 
@@ -35,26 +35,26 @@ def test_three_processes_take_the_eight_steps(make_cluster):
         name, http = re.escape(node.name), re.escape(node.address)
         steps = [
             rf"step 1: .*{election}",
-            rf"step 3: {election} is taken; following",
+            rf"step 3: the election address {election} is taken, so this node becomes a follower",
             rf"step 4: sent ACCEPT to {election}",
-            rf"step 5: CREDENTIALS from {leader.name}: http {re.escape(leader.address)}, term 1",
-            rf"step 6: sent CREDENTIALS to {leader.name}",
-            rf"step 7: {leader.name} saved our credentials",
+            rf"step 5: received CREDENTIALS from leader {leader.name}: http {re.escape(leader.address)}, term 1",
+            rf"step 6: sent CREDENTIALS to leader {leader.name}",
+            rf"step 7: leader {leader.name} saved this node's credentials",
             rf"step 8: HTTP open on {http}",
         ]
         places = [position(node, step) for step in steps]
         assert places == sorted(places), f"{node} took the steps out of order"
         leaders_steps = [
-            rf"step 4: ACCEPT from {name} ",
-            rf"step 5: sent CREDENTIALS to {name}",
-            rf"step 6: CREDENTIALS from {name}: http {http}",
-            rf"step 7: saved {name}'s credentials",
+            rf"step 4: received ACCEPT from follower {name} ",
+            rf"step 5: sent CREDENTIALS to follower {name}",
+            rf"step 6: received CREDENTIALS from follower {name}: http {http}",
+            rf"step 7: saved the credentials of follower {name}",
         ]
         places = [position(leader, step) for step in leaders_steps]
         assert places == sorted(places), f"{leader} took the steps with {node} out of order"
     # 8: a founder accepts at once, before it has heard of anybody.
     opened = position(leader, rf"step 8: HTTP open on {re.escape(leader.address)}")
-    assert opened < position(leader, "step 4: ACCEPT from")
+    assert opened < position(leader, "step 4: received ACCEPT from")
 
     # 7: the peer table is what /v1/cluster shows, and its credentials are good: the stream carries a write.
     view = leader.view()
@@ -114,5 +114,5 @@ def test_the_election_address_moves_with_the_lead(trio):
     wait_until("the address is the new leader's", lambda: new.holds_election_port)
     assert len(kernel.udp_inodes(trio.election_port)) == 1
     (other,) = [n for n in followers if n is not new]
-    new.wait_logged(rf"step 7: saved {other.name}'s credentials")
-    other.wait_logged(rf"following {new.name} in term")
+    new.wait_logged(rf"step 7: saved the credentials of follower {other.name}")
+    other.wait_logged(rf"following leader {new.name} in term")

@@ -25,11 +25,11 @@ def test_hosts_come_later_and_move(named, measured):
     a.start()
     b.start()
     a.wait_logged(r"WARN .*cannot resolve the name c\.test")
-    wait_until("a says which name it is", lambda: b"c.test:8000 has no address" in a.get("/readyz").body)
+    wait_until("a says which name it is", lambda: b"cannot resolve the host name c.test:8000" in a.get("/readyz").body)
     a.knows([b, c])
     c.start()
     leader, (follower, other) = named.wait_formed()
-    assert a.logged(r"the name c\.test leads to ")
+    assert a.logged(r"the name c\.test now resolves to ")
     redirected = follower.request(
         "PUT", document_path("items", "x"), "{}", {"Host": f"{follower.name}.test:{follower.port}"}
     )
@@ -69,7 +69,7 @@ def test_a_name_that_others_cannot_reach(named):
     del wanted["--advertise"]
     node.addresses = lambda: wanted
     assert node.start_to_fail() == 1
-    assert node.logged(r"a\.test is 127\.0\.1\.1:8001 on this host.* pass --http 0\.0\.0\.0:8001 --advertise a\.test")
+    assert node.logged(r"a\.test resolves to 127\.0\.1\.1:8001 .* --http 0\.0\.0\.0:8001 --advertise a\.test")
 
 
 def test_a_name_server_that_never_answers(named):
@@ -84,5 +84,5 @@ def test_a_name_server_that_never_answers(named):
         node.start()
         assert b"test" in silent.recv(512)
         answer = wait_until("it answers", lambda: node.get("/readyz", timeout_s=2))
-        assert b"b.test:8000 has no address" in answer.body
+        assert b"cannot resolve the host name b.test:8000" in answer.body
         assert node.stop() == 0

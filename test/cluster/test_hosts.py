@@ -116,7 +116,7 @@ def test_a_host_loses_its_power(five, network, measured):
         wait_until(f"{node} answers reads", lambda: node.get(document_path("items", "x"), timeout_s=1).status == 200)
         measured(f"a host lost {what}: it answers reads {time.monotonic() - began:.2f} s after its return")
     five.wait_formed()
-    assert leader.logged(r"lost \w+: it fell silent")
+    assert leader.logged(r"lost follower \w+: the node stopped responding")
 
 
 @pytest.mark.long
@@ -183,7 +183,7 @@ def test_a_leader_that_nobody_reaches_hands_over(network, make_cluster, tmp_path
     next_one.place.close_ports(hosts.HTTP_PORT)
     told = leader.request("POST", "/v1/cluster/leader", '{"name":"%s"}' % next_one.name)
     assert told.status == 200, told
-    next_one.wait_logged("hands leadership to .: most voters do not reach this node's HTTP port")
+    next_one.wait_logged("transferring leadership to .: most voters cannot reach this node's HTTP port")
     assert cluster.wait_leader([n for n in cluster.nodes if n is not next_one]).put("taken", "{}").status == 201
     network.heal()
 
@@ -195,9 +195,9 @@ def test_large_packets_are_lost(five, network):
     leader, (follower, *_) = five.wait_formed()
     follower.place.lose_above(1400)
     assert leader.put("large", '{"pad":"%s"}' % ("x" * 200_000)).status == 201
-    follower.wait_logged(f"the stream from {leader.name} stands still, .*'ping -c 3 -M do -s 1472 {leader.host}' tells")
+    follower.wait_logged(f"replication from {leader.name} is stalled, .*'ping -c 3 -M do -s 1472 {leader.host}'")
     time.sleep(6 * ELECTION_TIMEOUT_S)  # the next streams stand still too
-    assert len(re.findall("stands still, though its datagrams come", follower.log())) == 1
+    assert len(re.findall("is stalled, although UDP messages arrive", follower.log())) == 1
     assert len(re.findall(f"{follower.name} is back after", leader.log())) <= 1
     assert not leader.logged("crashed")
     follower.place.lose_above(None)

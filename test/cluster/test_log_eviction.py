@@ -55,7 +55,7 @@ def test_a_damaged_segment_ends_nothing(trio):
         segment.write(b"damage")
     away.start()
     wait_same(trio.running)
-    assert leader.logged(r"cannot read entry \d+ of the log back: log/0000000000000001 is damaged at offset")
+    assert leader.logged(r"cannot read log entry \d+ from disk: log/0000000000000001 is damaged at offset")
     assert away.logged("installed the leader's snapshot")
     assert not other.logged("installed the leader's snapshot")
 
@@ -73,6 +73,6 @@ def test_the_log_does_not_stay_in_memory(make_cluster):
     assert is_small()
     node.kill()
     node.start()
-    node.wait_logged("leading term")
+    node.wait_logged("became the leader in term")
     write(node, ["one"])
     wait_until("the log that the start has read is released", is_small)

@@ -56,7 +56,7 @@ def test_lines_for_machines(make_cluster, log_format):
     assert {line["node"] for line in lines} == {node.name}
     (folder,) = [line["msg"] for line in lines if line["msg"].startswith("data directory")]
     assert folder.endswith('a "b" c=\n\\d \ufffd\ufffd \ufffd\ufffd'), folder
-    (leading,) = [line for line in lines if line["msg"].startswith("leading")]
+    (leading,) = [line for line in lines if line.get("event") == "leading"]
     assert (str(leading["term"]), leading["leader"]) == ("1", node.name)
 
     arguments = ["127.0.0.1:0" if argument == node.address else argument for argument in node.arguments()[1:]]
@@ -83,7 +83,7 @@ def test_priorities_for_the_journal(make_cluster, tmp_path):
         wait_until("it answers", node.about)
         for number in (signal.SIGUSR1, signal.SIGUSR2, signal.SIGHUP):
             process.send_signal(number)
-        wait_until("it tells of SIGHUP", lambda: b"the secret is the same" in journal.recv(1 << 20, socket.MSG_PEEK))
+        wait_until("it tells of SIGHUP", lambda: b"file is unchanged" in journal.recv(1 << 20, socket.MSG_PEEK))
         assert node.about()["role"] == "leader"
         process.terminate()
         assert process.wait(DEADLINE_S) == 0
@@ -135,15 +135,15 @@ def test_who_leads_and_why(make_cluster):
         return found
 
     for node in followers:
-        change = line(node, f" ms without a leader: {former.name} ended or stepped down")
+        change = line(node, f" ms without a leader: {former.name} stopped or stepped down")
         assert (change["leader"], change["former_leader"]) == (leader.name, former.name)
         assert change["term"] > 1 and change["leaderless_ms"] >= 0 and change["level"] == "info"
     former.start()
     cluster.wait_formed()
     (other,) = [n for n in followers if n is not leader]
     assert other.stop() == 0
-    lost = line(leader, f"lost {other.name}: it was stopped")
-    assert (lost["level"], lost["peer"]) == ("info", other.name)
+    lost = line(leader, f"lost follower {other.name}: the node was shut down")
+    assert (lost["level"], lost["event"], lost["peer"]) == ("info", "lost", other.name)
     other.start()
     assert line(leader, f"{other.name} is back after ")["away_ms"] > 0
 
@@ -162,4 +162,4 @@ def test_nodes_that_were_renamed(make_cluster):
     wait_until("all names are new", lambda: all(m["name"].startswith("new-") for m in former.view()["members"]))
     assert former.stop() == 0
     for node in followers:
-        node.wait_logged(f"ms without a leader: {former.name} handed leadership on")
+        node.wait_logged(f"ms without a leader: {former.name} transferred leadership")

@@ -93,7 +93,7 @@ def test_a_follower_without_memory_does_not_count(make_cluster, host, tmp_path):
     assert f'\ncoracle_peer_counts{{peer="{follower.name}",' in metrics
     own.set_available(8 << 20)
     wait_until("it counts again", lambda: "3 voters; 1 may fail" in status())
-    leader.wait_logged(f"{follower.name} is short of memory, and does not count as a voter now: 0 may fail")
+    leader.wait_logged(f"{follower.name} is short of memory; the cluster now tolerates 0")
 
 
 def test_a_leader_short_of_memory_hands_over(make_cluster, tmp_path):
@@ -109,7 +109,7 @@ def test_a_leader_short_of_memory_hands_over(make_cluster, tmp_path):
     while leader.about()["role"] == "leader":
         answer = leader.put(f"{next(ids)}", "{}")
         assert answer.status in (201, 307), answer
-    assert leader.logged("hands leadership to .: there is no room for writes in this node's memory")
+    assert leader.logged("transferring leadership to .: this node's memory is too low for writes")
     assert cluster.wait_leader().put("taken", "{}").status == 201
 
 

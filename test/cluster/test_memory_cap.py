@@ -53,7 +53,7 @@ def test_a_follower_outlives_the_sender_of_its_snapshot(make_cluster):
     first, second, follower = cluster.nodes
     first.options = [*first.options, "--compact-bytes", str(MIB)]
     first.start()
-    first.wait_logged("leading term")
+    first.wait_logged("became the leader in term")
     second.start()
     follower.start()
     assert cluster.wait_formed()[0] is first
@@ -66,10 +66,10 @@ def test_a_follower_outlives_the_sender_of_its_snapshot(make_cluster):
         assert {result["status"] for result in import_lines(first, "large", lines, "existing=replace")} == {200}
     cap(follower, 24)
     follower.start()
-    follower.wait_logged("memory is short")
+    follower.wait_logged("memory is low")
     first.kill()
     resource.prlimit(follower.pid, resource.RLIMIT_DATA, resource.getrlimit(resource.RLIMIT_DATA))
-    follower.wait_logged("starts again to get its documents back")
+    follower.wait_logged("restarting to reload the documents")
     wait_until("writes are taken", lambda: second.put("new", "{}").status in (200, 201))
     wait_until("it serves", lambda: follower.get(document_path("items", "new")).status == 200)
     assert follower.get(document_path("items", "old")).status == 200

@@ -98,7 +98,7 @@ def test_a_node_without_a_list(make_peers):
     cluster.nodes[2] = single
     # Alone at its address it founds a cluster of its own; the peers see that, and found none.
     single.start()
-    a.wait_logged("not founding|joining cluster")
+    a.wait_logged("existing cluster|joining cluster")
     time.sleep(QUIET_S)
     assert cluster.founders() == ["c"]
 
@@ -161,7 +161,7 @@ def test_writes_wait_for_the_voters_that_are_expected(make_peers):
     cluster.nodes.append(fourth)
     fourth.start()
     leader, followers = cluster.wait_formed()
-    leader.wait_logged("4 voters are in, 4 were waited for: taking writes")
+    leader.wait_logged("4 voters have joined .4 expected.")
     assert leader.put("late", "{}").status == 201
     followers[0].kill()
     wait_until("it is removed", lambda: len(leader.view()["members"]) == 3)

@@ -15,7 +15,7 @@ def reload(node):
     """Returns when the node has said what came of SIGHUP."""
 
     def reads():
-        return len(re.findall("the first line seals|the secret is the same", node.log()))
+        return len(re.findall("are now encrypted with|the secret file is unchanged", node.log()))
 
     before = reads()
     node.send_signal(signal.SIGHUP)
@@ -43,7 +43,7 @@ def test_the_secret_is_replaced_without_a_pause(trio):
     with Writer([leader]) as writer:
         path.write_text(old + new + old)
         leader.send_signal(signal.SIGHUP)
-        wait_until("three lines are refused", lambda: "the secret stays as it was: " in leader.log())
+        wait_until("three lines are refused", lambda: "the old secret stays in use: " in leader.log())
         for text in (old + new, new + old, new):
             write(text)
         stranger = trio.new_node("x")

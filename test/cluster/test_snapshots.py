@@ -72,7 +72,7 @@ def test_a_late_node_gets_an_image(stored_trio, measured):
     late.kill()
     late.start()
     trio.wait_formed()
-    late.wait_logged("recovered in .* a snapshot up to [1-9]")
+    late.wait_logged("recovered in .* a snapshot up to index [1-9]")
     assert not late.logged("installed the leader's snapshot")
     assert wait_same(trio.nodes) == documents
     check_documents(late)

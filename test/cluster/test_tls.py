@@ -136,14 +136,14 @@ def test_what_is_no_good_changes_nothing(make_cluster, authority, context):
         (good[0], b"", "contains no valid private key"),
     ):
         renew(text, key_text)
-        node.wait_logged(f"the certificate stays as it was: .*{why}")
+        node.wait_logged(f"the old one stays in use: .*{why}")
         assert ask(connect(node, context), "GET", "/livez")[0] == 200
     os.chmod(key, 0o644)
     renew(*good)
-    node.wait_logged("the certificate stays as it was: .* mode 644, so others may have read it: 'chmod 640' it")
+    node.wait_logged("the old one stays in use: .* mode 644, so others may have read it: 'chmod 640' it")
     os.chmod(key, 0o600)
     renew(*good)
-    node.wait_logged("certificate .* is the same")
+    node.wait_logged("certificate .* is unchanged")
 
 
 def test_a_renewal_needs_little_memory(make_cluster, authority):
@@ -155,7 +155,7 @@ def test_a_renewal_needs_little_memory(make_cluster, authority):
         pytest.skip("sanitizers map terabytes")
     resource.prlimit(node.pid, resource.RLIMIT_DATA, (limit, limit))
     node.send_signal(signal.SIGHUP)
-    node.wait_logged("certificate .* is the same")
+    node.wait_logged("certificate .* is unchanged")
 
 
 def test_a_start_without_a_good_pair(make_cluster, authority):
@@ -203,5 +203,5 @@ def test_tls_to_a_node_without_a_certificate(make_cluster):
     node.wait_logged("HTTP open")
     with node.connect() as connection:
         connection.send(TLS_HELLO)
-        node.wait_logged(f"{LOOPBACK}:[0-9]+ speaks TLS, but this node has no certificate")
+        node.wait_logged(f"{LOOPBACK}:[0-9]+ uses TLS, but this node has no certificate")
     assert node.get("/livez").status == 200

@@ -131,7 +131,7 @@ class Cluster:
         found = []
         for node in self.nodes:
             for start in range(1, node.starts + 1):
-                terms = re.findall(r": leading term (\d+)", node.log(start))
+                terms = re.findall(r": (?:became the leader in|leading) term (\d+)", node.log(start))  # new or released
                 found += [(int(term), node.name, start) for term in terms]
         return found
 
