@@ -154,7 +154,7 @@ static void print_snapshot(const struct inspection *inspection, const struct sca
                            FILE *out) {
   fprintf(out, "  %s  %" PRIu64 " bytes", at->name, at->file_bytes);
   if (at->header_good)
-    fprintf(out, ", index %" PRIu64 ", term %" PRIu64 ", image of %" PRIu64 " bytes, tag %016" PRIx64,
+    fprintf(out, ", index %" PRIu64 ", term %" PRIu64 ", %" PRIu64 " bytes of data, tag %016" PRIx64,
             at->snapshot.index, at->snapshot.term, at->snapshot.bytes, at->snapshot.tag);
   if (at->left_over) fputs("; unused, left over from another generation of this directory", out);
   if (at->damaged) fputs("; DAMAGED", out);

@@ -265,7 +265,7 @@ static void append_contents(const struct recover_options *options, const struct 
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
   char cluster[CLUSTER_ID_TEXT_BYTES];
-  bytes_printf(out, "%s has\n  node       %016" PRIx64 " of cluster %s\n", options->path, recovery->id,
+  bytes_printf(out, "%s contains\n  node       %016" PRIx64 " of cluster %s\n", options->path, recovery->id,
                cluster_id_text(recovery->cluster, cluster));
   for (uint32_t i = 0; i < configuration->members_n; i++) {
     const struct coracle_raft_member *member = &configuration->members[i];

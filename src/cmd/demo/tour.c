@@ -302,7 +302,7 @@ static void show_document(struct tour *tour) {
   char path[HTTP_CLIENT_TEXT_MAX];
   snprintf(path, sizeof path, "%s", collection);
   narrator_print(tour->narrator, NARRATOR_HEADING,
-                 "A document's life: written through the leader %s, read from each follower", leader);
+                 "A document's life: written to the leader %s, read from each follower", leader);
   for (size_t i = 0; i < sizeof writes / sizeof writes[0]; i++) {
     if (!exchange(tour, tour->leader, writes[i].method, path, writes[i].json, writes[i].status)) return;
     tour->revision = tour->reply.revision;
@@ -429,7 +429,7 @@ static void show_return(struct tour *tour) {
   const uint64_t start_us = clock_now_us();
   node->retries = 0;
   if (!demo_cluster_start(tour->cluster, node)) {
-    (void)failed(tour, "a process for the node", "none");
+    (void)failed(tour, "the node's process starts again", "none");
     return;
   }
   narrator_print(tour->narrator, NARRATOR_TEXT, "%s restarted: %s, process %d", node->name, node->url,

@@ -146,8 +146,8 @@ void check_names(struct examination *e) {
           "%s %s: %s resolves to the loopback address %s, so the node would look for that peer on this host",
           place->option, place->text, place->host, place_ip(place, ip));
     else
-      findings_add(&e->findings, VERDICT_OK, "name", NULL, "%s %s: %s is %s", place->option, place->text,
-                   place->host, place_ip(place, ip));
+      findings_add(&e->findings, VERDICT_OK, "name", NULL, "%s %s: %s resolves to %s", place->option,
+                   place->text, place->host, place_ip(place, ip));
   }
 }
 

@@ -331,7 +331,7 @@ static bool is_wanted(struct import *import) {
   if (import->options.existing != IMPORT_FAIL)
     bytes_printf(&text, "Existing documents with the same ids will be %s\n",
                  import->options.existing == IMPORT_MERGE ? "changed" : "replaced");
-  if (import->ids.makes_new) bytes_printf(&text, "New ids begin with %s\n", import->first_id);
+  if (import->ids.makes_new) bytes_printf(&text, "The first generated id is %s\n", import->first_id);
   fwrite(text.data, 1, text.n, stderr);
   bytes_close(&text);
   if (!import->asks) return true;
