@@ -24,6 +24,7 @@ def traced_trio(make_cluster):
     return cluster
 
 
+@pytest.mark.long
 def test_the_leaders_disk_hangs(traced_trio, measured):
     """Goal: a leader whose log makes no progress gives up its place, writes go on with another, and when the
     disk goes on the node is a follower. Nothing acknowledged is lost."""

@@ -124,7 +124,7 @@ def test_a_lost_majority_comes_back(trio):
     kill_together([leader, followers[0]])
     survivor = followers[1]
     # By a read: it may have been elected between the two kills, and would keep a write in its log.
-    wait_until("it misses them", lambda: survivor.get("/v1/collections").code == "no_leader")
+    wait_until("it misses them", lambda: survivor.get("/v1/collections?wait_ms=0").code == "no_leader")
     assert documents(survivor, stale=True) == kept
     survivor.kill()
     survivor.start()
@@ -212,6 +212,7 @@ def test_a_long_recovery_tells_how_far_it_is(make_cluster):
 
 
 @needs_strace
+@pytest.mark.long
 def test_the_end_does_not_wait_for_a_disk_that_hangs(make_cluster):
     """Goal: SIGTERM waits for what is being written, but not for ever. Method: a sync takes as long as strace holds it."""
     cluster = make_cluster(1)

@@ -68,8 +68,8 @@ def test_a_minority_with_the_leader_is_cut_off(five, network):
         known = document_path("written", min(writer.acknowledged))
         network.partition([n.place for n in minority], [n.place for n in majority])
         writer.wait_more(50)
-        assert leader.put("lost", "{}", timeout_s=20).status in (503, 504)
-        assert leader.get(known, timeout_s=20).status in (503, 504)
+        assert leader.request("PUT", "/v1/collections/items/lost?wait_ms=300", "{}").status in (503, 504)
+        assert leader.get(f"{known}?wait_ms=300").status in (503, 504)
         assert leader.get(f"{known}?consistency=stale").status == 200
         assert sum(n.place.dropped() for n in five.nodes) > 0
         network.heal()

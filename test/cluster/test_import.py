@@ -73,10 +73,10 @@ def test_a_generator_at_a_follower(trio):
     assert leader.get(collection_path("items") + "?limit=1").header("x-total-count") == "5000"
 
 
-def test_a_client_that_sends_before_it_reads(trio):
+def test_a_client_that_sends_before_it_reads(make_cluster):
     """Goal: a client that reads its answer only when it has sent everything, as most libraries do, is served, up to
     what the kernel and the server keep for it; with return=minimal that is any number of lines."""
-    leader, _ = trio.wait_formed()
+    leader = make_cluster(1).start().wait_leader()
     connection = http.client.HTTPConnection(leader.host, leader.port, timeout=DEADLINE_S)
     connection.request("POST", collection_path("items"), make_lines(LARGE), {"Content-Type": NDJSON})
     response = connection.getresponse()

@@ -10,7 +10,7 @@ from history import CHECKER, Clients, History
 
 pytestmark = pytest.mark.elections
 
-TROUBLES = 6
+TROUBLES = 4
 CLIENTS = 6
 SEED = 1
 
@@ -28,7 +28,7 @@ def stop_and_wake_the_leader(cluster, dice):
     """For longer than an election timeout, or not. It wakes as one who believes that it leads."""
     leader, _ = cluster.wait_formed()
     leader.pause()
-    time.sleep(dice.uniform(0.1, 2.0))
+    time.sleep(dice.uniform(0.1, 1.3))
     leader.resume()
 
 

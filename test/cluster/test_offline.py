@@ -308,7 +308,8 @@ def test_the_other_survivor_does_not_mix(make_cluster):
         lambda: (answer := survivor.put("new", "{}")).status == 503 and answer,
     )
     assert refused.code == "writes_stopped", refused
-    assert other.view()["cluster_id"] == old and other.put("new", "{}").status == 503
+    assert other.view()["cluster_id"] == old
+    assert other.request("PUT", "/v1/collections/items/new?wait_ms=0", "{}").status == 503
     other.kill()
     assert inspect_log(other) == log and inspect_json(other)["cluster"] == old
 
