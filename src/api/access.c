@@ -209,16 +209,18 @@ void access_challenge(const struct response *a) {
 static void respond_unauthorized(struct exchange *x, enum token_status status) {
   static const char *const details[] = {
       [TOKEN_GIVEN] = "",
-      [TOKEN_LACKING] = "This needs a token: send Authorization: Bearer TOKEN. On a host of the cluster "
-                        "'coracle token add' makes one.",
-      [TOKEN_TWICE] = "The request has Authorization twice; send it once.",
-      [TOKEN_UNKNOWN] = "The token is not known here: it was removed, has expired, or belongs to another "
-                        "cluster. On a host of the cluster 'coracle token list' shows what there is.",
-      [TOKEN_CUT_OFF] =
-          "The token is not whole: it has 40 characters. A shell or a line break may have cut it "
-          "off.",
-      [PROOF_OLD] = "The proof was used before, or is older than a minute; ask for another nonce.",
-      [PROOF_FALSE] = "The proof was made with another secret than this cluster's, or for another request."};
+      [TOKEN_LACKING] = "This needs a token: send Authorization: Bearer TOKEN. To create one, run "
+                        "'coracle token add' on a host of the cluster.",
+      [TOKEN_TWICE] = "The request has the Authorization header twice; send it once.",
+      [TOKEN_UNKNOWN] =
+          "The token is not known here: it was removed, has expired, or belongs to another cluster. To see "
+          "the valid tokens, run 'coracle token list' on a host of the cluster.",
+      [TOKEN_CUT_OFF] = "The token is not whole. A token has 40 characters; a shell or a line "
+                        "break may have cut it off.",
+      [PROOF_OLD] = "The proof of the cluster's secret was used before, or is older than a minute. Retry "
+                    "with the new nonce from WWW-Authenticate.",
+      [PROOF_FALSE] = "Authentication failed: the proof was made with another secret than this cluster's, or "
+                      "for another request. Check the secret file."};
   respond_problem(&x->response, PROBLEM_TOKEN_NEEDED, "%s", details[status]);
 }
 
@@ -233,8 +235,8 @@ static const char *wanted_right(enum need need) {
   static const char *const texts[] = {[NEED_NOTHING] = "",
                                       [NEED_STATUS] = "the right to watch",
                                       [NEED_WATCH] = "the right to watch, for all collections",
-                                      [NEED_READ] = "to read here",
-                                      [NEED_WRITE] = "to write here",
+                                      [NEED_READ] = "the right to read here",
+                                      [NEED_WRITE] = "the right to write here",
                                       [NEED_MANAGE] = "the right to manage"};
   return texts[need];
 }
@@ -322,10 +324,10 @@ static bool deny(const struct exchange *x, enum need need, struct slice collecti
   char may[400];
   describe(grant, may, sizeof may);
   if (is_anyone(grant)) /* 401, because a token may help */
-    return error_set(error, PROBLEM_TOKEN_NEEDED, "A request without a token %s; this needs %s.", may,
+    return error_set(error, PROBLEM_TOKEN_NEEDED, "A request without a token %s; this request needs %s.", may,
                      wanted_right(need));
   log_refusal(x, collection, may);
-  return error_set(error, PROBLEM_NOT_ALLOWED, "The token %s %s; this needs %s.", grant->name, may,
+  return error_set(error, PROBLEM_NOT_ALLOWED, "The token %s %s; this request needs %s.", grant->name, may,
                    wanted_right(need));
 }
 
@@ -340,10 +342,9 @@ static void reject(struct exchange *x, enum need need, enum token_status status)
   struct error not_allowed;
   if (x->arrival->is_rate_limited && (status != TOKEN_GIVEN || is_anyone(grant))) {
     x->call->keep_alive = x->response.keep_alive = false;
-    respond_problem(
-        &x->response, PROBLEM_TOO_MANY_REQUESTS,
-        "Too many requests of this address came without a token that is good, and so did this one. Send "
-        "Authorization: Bearer TOKEN, or try again later.");
+    respond_problem(&x->response, PROBLEM_TOO_MANY_REQUESTS,
+                    "Too many requests from this address had no valid token. Send "
+                    "Authorization: Bearer TOKEN, or try again later.");
     return;
   }
   if (status != TOKEN_GIVEN) {
@@ -390,10 +391,9 @@ static bool knows_all(const struct api_view *view) {
 enum access access_evaluate(struct exchange *x) {
   const enum need need = x->media == MEDIA_PAGE ? NEED_NOTHING : x->route->need;
   if (has_token_in_url(x)) {
-    respond_problem(
-        &x->response, PROBLEM_TOKEN_IN_URL,
-        "There is a token in the URL, so it is in logs now: replace it ('coracle token renew'), and send "
-        "it as Authorization: Bearer TOKEN.");
+    respond_problem(&x->response, PROBLEM_TOKEN_IN_URL,
+                    "There is a token in the URL, so logs may now contain it. Replace it ('coracle token "
+                    "renew'), and send the new one as Authorization: Bearer TOKEN.");
     return ACCESS_DENIED;
   }
   const enum token_status status = find_grant(x);
@@ -406,7 +406,7 @@ enum access access_evaluate(struct exchange *x) {
       return ACCESS_RETRY_LATER;
     }
     respond_problem(&x->response, PROBLEM_NOT_READY,
-                    "This node does not know yet which tokens there are; ask another one, or try again.");
+                    "This node has not received the cluster's tokens yet. Try again, or use another node.");
     return ACCESS_DENIED;
   }
   if (status != TOKEN_GIVEN && api_is_closed(x->api))

@@ -111,8 +111,8 @@ void api_look_at_openness(struct api *api, const struct api_view *view, const st
   grants_refresh(&api->grants, replica_store(replica));
   if (api_is_open(api) && !api->has_logged_open)
     bytes_printf(out,
-                 "whoever reaches port %u may read and write everything: once all hosts have met, 'coracle "
-                 "token set anyone --may nothing' ends that",
+                 "whoever reaches port %u may read and write everything; to require tokens, run "
+                 "'coracle token set anyone --may nothing' once all nodes have joined",
                  (unsigned)api->http.port);
   api->has_logged_open = api_is_open(api);
 }
@@ -162,8 +162,8 @@ bool api_reject_connection(struct api *api, const struct api_view *view, const s
   char detail[PROBLEM_DETAIL_BYTES_MAX];
   if (header_has_item(http_request_header(request, HTTP_ACCEPT), slice_of("text/event-stream"))) return false;
   snprintf(detail, sizeof detail,
-           "This node has all the connections that --max-connections (%zu) and its memory allow, and none is "
-           "idle; nothing was done. Try again, or ask another node.",
+           "This node has reached the connection limit that --max-connections (%zu) and its memory allow. "
+           "The request was not processed. Try again, or use another node.",
            view->connections_max);
   reject_head(api, view, request, PROBLEM_TOO_MANY_CONNECTIONS, detail, out);
   return true;
@@ -267,11 +267,12 @@ static enum access check_head(struct exchange *x) {
     /* An older follower forwards writes as soon as it has the write token, even if this node does not know
      * the follower's version yet, or no longer leads. The client is not at fault, and should retry. */
     if (authorization_of(x->api, request) == AUTHORIZATION_RIGHT)
-      respond_problem(&x->response, PROBLEM_NOT_READY,
-                      "This node has no stream to the follower that passed the write on; try again.");
+      respond_problem(
+          &x->response, PROBLEM_NOT_READY,
+          "This node has no replication connection to the follower that forwarded the write; try again.");
     else
       respond_problem(&x->response, PROBLEM_TOKEN_WRONG,
-                      FORWARDED_BY " is for members of the cluster; leave the header out.");
+                      FORWARDED_BY " is a header that only members of the cluster may send; leave it out.");
     return ACCESS_DENIED;
   }
   x->call->is_shared = request_is_forwarded(request) && !request->streams;
@@ -317,7 +318,7 @@ static bool is_well_formed(struct exchange *x) {
       route->body_types != NULL || route->method == HTTP_GET_ || route->flags & ROUTE_IGNORES_BODY;
   return allows_body || body_is_blank(x) ||
          reject_request(x, PROBLEM_MALFORMED_REQUEST,
-                        "This request has no options, and would ignore its body; leave the body out.");
+                        "This endpoint does not accept a request body; leave the body out.");
 }
 
 enum api_action api_request(struct api *api, const struct api_view *view, struct replica *replica,
@@ -360,8 +361,8 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   /* Only a leader gets here with an unknown token. It was either just elected and is about to catch up, or
    * has lost contact with the majority and is about to step down. */
   if (access == ACCESS_ASK_LEADER)
-    return respond_not_ready(
-        &x.response, "This leader does not know at this moment whether it has all tokens; try again.");
+    return respond_not_ready(&x.response, "The leader cannot verify the token right now, because its list of "
+                                          "tokens may be out of date; try again.");
   return route->run(&x);
 }
 

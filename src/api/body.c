@@ -27,43 +27,47 @@ struct json_checker *body_checker_new(const struct api *api, struct slice text) 
 void body_syntax_error(const struct json_error *syntax, struct error *error) {
   switch (syntax->fault) {
   case JSON_EMPTY:
-    error_set(error, PROBLEM_INVALID_JSON, "The text is empty; send JSON.");
+    error_set(error, PROBLEM_INVALID_JSON, "The text is empty, but JSON is expected.");
     break;
   case JSON_MARK:
-    error_set(error, PROBLEM_INVALID_JSON, "The JSON begins with two byte order marks; send it without.");
+    error_set(error, PROBLEM_INVALID_JSON, "The JSON begins with two byte order marks; remove them.");
     break;
   case JSON_UTF16:
-    error_set(error, PROBLEM_INVALID_JSON, "This is UTF-16; save the text as UTF-8 and send it again.");
+    error_set(error, PROBLEM_INVALID_JSON,
+              "The JSON is encoded in UTF-16; save the text as UTF-8 and send it again.");
     break;
   case JSON_UTF8:
     error_set(error, PROBLEM_INVALID_JSON,
-              "The byte at the offset is no UTF-8, which JSON is written in; save the text as UTF-8 and "
+              "The JSON has invalid UTF-8 at the given offset; save the text as UTF-8 and "
               "send it again.");
     break;
   case JSON_UNQUOTED:
     error_set(error, PROBLEM_INVALID_JSON,
-              "JSON has double quotes around names and texts: {\"name\": \"value\"}. Windows' command "
-              "line takes them away; there write \"{\\\"name\\\": \\\"value\\\"}\".");
+              "JSON needs double quotes around names and strings: {\"name\": \"value\"}. The Windows command "
+              "line removes them; there, write \"{\\\"name\\\": \\\"value\\\"}\".");
     break;
   case JSON_SEVERAL:
     error_set(error, PROBLEM_INVALID_JSON,
-              "Something follows the end of the value. Documents of an import have a line each; curl "
-              "keeps the line ends with --data-binary, and takes them away with -d.");
+              "There is extra text after the end of the JSON value. An import needs one document per line; "
+              "with curl, use --data-binary, because -d removes the line breaks.");
     break;
   case JSON_NAME_TWICE:
-    error_set(error, PROBLEM_INVALID_JSON,
-              "An object has two members of the same name, the second at the offset; leave one out.");
+    error_set(
+        error, PROBLEM_INVALID_JSON,
+        "A JSON object has two fields with the same name; the second is at the given offset. Remove one.");
     break;
   case JSON_TOO_DEEP:
-    error_set(error, PROBLEM_TOO_DEEP, "A document can be %d levels deep; nest it less.", JSON_DEPTH_MAX);
+    error_set(error, PROBLEM_TOO_DEEP, "The document is nested too deeply; the limit is %d levels.",
+              JSON_DEPTH_MAX);
     break;
   case JSON_TOO_MANY_MEMBERS:
-    error_set(error, PROBLEM_TOO_MANY_KEYS, "An object can have %d members; split it.", JSON_MEMBERS_MAX);
+    error_set(error, PROBLEM_TOO_MANY_KEYS, "A JSON object has too many fields; the limit is %d.",
+              JSON_MEMBERS_MAX);
     break;
   case JSON_FINE:
   case JSON_SYNTAX:
   case JSON_SURROGATE:
-    error_set(error, PROBLEM_INVALID_JSON, "Correct the JSON at the offset: %s.", syntax->detail);
+    error_set(error, PROBLEM_INVALID_JSON, "Invalid JSON at the given offset: %s.", syntax->detail);
   }
   error->has_offset = true;
   error->offset = syntax->offset;
@@ -75,8 +79,8 @@ void body_reject(struct exchange *x, struct error *error) {
   if (error->is_many && x->request->method == HTTP_POST_) {
     request_append_upload_command(x, API_STREAMED_TYPE, &import);
     snprintf(error->detail, sizeof error->detail,
-             "This takes one document, a JSON object. To store many, from a file: %.*s", (int)import.n,
-             (const char *)import.data);
+             "The body must be one document, a JSON object. To import many from a file, run: %.*s",
+             (int)import.n, (const char *)import.data);
     bytes_close(&import);
   }
   respond_error(&x->response, error);

@@ -169,7 +169,8 @@ bool accept_choose(struct exchange *x) {
   append_types(&names, produced, "");
   bytes_append(&names, "", 1);
   problem_open(&body, PROBLEM_NOT_ACCEPTABLE,
-               "Accept allows nothing that there is here; it can be had as: %s.", (const char *)names.data);
+               "The Accept header allows none of the media types of this resource, which are: %s.",
+               (const char *)names.data);
   field_name(&body, "available");
   bytes_append_string(&body, "[");
   append_types(&body, produced, "\"");
@@ -191,8 +192,9 @@ bool content_check_encoding(struct exchange *x) {
     while (http_list_next(&list, &coding)) plain = plain && slice_is_caseless(coding, "identity");
   }
   if (plain || (request->body.n == 0 && !request->streams)) return true;
-  problem_open(&body, PROBLEM_UNSUPPORTED_CONTENT_ENCODING,
-               "Bodies are taken as they are; send it without Content-Encoding.");
+  problem_open(
+      &body, PROBLEM_UNSUPPORTED_CONTENT_ENCODING,
+      "Compressed request bodies are not supported. Send the body uncompressed, without Content-Encoding.");
   response_begin_problem(&x->response, PROBLEM_UNSUPPORTED_CONTENT_ENCODING);
   http_response_header(x->response.out, "Accept-Encoding", slice_of("identity")); /* RFC 9110, 12.5.3 */
   response_end_problem(&x->response, &body);
@@ -268,22 +270,21 @@ static void append_advice(const struct exchange *x, struct bytes *out) {
   while (i < BULK_TYPES_N && !slice_is_caseless(type, bulk_types[i].type)) i++;
   if (slice_is(types_taken, API_STREAMED_TYPE)) {
     /* The client may be trying to create a collection. */
-    bytes_append_string(
-        out, "A collection is there once it has a document: POST that to /v1/collections/NAME. Here a "
-             "backup is restored: ");
+    bytes_append_string(out, "To create a collection, POST its first document to /v1/collections/NAME. This "
+                             "URL only restores a backup: ");
     request_append_upload_command(x, API_STREAMED_TYPE, out);
   } else if (header_has_item(types_taken, slice_of("application/json-patch+json"))) {
-    bytes_append_string(out, "Send the members to change with Content-Type: application/merge-patch+json (or "
+    bytes_append_string(out, "Send the fields to change with Content-Type: application/merge-patch+json (or "
                              "application/json), or a list of operations with application/json-patch+json.");
   } else if (i < BULK_TYPES_N && bulk_types[i].is_table) {
-    bytes_append_string(out, "Save the table as CSV, and send: ");
+    bytes_append_string(out, "This spreadsheet format is not supported. Save the table as CSV, and run: ");
     request_append_upload_command(x, API_TABLE_TYPE, out);
   } else if (i < BULK_TYPES_N) {
-    bytes_append_string(out, "To store many documents, a line each, send: ");
+    bytes_append_string(out, "To import many documents, one per line, run: ");
     request_append_upload_command(x, API_STREAMED_TYPE, out);
   } else {
     bytes_append_string(
-        out, "Send Content-Type: application/json, as does: curl -L --json '{\"name\": \"value\"}' ");
+        out, "Send Content-Type: application/json. For example: curl -L --json '{\"name\": \"value\"}' ");
     if (request->method != HTTP_POST_) bytes_printf(out, "-X %.*s ", (int)method.n, method.at);
     request_append_url(x, out);
   }

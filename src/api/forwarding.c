@@ -11,9 +11,10 @@
 
 bool leader_can_write(const struct api_view *view, struct error *error) {
   if (view->role != CORACLE_RAFT_LEADER)
-    return view->leader != NULL ? error_set(error, PROBLEM_NOT_LEADER,
-                                            "This node does not lead any more; send the write to the leader.")
-                                : error_set(error, PROBLEM_NO_LEADER, "%s", view->no_leader_reason);
+    return view->leader != NULL
+               ? error_set(error, PROBLEM_NOT_LEADER,
+                           "This node is no longer the leader; send the write to the leader.")
+               : error_set(error, PROBLEM_NO_LEADER, "%s", view->no_leader_reason);
   if (view->writes_stopped != NULL)
     return error_set(error, PROBLEM_WRITES_STOPPED, "%s", view->writes_stopped);
   /* Report a full disk first, since it may be the reason why no entry of this term is committed. */
@@ -39,10 +40,10 @@ enum api_action respond_not_leader(const struct response *a) {
   struct bytes body = {0};
   if (a->hides_node_details)
     return respond_problem(a, problem,
-                           "No leader can be asked from here; try again. With a token this node says why.");
+                           "This node cannot reach a leader; try again. Send a token to see the reason.");
   if (a->view->leader)
     problem_open(&body, problem,
-                 "This node does not lead; send the request to %s%s, or here again in a moment.",
+                 "This node is not the leader. Send the request to %s%s, or try again in a moment.",
                  api_scheme(a->view->leader->has_tls), a->view->leader->http);
   else
     problem_open(&body, problem, "%s", a->view->no_leader_reason);
@@ -68,10 +69,9 @@ bool leaderless_waits(struct exchange *x, enum api_action *action) {
 
 enum api_action respond_outcome_unknown(const struct response *a) {
   struct bytes body = {0};
-  problem_open(
-      &body, PROBLEM_OUTCOME_UNKNOWN,
-      "The leader was lost before it could say what became of the write: it may have taken effect, or may "
-      "still. Read the document before you try again.");
+  problem_open(&body, PROBLEM_OUTCOME_UNKNOWN,
+               "Contact with the leader was lost before it confirmed the write. The write may or may not "
+               "take effect. Read the document before you try again.");
   field_string(&body, "outcome", slice_of("unknown"));
   return respond_problem_body(a, PROBLEM_OUTCOME_UNKNOWN, &body);
 }
@@ -101,7 +101,7 @@ static enum api_action follower_write(struct exchange *x) {
   switch (x->api->follower_writes) {
   case API_REJECT:
     problem_open(&body, PROBLEM_NOT_LEADER_REFUSED,
-                 "This node takes no writes; send them to the leader at %s%s.", scheme, leader);
+                 "This follower does not accept writes; send them to the leader at %s%s.", scheme, leader);
     response_begin_problem(&x->response, PROBLEM_NOT_LEADER_REFUSED);
     end_leader_problem(&x->response, &body);
     return API_RESPONDED;
@@ -123,8 +123,9 @@ static enum api_action follower_write(struct exchange *x) {
     bytes_append_string(&location, scheme);
     bytes_append_string(&location, leader);
     bytes_append_slice(&location, x->request->target);
-    problem_open(&body, PROBLEM_NOT_LEADER_REDIRECT,
-                 "Writes go to the leader: follow Location (curl -L does).");
+    problem_open(
+        &body, PROBLEM_NOT_LEADER_REDIRECT,
+        "Writes must go to the leader. Follow the redirect in the Location header (with curl, use -L).");
     response_begin_problem(&x->response, PROBLEM_NOT_LEADER_REDIRECT);
     http_response_header(x->response.out, "Location", slice_of_bytes(&location));
     end_leader_problem(&x->response, &body);
@@ -136,8 +137,9 @@ static enum api_action follower_write(struct exchange *x) {
     return API_FORWARD;
   }
   if (leaderless_waits(x, &action)) return action;
-  return respond_problem(&x->response, PROBLEM_NOT_READY,
-                         "The leader has no stream for the writes of this node yet; try again.");
+  return respond_problem(
+      &x->response, PROBLEM_NOT_READY,
+      "This node cannot forward writes yet, because the leader has not connected to it; try again.");
 }
 
 bool leader_is_here(struct exchange *x, enum api_action *action) {

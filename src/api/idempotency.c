@@ -98,7 +98,8 @@ bool idempotency_begin(struct exchange *x, const char *variant) {
   if (http_request_header_count(request, HTTP_IDEMPOTENCY_KEY) > 1 ||
       !read_key(http_request_header(request, HTTP_IDEMPOTENCY_KEY), &key)) {
     respond_problem(&x->response, PROBLEM_INVALID_IDEMPOTENCY_KEY,
-                    KEY_HEADER " is one key of 1 to %d printable ASCII characters, in quotes or without.",
+                    KEY_HEADER
+                    " must be one key of 1 to %d printable ASCII characters, with or without quotes.",
                     IDEMPOTENCY_KEY_BYTES_MAX);
     bytes_close(&key);
     return false;
@@ -112,8 +113,7 @@ bool idempotency_begin(struct exchange *x, const char *variant) {
     const struct api_call *other = CONTAINER_OF(link, struct api_call, in_flight);
     if (memcmp(other->once.key, once->key, sizeof once->key) != 0) continue;
     problem_open(&body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT,
-                 "A request with this " KEY_HEADER
-                 " has not been answered yet; send this one again in a moment.");
+                 "A request with this " KEY_HEADER " is still in progress; try again in a moment.");
     response_begin_problem(&x->response, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
     http_response_header_u64(x->response.out, "Retry-After", 1);
     response_end_problem(&x->response, &body);
@@ -178,11 +178,12 @@ static void replay_problem(const struct response *a, const struct store_result *
   struct bytes body = {0};
   problem_open(
       &body, problem,
-      "This is the outcome of the first request with this Idempotency-Key; to try anew, take another key.");
+      "The original request with this Idempotency-Key failed with this error. To try again, use a new key.");
   if (first->outcome == STORE_REFUSED) {
     field_u64(&body, "operation", first->failed);
     field_name(&body, "problem");
-    problem_open(&body, outcome_problem(first->failed_outcome), "That was what the first time failed of.");
+    problem_open(&body, outcome_problem(first->failed_outcome),
+                 "The original request failed with this error.");
     bytes_append_string(&body, "}");
   }
   response_begin_problem(a, problem);

@@ -54,7 +54,8 @@ static bool is_host_name(struct slice s) {
 /* Splits SCHEME://HOST[:PORT]. Returns NULL, or an error text for api_origins_fault(). */
 static const char *split_origin(struct slice origin, struct slice *scheme, struct slice *host,
                                 struct slice *port) {
-  static const char malformed[] = "is not a list of origins: each is SCHEME://HOST or SCHEME://HOST:PORT";
+  static const char malformed[] =
+      "is not a list of origins: each must be SCHEME://HOST or SCHEME://HOST:PORT";
   const char *behind = origin.n > 0 ? memmem(origin.at, origin.n, "://", 3) : NULL;
   uint64_t number;
   if (behind == NULL) return malformed;
@@ -83,7 +84,7 @@ const char *api_origins_fault(const char *list) {
   struct slice origin, scheme, host, port;
   if (strcmp(list, "*") == 0) return NULL;
   while (next_origin(&list, &origin)) {
-    if (slice_is(origin, "*")) return "has * beside others: * alone stands for all";
+    if (slice_is(origin, "*")) return "has * together with other origins: use * alone to allow all origins";
     const char *error = split_origin(origin, &scheme, &host, &port);
     if (error != NULL) return error;
   }
@@ -262,23 +263,25 @@ bool origin_check(struct exchange *x) {
   struct slice scheme, host, port;
   const int n = (int)origin.n;
   if (origins_n > 1)
-    return reject_request(x, PROBLEM_MALFORMED_REQUEST, "Origin is there twice; send it once or not at all.");
+    return reject_request(x, PROBLEM_MALFORMED_REQUEST,
+                          "The request has the Origin header twice; send it once or not at all.");
   if (!host_is_fine) {
-    respond_problem(
-        &x->response, PROBLEM_HOST_NOT_ALLOWED,
-        "This port is for programs on its own host, and \"%.*s\" is none of that host's names; send "
-        "localhost or the address itself as Host.",
-        (int)authority.n, authority.at);
+    respond_problem(&x->response, PROBLEM_HOST_NOT_ALLOWED,
+                    "This node listens on loopback only, and does not accept the Host header \"%.*s\". Use "
+                    "localhost or the node's IP address.",
+                    (int)authority.n, authority.at);
     host = take_host(authority, &port);
     if (authority.n <= WARNED_NAME_BYTES_MAX && is_host_name(host))
-      access_warn(
-          x, "a request to the host %.*s was refused: a proxy before this port has to send localhost as Host",
-          (int)host.n, host.at);
+      access_warn(x,
+                  "a request to the host %.*s was refused: a reverse proxy in front of this port must send "
+                  "localhost as Host",
+                  (int)host.n, host.at);
     return false;
   }
-  respond_problem(&x->response, PROBLEM_ORIGIN_NOT_ALLOWED,
-                  "Web pages of \"%.*s\" may not use this node; --cors-origin names those that may.", n,
-                  origin.at);
+  respond_problem(
+      &x->response, PROBLEM_ORIGIN_NOT_ALLOWED,
+      "Web pages from \"%.*s\" may not use this node. To allow them, add the origin to --cors-origin.", n,
+      origin.at);
   if (slice_is(origin, "null"))
     access_warn(
         x, "a web page without an origin, such as a file, was refused: only --cors-origin '*' lets it in");
@@ -370,11 +373,11 @@ bool https_check(struct exchange *x) {
   request_append_url(x, &url);
   if (is_of_proxy)
     problem_open(&body, problem,
-                 "A proxy on another host passed this on unencrypted: have it ask this node over HTTPS.%s",
+                 "A proxy on another host forwarded this request unencrypted. Configure the proxy to connect "
+                 "to this node over HTTPS.%s",
                  advice);
   else
-    problem_open(&body, problem,
-                 "This node takes requests of other hosts over HTTPS alone: send this one to %.*s.%s",
+    problem_open(&body, problem, "This node requires HTTPS from other hosts. Send the request to %.*s.%s",
                  (int)url.n, (const char *)url.data, advice);
   response_begin_problem(&x->response, problem);
   if (redirects) {

@@ -69,8 +69,9 @@ static bool read_tags(struct exchange *x, enum http_header header, uint64_t revi
       if (is_fine) text = http_trim(text);
       if (!is_fine || (text.n > 0 && *text.at != ',')) {
         const char *name = http_header_name(header);
-        return reject_request(x, PROBLEM_INVALID_PRECONDITION,
-                              "%s takes * or ETags with their quotes, such as %s: \"17\".", name, name);
+        return reject_request(
+            x, PROBLEM_INVALID_PRECONDITION,
+            "The header %s must be * or a list of ETags with their quotes, such as %s: \"17\".", name, name);
       }
       if (text.n > 0) text = http_trim((struct slice){text.at + 1, text.n - 1});
     }
@@ -157,9 +158,10 @@ const char *preconditions_of_operation(struct slice if_match, struct slice if_no
                                        struct command *command) {
   struct tags match = {0}, none_match = {0};
   if (if_match.at != NULL && !read_tag_or_any(if_match, &match))
-    return "if_match is \"*\" or one ETag, with its quotes or without, such as \"17\".";
+    return "The field if_match must be \"*\" or one ETag, with or without its quotes, such as \"17\".";
   if (if_none_match.at != NULL && (!read_tag_or_any(if_none_match, &none_match) || !none_match.any))
-    return "if_none_match can only be \"*\"; to replace what you have read, give its ETag in if_match.";
+    return "The field if_none_match can only be \"*\"; to replace what you have read, give its ETag in "
+           "if_match.";
   set_condition(command, 0, &match, &none_match);
   return NULL;
 }

@@ -21,7 +21,7 @@ enum api_action respond_not_ready(const struct response *a, const char *detail) 
   struct bytes body = {0};
   if (a->hides_node_details)
     return respond_problem(a, PROBLEM_NOT_READY,
-                           "This node cannot serve yet; try again. With a token it says why.");
+                           "This node is not ready yet; try again. Send a token to see the reason.");
   problem_open(&body, PROBLEM_NOT_READY, "%s", detail);
   field_u64(&body, "applied", a->view->applied);
   field_u64(&body, "commit", known_commit_index(a->view));
@@ -50,7 +50,7 @@ enum api_action respond_catching_up(const struct response *a, uint64_t until) {
   char detail[200];
   if (view->image_bytes > 0)
     snprintf(detail, sizeof detail,
-             "This node is being sent a snapshot of all documents; it has %s of %s bytes of it.",
+             "This node is receiving a snapshot of all documents; it has %s of %s bytes.",
              grouped(view->image_received).text, grouped(view->image_bytes).text);
   else
     snprintf(detail, sizeof detail, "This node has applied %s of %s entries.", grouped(view->applied).text,
@@ -69,7 +69,7 @@ enum api_action respond_store_incomplete(const struct exchange *x) {
   if (view->image_bytes > 0 || view->complete_at > 0)
     return respond_catching_up(&x->response, view->complete_at);
   snprintf(detail, sizeof detail,
-           "This node cannot tell which documents there are until it hears a leader%s%s",
+           "This node's data may be incomplete, so it serves no reads until it hears from a leader%s%s",
            reason != NULL ? ": " : ".", reason != NULL ? reason : "");
   return respond_not_ready(&x->response, detail);
 }
@@ -78,7 +78,7 @@ enum api_action respond_read_failed(const struct exchange *x, enum replica_verdi
   const struct consistency *wanted = &x->consistency;
   const bool asks_leader = !wanted->stale || x->call->needs_token_check;
   if (verdict == REPLICA_BUSY)
-    return respond_problem(&x->response, PROBLEM_BUSY, "Too many reads are waiting here; try again.");
+    return respond_problem(&x->response, PROBLEM_BUSY, "Too many reads are waiting on this node; try again.");
   if (verdict != REPLICA_TOO_LATE || (asks_leader && x->view->leader == NULL))
     return respond_not_leader(&x->response);
   if (wanted->min_revision > x->view->applied)
@@ -106,12 +106,12 @@ static enum api_action respond_read(struct exchange *x, endpoint *reader) {
     return reader(x);
   if (view->freshness_known)
     respond_problem(&x->response, PROBLEM_TOO_STALE,
-                    "The data here may be %" PRIu64 " ms old; ask another node, or allow more than %" PRIu64
-                    " ms with max_stale_ms.",
+                    "This node's data may be %" PRIu64
+                    " ms old; ask another node, or allow more than %" PRIu64 " ms with max_stale_ms.",
                     view->staleness_ms, wanted->stale_ms_max);
   else
     respond_problem(&x->response, PROBLEM_TOO_STALE,
-                    "This node has not heard yet how old its data is; ask another node, or leave out "
+                    "This node does not know yet how old its data is; ask another node, or leave out "
                     "max_stale_ms.");
   return API_RESPONDED;
 }

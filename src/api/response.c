@@ -226,10 +226,10 @@ static const struct {
 #undef X
 };
 
-const char invalid_id_detail[] = "An id is a string of 1 to 512 bytes of UTF-8 without control "
-                                 "characters, and not \".\" or \"..\"; or an integer.";
+const char invalid_id_detail[] = "A document id must be an integer, or a string of 1 to 512 bytes of UTF-8 "
+                                 "without control characters. It cannot be \".\" or \"..\".";
 const char invalid_collection_detail[] =
-    "A collection's name is 1 to 128 letters, digits, '-', '_' and '.', and not \".\" or \"..\".";
+    "A collection's name must be 1 to 128 letters, digits, '-', '_' and '.'. It cannot be \".\" or \"..\".";
 _Static_assert(DOCUMENT_ID_BYTES_MAX == 512 && COLLECTION_BYTES_MAX == 128, "as these say");
 
 int problem_status(enum problem problem) {
@@ -317,10 +317,11 @@ bool error_set(struct error *error, enum problem problem, const char *detail, ..
 }
 
 bool error_set_too_large(struct error *error, const struct api *api) {
-  error_set(error, PROBLEM_DOCUMENT_TOO_LARGE,
-            "A document can have %zu bytes, its id included; split it, or start all nodes with a greater "
-            "--max-document-bytes.",
-            api->document_bytes_max);
+  error_set(
+      error, PROBLEM_DOCUMENT_TOO_LARGE,
+      "A document can have at most %zu bytes, including its id. Split it, or start all nodes with a larger "
+      "--max-document-bytes.",
+      api->document_bytes_max);
   error->limit = api->document_bytes_max;
   return false;
 }
@@ -359,8 +360,8 @@ void api_malformed(struct api *api, const struct api_view *view, const struct ht
   struct bytes body = {0};
   char too_large[320];
   snprintf(too_large, sizeof too_large,
-           "%s That is --max-document-bytes, which holds for a transaction too. Many documents, of any size "
-           "together, are imported: send them a line each as " API_STREAMED_TYPE ".",
+           "%s The limit is --max-document-bytes, and applies to transactions too. To store more, import the "
+           "documents, one per line, as " API_STREAMED_TYPE ".",
            failure->detail);
   open_object(&body, failure->status, failure->code, http_reason(failure->status),
               is_too_large ? too_large : failure->detail);

@@ -61,8 +61,9 @@ static void respond_other_method(struct exchange *x, const char *pattern) {
     cors_preflight_headers(x, slice_of_bytes(&allow));
     response_end_empty(&x->response);
   } else {
-    problem_open(&body, PROBLEM_METHOD_NOT_ALLOWED, "%.*s is not allowed here; use one of %.*s.",
-                 (int)method.n, method.at, (int)allow.n, (char *)allow.data);
+    problem_open(&body, PROBLEM_METHOD_NOT_ALLOWED,
+                 "The method %.*s is not allowed for this path; use one of %.*s.", (int)method.n, method.at,
+                 (int)allow.n, (char *)allow.data);
     response_begin_problem(&x->response, PROBLEM_METHOD_NOT_ALLOWED);
     http_response_header(x->response.out, "Allow", slice_of_bytes(&allow));
     response_end_problem(&x->response, &body);
@@ -86,11 +87,12 @@ const struct route *route_find(struct exchange *x) {
   for (const struct route *route = first; route < end; route++) {
     if (!matches(route->pattern, x)) continue;
     if (lacks_id(route->pattern, request)) {
-      respond_problem(
-          &x->response, PROBLEM_INVALID_ID,
-          "There is no id behind the last slash of %.*s; put one there, with # as %%23 and ? as %%3F.%s",
-          (int)request->path.n, request->path.at,
-          request->method == HTTP_DELETE_ ? " To drop the whole collection, leave out the slash." : "");
+      respond_problem(&x->response, PROBLEM_INVALID_ID,
+                      "The path %.*s has no document id after its last slash. Add the id, and write # as "
+                      "%%23 and ? as %%3F.%s",
+                      (int)request->path.n, request->path.at,
+                      request->method == HTTP_DELETE_ ? " To drop the whole collection, leave out the slash."
+                                                      : "");
       return NULL;
     }
     if (route->method == method) return route;

@@ -67,8 +67,10 @@ bool slot_take(struct exchange *x, const struct slot_kind *kind) {
   if (slots_count(x->api, kind, NULL) == kind->max) {
     struct slot *displaced = find_displaced(x->api, kind, api_sender_of(x->call));
     if (displaced == NULL)
-      return reject_request(x, PROBLEM_BUSY, "%zu %s are under way here; try again when one of them is done.",
-                            kind->max, kind->name);
+      return reject_request(
+          x, PROBLEM_BUSY,
+          "This node is already running %zu %s, which is the limit. Try again when one of them has finished.",
+          kind->max, kind->name);
     list_remove(&displaced->link);
     list_append(&x->api->displaced, &displaced->link);
   }

@@ -43,14 +43,14 @@ void writes_space_error(const struct exchange *x, uint64_t growth_bytes, struct 
     error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
   else if (x->view->memory_short != NULL && store_is_busy(replica_store(x->replica)))
     error_set(error, PROBLEM_BUSY,
-              "A collection that was dropped is still making room for others; try again.");
+              "Memory is short while a dropped collection is still being freed; try again.");
   else if (x->view->memory_short != NULL)
     error_set(error,
               x->view->memory_full && growth_bytes <= REPLACEMENT_GROWTH ? PROBLEM_BUSY : PROBLEM_STORE_FULL,
               "%s", x->view->memory_short);
   else
     error_set(error, PROBLEM_STORE_FULL,
-              "With this write the documents would have %" PRIu64 " bytes, and they may have %" PRIu64
+              "With this write the documents would have %" PRIu64 " bytes, but the limit is %" PRIu64
               " (--max-data-bytes); delete some of them, or raise the limit.",
               store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica) + growth_bytes,
               x->api->data_bytes_max);
@@ -91,7 +91,8 @@ bool writes_try_propose(struct exchange *x, const struct command *command, uint6
 
 bool writes_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes) {
   if (writes_try_propose(x, command, growth_bytes)) return true;
-  return reject_request(x, PROBLEM_BUSY, "There is no memory for the write now; try again.");
+  return reject_request(x, PROBLEM_BUSY,
+                        "The node does not have enough memory for the write right now; try again.");
 }
 
 /* ---- Outcomes ---- */
@@ -111,25 +112,27 @@ static const struct {
     [STORE_DROPPED] = {.status = 204},
     [STORE_EXISTS] =
         {.problem = PROBLEM_DOCUMENT_EXISTS,
-         .detail = "POST only creates; send PUT to the document's own URL to replace it, or take another id.",
+         .detail =
+             "A document with this id already exists. To replace it, send PUT to its URL; or use another id.",
          .shows_current = true},
     [STORE_NOT_FOUND] = {.problem = PROBLEM_DOCUMENT_NOT_FOUND,
-                         .detail = "There is no document of that id, so none was deleted."},
+                         .detail = "There is no document with this id, so nothing was deleted."},
     [STORE_PRECONDITION_FAILED] =
         {.problem = PROBLEM_PRECONDITION_FAILED,
-         .detail = "The document is now as \"current\" has it, at the revision of ETag; start from that.",
+         .detail = "The If-Match or If-None-Match precondition failed. The document is now as \"current\" "
+                   "has it in this response; retry from that version, with its ETag.",
          .shows_current = true},
     [STORE_BASE_MOVED] = {.problem = PROBLEM_WRITE_CONFLICT,
                           .detail = "Other writes kept changing the document while the patch was being "
                                     "applied, so nothing was stored. Try again."},
     [STORE_REFUSED] = {.problem = PROBLEM_TRANSACTION_FAILED,
                        .detail = "An operation of the transaction failed, so no operation took effect."},
-    [STORE_KEY_REUSED] =
-        {.problem = PROBLEM_IDEMPOTENCY_KEY_REUSED,
-         .detail = "Another request came with this Idempotency-Key before; take a new key for each request."},
+    [STORE_KEY_REUSED] = {.problem = PROBLEM_IDEMPOTENCY_KEY_REUSED,
+                          .detail = "This Idempotency-Key was already used for a different request. Use a "
+                                    "new key for each request."},
     [STORE_FULL] = {.problem = PROBLEM_TOO_MANY_INDEXES,
-                    .detail = "A collection can have 8 indexes, and all collections 64 together; DELETE one "
-                              "that no list needs. GET /v1/indexes shows them."},
+                    .detail = "A collection can have 8 indexes, and the cluster 64. Delete an index that you "
+                              "do not need; GET /v1/indexes lists them."},
 };
 _Static_assert(STORE_INDEXES_OF_ONE_MAX == 8 && STORE_INDEXES_MAX == 64, "the message states these limits");
 
@@ -143,10 +146,11 @@ enum problem outcome_problem(enum store_outcome outcome) {
 }
 
 bool outcome_error(enum store_outcome outcome, const struct store_record *current, struct error *error) {
-  error_set(error, outcome_problem(outcome), "%s",
-            outcome == STORE_PRECONDITION_FAILED && current == NULL
-                ? "There is no such document, so If-Match cannot hold; leave it out."
-                : outcomes[outcome].detail);
+  error_set(
+      error, outcome_problem(outcome), "%s",
+      outcome == STORE_PRECONDITION_FAILED && current == NULL
+          ? "The document does not exist, so If-Match fails. To create the document, leave the header out."
+          : outcomes[outcome].detail);
   error->has_current = outcomes[outcome].shows_current;
   error->current = error->has_current ? current : NULL;
   return false;
@@ -182,8 +186,8 @@ enum api_action respond_stored(const struct exchange *x, const struct store_resu
 enum api_action respond_not_applied(const struct response *a, enum replica_verdict verdict) {
   if (verdict == REPLICA_UNKNOWN) return respond_outcome_unknown(a);
   if (verdict == REPLICA_NOT_LEADER) return respond_not_leader(a);
-  return respond_problem(a, PROBLEM_BUSY,
-                         "Too much is waiting to be committed, so the write was not taken; try again.");
+  return respond_problem(
+      a, PROBLEM_BUSY, "Too many writes are waiting to be committed, so this write was rejected; try again.");
 }
 
 enum api_action writes_complete(struct exchange *x, const struct replica_result *result) {

@@ -112,10 +112,10 @@ static enum api_action respond_unknown_path(struct exchange *x) {
       memchr(name.at, '.', name.n) == NULL)
     return respond_problem(
         &x->response, PROBLEM_NOT_FOUND,
-        "There is nothing at %.*s; did you mean %.*s/v1/collections/%.*s? GET / shows where things are.",
+        "There is nothing at %.*s; did you mean %.*s/v1/collections/%.*s? GET / lists the main endpoints.",
         (int)path.n, path.at, (int)x->response.prefix.n, x->response.prefix.at, (int)rest.n, rest.at);
   return respond_problem(&x->response, PROBLEM_NOT_FOUND,
-                         "There is nothing at %.*s; GET / shows where things are.", (int)path.n, path.at);
+                         "There is nothing at %.*s; GET / lists the main endpoints.", (int)path.n, path.at);
 }
 
 const struct api_routes endpoint_routes = {routes, sizeof routes / sizeof *routes, respond_unknown_path};

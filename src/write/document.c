@@ -10,7 +10,7 @@ bool document_parse(struct slice value, struct slice raw_id, struct parsed_docum
                     struct error *error) {
   *parsed = (struct parsed_document){.object = value};
   if (json_type(value) != JSON_OBJECT) {
-    error_set(error, PROBLEM_NOT_AN_OBJECT, "A document is a JSON object; send {...}.");
+    error_set(error, PROBLEM_NOT_AN_OBJECT, "A document must be a JSON object: {...}.");
     error->is_many = json_type(value) == JSON_ARRAY;
     return false;
   }
@@ -66,10 +66,9 @@ bool new_document_take(struct exchange *x, struct slice value, struct slice raw_
   if (id.at != NULL) {
     d->id = id;
     if (parsed.has_id && !slice_equal(slice_of_bytes(&parsed.id), id))
-      has_valid_id = error_set(
-          error, PROBLEM_ID_MISMATCH,
-          "\"id\" in the document must be the one in its path, as a string or an integer; change one, or "
-          "leave it out.");
+      has_valid_id = error_set(error, PROBLEM_ID_MISMATCH,
+                               "The document's \"id\" field must equal the id in the path, as a string or an "
+                               "integer. Correct it, or leave the field out.");
   } else {
     if (parsed.has_id) {
       d->own_id = parsed.id;

@@ -84,7 +84,7 @@ bool patcher_result(const struct patcher *p, struct slice id, struct bytes *docu
   const struct slice result = json_patch_result(p->patch);
   if (!document_parse(result, document_find_id(result), &parsed, error))
     return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
-                     "The patch would leave no JSON object, which a document is.");
+                     "The result of the patch is not a JSON object, so it cannot be stored as a document.");
   const bool keeps_id = !parsed.has_id || slice_equal(slice_of_bytes(&parsed.id), id);
   document->n = 0;
   if (keeps_id) {

@@ -366,7 +366,7 @@ static const struct {
     {"POST", "/api/items", JSON, "{}", 404, "did you mean /v1/collections/items?"},
     {"GET", "/v1/items", NULL, NULL, 404, "did you mean /v1/collections/items?"},
     {"GET", "/collections/items", NULL, NULL, 404, "did you mean /v1/collections/items?"},
-    {"GET", "/favicon.ico", NULL, NULL, 404, "GET / shows"},
+    {"GET", "/favicon.ico", NULL, NULL, 404, "GET / lists"},
     /* Pages, as json-server has them. */
     {"GET", ITEMS "?_page=1&_limit=1", NULL, NULL, 200, "\"id\":\"a\""},
     {"GET", ITEMS "?_page=2&_limit=1", NULL, NULL, 200, "[]"},
@@ -374,7 +374,7 @@ static const struct {
     {"GET", ITEMS "?_limit=5&n=1", NULL, NULL, 200, "\"id\":\"a\""},
     {"GET", ITEMS "?_start=1&_limit=5", NULL, NULL, 200, "[]"},
     {"GET", ITEMS "?_page=0", NULL, NULL, 400, "from 1 on"},
-    {"GET", ITEMS "?_page=1&_end=5", NULL, NULL, 400, "leave the others out"},
+    {"GET", ITEMS "?_page=1&_end=5", NULL, NULL, 400, "only one pair"},
 };
 
 static void each_is_told_what_works(void **state) {

@@ -72,7 +72,7 @@ static void a_missing_id_is_not_the_collection(void **state) {
         ask(&c, methods[m], targets[t], JSON, "{}");
         assert_false(c.was_proposed);
         assert_problem(&c, 400, "invalid_id");
-        assert_non_null(strstr(c.body, "behind the last slash of " ITEMS "/;"));
+        assert_non_null(strstr(c.body, ITEMS "/ has no document id"));
         assert_int_equal(strstr(c.body, "To drop the whole collection") != NULL, m == 0);
       }
     }

@@ -61,7 +61,7 @@ static void other_hosts_have_to_encrypt(void **state) {
     assert_false(c.was_proposed || c.was_read);
     assert_header(&c, "Location", NULL);
     assert_header(&c, "Strict-Transport-Security", NULL); /* it would count for all ports of the host */
-    snprintf(url, sizeof url, "send this one to https://192.0.2.7:8001%s.", requests[i].target);
+    snprintf(url, sizeof url, "Send the request to https://192.0.2.7:8001%s.", requests[i].target);
     assert_non_null(strstr(detail_of(&c, detail, sizeof detail), url));
   }
   for (size_t i = 0; i < 2 * REQUESTS_N; i++) {

@@ -13,7 +13,7 @@
 #define ADMIN "admin-0123456789abcdef0123456789abcdef"
 #define WITH_TOKEN "Authorization: Bearer " ADMIN "\r\n"
 #define IS_OPEN                                                                                              \
-  "may read and write everything: once all hosts have met, 'coracle token set anyone --may nothing'"
+  "may read and write everything; to require tokens, run 'coracle token set anyone --may nothing'"
 
 enum { LIMIT_MS = 3000 };
 
