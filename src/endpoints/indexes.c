@@ -1,5 +1,5 @@
-/* Indexes on members: requests declare, remove and show them. store/member_index.c builds them, and matches.c
- * uses them for lists. */
+/* The endpoints that declare, remove and show indexes. store/field_index.c builds them, and query/ uses them.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -10,6 +10,7 @@
 #include "api/writes.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "store/field_index.h"
 #include "write/index.h"
 #include "json/paths.h"
 
@@ -34,6 +35,17 @@ bool index_path_check(struct exchange *x) {
 
 /* ---- Showing ---- */
 
+static void append_fields(struct bytes *out, struct slice name) {
+  struct slice fields[INDEX_FIELDS_MAX];
+  const size_t n = index_name_fields(name, fields);
+  bytes_append_string(out, ",\"fields\":[");
+  for (size_t i = 0; i < n; i++) {
+    if (i > 0) bytes_append_string(out, ",");
+    name_quote(fields[i], out);
+  }
+  bytes_append_string(out, "]");
+}
+
 static void append_index(struct bytes *out, const struct store_index *index) {
   bytes_append_string(out, "{");
   field_string(out, "collection", index->collection);
@@ -41,6 +53,8 @@ static void append_index(struct bytes *out, const struct store_index *index) {
   const char *state = index->is_ready ? "ready" : index->lacks_memory ? "memory_short" : "building";
   field_string(out, "state", slice_of(state));
   field_u64(out, "documents", index->documents);
+  append_fields(out, index->member);
+  field_u64(out, "memory_bytes", index->memory_bytes);
   bytes_append_string(out, "}");
 }
 

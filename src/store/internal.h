@@ -7,13 +7,17 @@
  *   store.c         the documents: records, changes, reading, dropping
  *   table.c         the hash table that finds a record
  *   index.c         the tree in which records lie in order
- *   member_index.c  indexes on members: such trees with the values of a member
+ *   field_index.c   indexes on fields: declarations, builds and memory
+ *   field_entries.c the entries of a document in such an index
+ *   field_key.c     their keys
+ *   field_tree.c    the tree in which they lie
  *   expiring.c      the clock, and such a tree in the order of time
  *   view.c          the whole store as of one revision
  *   image.c         the whole store as bytes, and back */
 #ifndef CORACLE_STORE_INTERNAL_H
 #define CORACLE_STORE_INTERNAL_H
 
+#include "store/field_entries.h"
 #include "store/store.h"
 #include "store/view.h"
 #include "json/paths.h"
@@ -147,14 +151,15 @@ size_t index_run_after(const struct index *, const struct index_key *, struct st
 /* The number of records of a collection. */
 uint64_t index_count(const struct index *, struct slice collection);
 
-/* ---- Indexes on members (member_index.c) ---- */
+/* ---- Indexes on fields (field_index.c) ---- */
 
 /* The declaration of an index. It is immutable, and shared by the store and its views. */
 struct declaration {
   uint32_t references;
   uint8_t collection_bytes, member_bytes;
-  struct json_path path; /* to the member; owned */
-  char data[];           /* collection, member */
+  uint8_t fields_n;                          /* 0: the index of words */
+  struct json_path fields[INDEX_FIELDS_MAX]; /* owned */
+  char data[];                               /* collection, member */
 };
 static inline struct slice declaration_collection(const struct declaration *d) {
   return (struct slice){d->data, d->collection_bytes};
@@ -165,19 +170,25 @@ static inline struct slice declaration_member(const struct declaration *d) {
 /* Appends the declaration as it stands in an image. */
 void declaration_write(const struct declaration *, struct bytes *out);
 
-struct member_index {
+/* All zero: empty. */
+struct index_contents {
+  struct field_entries entries;
+};
+
+struct declared_index {
   struct declaration *declaration; /* a reference */
-  struct index entries;            /* as store_view_index() describes them */
+  struct index_contents contents;
+  uint64_t documents; /* in the contents */
   bool is_ready, lacks_memory;
   uint64_t entry_bytes; /* of memory for each document, estimated; 0: not yet */
   struct bytes built; /* until it is ready: the id of the last document in it; owned */
 };
 
-/* All indexes on members of a store or of a view. All zero: none. */
-struct member_indexes {
-  struct member_index *all; /* owned; in the order of (collection, member) */
+/* All indexes on fields of a store or of a view. All zero: none. */
+struct declared_indexes {
+  struct declared_index *all; /* owned; in the order of (collection, member) */
   size_t n;
-  struct index *removed; /* owned: the entries of former indexes, which are being released */
+  struct index_contents *removed; /* owned: the contents of former indexes, which are being released */
   size_t removed_n;
   struct index_budget budget; /* less what was built since it was given */
   size_t work; /* done since store_take_index_work(), in operations that would take as long */
@@ -189,14 +200,14 @@ enum store_outcome store_declare_index(struct store *, struct slice collection, 
 enum store_outcome store_remove_index(struct store *, struct slice collection, struct slice member);
 
 /* Notes that a document was written in the place of another. Either may be NULL. */
-void member_indexes_change(struct member_indexes *, const struct store_record *old,
-                           const struct store_record *record);
+void declared_indexes_change(struct declared_indexes *, const struct store_record *old,
+                             const struct store_record *record);
 /* Empties the indexes of a dropped collection: they are released as a whole instead of entry by entry. */
-void member_indexes_empty(struct member_indexes *, struct slice collection);
-/* The same indexes for a view. Without their entries they are not ready there. */
-struct member_indexes member_indexes_share(const struct member_indexes *, bool with_entries);
+void declared_indexes_empty(struct declared_indexes *, struct slice collection);
+/* The same indexes for a view. Without their contents they are not ready there. */
+struct declared_indexes declared_indexes_share(const struct declared_indexes *, bool with_contents);
 /* As index_free_some(). */
-MUST_CHECK bool member_indexes_free_some(struct member_indexes *, size_t records);
+MUST_CHECK bool declared_indexes_free_some(struct declared_indexes *, size_t records);
 
 /* ---- Documents that expire (expiring.c) ---- */
 
@@ -286,7 +297,7 @@ struct store {
   struct index collections; /* a record for each: no id, and a struct totals (store.c) as its body */
   struct queue dropped;     /* of struct index: the documents of dropped collections, until they are freed */
   struct keys keys;
-  struct member_indexes indexes;
+  struct declared_indexes indexes;
   struct expiring expiring;
   struct raised_protocol protocol;
   uint64_t revision;             /* log index of the last command */
@@ -301,7 +312,7 @@ struct store {
 struct store_view {
   struct index index; /* shared with the store and with other views, as far as they still agree */
   struct keys_view keys;
-  struct member_indexes indexes;
+  struct declared_indexes indexes;
   struct store_numbers numbers;
   uint64_t clock_ms;
   struct raised_protocol protocol;

@@ -179,14 +179,16 @@ struct state_hash store_tokens_hash(const struct store *);
 /* ---- Indexes on members ---- */
 
 /* The declared indexes are part of the replicated state, and stay when the collection is dropped. Each node
- * builds their contents for itself. Lists use them through a view: store_view_index(). */
+ * builds their contents for itself. Lists use them through a view: store/field_index.h. */
 enum { STORE_INDEXES_MAX = 64, STORE_INDEXES_OF_ONE_MAX = 8 }; /* of one collection */
+enum { INDEX_FIELDS_MAX = 4 };
 
 struct store_index {
   struct slice collection, member; /* borrowed until the next store_apply() */
   bool is_ready;                   /* lists can use it */
   bool lacks_memory;               /* it is empty, and is built when there is memory for it */
   uint64_t documents;              /* in the index */
+  uint64_t memory_bytes;           /* of its contents */
 };
 /* The i-th index in the order of (collection, member); false: there are no more. */
 bool store_index_at(const struct store *, size_t i, struct store_index *);

@@ -6,10 +6,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
-static struct store_view *take(const struct store *store, bool with_member_entries) {
+static struct store_view *take(const struct store *store, bool with_index_contents) {
   struct store_view *view = memory_alloc(sizeof *view);
   *view = (struct store_view){.index = index_share(&store->index),
-                              .indexes = member_indexes_share(&store->indexes, with_member_entries),
+                              .indexes = declared_indexes_share(&store->indexes, with_index_contents),
                               .numbers = {.revision = store->revision,
                                           .documents = store->documents,
                                           .keys = store_keys(store),
@@ -32,7 +32,7 @@ struct store_view *store_view_take_documents(const struct store *store) {
 
 bool store_view_free_some(struct store_view *view, size_t records) {
   if (!keys_view_free_some(&view->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
-  if (!member_indexes_free_some(&view->indexes, records)) return false;
+  if (!declared_indexes_free_some(&view->indexes, records)) return false;
   if (!index_free_some(&view->index, records)) return false;
   free(view);
   return true;
@@ -81,15 +81,12 @@ const struct store_numbers *store_view_numbers(const struct store_view *view) {
   return &view->numbers;
 }
 
-/* ---- Indexes on members ---- */
+const struct index *store_view_documents(const struct store_view *view) {
+  return &view->index;
+}
 
 const struct index *store_view_index(const struct store_view *view, struct slice collection,
-                                     const struct json_path *member) {
-  for (size_t i = 0; i < view->indexes.n; i++) {
-    const struct member_index *index = &view->indexes.all[i];
-    if (index->is_ready && slice_equal(declaration_collection(index->declaration), collection) &&
-        json_path_equal(&index->declaration->path, member))
-      return &index->entries;
-  }
+                                     const struct json_path *field) {
+  (void)view, (void)collection, (void)field;
   return NULL;
 }

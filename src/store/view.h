@@ -16,13 +16,12 @@
 
 #include "store/store.h"
 
-struct json_path; /* json/paths.h, which does not go together with jansson.h */
 struct store_view;
 
 /* Takes a view for an image. The caller owns it, and releases it with store_view_free() or
  * store_view_free_some(). Never NULL. */
 struct store_view *store_view_take(const struct store *);
-/* Takes a view for a list: without the idempotency keys, but with the contents of the indexes on members.
+/* Takes a view for a list: without the idempotency keys, but with the contents of the indexes.
  * Lists may come thousands of times a second. Images live so long that writes would copy most of an index for
  * them. */
 struct store_view *store_view_take_documents(const struct store *);
@@ -59,16 +58,16 @@ uint64_t store_view_count(const struct store_view *, struct slice collection);
 /* As store_get(). */
 struct store_record *store_view_get(const struct store_view *, struct slice collection, struct slice id);
 
-/* ---- Indexes on members ---- */
+/* ---- Ranks ---- */
 
-/* A collection in the order of the values of one member. Its records have no body. Their "collection" is a
- * key of json/order.h, and their id is that of the document. All documents of the collection are there,
- * in the order of (key, id). */
+/* A tree of records, in the order of (collection, id). */
 struct index;
+/* The tree of all documents. It lives as long as the view. */
+const struct index *store_view_documents(const struct store_view *);
 
-/* NULL: no index is declared for the member, or it is not ready. The index lives as long as the view. */
-const struct index *store_view_index(const struct store_view *, struct slice collection,
-                                     const struct json_path *member);
+/* Always NULL. It goes with its last caller, query/plan.c. */
+struct json_path;
+const struct index *store_view_index(const struct store_view *, struct slice, const struct json_path *);
 
 /* A point in the order, which need not be that of a record. */
 struct index_key {

@@ -27,7 +27,8 @@ static void indexes_are_declared_and_removed(void **state) {
   assert_int_equal(c.status, 201);
   ask(&c, "PUT", ITEMS "/indexes/price", NULL, NULL);
   assert_int_equal(c.status, 200);
-  const char *price = "{\"collection\":\"items\",\"member\":\"price\",\"state\":\"ready\",\"documents\":1}";
+  const char *price = "{\"collection\":\"items\",\"member\":\"price\",\"state\":\"ready\",\"documents\":1,"
+                      "\"fields\":[\"price\"],\"memory_bytes\":128}";
   assert_string_equal(c.body, price);
   ask(&c, "GET", ITEMS "/indexes/price", NULL, NULL);
   assert_string_equal(c.body, price);
@@ -35,8 +36,13 @@ static void indexes_are_declared_and_removed(void **state) {
   assert_int_equal(c.status, 201);
   ask(&c, "GET", "/v1/indexes", NULL, NULL);
   assert_string_equal(c.body,
-                      "[{\"collection\":\"items\",\"member\":\"price\",\"state\":\"ready\",\"documents\":1},"
-                      "{\"collection\":\"none\",\"member\":\"/a.b\",\"state\":\"ready\",\"documents\":0}]");
+                      "[{\"collection\":\"items\",\"member\":\"price\",\"state\":\"ready\",\"documents\":1,"
+                      "\"fields\":[\"price\"],\"memory_bytes\":128},"
+                      "{\"collection\":\"none\",\"member\":\"/a.b\",\"state\":\"ready\",\"documents\":0,"
+                      "\"fields\":[\"/a.b\"],\"memory_bytes\":0}]");
+  ask(&c, "PUT", "/v1/collections/none/indexes/status,a%22b", NULL, NULL);
+  assert_int_equal(c.status, 201);
+  assert_non_null(strstr(c.body, "\"fields\":[\"status\",\"a\\\"b\"]"));
   ask(&c, "DELETE", ITEMS, NULL, NULL); /* the declaration stays */
   assert_int_equal(c.status, 204);
   ask(&c, "DELETE", ITEMS "/indexes/price", NULL, NULL);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/random.h"
+#include "store/field_index.h"
 #include "store_images.h"
 #include "unit.h"
 #include "json/paths.h"
@@ -99,41 +100,62 @@ static void an_image_has_them(void **state) {
 
 /* ---- What is in them ---- */
 
+/* False: it is not ready. */
+static bool find_index(const struct store_view *view, const char *name, struct field_index *index) {
+  struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
+  const size_t n = store_view_field_indexes(view, slice_of("items"), indexes);
+  for (size_t i = 0; i < n; i++) {
+    *index = indexes[i];
+    if (slice_is(index->name, name)) return true;
+  }
+  return false;
+}
+
+static void append_entries(const struct store_view *view, const struct field_tree *tree,
+                           struct bytes *lines) {
+  struct field_cursor cursor = {.tree = tree};
+  for (uint64_t rank = 0; rank < field_tree_entries(tree); rank++) {
+    const struct store_record *document = field_cursor_document(&cursor, rank);
+    struct field_key key;
+    field_cursor_key(&cursor, rank, &key);
+    assert_ptr_equal(store_view_get(view, slice_of("items"), store_record_id(document)), document);
+    bytes_append_slice(lines, field_key_slice(&key));
+    bytes_append_slice(lines, store_record_id(document));
+    bytes_append_string(lines, "\n");
+  }
+}
+
 /* A line for each entry of an index; of one that is not ready, nothing. */
-static struct bytes entries_of(const struct store_view *view, const char *member) {
-  struct json_paths paths = {0};
+static struct bytes entries_of(const struct store_view *view, const char *name) {
   struct bytes lines = {0};
-  assert_null(json_paths_add(&paths, slice_of(member)));
-  const struct index *index = store_view_index(view, slice_of("items"), &paths.paths[0]);
-  struct store_record *const *records;
-  for (uint64_t at = 0, n; index != NULL && (n = index_run_at(index, at, &records)) > 0; at += n)
-    for (uint64_t i = 0; i < n; i++) {
-      assert_non_null(store_view_get(view, slice_of("items"), store_record_id(records[i])));
-      bytes_append_slice(&lines, store_record_collection(records[i]));
-      bytes_append_slice(&lines, store_record_id(records[i]));
-      bytes_append_string(&lines, "\n");
-    }
-  if (index != NULL) assert_int_equal(index_records(index), store_view_count(view, slice_of("items")));
-  json_paths_close(&paths);
+  struct field_index index = {0};
+  if (!find_index(view, name, &index)) return lines;
+  assert_int_equal(field_tree_entries(index.values), store_view_count(view, slice_of("items")));
+  append_entries(view, index.values, &lines);
+  append_entries(view, index.elements, &lines);
   return lines;
 }
 
-static const char *const members[] = {"a", "b.c", "late"};
+static const char *const members[] = {"a", "b.c", "late", "tags", "tags,late", "b.c,a,tags.0"};
 enum { MEMBERS_N = sizeof members / sizeof *members };
+enum { WALKED_BYTES = 16 * 1024 }; /* outside of strings */
 
-/* Of some documents the last member is behind what is looked at. */
+/* In some documents the last field lies about where a write stops searching. */
 static void write_body(struct random *r, char *out) {
-  const int filler = random_below(r, 10) == 0 ? (int)(3900 + random_below(r, 300)) : 0;
+  const int filler = random_below(r, 10) == 0 ? (int)(WALKED_BYTES - random_below(r, 60)) : 0;
   out += sprintf(out, "{");
   if (random_below(r, 4) > 0) out += sprintf(out, "\"a\":%d,", (int)random_below(r, 20));
   if (random_below(r, 3) > 0) out += sprintf(out, "\"b\":{\"c\":\"%d\"},", (int)random_below(r, 5));
-  out += sprintf(out, "\"x\":\"%0*d\"", filler, 0);
+  out += sprintf(out, "\"tags\":[%d", (int)random_below(r, 3));
+  for (uint64_t n = random_below(r, random_below(r, 5) == 0 ? 2 * INDEX_ELEMENTS_MAX : 3); n > 0; n--)
+    out += sprintf(out, ",%d", (int)random_below(r, 9));
+  out += sprintf(out, "]%*s", filler, "");
   if (random_below(r, 3) > 0) out += sprintf(out, ",\"late\":%d", (int)random_below(r, 1000));
   sprintf(out, "}");
 }
 
 static void change(struct store *store, struct random *r) {
-  char id[8], body[8192];
+  char id[8], body[2 * WALKED_BYTES];
   const uint64_t index = store_revision(store) + 1;
   const char *member = members[random_below(r, MEMBERS_N)];
   sprintf(id, "%d", (int)random_below(r, 300));
@@ -199,9 +221,182 @@ static void a_text_that_is_cut_off_has_an_end(void **state) {
   store_free(store);
 }
 
+static void a_name_is_a_compound_or_one_field(void **state) {
+  (void)state;
+  static const struct {
+    const char *name;
+    size_t fields_n;
+    const char *last;
+  } cases[] = {{"a", 1, "a"},
+               {"a,b.c", 2, "b.c"},
+               {"a,b,c,/d.e", 4, "/d.e"},
+               {"a,b,c,d,e", 1, "a,b,c,d,e"},
+               {"a,", 1, "a,"},
+               {",a", 1, ",a"},
+               {"a,,b", 1, "a,,b"},
+               {"a,/a", 1, "a,/a"},
+               {"a.,b", 1, "a.,b"},
+               {"a,/~", 1, "a,/~"},
+               {"/*", 1, "/*"}};
+  struct slice fields[INDEX_FIELDS_MAX];
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    assert_int_equal(index_name_fields(slice_of(cases[i].name), fields), cases[i].fields_n);
+    assert_true(slice_is(fields[cases[i].fields_n - 1], cases[i].last));
+  }
+  assert_int_equal(index_name_fields(slice_of("*"), fields), 0);
+}
+
+/* Writes documents with the ids a, b, c and so on, and returns a view with the index. */
+static struct store_view *view_of(const char *name, const char *const *bodies, size_t n,
+                                  struct field_index *index) {
+  struct store *store = store_new(test_hash_key);
+  declare(store, "items", name);
+  build_all(store);
+  for (size_t i = 0; i < n; i++) put(store, 2 + i, "items", (char[]){(char)('a' + i), 0}, bodies[i]);
+  struct store_view *view = store_view_take_documents(store);
+  store_free(store);
+  assert_true(find_index(view, name, index));
+  return view;
+}
+
+static void assert_ids(const struct field_tree *tree, const char *ids) {
+  struct field_cursor cursor = {.tree = tree};
+  char found[32] = {0};
+  assert_int_equal(field_tree_entries(tree), strlen(ids));
+  for (size_t i = 0; ids[i] != 0; i++) found[i] = store_record_id(field_cursor_document(&cursor, i)).at[0];
+  assert_string_equal(found, ids);
+}
+
+static void a_compound_orders_field_after_field(void **state) {
+  (void)state;
+  static const char *const bodies[] = {"{}",
+                                       "{\"s\":\"a\\u0001\",\"n\":0}",
+                                       "{\"s\":\"a\\u0000\",\"n\":1}",
+                                       "{\"s\":\"a\"}",
+                                       "{\"s\":\"a\",\"n\":10}",
+                                       "{\"n\":9,\"s\":\"a\"}",
+                                       "{\"s\":\"\",\"n\":[]}",
+                                       "{\"s\":1.01,\"n\":null}",
+                                       "{\"s\":1,\"n\":\"z\"}",
+                                       "{\"s\":-1,\"n\":0}",
+                                       "{\"s\":-1.01,\"n\":1}"};
+  struct field_index index = {0};
+  struct store_view *view = view_of("s,n", bodies, sizeof bodies / sizeof *bodies, &index);
+  assert_ids(index.values, "kjihgfedcba");
+  struct field_key key;
+  struct value_key part, wanted;
+  value_key_of(&wanted, slice_of("\"a\""));
+  field_key_clear(&key);
+  field_key_append(&key, &wanted);
+  assert_int_equal(field_tree_begin(index.values, field_key_slice(&key)), 5);
+  assert_int_equal(field_tree_end(index.values, field_key_slice(&key)), 8);
+
+  field_cursor_key(&(struct field_cursor){.tree = index.values}, 8, &key);
+  struct slice rest = field_key_slice(&key);
+  value_key_of(&wanted, slice_of("\"a\\u0000\""));
+  assert_true(key.is_exact && field_key_next(&rest, &part));
+  assert_true(slice_equal(value_key_slice(&part), value_key_slice(&wanted)));
+  assert_int_equal(field_key_prefix_bytes(field_key_slice(&key), 1), key.n - rest.n);
+  store_view_free(view);
+}
+
+/* Returns a document with a field x that repeats a text, and more fields behind it. */
+static struct bytes long_body(const char *open, const char *text, size_t times, const char *close) {
+  struct bytes body = {0};
+  bytes_printf(&body, "{\"x\":%s", open);
+  for (size_t i = 0; i < times; i++) bytes_append_string(&body, text);
+  bytes_append(&body, close, strlen(close) + 1);
+  return body;
+}
+
+/* The strings differ behind their keys, so the second field says nothing about the order. */
+static void a_key_ends_behind_an_inexact_part(void **state) {
+  (void)state;
+  struct bytes a = long_body("\"", "s", 200, "1\",\"n\":2}"), b = long_body("\"", "s", 200, "2\",\"n\":1}");
+  const char *const bodies[] = {(const char *)a.data, (const char *)b.data};
+  struct field_index index = {0};
+  struct store_view *view = view_of("x,n", bodies, 2, &index);
+  struct field_key key;
+  assert_ids(index.values, "ab");
+  field_cursor_key(&(struct field_cursor){.tree = index.values}, 0, &key);
+  assert_false(key.is_exact);
+  assert_int_equal(field_tree_end(index.values, field_key_slice(&key)), 2);
+  store_view_free(view);
+  bytes_close(&a);
+  bytes_close(&b);
+}
+
+static void an_array_has_an_entry_for_each_different_element(void **state) {
+  (void)state;
+  struct bytes most = long_body("[", "3,", INDEX_ELEMENTS_MAX - 1, "4]}");
+  struct bytes more = long_body("[", "3,", INDEX_ELEMENTS_MAX, "4]}");
+  const char *const bodies[] = {"{\"x\":[2, 1,2.0,[0],{},\"1\"],\"n\":2}",
+                                "{\"x\":[1],\"n\":1}",
+                                "{\"x\":\"1\"}",
+                                "{\"x\":[]}",
+                                (const char *)most.data,
+                                (const char *)more.data};
+  struct field_index index = {0};
+  struct store_view *view = view_of("x,n", bodies, sizeof bodies / sizeof *bodies, &index);
+  assert_ids(index.values, "cbadef");
+  assert_ids(index.elements, "fbaaeea");
+  assert_int_equal(field_tree_unknown(index.values), 0);
+  assert_int_equal(field_tree_unknown(index.elements), 1);
+  store_view_free(view);
+  bytes_close(&most);
+  bytes_close(&more);
+}
+
+static void a_field_behind_a_long_text_is_known(void **state) {
+  (void)state;
+  struct bytes texts[] = {
+      long_body("\"", "Plain text", 100000, "\",\"n\":2}"),
+      long_body("\"", "A line of text with a \\\"quote\\\" in it.\\n", 2000, "\",\"n\":1}"),
+      long_body("\"", "Plain text", 10000, "\"}"),
+      long_body("[", "0,", WALKED_BYTES, "0],\"n\":3}"),
+      long_body("\"", "\\n", WALKED_BYTES + 1, "\",\"n\":3}"),
+      long_body("\"", "Plain text", 110000, "\",\"n\":3}")};
+  enum { N = sizeof texts / sizeof *texts };
+  const char *bodies[N];
+  for (size_t i = 0; i < N; i++) bodies[i] = (const char *)texts[i].data;
+  struct field_index index = {0};
+  struct store_view *view = view_of("n", bodies, N, &index);
+  assert_ids(index.values, "defbac");
+  assert_int_equal(field_tree_unknown(index.values), 3);
+  assert_ids(index.elements, "def");
+  store_view_free(view);
+  for (size_t i = 0; i < N; i++) bytes_close(&texts[i]);
+}
+
 /* ---- Memory ---- */
 
-enum { MANY = 1000, MANY_BYTES = 100 * MANY }; /* documents, and more than one index of them takes */
+static void an_index_takes_at_most_32_bytes_a_document(void **state) {
+  (void)state;
+  enum { ORDERS = 10000 };
+  static const char *const names[] = {"user", "status", "created", "day", "tags", "status,created"};
+  struct random random = {5};
+  struct store *store = store_new(test_hash_key);
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++) declare(store, "items", names[i]);
+  build_all(store);
+  for (int i = 0; i < ORDERS; i++) {
+    char id[32], body[256];
+    const int second = (int)random_below(&random, 3600);
+    snprintf(id, sizeof id, "%026d", i);
+    snprintf(body, sizeof body,
+             "{\"user\":\"u%d\",\"status\":\"s%d\",\"created\":1700000%06d,\"day\":\"2024-05-01T10:%02d:%02d."
+             "%03dZ\","
+             "\"tags\":[\"t%d\",\"t%d\"]}",
+             (int)random_below(&random, ORDERS / 10), i % 7, 37 * i, second / 60, second % 60, i % 1000,
+             (int)random_below(&random, ORDERS / 50), (int)random_below(&random, ORDERS / 50));
+    put(store, store_revision(store) + 1, "items", id, body);
+  }
+  struct store_index index;
+  for (size_t i = 0; store_index_at(store, i, &index); i++)
+    assert_in_range(index.memory_bytes, 8 * ORDERS, 32 * ORDERS);
+  store_free(store);
+}
+
+enum { MANY = 1000, MANY_BYTES = 70 * MANY }; /* documents, and more than one index of them takes */
 
 static struct store *store_of_many(void) {
   struct store *store = store_new(test_hash_key);
@@ -232,7 +427,7 @@ static void a_build_waits_for_memory(void **state) {
   uint64_t bytes;
   store_limit_indexes(store, (struct index_budget){.bytes = MANY_BYTES});
   assert_true(store_index_fits(store, slice_of("items"), slice_of("a"), &bytes));
-  assert_in_range(bytes, 60 * MANY, 80 * MANY);
+  assert_in_range(bytes, 50 * MANY, 60 * MANY);
   declare(store, "items", "a");
   assert_false(store_index_fits(store, slice_of("items"), slice_of("b"), &bytes)); /* beside the first */
   limit_and_build(store, MANY_BYTES / 2);
@@ -276,11 +471,17 @@ static void an_index_does_not_grow_into_the_last_memory(void **state) {
   store_free(store);
 }
 
-UNIT(members) {
+UNIT(field_index) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(they_are_declared_once_and_only_so_many),
       cmocka_unit_test(an_image_has_them),
       cmocka_unit_test(they_are_as_if_built_anew),
+      cmocka_unit_test(a_name_is_a_compound_or_one_field),
+      cmocka_unit_test(a_compound_orders_field_after_field),
+      cmocka_unit_test(a_key_ends_behind_an_inexact_part),
+      cmocka_unit_test(an_array_has_an_entry_for_each_different_element),
+      cmocka_unit_test(a_field_behind_a_long_text_is_known),
+      cmocka_unit_test(an_index_takes_at_most_32_bytes_a_document),
       cmocka_unit_test(a_build_waits_for_memory),
       cmocka_unit_test(a_build_that_runs_short_frees_itself),
       cmocka_unit_test(an_index_does_not_grow_into_the_last_memory),

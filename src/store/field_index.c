@@ -1,9 +1,7 @@
-/* Indexes on members: the documents of a collection in the order of the values of one member.
+/* The indexes of a store: their declarations, their builds and their memory.
  *
  * Commands declare indexes, and the declarations are part of the replicated state. The contents are each
- * node's own. They are entries in a tree (struct index): the "collection" of an entry is the key of the
- * member's value (json/order.h), and its id is that of the document. So an index counts, and views share
- * it. It holds every document of the collection, also those without such a member.
+ * node's own, and field_index.h describes them.
  *
  * An index is built in slices, in the order of ids. Writes update the part that is built already. Until the
  * index is ready, nobody reads it. Where nothing is declared, none of this costs anything.
@@ -13,78 +11,73 @@
 #include "store/internal.h"
 
 #include "base/memory.h"
-#include "json/order.h"
+#include "store/field_index.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-_Static_assert((int)VALUE_KEY_BYTES_MAX <= (int)COLLECTION_BYTES_MAX, "a key stands where a name does");
+_Static_assert(STORE_INDEXES_OF_ONE_MAX *INDEX_FIELDS_MAX <= JSON_PATHS_MAX, "one walk finds all fields");
 
-/* ---- Entries ---- */
+/* ---- Contents ---- */
 
-/* Finds the keys of a document for some indexes of its collection, in one walk. An entry is found again by
- * its key, so that must not depend on what else the walk looks for. How far the walk gets does depend on it.
- * Returns the work, in operations. */
-static size_t keys_of(const struct member_index *indexes, size_t n, const struct store_record *record,
-                      struct value_key *keys) {
-  enum {
-    LOOKED_AT_BYTES = 4096, /* of a document: the rest is not looked at, so that no write takes long */
-    WALK_UNITS = 1024,      /* at once */
-    OPERATION_UNITS = 256,  /* that take as long as an operation on the store */
-  };
-  const struct slice text = store_record_body(record);
-  const char *end = text.at + (text.n < LOOKED_AT_BYTES ? text.n : LOOKED_AT_BYTES);
-  struct json_paths paths;
-  struct json_finder finder;
-  size_t units = 0;
-  for (size_t i = 0; i < n; i++) paths.paths[i] = indexes[i].declaration->path;
-  paths.n = n;
-  json_finder_begin(&finder, &paths, text, NULL);
-  /* At the end of a text that is cut off, the finder would wait for more. */
-  for (bool is_through = false; !is_through && finder.at < end;) {
-    size_t budget = WALK_UNITS;
-    is_through = json_finder_go_on(&finder, &budget);
-    units += WALK_UNITS - budget;
-  }
-  for (size_t i = 0; i < n; i++) {
-    const struct slice value = finder.found[i];
-    if (text.n <= LOOKED_AT_BYTES || (value.at != NULL && value.at + value.n <= end))
-      value_key_of(&keys[i], value);
-    else
-      value_key_first(&keys[i], KEY_UNKNOWN);
-  }
-  return units / OPERATION_UNITS;
+/* Adds the fields of an index to the paths of a walk, which borrows them. */
+static struct field_span add_fields(struct json_paths *paths, const struct declaration *d) {
+  const struct field_span fields = {paths->n, d->fields_n};
+  for (size_t i = 0; i < d->fields_n; i++) paths->paths[paths->n++] = d->fields[i];
+  return fields;
 }
 
-static uint64_t bytes_of_entry(struct slice key, struct slice id) {
-  enum { AROUND_BYTES = 18 }; /* its share of the tree, and the rest of its slot */
-  return offsetof(struct store_record, data) + key.n + id.n + AROUND_BYTES;
+/* Replaces one document with another. Returns the work, in operations. */
+static size_t contents_change(struct index_contents *c, struct field_span fields,
+                              const struct field_values *before, const struct field_values *after) {
+  return fields.n > 0 ? field_entries_change(&c->entries, fields, before, after) : 0;
 }
 
-/* The mean size of an entry, from some documents all over the collection. */
-static uint64_t estimate_entry(const struct member_index *index, const struct index *documents) {
+/* Estimates the memory that a document adds. */
+static uint64_t contents_estimate(struct field_span fields, const struct field_values *values) {
+  return fields.n > 0 ? field_entries_estimate(fields, values) : 0;
+}
+
+static uint64_t contents_bytes(const struct index_contents *c) {
+  return c->entries.values.bytes + c->entries.elements.bytes;
+}
+
+static struct index_contents contents_share(const struct index_contents *c) {
+  return (struct index_contents){
+      .entries = {field_tree_share(&c->entries.values), field_tree_share(&c->entries.elements)}};
+}
+
+static bool contents_free_some(struct index_contents *c, size_t records) {
+  return field_tree_free_some(&c->entries.values, records) &&
+         field_tree_free_some(&c->entries.elements, records);
+}
+
+/* The mean memory of a document in the index, from some documents all over the collection. Never 0. */
+static uint64_t estimate_entry(const struct declared_index *index, const struct index *documents) {
   enum { SAMPLES = 16 };
   const struct slice collection = declaration_collection(index->declaration);
   const uint64_t first = index_rank(documents, &(struct index_key){.collection = collection});
   const uint64_t n = index_count(documents, collection);
+  struct json_paths paths = {0};
+  const struct field_span fields = add_fields(&paths, index->declaration);
   uint64_t bytes = 0;
-  if (n == 0) return bytes_of_entry((struct slice){0}, (struct slice){0});
-  for (uint64_t i = 0; i < SAMPLES; i++) {
+  for (uint64_t i = 0; n > 0 && i < SAMPLES; i++) {
     struct store_record *const *records;
-    struct value_key key;
+    struct field_values values;
     index_run_at(documents, first + n * i / SAMPLES, &records);
-    keys_of(index, 1, records[0], &key);
-    bytes += bytes_of_entry(value_key_slice(&key), store_record_id(records[0]));
+    field_values_find(&values, &paths, records[0]);
+    bytes += contents_estimate(fields, &values);
   }
-  return bytes / SAMPLES;
+  const uint64_t bytes_min = field_tree_entry_bytes((struct slice){0});
+  return bytes / SAMPLES > bytes_min ? bytes / SAMPLES : bytes_min;
 }
 
 /* The memory that the missing entries of an index will take. */
-static uint64_t bytes_to_build(const struct member_index *index, const struct index *documents) {
+static uint64_t bytes_to_build(const struct declared_index *index, const struct index *documents) {
   const uint64_t n = index_count(documents, declaration_collection(index->declaration));
   const uint64_t entry_bytes =
       index->entry_bytes != 0 ? index->entry_bytes : estimate_entry(index, documents);
-  return (n - index_records(&index->entries)) * entry_bytes;
+  return (n - index->documents) * entry_bytes;
 }
 
 /* ---- Declarations ---- */
@@ -103,16 +96,47 @@ static struct state_hash declaration_state_hash(const struct declaration *d) {
   return hash;
 }
 
+/* Splits a name at its commas. Returns 0 unless that gives different, valid fields, and not too many. */
+static size_t split_name(struct slice name, struct slice fields[INDEX_FIELDS_MAX]) {
+  struct json_paths paths = {0};
+  bool is_valid = true;
+  for (size_t from = 0, to = 0; is_valid && to <= name.n; to++) {
+    if (to < name.n && name.at[to] != ',') continue;
+    const struct slice field = {name.at + from, to - from};
+    const size_t n = paths.n;
+    is_valid = n < INDEX_FIELDS_MAX && json_paths_add(&paths, field) == NULL;
+    for (size_t i = 0; is_valid && i < n; i++) is_valid = !json_path_equal(&paths.paths[i], &paths.paths[n]);
+    if (is_valid) fields[n] = field;
+    from = to + 1;
+  }
+  const size_t n = is_valid ? paths.n : 0;
+  json_paths_close(&paths);
+  return n;
+}
+
+size_t index_name_fields(struct slice name, struct slice fields[INDEX_FIELDS_MAX]) {
+  if (slice_is(name, "*")) return 0;
+  const size_t n = split_name(name, fields);
+  if (n > 0) return n;
+  fields[0] = name;
+  return 1;
+}
+
 static struct declaration *declaration_new(struct slice collection, struct slice member) {
   struct declaration *d = memory_alloc(sizeof *d + collection.n + member.n);
+  struct slice fields[INDEX_FIELDS_MAX];
   struct json_paths paths = {0};
-  const char *fault = json_paths_add(&paths, member);
-  assert(fault == NULL && collection.n <= COLLECTION_BYTES_MAX && member.n <= MEMBER_BYTES_MAX);
-  (void)fault;
+  assert(collection.n <= COLLECTION_BYTES_MAX && member.n <= MEMBER_BYTES_MAX);
   *d = (struct declaration){.references = 1,
                             .collection_bytes = (uint8_t)collection.n,
                             .member_bytes = (uint8_t)member.n,
-                            .path = paths.paths[0]};
+                            .fields_n = (uint8_t)index_name_fields(member, fields)};
+  for (size_t i = 0; i < d->fields_n; i++) {
+    const char *fault = json_paths_add(&paths, fields[i]);
+    assert(fault == NULL);
+    (void)fault;
+    d->fields[i] = paths.paths[i];
+  }
   memcpy(d->data, collection.at, collection.n);
   memcpy(d->data + collection.n, member.at, member.n);
   return d;
@@ -120,13 +144,14 @@ static struct declaration *declaration_new(struct slice collection, struct slice
 
 static void declaration_unref(struct declaration *d) {
   if (--d->references > 0) return;
-  struct json_paths paths = {.paths = {d->path}, .n = 1};
+  struct json_paths paths = {0};
+  add_fields(&paths, d);
   json_paths_close(&paths);
   free(d);
 }
 
 /* The place of the first index that is not before (collection, member). */
-static size_t place_of(const struct member_indexes *m, struct slice collection, struct slice member) {
+static size_t place_of(const struct declared_indexes *m, struct slice collection, struct slice member) {
   size_t i = 0;
   for (; i < m->n; i++) {
     const struct declaration *d = m->all[i].declaration;
@@ -137,18 +162,19 @@ static size_t place_of(const struct member_indexes *m, struct slice collection, 
 }
 
 /* Whether the i-th index is on that collection. */
-static bool is_on(const struct member_indexes *m, size_t i, struct slice collection) {
+static bool is_on(const struct declared_indexes *m, size_t i, struct slice collection) {
   return i < m->n && slice_equal(declaration_collection(m->all[i].declaration), collection);
 }
 
 bool store_index_at(const struct store *store, size_t i, struct store_index *index) {
   if (i >= store->indexes.n) return false;
-  const struct member_index *member = &store->indexes.all[i];
+  const struct declared_index *member = &store->indexes.all[i];
   *index = (struct store_index){.collection = declaration_collection(member->declaration),
                                 .member = declaration_member(member->declaration),
                                 .is_ready = member->is_ready,
                                 .lacks_memory = member->lacks_memory,
-                                .documents = index_records(&member->entries)};
+                                .documents = member->documents,
+                                .memory_bytes = contents_bytes(&member->contents)};
   return true;
 }
 
@@ -159,7 +185,7 @@ bool store_find_index(const struct store *store, struct slice collection, struct
 }
 
 enum store_outcome store_declare_index(struct store *store, struct slice collection, struct slice member) {
-  struct member_indexes *m = &store->indexes;
+  struct declared_indexes *m = &store->indexes;
   struct store_index index;
   if (store_find_index(store, collection, member, &index)) return STORE_EXISTS;
 
@@ -173,29 +199,29 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   const size_t at = place_of(m, collection, member);
   m->all = memory_realloc(m->all, (m->n + 1) * sizeof *m->all);
   memmove(m->all + at + 1, m->all + at, (m->n - at) * sizeof *m->all);
-  m->all[at] = (struct member_index){.declaration = d};
+  m->all[at] = (struct declared_index){.declaration = d};
   m->n++;
   state_hash_add(&store->state_hash, declaration_state_hash(d));
   return STORE_CREATED;
 }
 
 /* Empties an index. Its entries are released in store_build(). */
-static void remove_entries(struct member_indexes *m, struct member_index *index) {
+static void remove_entries(struct declared_indexes *m, struct declared_index *index) {
   m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
-  m->removed[m->removed_n++] = index->entries;
+  m->removed[m->removed_n++] = index->contents;
   bytes_close(&index->built);
-  *index = (struct member_index){.declaration = index->declaration, .entry_bytes = index->entry_bytes};
+  *index = (struct declared_index){.declaration = index->declaration, .entry_bytes = index->entry_bytes};
 }
 
 /* The estimate grows each time, or a build that needs more than estimated would be repeated for ever. */
-static void give_up(struct member_indexes *m, struct member_index *index) {
+static void give_up(struct declared_indexes *m, struct declared_index *index) {
   if (index->entry_bytes < UINT16_MAX) index->entry_bytes += index->entry_bytes / 2;
   remove_entries(m, index);
   index->lacks_memory = true;
 }
 
 enum store_outcome store_remove_index(struct store *store, struct slice collection, struct slice member) {
-  struct member_indexes *m = &store->indexes;
+  struct declared_indexes *m = &store->indexes;
   struct store_index index;
   if (!store_find_index(store, collection, member, &index)) return STORE_NOT_FOUND;
   const size_t at = place_of(m, collection, member);
@@ -206,7 +232,7 @@ enum store_outcome store_remove_index(struct store *store, struct slice collecti
   return STORE_DELETED;
 }
 
-void member_indexes_empty(struct member_indexes *m, struct slice collection) {
+void declared_indexes_empty(struct declared_indexes *m, struct slice collection) {
   for (size_t i = place_of(m, collection, (struct slice){0}); is_on(m, i, collection); i++) {
     remove_entries(m, &m->all[i]);
     m->all[i].is_ready = true;
@@ -216,43 +242,46 @@ void member_indexes_empty(struct member_indexes *m, struct slice collection) {
 /* ---- Writes ---- */
 
 /* Whether the index is built as far as that document. */
-static bool covers(const struct member_index *index, struct slice id) {
+static bool covers(const struct declared_index *index, struct slice id) {
   return index->is_ready || slice_compare(id, slice_of_bytes(&index->built)) <= 0;
 }
 
-void member_indexes_change(struct member_indexes *m, const struct store_record *old,
-                           const struct store_record *record) {
+void declared_indexes_change(struct declared_indexes *m, const struct store_record *old,
+                             const struct store_record *record) {
   if (m->n == 0) return;
   const struct store_record *any = old != NULL ? old : record;
   const struct slice collection = store_record_collection(any), id = store_record_id(any);
   const size_t first = place_of(m, collection, (struct slice){0});
-  struct member_index *indexes = &m->all[first];
+  struct declared_index *indexes = &m->all[first];
   size_t n = 0;
   bool is_covered = false;
   for (; is_on(m, first + n, collection); n++) is_covered = is_covered || covers(&indexes[n], id);
   if (!is_covered) return;
 
-  struct value_key before[STORE_INDEXES_OF_ONE_MAX], after[STORE_INDEXES_OF_ONE_MAX];
-  if (old != NULL) m->work += keys_of(indexes, n, old, before);
-  if (record != NULL) m->work += keys_of(indexes, n, record, after);
+  /* One walk over each document serves all indexes. */
+  struct json_paths paths;
+  struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
+  struct field_values before, after;
+  paths.n = 0;
+  for (size_t i = 0; i < n; i++) fields[i] = add_fields(&paths, indexes[i].declaration);
+  m->work += field_values_find(&before, &paths, old);
+  m->work += field_values_find(&after, &paths, record);
   for (size_t i = 0; i < n; i++) {
     if (!covers(&indexes[i], id)) continue;
     if (old == NULL && m->budget.is_used_up) {
       give_up(m, &indexes[i]);
       continue;
     }
-    if (old != NULL && record != NULL && slice_equal(value_key_slice(&before[i]), value_key_slice(&after[i])))
-      continue;
-    if (old != NULL) index_remove_entry(&indexes[i].entries, value_key_slice(&before[i]), id);
-    if (record != NULL) index_insert_entry(&indexes[i].entries, value_key_slice(&after[i]), id);
-    m->work += (size_t)(old != NULL) + (record != NULL);
+    m->work += contents_change(&indexes[i].contents, fields[i], &before, &after);
+    if (old == NULL) indexes[i].documents++;
+    if (record == NULL) indexes[i].documents--;
   }
 }
 
 /* ---- Building ---- */
 
 /* Adds documents to an index until m->work has come to `until`, or the index is ready or lacks memory. */
-static void build(struct member_indexes *m, struct member_index *index, const struct index *documents,
+static void build(struct declared_indexes *m, struct declared_index *index, const struct index *documents,
                   size_t until) {
   const struct slice collection = declaration_collection(index->declaration);
   /* Not when it is declared: an image declares its indexes before its documents are known to be intact. */
@@ -261,22 +290,26 @@ static void build(struct member_indexes *m, struct member_index *index, const st
     index->lacks_memory = true;
     return;
   }
+  static const struct field_values no_document;
+  struct json_paths paths = {0};
+  const struct field_span fields = add_fields(&paths, index->declaration);
   while (m->work < until) {
     const struct index_key key = {.collection = collection, .id = slice_of_bytes(&index->built)};
     struct store_record *const *records;
     const size_t n = index_run_after(documents, &key, &records);
     size_t i = 0;
     for (; i < n && m->work < until && slice_equal(store_record_collection(records[i]), collection); i++) {
-      struct value_key value;
-      m->work += keys_of(index, 1, records[i], &value);
-      const uint64_t bytes = bytes_of_entry(value_key_slice(&value), store_record_id(records[i]));
+      struct field_values values;
+      m->work += field_values_find(&values, &paths, records[i]);
+      const uint64_t bytes = contents_estimate(fields, &values);
       if (bytes > m->budget.bytes) {
         give_up(m, index);
         return;
       }
       m->budget.bytes -= bytes;
-      index_insert_entry(&index->entries, value_key_slice(&value), store_record_id(records[i]));
-      m->work++;
+      const size_t work = contents_change(&index->contents, fields, &no_document, &values);
+      m->work += work > 0 ? work : 1;
+      index->documents++;
     }
     if (i == 0) {
       index->is_ready = true;
@@ -288,18 +321,19 @@ static void build(struct member_indexes *m, struct member_index *index, const st
   }
 }
 
-static bool is_building(const struct member_index *index) {
+static bool is_building(const struct declared_index *index) {
   return !index->is_ready && !index->lacks_memory;
 }
 
 size_t store_build(struct store *store, size_t operations) {
   enum { RELEASED_PER_OPERATION = 4 }; /* records */
-  struct member_indexes *m = &store->indexes;
+  struct declared_indexes *m = &store->indexes;
   if (operations == 0 || store_is_built(store)) return 0;
   const size_t until = m->work + operations;
   if (m->removed_n > 0) {
     m->work = until;
-    if (index_free_some(&m->removed[m->removed_n - 1], operations * RELEASED_PER_OPERATION)) m->removed_n--;
+    if (contents_free_some(&m->removed[m->removed_n - 1], operations * RELEASED_PER_OPERATION))
+      m->removed_n--;
   }
   for (size_t i = 0; i < m->n && m->work < until; i++)
     if (is_building(&m->all[i])) build(m, &m->all[i], &store->index, until);
@@ -321,7 +355,7 @@ size_t store_take_index_work(struct store *store) {
 /* ---- Memory ---- */
 
 void store_limit_indexes(struct store *store, struct index_budget budget) {
-  struct member_indexes *m = &store->indexes;
+  struct declared_indexes *m = &store->indexes;
   m->budget = budget;
   for (size_t i = 0; i < m->n; i++)
     if (m->all[i].lacks_memory)
@@ -330,8 +364,8 @@ void store_limit_indexes(struct store *store, struct index_budget budget) {
 
 bool store_index_fits(const struct store *store, struct slice collection, struct slice member,
                       uint64_t *bytes) {
-  const struct member_indexes *m = &store->indexes;
-  const struct member_index index = {.declaration = declaration_new(collection, member)};
+  const struct declared_indexes *m = &store->indexes;
+  const struct declared_index index = {.declaration = declaration_new(collection, member)};
   uint64_t all_bytes = *bytes = bytes_to_build(&index, &store->index);
   declaration_unref(index.declaration);
   for (size_t i = 0; i < m->n; i++)
@@ -339,32 +373,48 @@ bool store_index_fits(const struct store *store, struct slice collection, struct
   return all_bytes <= m->budget.bytes;
 }
 
-/* ---- Sharing and releasing ---- */
+/* ---- Views, and releasing ---- */
 
-struct member_indexes member_indexes_share(const struct member_indexes *m, bool with_entries) {
-  struct member_indexes view = {.n = m->n};
+struct declared_indexes declared_indexes_share(const struct declared_indexes *m, bool with_contents) {
+  struct declared_indexes view = {.n = m->n};
   if (m->n == 0) return view;
   view.all = memory_alloc(m->n * sizeof *view.all);
   for (size_t i = 0; i < m->n; i++) {
-    const struct member_index *index = &m->all[i];
+    const struct declared_index *index = &m->all[i];
     index->declaration->references++;
-    view.all[i] = (struct member_index){.declaration = index->declaration};
-    if (!with_entries || !index->is_ready) continue;
+    view.all[i] = (struct declared_index){.declaration = index->declaration};
+    if (!with_contents || !index->is_ready) continue;
     view.all[i].is_ready = true;
-    view.all[i].entries = index_share(&index->entries);
+    view.all[i].contents = contents_share(&index->contents);
   }
   return view;
 }
 
-bool member_indexes_free_some(struct member_indexes *m, size_t records) {
+size_t store_view_field_indexes(const struct store_view *view, struct slice collection,
+                                struct field_index indexes[STORE_INDEXES_OF_ONE_MAX]) {
+  const struct declared_indexes *m = &view->indexes;
+  size_t n = 0;
+  for (size_t i = place_of(m, collection, (struct slice){0}); is_on(m, i, collection); i++) {
+    const struct declared_index *index = &m->all[i];
+    if (!index->is_ready || index->declaration->fields_n == 0) continue;
+    indexes[n++] = (struct field_index){.name = declaration_member(index->declaration),
+                                        .fields = index->declaration->fields,
+                                        .fields_n = index->declaration->fields_n,
+                                        .values = &index->contents.entries.values,
+                                        .elements = &index->contents.entries.elements};
+  }
+  return n;
+}
+
+bool declared_indexes_free_some(struct declared_indexes *m, size_t records) {
   for (; m->n > 0; m->n--) {
-    struct member_index *index = &m->all[m->n - 1];
-    if (!index_free_some(&index->entries, records)) return false;
+    struct declared_index *index = &m->all[m->n - 1];
+    if (!contents_free_some(&index->contents, records)) return false;
     declaration_unref(index->declaration);
     bytes_close(&index->built);
   }
   for (; m->removed_n > 0; m->removed_n--)
-    if (!index_free_some(&m->removed[m->removed_n - 1], records)) return false;
+    if (!contents_free_some(&m->removed[m->removed_n - 1], records)) return false;
   free(m->all);
   free(m->removed);
   m->all = NULL;

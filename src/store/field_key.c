@@ -1,0 +1,35 @@
+/* The keys of indexes on fields. A part is the key of a value with PART_END behind it. That byte and ESCAPE
+ * are escaped within a part, so a value sorts before all longer ones that begin with it, whatever part
+ * follows. */
+#include "store/field_index.h"
+
+enum { PART_END = 0, ESCAPE = 1 }; /* in a part, each is written as ESCAPE and the byte plus one */
+
+void field_key_append(struct field_key *key, const struct value_key *part) {
+  if (!key->is_exact) return;
+  uint8_t *to = key->bytes + key->n;
+  for (size_t i = 0; i < part->n; i++) {
+    const uint8_t byte = part->bytes[i];
+    if (byte <= ESCAPE) *to++ = ESCAPE;
+    *to++ = byte <= ESCAPE ? (uint8_t)(byte + 1) : byte;
+  }
+  *to++ = PART_END;
+  key->n = (uint16_t)(to - key->bytes);
+  key->is_exact = value_key_is_exact(value_key_slice(part));
+}
+
+size_t field_key_prefix_bytes(struct slice key, size_t parts) {
+  size_t n = 0;
+  for (; parts > 0 && n < key.n; n++) parts -= key.at[n] == PART_END;
+  return n;
+}
+
+bool field_key_next(struct slice *rest, struct value_key *part) {
+  if (rest->n == 0) return false;
+  const uint8_t *bytes = (const uint8_t *)rest->at;
+  size_t i = 0;
+  for (part->n = 0; bytes[i] != PART_END; i++)
+    part->bytes[part->n++] = bytes[i] == ESCAPE ? (uint8_t)(bytes[++i] - 1) : bytes[i];
+  *rest = (struct slice){rest->at + i + 1, rest->n - i - 1};
+  return true;
+}

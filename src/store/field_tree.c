@@ -1,0 +1,704 @@
+/* The tree of an index on fields.
+ *
+ * A leaf is one allocation that grows and shrinks with its contents. It stores each different key once, and
+ * the bytes that all its keys begin with once. So an entry takes 10 to 16 bytes in common cases. A search
+ * reads documents only for their ids, and only to add an entry among others with the same key.
+ *
+ * Inner nodes hold copies of keys and ids as separators, so they do not change when a document is replaced.
+ * Nodes split and merge as in index.c. */
+#include "store/field_tree.h"
+
+#include "base/slab.h"
+#include "store/field_index.h"
+
+#include <assert.h>
+
+enum {
+  LEAF_ENTRIES_MAX = 128,
+  LEAF_KEY_BYTES_MAX =
+      8 * FIELD_KEY_BYTES_MAX, /* with more a leaf splits too, so that its offsets stay small */
+  LEAF_STEP_BYTES = 128,       /* by which a leaf grows and shrinks */
+  BRANCHES_MAX = 63,           /* so that an inner node fills its slot in a slab */
+  CACHE_LINE_BYTES = 64,
+};
+
+struct field_node {
+  uint32_t references; /* from parents and roots; only a node that has one may change */
+  uint16_t n;          /* entries of a leaf, or branches */
+  uint16_t height;     /* 0: a struct field_leaf; else a struct inner */
+};
+
+/* The entries of a leaf that have the same key. Each group begins where the one before it ends. */
+struct group {
+  uint16_t entries_end;
+  uint16_t suffix_end; /* of its key behind the leaf's prefix, counted from the first suffix */
+};
+
+/* Behind the groups lie the prefix, the suffixes and free room. The documents lie at the very end. */
+struct field_leaf {
+  struct field_node node;
+  uint32_t bytes; /* allocated */
+  uint16_t groups_n, prefix_bytes;
+  struct group groups[];
+};
+
+/* The first bytes of a key and an id, as numbers. They decide most comparisons without a cache miss. */
+struct head {
+  uint64_t high, low;
+};
+
+/* Immutable, and shared by the copies of a node. */
+struct separator {
+  uint32_t references;
+  uint16_t key_bytes, id_bytes;
+  char data[];
+};
+
+struct branch {
+  struct head head;            /* of the separator */
+  struct field_node *node;     /* a reference; never empty */
+  uint64_t entries;            /* below it */
+  struct separator *separator; /* a reference; after the entries to the left, and not after these; NULL in the
+                                  first branch */
+};
+
+struct inner {
+  struct field_node node;
+  struct branch branches[BRANCHES_MAX];
+};
+
+/* A point in the order. */
+struct probe {
+  struct slice key, id; /* no id: before the entries whose keys begin with `key` */
+  bool is_past;         /* after these entries instead */
+  struct head head;
+};
+
+static struct field_leaf *as_leaf(struct field_node *node) {
+  return (struct field_leaf *)node;
+}
+
+static struct inner *as_inner(struct field_node *node) {
+  return (struct inner *)node;
+}
+
+/* ---- Comparing ---- */
+
+static uint64_t big_endian(const uint8_t *b) {
+  return (uint64_t)b[0] << 56 | (uint64_t)b[1] << 48 | (uint64_t)b[2] << 40 | (uint64_t)b[3] << 32 |
+         (uint64_t)b[4] << 24 | (uint64_t)b[5] << 16 | (uint64_t)b[6] << 8 | b[7];
+}
+
+static struct probe probe_of(struct slice key, struct slice id, bool is_past) {
+  uint8_t bytes[sizeof(struct head)];
+  const size_t key_n = key.n < sizeof bytes ? key.n : sizeof bytes;
+  const size_t id_n = id.n < sizeof bytes - key_n ? id.n : sizeof bytes - key_n;
+  memset(bytes, is_past ? UINT8_MAX : 0, sizeof bytes);
+  if (key_n > 0) memcpy(bytes, key.at, key_n);
+  if (id_n > 0) memcpy(bytes + key_n, id.at, id_n);
+  return (struct probe){key, id, is_past, {big_endian(bytes), big_endian(bytes + sizeof(uint64_t))}};
+}
+
+/* Keys are short and mostly differ early, so a loop is faster than memcmp(). */
+static size_t common_bytes(struct slice a, struct slice b) {
+  const size_t n = a.n < b.n ? a.n : b.n;
+  size_t i = 0;
+  while (i < n && a.at[i] == b.at[i]) i++;
+  return i;
+}
+
+/* Compares the key of an entry with that of a probe, or the same last part of both. */
+static int compare_key(struct slice key, struct slice wanted, bool is_past) {
+  const size_t n = common_bytes(key, wanted);
+  if (n == wanted.n) return is_past ? -1 : n < key.n;
+  return n == key.n ? -1 : (uint8_t)key.at[n] - (uint8_t)wanted.at[n];
+}
+
+static bool branch_is_after(const struct branch *branch, const struct probe *probe) {
+  if (branch->head.high != probe->head.high) return branch->head.high > probe->head.high;
+  if (branch->head.low != probe->head.low) return branch->head.low > probe->head.low;
+  const struct separator *s = branch->separator;
+  const int order = compare_key((struct slice){s->data, s->key_bytes}, probe->key, probe->is_past);
+  if (order != 0) return order > 0;
+  return slice_compare((struct slice){s->data + s->key_bytes, s->id_bytes}, probe->id) > 0;
+}
+
+/* Returns the branch that has the place of the probe. */
+static size_t branch_for(const struct inner *inner, const struct probe *probe) {
+  size_t low = 1, high = inner->node.n;
+  while (low < high) {
+    const size_t middle = low + (high - low) / 2;
+    if (branch_is_after(&inner->branches[middle], probe))
+      high = middle;
+    else
+      low = middle + 1;
+  }
+  return low - 1;
+}
+
+/* ---- Reading a leaf ---- */
+
+static const struct store_record **documents_of(struct field_leaf *leaf) {
+  return (const struct store_record **)(void *)((char *)leaf + leaf->bytes) - leaf->node.n;
+}
+
+static char *prefix_of(struct field_leaf *leaf) {
+  return (char *)&leaf->groups[leaf->groups_n];
+}
+
+/* Returns the ends of the group before the g-th, which may be one past the last. */
+static struct group group_begin(struct field_leaf *leaf, size_t g) {
+  return g > 0 ? leaf->groups[g - 1] : (struct group){0};
+}
+
+static size_t suffix_bytes(struct field_leaf *leaf) {
+  return group_begin(leaf, leaf->groups_n).suffix_end;
+}
+
+static struct slice suffix_of(struct field_leaf *leaf, size_t g) {
+  const size_t begin = group_begin(leaf, g).suffix_end;
+  return (struct slice){prefix_of(leaf) + leaf->prefix_bytes + begin, leaf->groups[g].suffix_end - begin};
+}
+
+/* Returns the length of all before the free room. */
+static size_t front_bytes(struct field_leaf *leaf) {
+  return sizeof *leaf + leaf->groups_n * sizeof(struct group) + leaf->prefix_bytes + suffix_bytes(leaf);
+}
+
+static size_t used_bytes(struct field_leaf *leaf) {
+  return front_bytes(leaf) + leaf->node.n * sizeof(struct store_record *);
+}
+
+/* Returns the length of the leaf's different keys, each with the prefix. */
+static size_t key_bytes(struct field_leaf *leaf) {
+  return (size_t)leaf->groups_n * leaf->prefix_bytes + suffix_bytes(leaf);
+}
+
+static size_t group_of_entry(struct field_leaf *leaf, size_t entry) {
+  size_t low = 0, high = leaf->groups_n;
+  while (low < high) {
+    const size_t middle = low + (high - low) / 2;
+    if (leaf->groups[middle].entries_end > entry)
+      high = middle;
+    else
+      low = middle + 1;
+  }
+  return low;
+}
+
+/* Copies the key of a group to `key`, and returns it. It does not set `is_exact`. */
+static struct slice read_key(struct field_leaf *leaf, size_t g, struct field_key *key) {
+  const struct slice suffix = suffix_of(leaf, g);
+  memcpy(key->bytes, prefix_of(leaf), leaf->prefix_bytes);
+  memcpy(key->bytes + leaf->prefix_bytes, suffix.at, suffix.n);
+  key->n = (uint16_t)(leaf->prefix_bytes + suffix.n);
+  return field_key_slice(key);
+}
+
+/* The place of a probe's key in a leaf. */
+struct spot {
+  size_t group;    /* the first that is not before the key */
+  bool is_equal;   /* that group has the key */
+  bool has_prefix; /* the key begins with the leaf's prefix */
+};
+
+static struct spot find_group(struct field_leaf *leaf, const struct probe *probe) {
+  const struct slice prefix = {prefix_of(leaf), leaf->prefix_bytes};
+  /* Leaves are seldom in the cache. Their lines come sooner together than one for each step of the search. */
+  for (size_t at = CACHE_LINE_BYTES; at < leaf->bytes; at += CACHE_LINE_BYTES)
+    __builtin_prefetch((const char *)leaf + at);
+  if (common_bytes(prefix, probe->key) < prefix.n)
+    return (struct spot){.group = compare_key(prefix, probe->key, probe->is_past) > 0 ? 0 : leaf->groups_n};
+
+  const struct slice wanted = {probe->key.at + prefix.n, probe->key.n - prefix.n};
+  size_t low = 0, high = leaf->groups_n;
+  while (low < high) {
+    const size_t middle = low + (high - low) / 2;
+    const int order = compare_key(suffix_of(leaf, middle), wanted, probe->is_past);
+    if (order == 0) return (struct spot){.group = middle, .is_equal = true, .has_prefix = true};
+    if (order > 0)
+      high = middle;
+    else
+      low = middle + 1;
+  }
+  return (struct spot){.group = low, .has_prefix = true};
+}
+
+/* Returns the number of entries at or before the probe. */
+static size_t entries_until(struct field_leaf *leaf, struct spot spot, const struct probe *probe) {
+  const struct store_record **documents = documents_of(leaf);
+  size_t low = group_begin(leaf, spot.group).entries_end;
+  if (!spot.is_equal || probe->id.n == 0) return low;
+  size_t high = leaf->groups[spot.group].entries_end;
+  /* Ids are often made in ascending order, and a build has them so. The last entry is therefore tried first.
+   */
+  for (size_t middle = high - 1; low < high; middle = low + (high - low) / 2) {
+    __builtin_prefetch(documents[low + (middle - low) / 2]->data);
+    __builtin_prefetch(documents[middle + (high - middle) / 2]->data);
+    if (slice_compare(store_record_id(documents[middle]), probe->id) > 0)
+      high = middle;
+    else
+      low = middle + 1;
+  }
+  return low;
+}
+
+/* ---- Making, sharing and freeing nodes ---- */
+
+static size_t node_bytes(struct field_node *node) {
+  return node->height > 0 ? sizeof(struct inner) : as_leaf(node)->bytes;
+}
+
+static size_t separator_bytes(const struct separator *s) {
+  return sizeof *s + s->key_bytes + s->id_bytes;
+}
+
+/* Nodes lie with the documents, as those of index.c do. */
+static void *allocate(struct field_tree *tree, size_t bytes) {
+  tree->bytes += bytes;
+  return slab_alloc(SLAB_DOCUMENTS, bytes);
+}
+
+/* Takes a separator out of the tree. NULL is fine. */
+static void drop_separator(struct field_tree *tree, struct separator *s) {
+  if (s == NULL) return;
+  tree->bytes -= separator_bytes(s);
+  if (--s->references == 0) slab_free(SLAB_DOCUMENTS, s, separator_bytes(s));
+}
+
+/* Takes a node out of the tree, without the nodes below it. */
+static void drop_node(struct field_tree *tree, struct field_node *node) {
+  tree->bytes -= node_bytes(node);
+  if (--node->references == 0) slab_free(SLAB_DOCUMENTS, node, node_bytes(node));
+}
+
+static struct inner *new_inner(struct field_tree *tree, size_t height) {
+  struct inner *inner = allocate(tree, sizeof *inner);
+  inner->node = (struct field_node){.references = 1, .height = (uint16_t)height};
+  return inner;
+}
+
+/* Returns an empty leaf of at least that size. */
+static struct field_leaf *new_leaf(struct field_tree *tree, size_t bytes) {
+  bytes = (bytes + LEAF_STEP_BYTES - 1) / LEAF_STEP_BYTES * LEAF_STEP_BYTES;
+  struct field_leaf *leaf = allocate(tree, bytes);
+  *leaf = (struct field_leaf){.node.references = 1, .bytes = (uint32_t)bytes};
+  return leaf;
+}
+
+/* Makes the inner node of a reference safe to change: if another tree can see it, the reference gets a copy.
+ * All nodes on the way to it must have been made safe before. */
+static struct inner *own_inner(struct field_tree *tree, struct field_node **reference) {
+  struct inner *inner = as_inner(*reference);
+  if (inner->node.references == 1) return inner;
+  struct inner *copy = new_inner(tree, inner->node.height);
+  copy->node.n = inner->node.n;
+  memcpy(copy->branches, inner->branches, inner->node.n * sizeof(struct branch));
+  for (size_t i = 0; i < copy->node.n; i++) {
+    copy->branches[i].node->references++;
+    if (i > 0) copy->branches[i].separator->references++;
+  }
+  drop_node(tree, &inner->node);
+  *reference = &copy->node;
+  return copy;
+}
+
+/* Does the same for a leaf, and gives it `room` free bytes, but not many more. */
+static struct field_leaf *own_leaf(struct field_tree *tree, struct field_node **reference, size_t room) {
+  struct field_leaf *leaf = as_leaf(*reference);
+  const size_t needed = used_bytes(leaf) + room;
+  if (leaf->node.references == 1 && needed <= leaf->bytes && leaf->bytes < needed + 2 * LEAF_STEP_BYTES)
+    return leaf;
+  struct field_leaf *copy = new_leaf(tree, needed);
+  copy->node.n = leaf->node.n;
+  copy->groups_n = leaf->groups_n;
+  copy->prefix_bytes = leaf->prefix_bytes;
+  memcpy(copy->groups, leaf->groups, front_bytes(leaf) - sizeof *leaf);
+  memcpy(documents_of(copy), documents_of(leaf), leaf->node.n * sizeof(struct store_record *));
+  drop_node(tree, &leaf->node);
+  *reference = &copy->node;
+  return copy;
+}
+
+struct field_tree field_tree_share(const struct field_tree *tree) {
+  if (tree->root != NULL) tree->root->references++;
+  return *tree;
+}
+
+/* Drops a reference to a node, from its last branch on, until *records is used up. Returns whether that is
+ * done; if not, the next call continues. */
+static bool free_some(struct field_tree *tree, struct field_node *node, size_t *records) {
+  enum { RECORDS_PER_NODE = 4 }; /* that take as long to release */
+  for (; node->references == 1 && node->height > 0 && node->n > 0; node->n--) {
+    struct branch *last = &as_inner(node)->branches[node->n - 1];
+    if (*records == 0 || !free_some(tree, last->node, records)) return false;
+    drop_separator(tree, last->separator);
+  }
+  *records -= *records < RECORDS_PER_NODE ? *records : RECORDS_PER_NODE;
+  drop_node(tree, node);
+  return true;
+}
+
+bool field_tree_free_some(struct field_tree *tree, size_t records) {
+  if (records == 0) records = 1;
+  if (tree->root != NULL && !free_some(tree, tree->root, &records)) return false;
+  *tree = (struct field_tree){0};
+  return true;
+}
+
+uint64_t field_tree_entry_bytes(struct slice key) {
+  enum { AROUND_BYTES = 6 }; /* its share of the inner nodes, and of the free room in its leaf */
+  return sizeof(struct store_record *) + sizeof(struct group) + key.n + AROUND_BYTES;
+}
+
+/* ---- Changing a leaf ---- */
+
+/* Some entries of a leaf; at least one. */
+struct span {
+  struct field_leaf *leaf;
+  size_t from, to;
+};
+
+/* Returns a new leaf with the entries of one or two spans. Its prefix is as long as these allow, and at most
+ * `prefix_max`. */
+static struct field_node *leaf_of_spans(struct field_tree *tree, const struct span *spans, size_t spans_n,
+                                        size_t prefix_max) {
+  struct field_key one, other;
+  const struct span *last = &spans[spans_n - 1];
+  size_t prefix_n = common_bytes(read_key(spans->leaf, group_of_entry(spans->leaf, spans->from), &one),
+                                 read_key(last->leaf, group_of_entry(last->leaf, last->to - 1), &other));
+  if (prefix_n > prefix_max) prefix_n = prefix_max;
+
+  struct {
+    struct field_leaf *leaf;
+    size_t g;
+  } sources[LEAF_ENTRIES_MAX];
+  struct group groups[LEAF_ENTRIES_MAX];
+  size_t groups_n = 0, entries = 0, suffixes = 0;
+  for (const struct span *s = spans; s <= last; s++) {
+    for (size_t at = s->from, g = group_of_entry(s->leaf, at); at < s->to; g++) {
+      const size_t end = s->leaf->groups[g].entries_end < s->to ? s->leaf->groups[g].entries_end : s->to;
+      const bool continues_group =
+          groups_n > 0 && at == s->from &&
+          slice_equal(read_key(sources[groups_n - 1].leaf, sources[groups_n - 1].g, &other),
+                      read_key(s->leaf, g, &one));
+      if (!continues_group) {
+        sources[groups_n].leaf = s->leaf;
+        sources[groups_n++].g = g;
+        suffixes += s->leaf->prefix_bytes + suffix_of(s->leaf, g).n - prefix_n;
+      }
+      entries += end - at;
+      groups[groups_n - 1] = (struct group){(uint16_t)entries, (uint16_t)suffixes};
+      at = end;
+    }
+  }
+
+  struct field_leaf *leaf = new_leaf(tree, sizeof *leaf + groups_n * sizeof *groups + prefix_n + suffixes +
+                                               entries * sizeof(struct store_record *));
+  leaf->node.n = (uint16_t)entries;
+  leaf->groups_n = (uint16_t)groups_n;
+  leaf->prefix_bytes = (uint16_t)prefix_n;
+  memcpy(leaf->groups, groups, groups_n * sizeof *groups);
+  memcpy(prefix_of(leaf), one.bytes, prefix_n);
+  for (size_t g = 0; g < groups_n; g++) {
+    const struct slice key = read_key(sources[g].leaf, sources[g].g, &one);
+    memcpy(prefix_of(leaf) + prefix_n + group_begin(leaf, g).suffix_end, key.at + prefix_n, key.n - prefix_n);
+  }
+  const struct store_record **to = documents_of(leaf);
+  for (const struct span *s = spans; s <= last; to += s->to - s->from, s++)
+    memcpy(to, documents_of(s->leaf) + s->from, (s->to - s->from) * sizeof *to);
+  return &leaf->node;
+}
+
+/* Makes an empty g-th group. The leaf has room for it. */
+static void open_group(struct field_leaf *leaf, size_t g, struct slice suffix) {
+  const struct group begin = group_begin(leaf, g);
+  char *group = (char *)&leaf->groups[g], *at = prefix_of(leaf) + leaf->prefix_bytes + begin.suffix_end;
+  memmove(at + sizeof begin + suffix.n, at, suffix_bytes(leaf) - begin.suffix_end);
+  memmove(group + sizeof begin, group, (size_t)(at - group));
+  memcpy(at + sizeof begin, suffix.at, suffix.n);
+  leaf->groups[g] = begin;
+  leaf->groups_n++;
+}
+
+/* Removes the g-th group, whose suffix has that length. */
+static void close_group(struct field_leaf *leaf, size_t g, size_t suffix_n) {
+  const struct group begin = group_begin(leaf, g);
+  char *next = (char *)&leaf->groups[g + 1], *at = prefix_of(leaf) + leaf->prefix_bytes + begin.suffix_end;
+  const size_t behind = suffix_bytes(leaf) - begin.suffix_end - suffix_n;
+  memmove(next - sizeof begin, next, (size_t)(at - next));
+  memmove(at - sizeof begin, at + suffix_n, behind);
+  leaf->groups_n--;
+}
+
+/* Moves the ends of all groups from the g-th on. */
+static void shift_groups(struct field_leaf *leaf, size_t g, int entries, int suffix_n) {
+  for (const size_t n = leaf->groups_n; g < n; g++)
+    leaf->groups[g] = (struct group){(uint16_t)(leaf->groups[g].entries_end + entries),
+                                     (uint16_t)(leaf->groups[g].suffix_end + suffix_n)};
+}
+
+/* The leaf has fewer than LEAF_ENTRIES_MAX entries. */
+static void leaf_insert(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
+                        const struct store_record *record) {
+  struct field_leaf *leaf = as_leaf(*reference);
+  const struct spot spot = find_group(leaf, probe);
+  const size_t at = entries_until(leaf, spot, probe);
+  if (!spot.has_prefix) {
+    const size_t prefix_n = common_bytes((struct slice){prefix_of(leaf), leaf->prefix_bytes}, probe->key);
+    *reference = leaf_of_spans(tree, &(struct span){leaf, 0, leaf->node.n}, 1, prefix_n);
+    drop_node(tree, &leaf->node);
+    leaf = as_leaf(*reference);
+  }
+  const struct slice suffix = {probe->key.at + leaf->prefix_bytes, probe->key.n - leaf->prefix_bytes};
+  leaf = own_leaf(tree, reference, sizeof record + (spot.is_equal ? 0 : sizeof(struct group) + suffix.n));
+  if (!spot.is_equal) open_group(leaf, spot.group, suffix);
+  shift_groups(leaf, spot.group, 1, spot.is_equal ? 0 : (int)suffix.n);
+  leaf->node.n++;
+  const struct store_record **documents = documents_of(leaf);
+  memmove(documents, documents + 1, at * sizeof *documents);
+  documents[at] = record;
+}
+
+/* Replaces or removes an entry. It is found by its pointer, since comparing ids would read other documents.
+ */
+static void leaf_change(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
+                        const struct store_record *old, const struct store_record *record) {
+  const struct spot spot = find_group(as_leaf(*reference), probe);
+  assert(spot.is_equal);
+  struct field_leaf *leaf = own_leaf(tree, reference, 0);
+  const struct store_record **documents = documents_of(leaf);
+  const size_t begin = group_begin(leaf, spot.group).entries_end, end = leaf->groups[spot.group].entries_end;
+  size_t at = begin;
+  while (at < end && documents[at] != old) at++;
+  assert(at < end);
+  if (record != NULL) {
+    documents[at] = record;
+    return;
+  }
+  memmove(documents + 1, documents, at * sizeof *documents);
+  leaf->node.n--;
+  const bool is_last = end - begin == 1;
+  const size_t suffix_n = is_last ? suffix_of(leaf, spot.group).n : 0;
+  if (is_last) close_group(leaf, spot.group, suffix_n);
+  shift_groups(leaf, spot.group, -1, -(int)suffix_n);
+}
+
+/* ---- Inserting ---- */
+
+static bool is_full(struct field_node *node) {
+  if (node->height > 0) return node->n == BRANCHES_MAX;
+  return node->n == LEAF_ENTRIES_MAX || key_bytes(as_leaf(node)) > LEAF_KEY_BYTES_MAX;
+}
+
+/* Moves the last entries of a leaf to a new one, and returns the branch for that. */
+static struct branch split_leaf(struct field_tree *tree, struct branch *left, const struct probe *probe) {
+  struct field_leaf *leaf = as_leaf(left->node);
+  const size_t n = leaf->node.n;
+  /* Entries that come in ascending order leave the left leaf as it is from now on, so it keeps more. */
+  const size_t keep = entries_until(leaf, find_group(leaf, probe), probe) == n ? n - n / 8 : n / 2;
+  struct field_key buffer;
+  const struct slice key = read_key(leaf, group_of_entry(leaf, keep), &buffer);
+  const struct slice id = store_record_id(documents_of(leaf)[keep]);
+  struct separator *s = allocate(tree, sizeof *s + key.n + id.n);
+  *s = (struct separator){.references = 1, .key_bytes = (uint16_t)key.n, .id_bytes = (uint16_t)id.n};
+  memcpy(s->data, key.at, key.n);
+  memcpy(s->data + key.n, id.at, id.n);
+  const struct branch right = {.head = probe_of(key, id, false).head,
+                               .node = leaf_of_spans(tree, &(struct span){leaf, keep, n}, 1, SIZE_MAX),
+                               .entries = n - keep,
+                               .separator = s};
+  left->node = leaf_of_spans(tree, &(struct span){leaf, 0, keep}, 1, SIZE_MAX);
+  drop_node(tree, &leaf->node);
+  return right;
+}
+
+static struct branch split_inner(struct field_tree *tree, struct branch *left) {
+  enum { KEPT = BRANCHES_MAX / 2 };
+  struct inner *inner = own_inner(tree, &left->node), *other = new_inner(tree, inner->node.height);
+  other->node.n = (uint16_t)(inner->node.n - KEPT);
+  inner->node.n = KEPT;
+  memcpy(other->branches, inner->branches + KEPT, other->node.n * sizeof(struct branch));
+  struct branch right = {
+      .head = other->branches[0].head, .node = &other->node, .separator = other->branches[0].separator};
+  other->branches[0].separator = NULL;
+  for (size_t i = 0; i < other->node.n; i++) right.entries += other->branches[i].entries;
+  return right;
+}
+
+/* Full nodes are split on the way down, so a parent always has room for another branch. */
+static void insert(struct field_tree *tree, const struct probe *probe, const struct store_record *record) {
+  if (tree->root == NULL) tree->root = &new_leaf(tree, sizeof(struct field_leaf))->node;
+  if (is_full(tree->root)) {
+    struct inner *root = new_inner(tree, tree->root->height + 1U);
+    root->branches[root->node.n++] = (struct branch){.node = tree->root, .entries = tree->entries};
+    tree->root = &root->node;
+  }
+  struct field_node **reference = &tree->root;
+  while ((*reference)->height > 0) {
+    struct inner *inner = own_inner(tree, reference);
+    const size_t i = branch_for(inner, probe);
+    struct branch *branch = &inner->branches[i];
+    if (is_full(branch->node)) {
+      const struct branch right =
+          branch->node->height > 0 ? split_inner(tree, branch) : split_leaf(tree, branch, probe);
+      branch->entries -= right.entries;
+      memmove(branch + 2, branch + 1, (inner->node.n++ - i - 1) * sizeof *branch);
+      branch[1] = right;
+      if (!branch_is_after(&right, probe)) branch++;
+    }
+    branch->entries++;
+    reference = &branch->node;
+  }
+  leaf_insert(tree, reference, probe, record);
+  tree->entries++;
+}
+
+/* ---- Replacing and removing ---- */
+
+static void close_branch(struct inner *inner, size_t i) {
+  inner->node.n--;
+  memmove(inner->branches + i, inner->branches + i + 1, (inner->node.n - i) * sizeof(struct branch));
+}
+
+/* Merges branch i + 1 into branch i, if both exist and leave a quarter of one node free. */
+static void merge(struct field_tree *tree, struct inner *inner, size_t i) {
+  if (i + 1 >= inner->node.n) return;
+  struct branch *left = &inner->branches[i], *right = left + 1;
+  if (inner->node.height == 1) {
+    if (left->entries + right->entries > LEAF_ENTRIES_MAX * 3 / 4) return;
+    struct field_leaf *a = as_leaf(left->node), *b = as_leaf(right->node);
+    if (key_bytes(a) + key_bytes(b) > LEAF_KEY_BYTES_MAX * 3 / 4) return;
+    const struct span both[] = {{a, 0, a->node.n}, {b, 0, b->node.n}};
+    left->node = leaf_of_spans(tree, both, 2, SIZE_MAX);
+    drop_node(tree, &a->node);
+    drop_separator(tree, right->separator);
+  } else {
+    if (left->node->n + right->node->n > BRANCHES_MAX * 3 / 4) return;
+    struct inner *a = own_inner(tree, &left->node), *b = own_inner(tree, &right->node);
+    b->branches[0].head = right->head;
+    b->branches[0].separator = right->separator;
+    memcpy(a->branches + a->node.n, b->branches, b->node.n * sizeof(struct branch));
+    a->node.n = (uint16_t)(a->node.n + b->node.n);
+  }
+  left->entries += right->entries;
+  drop_node(tree, right->node);
+  close_branch(inner, i + 1);
+}
+
+/* A removal may leave the node itself empty. */
+static void change_below(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
+                         const struct store_record *old, const struct store_record *record) {
+  if ((*reference)->height == 0) {
+    leaf_change(tree, reference, probe, old, record);
+    return;
+  }
+  struct inner *inner = own_inner(tree, reference);
+  const size_t i = branch_for(inner, probe);
+  struct branch *branch = &inner->branches[i];
+  change_below(tree, &branch->node, probe, old, record);
+  if (record != NULL) return;
+  if (--branch->entries == 0) {
+    drop_node(tree, branch->node);
+    drop_separator(tree, branch->separator);
+    close_branch(inner, i);
+    if (i == 0 && inner->node.n > 0) {
+      drop_separator(tree, branch->separator);
+      branch->separator = NULL;
+    }
+  }
+  merge(tree, inner, i);
+  if (i > 0) merge(tree, inner, i - 1);
+}
+
+void field_tree_change(struct field_tree *tree, struct slice key, const struct store_record *old,
+                       const struct store_record *record) {
+  const struct probe probe = probe_of(key, store_record_id(old != NULL ? old : record), false);
+  if (old == NULL) {
+    insert(tree, &probe, record);
+    return;
+  }
+  change_below(tree, &tree->root, &probe, old, record);
+  if (record != NULL) return;
+  if (--tree->entries == 0) {
+    drop_node(tree, tree->root);
+    tree->root = NULL;
+    return;
+  }
+  while (tree->root->height > 0 && tree->root->n == 1) {
+    struct inner *root = own_inner(tree, &tree->root);
+    tree->root = root->branches[0].node;
+    drop_node(tree, &root->node);
+  }
+}
+
+/* ---- Ranks ---- */
+
+static uint64_t rank_of(const struct field_tree *tree, struct probe probe) {
+  struct field_node *node = tree->root;
+  uint64_t rank = 0;
+  if (node == NULL) return 0;
+  while (node->height > 0) {
+    const struct inner *inner = as_inner(node);
+    const size_t i = branch_for(inner, &probe);
+    for (size_t left = 0; left < i; left++) rank += inner->branches[left].entries;
+    node = inner->branches[i].node;
+  }
+  return rank + entries_until(as_leaf(node), find_group(as_leaf(node), &probe), &probe);
+}
+
+uint64_t field_tree_entries(const struct field_tree *tree) {
+  return tree->entries;
+}
+
+uint64_t field_tree_begin(const struct field_tree *tree, struct slice prefix) {
+  return prefix.n > 0 ? rank_of(tree, probe_of(prefix, (struct slice){0}, false)) : 0;
+}
+
+uint64_t field_tree_end(const struct field_tree *tree, struct slice prefix) {
+  return prefix.n > 0 ? rank_of(tree, probe_of(prefix, (struct slice){0}, true)) : tree->entries;
+}
+
+uint64_t field_tree_rank(const struct field_tree *tree, struct slice key, struct slice id) {
+  return rank_of(tree, probe_of(key, id, false));
+}
+
+uint64_t field_tree_unknown(const struct field_tree *tree) {
+  struct value_key unknown;
+  struct field_key key;
+  value_key_first(&unknown, KEY_UNKNOWN);
+  field_key_clear(&key);
+  field_key_append(&key, &unknown);
+  return field_tree_end(tree, field_key_slice(&key));
+}
+
+/* Moves the cursor to the leaf that has the rank, and returns the entry's place in it. */
+static size_t seek(struct field_cursor *cursor, uint64_t rank) {
+  if (rank - cursor->first < cursor->n) return (size_t)(rank - cursor->first);
+  assert(rank < cursor->tree->entries);
+  struct field_node *node = cursor->tree->root;
+  uint64_t place = rank;
+  while (node->height > 0) {
+    const struct branch *branch = as_inner(node)->branches;
+    for (; place >= branch->entries; branch++) place -= branch->entries;
+    node = branch->node;
+  }
+  cursor->leaf = as_leaf(node);
+  cursor->first = rank - place;
+  cursor->n = node->n;
+  cursor->documents = documents_of(cursor->leaf);
+  return (size_t)place;
+}
+
+const struct store_record *field_cursor_document(struct field_cursor *cursor, uint64_t rank) {
+  const size_t place = seek(cursor, rank);
+  return cursor->documents[place];
+}
+
+void field_cursor_key(struct field_cursor *cursor, uint64_t rank, struct field_key *key) {
+  const size_t place = seek(cursor, rank);
+  struct slice rest = read_key(cursor->leaf, group_of_entry(cursor->leaf, place), key);
+  key->is_exact = true;
+  for (struct value_key part; field_key_next(&rest, &part);)
+    key->is_exact = value_key_is_exact(value_key_slice(&part));
+}
