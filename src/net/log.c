@@ -7,6 +7,7 @@
  * The text comes last, and is cut between two characters if there is too little room: the line stays valid,
  * and keeps its fields. The two formats for machines are UTF-8 whatever the text has in it: each byte that is
  * not becomes U+FFFD, and control characters are escaped. In text for people they become '?'. */
+#include "base/utf8.h"
 #include "net/internal.h"
 
 #include <assert.h>
@@ -49,27 +50,14 @@ static void put_text(struct room *room, const char *text) {
     room->at[room->n++] = iscntrl((unsigned char)*text) ? '?' : *text;
 }
 
-/* Returns the length of the UTF-8 character at the front; 0: the bytes are none. The text ends with a NUL,
- * which continues no character. Neither surrogates nor overlong forms are characters (RFC 3629). */
-static size_t character_bytes(const unsigned char *at) {
-  const unsigned char first = at[0];
-  if (first < 0x80) return 1;
-  const size_t n = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-  const unsigned char low = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
-  const unsigned char high = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf;
-  if (first < 0xc2 || first > 0xf4 || at[1] < low || at[1] > high) return 0;
-  for (size_t i = 2; i < n; i++)
-    if ((at[i] & 0xc0) != 0x80) return 0;
-  return n;
-}
-
 /* Puts the text with JSON's escapes, which readers of logfmt understand too. */
 static bool put_characters(struct room *room, const char *text) {
   char escape[8];
   bool fits = true;
   for (const unsigned char *at = (const unsigned char *)text; fits && *at != '\0';) {
-    const size_t n = character_bytes(at);
-    if (n == 0) {
+    bool is_valid;
+    const size_t n = utf8_take((const char *)at, strnlen((const char *)at, 4), &is_valid);
+    if (!is_valid) {
       fits = put_string(room, "\xef\xbf\xbd"); /* U+FFFD */
     } else if (iscntrl(*at) || *at == '"' || *at == '\\') {
       if (*at == '"' || *at == '\\')
@@ -82,7 +70,7 @@ static bool put_characters(struct room *room, const char *text) {
     } else {
       fits = put(room, (const char *)at, n);
     }
-    at += n == 0 ? 1 : n;
+    at += is_valid ? n : 1;
   }
   return fits;
 }

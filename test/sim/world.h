@@ -74,6 +74,8 @@ struct world;
  * not return. */
 __attribute__((noreturn)) void world_failed(struct world *);
 struct world *world_new(const struct world_options *);
+/* The same, with all nodes started and formed into one cluster. */
+struct world *world_new_formed(const struct world_options *);
 void world_free(struct world *);
 
 /* ---- Time ---- */

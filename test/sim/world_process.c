@@ -625,6 +625,13 @@ bool world_has_warned(const struct world *w, int node) {
   return warnings > of_openness;
 }
 
+struct world *world_new_formed(const struct world_options *options) {
+  struct world *w = world_new(options);
+  world_start_all(w);
+  WORLD_UNTIL(w, world_is_formed(w), 3000);
+  return w;
+}
+
 bool world_has_event(const struct world *w, int node, enum event_kind kind) {
   return (w->processes[node].events & 1u << kind) != 0;
 }

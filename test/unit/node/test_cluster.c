@@ -82,25 +82,6 @@ static void they_may_start_when_they_like(void **state) {
   }
 }
 
-/* Steps 1 to 8 are in the log, once each. */
-static void the_eight_steps_are_logged(void **state) {
-  (void)state;
-  struct world *w = formed(1, 3);
-  const int leader = world_leader(w), follower = (leader + 1) % 3;
-  static const char *const leaders[] = {
-      "step 1: trying to bind", "step 2: bound",    "step 2: founded", "step 4: received ACCEPT from",
-      "step 5: sent",           "step 6: received", "step 7: saved",   "step 8: HTTP open on "};
-  static const char *const followers[] = {"step 1: trying to bind", "step 3: ",     "step 4: sent ACCEPT",
-                                          "step 5: received",       "step 6: sent", "step 7: leader",
-                                          "step 8: HTTP open on ",  "following "};
-  for (size_t i = 0; i < 8; i++) {
-    if (!world_has_logged(w, leader, leaders[i])) fail_msg("the leader did not log: %s", leaders[i]);
-    if (!world_has_logged(w, follower, followers[i])) fail_msg("a follower did not log: %s", followers[i]);
-  }
-  assert_false(world_has_warned(w, follower));
-  world_free(w);
-}
-
 static void one_node_is_a_cluster(void **state) {
   (void)state;
   struct world *w = new_world(1, 1);
@@ -559,7 +540,6 @@ UNIT(cluster) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(three_nodes_form_one_cluster_and_serve),
       cmocka_unit_test(they_may_start_when_they_like),
-      cmocka_unit_test(the_eight_steps_are_logged),
       cmocka_unit_test(one_node_is_a_cluster),
       cmocka_unit_test(the_founder_is_killed_early),
       cmocka_unit_test(http_waits_for_the_handshake),

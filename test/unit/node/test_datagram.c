@@ -15,9 +15,7 @@
 #include "unit.h"
 
 static struct world *formed(uint64_t seed) {
-  struct world *w = world_new(&(struct world_options){.seed = seed, .nodes = 3});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), 3000);
+  struct world *w = world_new_formed(&(struct world_options){.seed = seed, .nodes = 3});
   assert_answer(w, world_leader(w), "PUT", "/v1/collections/c/x", "{}", 201, NULL);
   WORLD_UNTIL(w, world_is_formed(w), 100);
   return w;

@@ -50,9 +50,7 @@ static int find(const json_t *events, const char *name, char peer, json_int_t te
 
 static void the_eight_steps(void **state) {
   (void)state;
-  struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 3});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  struct world *w = world_new_formed(&(struct world_options){.seed = 1, .nodes = 3});
   const int leader = world_leader(w);
   json_t *founder = events_of(w, leader, 0), *follower = events_of(w, (leader + 1) % 3, 0);
   for (int step = 1, before = -1; step <= 8; step++) {
@@ -65,6 +63,7 @@ static void the_eight_steps(void **state) {
   }
   WORLD_CHECK(w, find(founder, "step_2", 0, 0) >= 0 && find(founder, "leading", 0, 1) >= 0);
   WORLD_CHECK(w, find(follower, "following", (char)('a' + leader), 1) >= 0);
+  for (int i = 0; i < 3; i++) WORLD_CHECK(w, !world_has_warned(w, i));
   json_decref(founder);
   json_decref(follower);
   world_free(w);
@@ -108,9 +107,7 @@ static void the_leader_dies(void **state) {
 /* One that is cut off asks again and again: that is told once, and leaves what was before in its place. */
 static void no_majority_for_long(void **state) {
   (void)state;
-  struct world *w = world_new(&(struct world_options){.seed = 3, .nodes = 3, .durable = true});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  struct world *w = world_new_formed(&(struct world_options){.seed = 3, .nodes = 3, .durable = true});
   const int leader = world_leader(w), left = (leader + 1) % 3;
   world_kill(w, leader);
   world_kill(w, (leader + 2) % 3);
@@ -140,9 +137,7 @@ static void every_kind_is_produced(void **state) {
       "step_7",   "step_8",  "pre_vote",  "candidate",    "voted",      "refused_vote",
       "got_vote", "leading", "following", "stepped_down", "hands_over", "leaderless",
       "members",  "lost",    "back",      "afresh",       "stopping"};
-  struct world *w = world_new(&(struct world_options){.seed = 4, .nodes = 3, .durable = true});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  struct world *w = world_new_formed(&(struct world_options){.seed = 4, .nodes = 3, .durable = true});
   world_run(w, 1000);
   const int first = world_leader(w);
   world_limit_memory(w, first, 5);
@@ -171,9 +166,7 @@ static void every_kind_is_produced(void **state) {
 
   /* Two followers campaign at once in some seed, and each denies its vote to the other. */
   for (uint64_t seed = 1; seed <= 200 && json_object_get(names_seen, "refused_vote") == NULL; seed++) {
-    w = world_new(&(struct world_options){.seed = seed, .nodes = 5, .durable = true, .peers = true});
-    world_start_all(w);
-    WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+    w = world_new_formed(&(struct world_options){.seed = seed, .nodes = 5, .durable = true, .peers = true});
     const int leader = world_leader(w);
     world_kill(w, leader);
     world_run(w, 1000);

@@ -16,10 +16,8 @@
 enum { SEEDS = 10, FORM_MS = 3000, LEAVE_MS = 5000, LONG_MS = 20000 };
 
 static struct world *formed(uint64_t seed, int nodes) {
-  struct world *w = world_new(&(struct world_options){
+  struct world *w = world_new_formed(&(struct world_options){
       .seed = seed, .nodes = nodes, .durable = true, .broken = true, .peers = seed % 2 == 0});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
   assert_answer(w, world_leader(w), "PUT", TARGET, "{}", 201, NULL);
   return w;
 }

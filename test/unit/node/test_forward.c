@@ -17,10 +17,7 @@
 
 static struct world *formed_of(struct world_options options) {
   options.nodes = 3;
-  struct world *w = world_new(&options);
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), 3000);
-  return w;
+  return world_new_formed(&options);
 }
 
 static struct world *formed_with(uint64_t seed, enum api_follower_writes writes) {

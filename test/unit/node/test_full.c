@@ -120,14 +120,12 @@ static uint64_t snapshot_index(struct world *w, int node) {
 static void no_room_for_a_snapshot(void **state) {
   (void)state;
   enum { COMPACT_BYTES = 1000, SEGMENT_BYTES = 64 * 1024, WRITES = 100 };
-  struct world *w = world_new(&(struct world_options){.seed = 5,
-                                                      .nodes = 3,
-                                                      .durable = true,
-                                                      .one_cluster = true,
-                                                      .compact_bytes = COMPACT_BYTES,
-                                                      .segment_bytes = SEGMENT_BYTES});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  struct world *w = world_new_formed(&(struct world_options){.seed = 5,
+                                                             .nodes = 3,
+                                                             .durable = true,
+                                                             .one_cluster = true,
+                                                             .compact_bytes = COMPACT_BYTES,
+                                                             .segment_bytes = SEGMENT_BYTES});
   const int leader = world_leader(w);
   assert_answer(w, leader, "PUT", TARGET, "{}", 201, NULL);
   world_limit_disk(w, leader, 0); /* the spare segment is there */

@@ -24,13 +24,11 @@ enum {
 };
 
 static struct world *formed(uint64_t seed, int nodes) {
-  struct world *w = world_new(&(struct world_options){.seed = seed,
-                                                      .nodes = nodes,
-                                                      .durable = true,
-                                                      .one_cluster = true,
-                                                      .follower_writes = API_FORWARD_WRITES});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  struct world *w = world_new_formed(&(struct world_options){.seed = seed,
+                                                             .nodes = nodes,
+                                                             .durable = true,
+                                                             .one_cluster = true,
+                                                             .follower_writes = API_FORWARD_WRITES});
   assert_answer(w, world_leader(w), "PUT", TARGET, "{}", 201, NULL);
   world_run(w, NEWS_MS);
   return w;
@@ -279,10 +277,8 @@ static void one_failure_is_none(void **state) {
 static void a_leader_with_too_many_connections_is_reached(void **state) {
   (void)state;
   enum { CONNECTIONS_MAX = 8 };
-  struct world *w = world_new(&(struct world_options){
+  struct world *w = world_new_formed(&(struct world_options){
       .seed = 7, .nodes = 3, .durable = true, .one_cluster = true, .connections_max = CONNECTIONS_MAX});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
   const int leader = world_leader(w);
   struct client clients[CONNECTIONS_MAX];
   for (int i = 0; i < CONNECTIONS_MAX; i++) {

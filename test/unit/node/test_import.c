@@ -107,9 +107,7 @@ static void a_body_that_nobody_wants_is_no_request(void **state) {
                                          "POST /v1/transactions",      "PATCH /v1/collections/c/a"};
   for (size_t mode = 0; mode < 3; mode++) {
     struct world *w =
-        world_new(&(struct world_options){.seed = 1, .nodes = 3, .follower_writes = modes[mode]});
-    world_start_all(w);
-    WORLD_UNTIL(w, world_is_formed(w), 3000);
+        world_new_formed(&(struct world_options){.seed = 1, .nodes = 3, .follower_writes = modes[mode]});
     /* The first is an import, which a follower that sends writes on passes on. */
     for (size_t i = modes[mode] == API_FORWARD_WRITES; i < sizeof requests / sizeof *requests; i++) {
       struct talk t;

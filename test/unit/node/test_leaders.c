@@ -8,13 +8,11 @@
 
 #include "unit.h"
 
-enum { SEEDS = 4, FORM_MS = 3000 };
+enum { SEEDS = 4 };
 
 static struct world *three(uint64_t seed) {
-  struct world *w =
-      world_new(&(struct world_options){.seed = seed, .nodes = 3, .durable = true, .peers = seed % 2 == 0});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  struct world *w = world_new_formed(
+      &(struct world_options){.seed = seed, .nodes = 3, .durable = true, .peers = seed % 2 == 0});
   world_run(w, ELECTION_TIMEOUT_MS);
   return w;
 }
@@ -95,9 +93,8 @@ static void silence(void **state) {
 /* Both the leader and a follower are gone: the next leader tells of the follower too. */
 static void who_never_came(void **state) {
   (void)state;
-  struct world *w = world_new(&(struct world_options){.seed = 2, .nodes = 5, .durable = true, .peers = true});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  struct world *w =
+      world_new_formed(&(struct world_options){.seed = 2, .nodes = 5, .durable = true, .peers = true});
   const int before = world_leader(w), other = (before + 1) % 5;
   char line[64];
   world_kill(w, other);

@@ -23,10 +23,8 @@ enum { FORM_MS = 3000, NEWS_MS = 200, LONG_MS = 20000, MAX_BYTES = 32 * 1000 };
 enum left { NOTHING_LEFT = 0, LITTLE_LEFT = 1500, SOME_LEFT = 5000, ENOUGH_LEFT = 20000 };
 
 static struct world *formed(uint64_t seed) {
-  struct world *w =
-      world_new(&(struct world_options){.seed = seed, .nodes = 3, .durable = true, .one_cluster = true});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  struct world *w = world_new_formed(
+      &(struct world_options){.seed = seed, .nodes = 3, .durable = true, .one_cluster = true});
   assert_answer(w, world_leader(w), "PUT", TARGET, "{\"n\":1}", 201, NULL);
   return w;
 }
@@ -203,14 +201,11 @@ static uint64_t snapshot_of(struct world *w, int node) {
 }
 
 static struct world *alone(uint64_t compact_bytes, uint64_t resident_bytes) {
-  struct world *w = world_new(&(struct world_options){.seed = 1,
-                                                      .nodes = 1,
-                                                      .durable = true,
-                                                      .compact_bytes = compact_bytes,
-                                                      .resident_bytes = resident_bytes});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
-  return w;
+  return world_new_formed(&(struct world_options){.seed = 1,
+                                                  .nodes = 1,
+                                                  .durable = true,
+                                                  .compact_bytes = compact_bytes,
+                                                  .resident_bytes = resident_bytes});
 }
 
 static void add_document(struct world *w, int number, int padding) {

@@ -20,10 +20,7 @@
 #define DOCUMENT "/v1/collections/c/x"
 
 static struct world *formed(uint64_t seed, int nodes) {
-  struct world *w = world_new(&(struct world_options){.seed = seed, .nodes = nodes});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), 3000);
-  return w;
+  return world_new_formed(&(struct world_options){.seed = seed, .nodes = nodes});
 }
 
 /* The answer, and from the document the number in it; -1: none. */

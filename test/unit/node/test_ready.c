@@ -15,13 +15,8 @@
 
 #define DOCUMENT "/v1/collections/c/x"
 
-enum { FORM_MS = 3000 };
-
 static struct world *formed(struct world_options options) {
-  struct world *w = world_new(&options);
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
-  return w;
+  return world_new_formed(&options);
 }
 
 /* So many writes at the leader, all on their way at once; the last is `n` in DOCUMENT. */

@@ -16,9 +16,8 @@
 #include "unit.h"
 
 static struct world *formed_by_default(uint64_t seed, int *follower) {
-  struct world *w = world_new(&(struct world_options){.seed = seed, .nodes = 3, .follower_writes = API_AUTO});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), 3000);
+  struct world *w =
+      world_new_formed(&(struct world_options){.seed = seed, .nodes = 3, .follower_writes = API_AUTO});
   *follower = (world_leader(w) + 1) % 3;
   return w;
 }

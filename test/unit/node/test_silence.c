@@ -9,12 +9,10 @@
 
 #include "unit.h"
 
-enum { SEEDS = 10, FORM_MS = 3000, SILENCE_MS = 2 * ELECTION_TIMEOUT_MS };
+enum { SEEDS = 10, SILENCE_MS = 2 * ELECTION_TIMEOUT_MS };
 
 static struct world *formed_with(const struct world_options *options) {
-  struct world *w = world_new(options);
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  struct world *w = world_new_formed(options);
   WORLD_UNTIL(w, world_status(w, world_leader(w), "PUT", "/v1/collections/c/x", "{}") / 100 == 2, 1000);
   return w;
 }

@@ -188,9 +188,7 @@ static void a_restart_begins_with_an_image(void **state) {
   options.durable = true;
   for (options.seed = 7; options.seed < 17; options.seed++) {
     int number = 0;
-    struct world *w = world_new(&options);
-    world_start_all(w);
-    WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+    struct world *w = world_new_formed(&options);
     for (int crashes = 0; crashes < 3; crashes++) {
       write_rounds(w, 10, 10 + (int)world_dice(w, 30), &number);
       for (int i = 0; i < 3; i++) world_cut_power(w, i);
@@ -214,9 +212,7 @@ static void one_that_was_wiped_gets_an_image_to_its_disk(void **state) {
   options.durable = true;
   options.seed = 8;
   int number = 0;
-  struct world *w = world_new(&options);
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
+  struct world *w = world_new_formed(&options);
   write_rounds(w, 10, 30, &number);
   const int follower = (world_leader(w) + 1) % 3;
   world_kill(w, follower);
@@ -241,10 +237,8 @@ static bool knows_members(struct world *w, int node) {
 static void lost_members_are_asked_for(void **state) {
   (void)state;
   int number = 0;
-  struct world *w = world_new(&(struct world_options){
+  struct world *w = world_new_formed(&(struct world_options){
       .seed = 3, .nodes = 3, .peers = true, .durable = true, .compact_bytes = 4000, .segment_bytes = 4096});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
   write_rounds(w, 5, 20, &number);
   const int leader = world_leader(w), follower = (leader + 1) % 3, other = (leader + 2) % 3;
   WORLD_UNTIL(w, status_of(w, follower).first_index > 20, 2000);

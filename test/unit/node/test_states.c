@@ -22,10 +22,7 @@ static struct world *formed(uint64_t seed, const struct world_options *like, boo
   options.seed = seed;
   options.durable = durable;
   options.broken = broken;
-  struct world *w = world_new(&options);
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
-  return w;
+  return world_new_formed(&options);
 }
 
 static const struct replica *replica_of(struct world *w, int node) {

@@ -18,10 +18,7 @@
 #include "unit.h"
 
 static struct world *formed(uint64_t seed, int nodes) {
-  struct world *w = world_new(&(struct world_options){.seed = seed, .nodes = nodes, .durable = true});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), 3000);
-  return w;
+  return world_new_formed(&(struct world_options){.seed = seed, .nodes = nodes, .durable = true});
 }
 
 static void put(struct client *client, int key) {

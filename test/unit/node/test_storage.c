@@ -4,14 +4,11 @@
 #include "unit.h"
 #include "world_core.h"
 
-enum { FORM_MS = 3000, RESTART_MS = 5000 };
+enum { RESTART_MS = 5000 };
 
 static struct world *formed(uint64_t seed, int nodes) {
-  struct world *w =
-      world_new(&(struct world_options){.seed = seed, .nodes = nodes, .durable = true, .one_cluster = true});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), FORM_MS);
-  return w;
+  return world_new_formed(
+      &(struct world_options){.seed = seed, .nodes = nodes, .durable = true, .one_cluster = true});
 }
 
 static void put(struct world *w, const char *target, const char *body) {

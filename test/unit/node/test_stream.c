@@ -1,5 +1,6 @@
 /* Goal: a replication stream that does not speak exactly as a leader does, or as a follower does, is closed;
  * the log and who leads are untouched by it, and the true leader's stream goes on. */
+#include "node/internal.h"
 #include "node_impostor.h"
 
 #include "node_look.h"
@@ -490,7 +491,7 @@ static void a_followers_level_says_what_the_log_may_get(void **state) {
     struct impostor b;
     struct wire *wire = open_following(&b, 1);
     struct node *node = world_node(b.world, 0);
-    assert_non_null(strstr(node_older_members(node), "(out of contact)"));
+    assert_non_null(strstr(node->older_members, "(out of contact)"));
     wire->received.n = 0;
     wire_send_text(b.world, wire, "HTTP/1.1 101 Switching Protocols\r\n");
     wire_send_text(b.world, wire, headers[i]);
@@ -498,9 +499,8 @@ static void a_followers_level_says_what_the_log_may_get(void **state) {
     impostor_greet(&b, wire, false);
     impostor_answer_hello(&b, wire);
     world_run(b.world, 50);
-    const char *older = node_older_members(node);
-    assert_int_equal(older == NULL, i == 1);
-    if (older != NULL) assert_non_null(strstr(older, "(older version)"));
+    assert_true(i == 1 ? node->older_members[0] == '\0'
+                       : strstr(node->older_members, "(older version)") != NULL);
     world_free(b.world);
   }
 }

@@ -20,9 +20,8 @@ enum { DEFAULT_MS = 5000 }; /* of wait_ms */
 #define DOCUMENT "/v1/collections/c/x"
 
 static struct world *formed_with(uint64_t seed, enum api_follower_writes writes) {
-  struct world *w = world_new(&(struct world_options){.seed = seed, .nodes = 3, .follower_writes = writes});
-  world_start_all(w);
-  WORLD_UNTIL(w, world_is_formed(w), 3000);
+  struct world *w =
+      world_new_formed(&(struct world_options){.seed = seed, .nodes = 3, .follower_writes = writes});
   assert_answer(w, world_leader(w), "PUT", DOCUMENT, "{}", 201, NULL);
   return w;
 }
