@@ -147,9 +147,8 @@ static struct column *column_of(struct csv_export *e, struct slice name, size_t 
     e->names_bytes += name.n;
   }
   if (column == NULL)
-    e->error =
-        "CSV can have 1000 columns, with 64 KiB of names, and these documents have more fields. Choose "
-        "some, as in fields=id,name; or export NDJSON.";
+    e->error = "These documents have too many fields for CSV, which is limited to 1000 columns and 64 KiB of "
+               "column names. Select fields, as in fields=id,name, or export NDJSON.";
   bytes_close(&decoded);
   bytes_close(&plain);
   return column;
@@ -222,9 +221,8 @@ static void sort_some(struct csv_export *e, size_t *budget) {
     if (s->after.n == 0 || order_compare(&s->query, &row.place, &s->after_place) > 0)
       best_add(&e->best, &row, budget);
     if (e->best.n > SELECTION_SORTED_MAX)
-      e->error =
-          "A sorted export can have 100000 documents, with those before its offset. Leave out sort, or "
-          "add filters or a limit.";
+      e->error = "A sorted export can have at most 100000 documents, including those that offset skips. "
+                 "Leave out sort, or add filters or a limit.";
   } else if (matching == SCAN_END) {
     e->sorted_n = e->best.n;
     e->sorted = memory_alloc((e->sorted_n + 1) * sizeof(struct store_record *));

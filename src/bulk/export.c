@@ -253,7 +253,7 @@ enum api_action backup_get(struct exchange *x) {
   if (parameter_is_given(x, "limit") || parameter_text(x, "after").n > 0)
     return respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,
-        "A backup has all documents; leave out limit and after, or export one collection.");
+        "A backup always contains all documents; leave out limit and after, or export one collection.");
   struct error error;
   if (with_tokens && !access_check(x, NEED_MANAGE, (struct slice){0}, &error))
     return respond_error(&x->response, &error);

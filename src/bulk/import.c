@@ -38,10 +38,11 @@ static const struct slot_kind import_slots = {16, "imports"};
 
 bool imports_begin(struct exchange *x, size_t line_bytes_max) {
   if (!preconditions_forbid(
-          x, "Conditions are for one document; leave If-Match and If-None-Match out of an import.") ||
-      !idempotency_forbid(
-          x, "An import takes no Idempotency-Key, since it is no single write; give the documents "
-             "ids, and a repeated import finds them there."))
+          x,
+          "Preconditions apply to a single document; leave If-Match and If-None-Match out of an import.") ||
+      !idempotency_forbid(x,
+                          "An import does not support Idempotency-Key, because it consists of many writes. "
+                          "Give the documents ids, so that repeating the import creates no duplicates."))
     return false;
   if (!slot_take(x, &import_slots)) return false;
   /* The body is read to its end, so the next request can come behind it. */
@@ -115,7 +116,8 @@ bool import_batch_propose(struct exchange *x, struct job *job, const struct impo
     };
   }
   return job_try_propose(x, job, &all, batch->growth_bytes) ||
-         error_set(error, PROBLEM_BUSY, "There is no memory for the write now; send the line again.");
+         error_set(error, PROBLEM_BUSY,
+                   "This node has too little memory for the write now; send the line again.");
 }
 
 void import_batch_empty(struct import_batch *batch) {
@@ -222,8 +224,8 @@ static void append_outcome(struct import *i, const struct import_line *line,
   case STORE_EXISTS:
     if (merge_later(i, line)) return;
     error_set(&error, outcome_problem(operation->outcome),
-              "The document is left as it is; import with existing=replace to replace it, or with "
-              "existing=merge to change the members that the line has.");
+              "A document with this id exists and was not changed; import with existing=replace to replace "
+              "it, or with existing=merge to update only the fields in this line.");
     break;
   default:
     if (operation->outcome == STORE_BASE_MOVED && merge_later(i, line)) return;
@@ -274,11 +276,11 @@ static void fail_not_led(const struct exchange *x, struct import *i) {
   struct error error;
   if (x->view->leader != NULL)
     error_set(&error, PROBLEM_NOT_LEADER,
-              "This node does not lead any more, and the line was not tried; send it to the leader.");
+              "The line was not stored, because this node is no longer the leader; send it to the leader.");
   else
     error_set(&error, PROBLEM_NO_LEADER,
-              "This node does not lead any more, nor is another leader known, and the line was not tried; "
-              "send it again.");
+              "The line was not stored, because this node is no longer the leader and knows no new leader "
+              "yet; send it again.");
   fail(i, (struct slice){0}, &error);
 }
 
@@ -370,15 +372,15 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
     error_set_too_large(&error, i->api);
     fail(i, (struct slice){0}, &error);
   } else if (found == IMPORT_LONG) {
-    error_set(
-        &error, PROBLEM_DOCUMENT_TOO_LARGE,
-        "A document can have %zu bytes, its id included; split it. If this is many documents, each needs a "
-        "line of its own: curl keeps the line ends with --data-binary, and takes them away with -d.",
-        i->api->document_bytes_max);
+    error_set(&error, PROBLEM_DOCUMENT_TOO_LARGE,
+              "A document can have at most %zu bytes, its id included; split it. If these are several "
+              "documents, put each on its own line, and use curl's --data-binary: -d removes line breaks.",
+              i->api->document_bytes_max);
     fail(i, (struct slice){0}, &error);
   } else if (found == IMPORT_OPEN_END) {
-    error_set(&error, PROBLEM_INVALID_JSON,
-              "The array around the documents has no end, so some may be missing; send all of the file.");
+    error_set(
+        &error, PROBLEM_INVALID_JSON,
+        "The array of documents has no closing bracket, so documents may be missing; send the whole file.");
     fail(i, (struct slice){0}, &error);
   } else if (json_trim(json).n == 0) {
     return; /* a blank line has no result, but counts */
@@ -415,20 +417,20 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   case REPLICA_UNKNOWN:
     i->is_over = true;
     error_set(&error, PROBLEM_OUTCOME_UNKNOWN,
-              "The leader was lost before it could say what became of the line: it may have taken "
-              "effect, or may still. Read the document before you send it again.");
+              "The leader was lost before it confirmed the line, which may or may not be stored. Read the "
+              "document before you send the line again.");
     break;
   case REPLICA_NOT_LEADER:
     i->is_over = true;
     error_set(&error, x->view->leader != NULL ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER,
-              "This node does not lead any more, and the line was not tried; send it to the leader.");
+              "The line was not stored, because this node is no longer the leader; send it to the leader.");
     break;
   default:
     if (x->view->disk_full != NULL)
       error_set(&error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
     else
       error_set(&error, PROBLEM_BUSY,
-                "Too much is waiting to be committed, so the line was not taken; send it again.");
+                "Too many writes are waiting to be committed, so the line was not stored; send it again.");
   }
   respond_batch(x, i, NULL, &error);
   return API_WORKING;
@@ -445,9 +447,9 @@ static bool reject_backup(struct exchange *x, const struct import *i, struct sli
   x->call->keep_alive = x->response.keep_alive = false;
   respond_problem(
       &x->response, PROBLEM_INVALID_PARAMETER,
-      "This is a backup of a whole cluster, and nothing of it was stored. 'coracle restore FILE' puts it "
-      "back, as does a POST to /v1/collections. For one collection take its documents out of it first: "
-      "jq -c 'select(.collection == \"%.*s\") | .document // (.text | strings | fromjson)' FILE",
+      "This is a backup of a whole cluster, so nothing was imported. Restore it with 'coracle restore FILE' "
+      "or a POST to /v1/collections. To import one collection, extract its documents first: jq -c "
+      "'select(.collection == \"%.*s\") | .document // (.text | strings | fromjson)' FILE",
       (int)i->collection.n, (const char *)i->collection.data);
   return true;
 }
@@ -520,7 +522,7 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
       x->call->keep_alive = x->response.keep_alive = false; /* the rest of the body is not waited for */
       return respond_problem(
           &x->response, PROBLEM_INVALID_JSON,
-          "This is UTF-16, and nothing of it was stored; save the file as UTF-8 and import it again.");
+          "The file is UTF-16, so nothing was stored; save the file as UTF-8 and import it again.");
     }
     if (found == IMPORT_END) return finish(x, i);
     if (found == IMPORT_PART) return API_NEEDS_BODY;

@@ -51,7 +51,8 @@ const struct parameter csv_parameters[] = {
 static void reject_size(const struct response *a) {
   struct error error;
   error_set(&error, PROBLEM_TABLE_TOO_LARGE,
-            "A table can have %d MiB here, and nothing was stored. 'coracle import FILE' takes larger ones.",
+            "A CSV request can have at most %d MiB, so nothing was stored. Use 'coracle import FILE' for "
+            "larger tables.",
             API_TABLE_BYTES_MAX / 1024 / 1024);
   error.limit = API_TABLE_BYTES_MAX;
   respond_error(a, &error);

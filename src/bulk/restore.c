@@ -40,7 +40,7 @@ enum {
   DECODED_PER_UNIT = 4,                /* bytes of a long document, whose last steps are not divided */
 };
 
-#define WHERE_TO_GET_ONE "A backup is what GET /v1/collections answers as application/x-ndjson."
+#define WHERE_TO_GET_ONE "To make a backup, GET /v1/collections as application/x-ndjson."
 
 /* The meaning of the next result. */
 enum awaited { AWAITS_BATCHES, AWAITS_LOOK, AWAITS_ROOM, AWAITS_INDEX, AWAITS_TOKENS };
@@ -195,7 +195,7 @@ static enum api_action respond_over(struct exchange *x, const struct restore *r)
   else
     snprintf(what_is_stored, sizeof what_is_stored, "%s",
              error->problem == PROBLEM_OUTCOME_UNKNOWN
-                 ? " Some may be stored; the next attempt needs existing=replace."
+                 ? " Some documents may be stored; the next attempt needs existing=replace."
                  : " Nothing was stored.");
   x->call->keep_alive = x->response.keep_alive = x->call->keep_alive && x->call->body_ended;
   problem_open(&body, error->problem, "%s%s%s", where, error->detail, what_is_stored);
@@ -285,9 +285,10 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r) {
   }
   if (n == 0) return API_WORKING;
   const struct command all = {.type = COMMAND_BATCH, .operations = commands, .operations_n = n};
-  const bool is_fine = leader_can_write(x->view, &error) &&
-                       (job_try_propose(x, &r->job, &all, 0) ||
-                        error_set(&error, PROBLEM_BUSY, "There is no memory for the tokens now."));
+  const bool is_fine =
+      leader_can_write(x->view, &error) &&
+      (job_try_propose(x, &r->job, &all, 0) ||
+       error_set(&error, PROBLEM_BUSY, "This node has too little memory to restore the tokens now."));
   if (!is_fine) return stop(x, r, 0, &error);
   r->awaited = AWAITS_TOKENS;
   return API_WAITING;
@@ -298,14 +299,13 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
   struct error error;
   struct bytes body = {0};
   if (!r->has_begun) {
-    reject(&error, "There is nothing in the body. " WHERE_TO_GET_ONE);
+    reject(&error, "The request body is empty. " WHERE_TO_GET_ONE);
     return stop(x, r, 0, &error);
   }
   if (!r->has_ended || r->documents != r->promised) {
     error_set(&error, PROBLEM_INCOMPLETE_BACKUP,
-              "The backup is not whole: %s. Of %" PRIu64 " documents %" PRIu64
-              " came. Send all of it, or take "
-              "another backup.",
+              "The backup is incomplete: %s. Expected %" PRIu64 " documents, but received %" PRIu64
+              ". Send the whole file, or use another backup.",
               r->has_ended ? "lines are missing or were added" : "its last line is missing", r->promised,
               r->documents);
     return stop(x, r, 0, &error);
@@ -319,7 +319,7 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
         !index_may_be_declared(x, command.collection, command.id, &error))
       return stop(x, r, 0, &error);
     if (!job_try_propose(x, &r->job, &command, 0)) {
-      error_set(&error, PROBLEM_BUSY, "There is no memory for the indexes now.");
+      error_set(&error, PROBLEM_BUSY, "This node has too little memory to restore the indexes now.");
       return stop(x, r, 0, &error);
     }
     r->awaited = AWAITS_INDEX;
@@ -353,16 +353,18 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
 static bool take_first_line(const struct exchange *x, struct restore *r, struct slice text,
                             const struct backup_line *line, struct error *error) {
   if (text.n >= 2 && memcmp(text.at, "\x1f\x8b", 2) == 0)
-    return reject(error, "This is compressed; send what gunzip -c makes of it.");
+    return reject(error, "The backup is compressed; decompress it with gunzip first.");
   if (line->kind != BACKUP_FIRST && line->kind != BACKUP_UNKNOWN)
-    return reject(error, "The beginning of the backup is missing, and so may documents be; send all of it.");
+    return reject(
+        error,
+        "The beginning of the backup is missing, so documents may be missing too; send the whole file.");
   if (line->kind != BACKUP_FIRST)
-    return reject(error, "This is no backup. " WHERE_TO_GET_ONE
-                         " The documents of one collection are imported: POST them to /v1/collections/NAME.");
+    return reject(error, "The body is not a backup. " WHERE_TO_GET_ONE
+                         " To import the documents of one collection, POST them to /v1/collections/NAME.");
   if (line->version > BACKUP_VERSION)
     return error_set(error, PROBLEM_INVALID_BACKUP,
                      "This backup was made by a newer version of Coracle (its format is %" PRIu64
-                     ", and this node knows those up to %d); update the nodes, then restore it.",
+                     ", and this node supports formats up to %d); upgrade the nodes, then restore it.",
                      line->version, BACKUP_VERSION);
   if (line->version >= BACKUP_VERSION_EXPIRY && !expiry_is_known(x, 1, error)) return false;
   r->has_begun = true;
@@ -378,7 +380,7 @@ static bool open_document(const struct exchange *x, struct restore *r, const str
   if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
   r->document.lasts_ms = 0;
   if (line->expires_in.n > 0 && !expiry_parse(line->expires_in, &r->document.lasts_ms))
-    return reject(error, "\"expires_in\" is " EXPIRES_IN_ALLOWED ".");
+    return reject(error, "\"expires_in\" must be " EXPIRES_IN_ALLOWED ".");
   r->document.is_open = true;
   r->document.is_string = line->kind == BACKUP_TEXT;
   r->document.collection.n = r->document.text.n = 0;
@@ -402,7 +404,9 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
     is_valid = index_member_is_valid(slice_of_bytes(&index->member));
   }
   if (!is_valid)
-    return reject(error, "This is no index: \"index\" is the path to a member, such as \"address.city\".");
+    return reject(
+        error,
+        "Invalid index in the backup: \"index\" must be the path to a field, such as \"address.city\".");
   bytes_append_slice(&index->collection, line->collection);
   return index_may_be_declared(x, line->collection, slice_of_bytes(&index->member), error);
 }
@@ -442,8 +446,8 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
   const bool is_valid = read_token(line, token, &grant);
   bytes_close(&grant.collections);
   if (!is_valid)
-    return reject(error, "This is no token as this version of Coracle knows them: the file was changed, or a "
-                         "newer version made it.");
+    return reject(
+        error, "Invalid token in the backup: the file was changed, or a newer version of Coracle wrote it.");
 
   const struct slice name = slice_of_bytes(&token->name);
   const int n = (int)name.n;
@@ -453,20 +457,20 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
   const bool is_there = store_get(replica_store(x->replica), slice_of(TOKENS_COLLECTION), name) != NULL;
   if (is_there && !r->replaces)
     return error_set(error, PROBLEM_TOKEN_EXISTS,
-                     "The cluster has a token %.*s already. With existing=replace it gets the rights and the "
-                     "text of the one in the backup, unless it is newer; tokens=false leaves all tokens out.",
+                     "The cluster has a token %.*s already. Use existing=replace to overwrite it with the "
+                     "backup's token and rights (a newer token is kept), or tokens=false to skip all tokens.",
                      n, name.at);
   r->names_added += !is_there;
   if (grants->n + r->names_added > GRANTS_MAX)
     return error_set(error, PROBLEM_TOKEN_EXISTS,
-                     "The cluster would have more than %d tokens; remove those that nobody needs.",
-                     GRANTS_MAX);
+                     "The cluster would have more than %d tokens; remove unused tokens first.", GRANTS_MAX);
   for (size_t i = 0; i < grant.tokens_n; i++) {
     const struct grant *other = grants_find(grants, grant.tokens[i]);
     if (other != NULL && !slice_is(name, other->name))
       return error_set(error, PROBLEM_TOKEN_EXISTS,
-                       "The token %.*s is in use here under the name %s; remove that first.", n, name.at,
-                       other->name);
+                       "The backup's token %.*s already exists in this cluster under the name %s; remove "
+                       "that token first.",
+                       n, name.at, other->name);
   }
   return true;
 }
@@ -476,9 +480,8 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
   backup_line_read(text, r->api->secret, &line);
   if (!r->has_begun) return take_first_line(x, r, text, &line, error);
   if (r->has_ended)
-    return reject(error,
-                  "Something stands behind the last line of the backup; of several backups in one file "
-                  "restore each by itself.");
+    return reject(error, "There is more data after the last line of the backup. If the file holds several "
+                         "backups, restore each separately.");
   switch (line.kind) {
   case BACKUP_DOCUMENT:
   case BACKUP_TEXT:
@@ -492,13 +495,13 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
     r->promised = line.documents;
     return true;
   case BACKUP_FIRST:
-    return reject(error, "Here another backup begins, and the one before it was cut off.");
+    return reject(error, "A second backup begins in this line, and the first backup is cut off.");
   case BACKUP_UNKNOWN:
     break;
   }
-  return reject(error,
-                "This is no line of a backup as this version of Coracle knows them: the file was changed "
-                "or damaged, or a newer version made it.");
+  return reject(
+      error,
+      "Invalid line in the backup: the file was changed or damaged, or a newer version of Coracle wrote it.");
 }
 
 /* Continues with the open document: checks it, takes it out of its string, checks the result, and puts it
@@ -525,7 +528,7 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
     error->offset += r->document.text_at;
     error->has_offset = error->has_offset && r->document.text_at > 0;
   } else if (r->document.is_string && json_type(json) != JSON_STRING) {
-    reject(error, "\"text\" is a document as a string.");
+    reject(error, "\"text\" in a backup line must be a string that contains the document.");
   } else if (r->document.is_string) {
     struct bytes document = {0};
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
@@ -611,10 +614,9 @@ static enum api_action look(struct exchange *x, struct restore *r, enum replica_
       !grant_next_collection(x->call->grant, replica_store(x->replica), (struct slice){0}, &name, &count))
     return API_WORKING;
   struct error error;
-  error_set(
-      &error, PROBLEM_NOT_EMPTY,
-      "The cluster has documents. Restore into a new one, or with existing=replace: that overwrites the "
-      "documents that are in the backup too, and deletes none.");
+  error_set(&error, PROBLEM_NOT_EMPTY,
+            "The cluster already has documents. Restore into an empty cluster, or use existing=replace, "
+            "which overwrites documents that have the same id and deletes none.");
   return stop(x, r, 0, &error);
 }
 
@@ -635,23 +637,22 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
       for (size_t i = 0; i < of->store.operations_n; i++)
         if (of->store.operations[i].outcome != STORE_CREATED &&
             of->store.operations[i].outcome != STORE_REPLACED)
-          return error_set(error, PROBLEM_TOKEN_EXISTS,
-                           "A token of the same name was made or changed meanwhile, and is left as it is.");
+          return error_set(
+              error, PROBLEM_TOKEN_EXISTS,
+              "A token of the same name was created or changed during the restore, and was not overwritten.");
       return true;
     }
     *line = take_batch(r, &of->store);
-    return *line == 0 ||
-           error_set(error, PROBLEM_DOCUMENT_EXISTS,
-                     "There is a document of that id by now: others write to the cluster, or the "
-                     "backup has it twice.");
+    return *line == 0 || error_set(error, PROBLEM_DOCUMENT_EXISTS,
+                                   "A document with this id already exists: another client wrote it during "
+                                   "the restore, or the backup has it twice.");
   case REPLICA_UNKNOWN:
     return error_set(
         error, PROBLEM_OUTCOME_UNKNOWN,
-        "The leader was lost before it could say what became of the last documents; send all of the "
-        "backup again.");
+        "The leader was lost before it confirmed the last documents; send the whole backup again.");
   case REPLICA_NOT_LEADER:
     return error_set(error, x->view->leader != NULL ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER,
-                     "The cluster has changed its leader meanwhile; send all of the backup again.");
+                     "The leader changed during the restore; send the whole backup again.");
   default:
     r->was_rejected = true;
     return x->view->disk_full == NULL || error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
@@ -686,7 +687,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
     r->awaited = AWAITS_ROOM;
     return job_wait(x, &r->job, BUSY_MS);
   }
-  error_set(&error, PROBLEM_BUSY, "Too much is waiting to be committed, and the cluster does not get on.");
+  error_set(&error, PROBLEM_BUSY,
+            "Too many writes are waiting to be committed, and the cluster is making no progress.");
   return stop(x, r, 0, &error);
 }
 
@@ -705,9 +707,9 @@ static enum api_action end_lines(struct exchange *x, struct restore *r, enum imp
     return stop(x, r, r->reader.number + 1, &error);
   }
   if (found == IMPORT_UTF_16)
-    reject(&error, "This is UTF-16; save the file as UTF-8 and restore it again.");
+    reject(&error, "The backup is UTF-16; save the file as UTF-8 and restore it again.");
   else if (found == IMPORT_LONG || r->reader.form == IMPORT_VALUES)
-    reject(&error, "This is no backup, but another JSON text. " WHERE_TO_GET_ONE);
+    reject(&error, "The body is JSON, but not a backup. " WHERE_TO_GET_ONE);
   else
     return r->job.proposals_n > 0 ? API_WAITING : finish(x, r);
   return stop(x, r, 0, &error);

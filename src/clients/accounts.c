@@ -26,7 +26,8 @@ enum {
   UNREAD_BYTES_PER_MS = 1024,         /* a client that reads slower has stalled */
 };
 
-static const char no_memory[] = "This node has no memory for more requests of this token now; try again.";
+static const char no_memory[] =
+    "This node has too little memory for more requests with this token now; try again.";
 
 /* ---- Accounts ---- */
 
@@ -254,7 +255,7 @@ static void evict(struct clients *c, struct client *client) {
     const char *name = client->account->name;
     c->cut_off_told_ms = now_ms;
     outbox_log(c->outbox, NODE_LOG_WARN,
-               "clients of %s are cut off: requests and unread answers may take %zu MiB of memory",
+               "clients of %s are cut off: requests and unread responses are limited to %zu MiB of memory",
                name[0] != '\0' ? name : "this host", c->numbers.bytes_max / 1024 / 1024);
   }
   client_evict(c, client, no_memory);
@@ -311,8 +312,8 @@ void accounts_enforce(struct clients *c) {
   for (struct call *call; (call = api_next_displaced(c->api)) != NULL;)
     if (call->client != NULL)
       client_evict(c, call->client,
-                   "This token had most of the long requests that a node runs at a time, and another has "
-                   "asked for one; try again.");
+                   "This request was cancelled to let another token's request run: your token was using most "
+                   "of this node's slots for long requests. Try again.");
   for (struct client *client; c->numbers.bytes > c->numbers.bytes_max && (client = find_largest(c)) != NULL;)
     evict(c, client);
 }

@@ -73,18 +73,18 @@ static void timing_end(struct clients *c, struct call *call) {
   struct bytes why = {0};
   if (waited_us > took_us / 2) {
     bytes_printf(&why, ": it waited %" PRIu64 " ms for %s", waited_us / 1000,
-                 call->was_leaderless ? "a leader" : "those before it");
+                 call->was_leaderless ? "a leader" : "earlier requests");
   } else if (call->is_forwarded) {
     bytes_append_string(&why, ": it waited for the leader's answer");
   } else if (call->due_us != 0) {
-    bytes_append_string(&why, ": it waited until the leader had confirmed what is committed");
+    bytes_append_string(&why, ": it waited for the leader to confirm the commit index");
   } else if (call->is_write && call->status < 300 && progress != NULL && progress->commit_us >= took_us / 2) {
     /* The last commit took as long as this write, so the write was part of it. */
-    bytes_printf(&why, ": a majority had it after %" PRIu64 " ms, ", progress->commit_us / 1000);
+    bytes_printf(&why, ": a majority had stored it after %" PRIu64 " ms, ", progress->commit_us / 1000);
     if (progress->commit_stored_us > 0)
       bytes_printf(&why, "this node's own disk after %" PRIu64 " ms", progress->commit_stored_us / 1000);
     else
-      bytes_append_string(&why, "this node's own disk has yet to write it");
+      bytes_append_string(&why, "this node's own disk has not written it yet");
   }
   api_call_route(&call->api, &method, &pattern);
   outbox_log(c->outbox, NODE_LOG_WARN, "%s %s took %" PRIu64 " ms, with status %d%.*s", method, pattern,

@@ -586,9 +586,9 @@ void clients_ended(struct clients *c, const struct api_view *view, struct node_s
 void clients_check_deadline(struct clients *c, const struct api_view *view, struct node_stream *stream) {
   static const struct http_error timeout = {
       408, "request_timeout",
-      "The request did not arrive in time; send its head within 10 s and its body within 30 s."};
+      "The request did not arrive in time; send its headers within 10 s and its body within 30 s."};
   static const struct http_error too_slow = {
-      408, "request_timeout", "Less than 64 KiB of the body came within 30 s; send it faster."};
+      408, "request_timeout", "Less than 64 KiB of the body arrived within 30 s; send it faster."};
   const uint64_t now_ms = c->outbox->now_ms;
   const bool is_late = now_ms >= stream->deadline_ms;
   c->view = view;

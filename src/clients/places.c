@@ -78,7 +78,8 @@ static void places_refuse(struct clients *c, struct client *client) {
   if (c->refused_ms == 0 || now_ms >= c->refused_ms + REFUSALS_LOG_MS) {
     c->refused_ms = now_ms;
     outbox_log(c->outbox, NODE_LOG_WARN,
-               "clients are refused: %zu are connected, and none is idle. For more, %s", c->places_max,
+               "new clients are refused: %zu are connected, and none is idle. To allow more, %s",
+               c->places_max,
                c->places_max < c->connections_max ? "give the node more memory" : "raise --max-connections");
   }
   struct call *call = call_new(client);

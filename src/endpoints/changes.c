@@ -457,7 +457,8 @@ static bool read_followed(struct exchange *x, struct bytes *followed) {
     if (has_more) rest = (struct slice){comma + 1, rest.n - name.n - 1};
     if (!collection_name_is_valid(name))
       return reject_request(x, PROBLEM_INVALID_COLLECTION,
-                            "collection can be a name, or several with commas: collection=cards,columns. %s",
+                            "The parameter collection must be a name, or several names separated by commas: "
+                            "collection=cards,columns. %s",
                             invalid_collection_detail);
     struct error error;
     if (!access_check(x, NEED_READ, name, &error)) {
@@ -468,9 +469,10 @@ static bool read_followed(struct exchange *x, struct bytes *followed) {
     while (place > 0 && slice_compare(names[place - 1], name) > 0) place--;
     if (place > 0 && slice_equal(names[place - 1], name)) continue;
     if (n == FOLLOWED_MAX)
-      return reject_request(x, PROBLEM_INVALID_PARAMETER,
-                            "collection has more than %d names; leave it out to follow all collections.",
-                            FOLLOWED_MAX);
+      return reject_request(
+          x, PROBLEM_INVALID_PARAMETER,
+          "The parameter collection has more than %d names; leave it out to follow all collections.",
+          FOLLOWED_MAX);
     memmove(names + place + 1, names + place, (n - place) * sizeof *names);
     names[place] = name;
     n++;
@@ -485,23 +487,21 @@ static bool read_followed(struct exchange *x, struct bytes *followed) {
 enum api_action changes_get(struct exchange *x) {
   static const struct job_type type = {.step = step, .release = release};
   if (x->consistency.has_wait_ms && x->media != MEDIA_JSON)
-    return respond_problem(
-        &x->response, PROBLEM_INVALID_PARAMETER,
-        "wait_ms comes with Accept: application/json only: as %s, changes come until the client "
-        "closes; leave it out.",
-        media_name(x->media));
+    return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                           "wait_ms applies only with Accept: application/json. With %s, changes are "
+                           "streamed until the client disconnects; leave wait_ms out.",
+                           media_name(x->media));
   /* EventSource sends the last position when it connects again, to the same URL. */
   const struct slice last = http_request_header(x->request, HTTP_LAST_EVENT_ID);
   const bool resumes = last.n > 0;
   const struct slice text = resumes ? last : parameter_text(x, "since");
   struct position since = {.type = POSITION_NOW};
   if (text.at != NULL && !parse_position(text, &since))
-    return respond_problem(
-        &x->response, PROBLEM_INVALID_PARAMETER,
-        "%s is \"%.*s\"; it can be a position that GET /v1/changes has given, as it stands, or 0 for "
-        "everything there is.%s",
-        resumes ? "Last-Event-ID" : "since", (int)text.n, text.at,
-        resumes ? "" : " Leave it out to follow what changes from now on.");
+    return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                           "%s is \"%.*s\"; it must be a position exactly as GET /v1/changes returned it, or "
+                           "0 to start with all existing documents.%s",
+                           resumes ? "Last-Event-ID" : "since", (int)text.n, text.at,
+                           resumes ? "" : " Leave it out to follow only new changes.");
   struct bytes followed = {0};
   if (!read_followed(x, &followed)) return API_RESPONDED;
   struct feed *f = memory_zalloc(sizeof *f);

@@ -205,7 +205,7 @@ bool cluster_respond_to_member(struct exchange *x) {
 /* ---- GET /v1/cluster/events ---- */
 
 const struct parameter events_parameters[] = {
-    {"after", PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "the number of the last event that you have"},
+    {"after", PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "the number of the last event that you received"},
     {0},
 };
 
@@ -276,7 +276,7 @@ static enum api_action respond_behind(const struct exchange *x) {
   char why[120];
   if (view->image_bytes > 0 || view->applied < known_commit_index(view))
     return respond_catching_up(&x->response, known_commit_index(view));
-  snprintf(why, sizeof why, "The leader did not confirm within %" PRIu64 " ms that this node has everything.",
+  snprintf(why, sizeof why, "The leader did not confirm within %" PRIu64 " ms that this node is up to date.",
            x->consistency.wait_ms);
   return respond_not_ready(&x->response, why);
 }
@@ -286,7 +286,7 @@ static bool is_out_of_question(const struct exchange *x) {
   const struct api_view *view = x->view;
   if (x->consistency.stale && !view->stops) return false;
   if (view->stops)
-    respond_not_ready(&x->response, "This node is stopping; ask another one.");
+    respond_not_ready(&x->response, "This node is stopping; ask another node.");
   else if (view->image_bytes > 0)
     respond_behind(x);
   else if (view->leader == NULL)

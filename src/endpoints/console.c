@@ -132,7 +132,7 @@ enum api_action page_get(struct exchange *x) {
   }
   bytes_append_string(&headline, has_leader                       ? " leads"
                                  : x->response.hides_node_details ? "Coracle"
-                                                                  : "Nobody leads");
+                                                                  : "No leader");
   const char *at = memmem(file.bytes.at, file.bytes.n, place, strlen(place));
   assert(at != NULL);
   const size_t before = (size_t)(at - file.bytes.at);
@@ -149,5 +149,5 @@ enum api_action page_get(struct exchange *x) {
 enum api_action page_file_get(struct exchange *x) {
   struct console_file file;
   if (console_file(x->id, &file)) return respond_file(x, &file, (struct slice){0});
-  return respond_problem(&x->response, PROBLEM_NOT_FOUND, "The page has no file of that name.");
+  return respond_problem(&x->response, PROBLEM_NOT_FOUND, "The console has no file of that name.");
 }

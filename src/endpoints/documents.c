@@ -15,8 +15,9 @@ enum api_action document_get(struct exchange *x) {
   struct error error;
   const struct store_record *record = store_get(replica_store(x->replica), x->collection, x->id);
   if (record == NULL)
-    return respond_problem(a, PROBLEM_DOCUMENT_NOT_FOUND,
-                           "There is no document of that id here; list the collection to see what there is.");
+    return respond_problem(
+        a, PROBLEM_DOCUMENT_NOT_FOUND,
+        "The collection has no document with this id; list the collection to see its ids.");
   /* Answers are no-store: a cluster that is set up anew begins its revisions anew, and a browser's cache
    * would take an old document for the new one with the same ETag. A client that sends If-None-Match knows
    * which document it has. */
@@ -111,10 +112,10 @@ static bool restricts_delete(struct exchange *x, struct slice body) {
 
 bool document_delete_check(struct exchange *x) {
   return body_is_blank(x) || !restricts_delete(x, json_trim(x->body)) ||
-         reject_request(x, PROBLEM_MALFORMED_REQUEST,
-                        "This would delete the whole document, whatever the body says. Send a condition as "
-                        "If-Match, and "
-                        "remove fields with PATCH; to delete the document, leave the body out.");
+         reject_request(
+             x, PROBLEM_MALFORMED_REQUEST,
+             "This request would ignore its body and delete the whole document. Send a condition as "
+             "If-Match, and remove fields with PATCH; to delete the document, leave the body out.");
 }
 
 enum api_action document_delete(struct exchange *x) {
@@ -157,8 +158,8 @@ bool collection_drop_check(struct exchange *x) {
   return (body_is_blank(x) && !slice_is(json_trim(x->body), "\"\"")) ||
          reject_request(
              x, PROBLEM_INVALID_ID,
-             "This would drop the whole collection, whatever the body says. Delete documents at their own "
-             "URLs, or several in a transaction; to drop the collection, leave the body out.");
+             "This request would ignore its body and drop the whole collection. Delete documents at their "
+             "own URLs, or several in a transaction; to drop the collection, leave the body out.");
 }
 
 enum api_action collection_drop(struct exchange *x) {

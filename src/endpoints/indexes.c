@@ -27,8 +27,8 @@ bool index_path_check(struct exchange *x) {
   if (error == NULL) error = member.n > MEMBER_BYTES_MAX ? "is too long" : "has control characters";
   return reject_request(
       x, PROBLEM_INVALID_MEMBER,
-      "\"%.*s\" is no member that can have an index: it %s. Examples: price, address.city, tags.0; "
-      "or, for a name with a dot, a JSON pointer whose slashes are %%2F, as %%2Fa.b.",
+      "Cannot index the field \"%.*s\": the path %s. Valid paths are price, address.city or tags.0. For a "
+      "name with a dot, use a JSON pointer with %%2F for each slash, such as %%2Fa.b.",
       (int)member.n, member.at, error);
 }
 
@@ -52,7 +52,7 @@ static enum api_action respond_index(const struct exchange *x, int status, const
 
 static enum api_action respond_not_found(const struct exchange *x) {
   return respond_problem(&x->response, PROBLEM_INDEX_NOT_FOUND,
-                         "There is no index on this member of this collection; GET /v1/indexes shows all.");
+                         "This collection has no index on this field; GET /v1/indexes lists all indexes.");
 }
 
 enum api_action index_get(struct exchange *x) {
@@ -93,10 +93,11 @@ static bool has_memory_for(const struct exchange *x, const struct command *comma
   uint64_t bytes;
   if (x->view->memory_short != NULL) return error_set(error, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
   return store_index_fits(replica_store(x->replica), command->collection, command->id, &bytes) ||
-         error_set(error, PROBLEM_STORE_FULL,
-                   "There is no room in memory for this index, which needs about %" PRIu64
-                   " MiB; delete another index or documents, or add memory. Lists work without it.",
-                   bytes / MIB + 1);
+         error_set(
+             error, PROBLEM_STORE_FULL,
+             "There is not enough memory for this index, which needs about %" PRIu64
+             " MiB; delete another index or documents, or add memory. Queries also work without an index.",
+             bytes / MIB + 1);
 }
 
 /* The store may be read. */

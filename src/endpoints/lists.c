@@ -19,7 +19,7 @@ enum {
   LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32, /* of a URL that can be asked for */
 };
 
-static const struct slot_kind list_slots = {64, "lists with conditions or an order"};
+static const struct slot_kind list_slots = {64, "filtered or sorted lists"};
 
 static enum api_action selection_page(struct exchange *, const struct selection *);
 
@@ -245,8 +245,8 @@ static enum api_action selection_page(struct exchange *x, const struct selection
   if (is_sorted && kept > SELECTION_SORTED_MAX)
     return respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,
-        "A sorted list ends at its document number %d for who skips documents by their number, and this page "
-        "at %" PRIu64 ". Follow Link from page to page, which has no end; or add conditions.",
+        "Paging by offset reaches only the first %d documents of a sorted list, but this page ends at "
+        "%" PRIu64 ". Follow the Link header from page to page, which has no such limit, or add filters.",
         SELECTION_SORTED_MAX, kept);
   struct page *p = memory_zalloc(sizeof *p);
   p->goes_through = selects && !s->is_uncounted;

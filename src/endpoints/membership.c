@@ -68,7 +68,7 @@ static enum api_action transfer_step(struct exchange *x, struct job *job, size_t
   if (leads && !view->hands_on)
     return respond_problem(
         &x->response, PROBLEM_CANNOT_LEAD,
-        "The other node did not take over within an election timeout, so %s leads on; try again.",
+        "The other node did not take over within an election timeout, so %s is still the leader; try again.",
         view->name);
   if (view->now_ms < t->deadline_ms) return job_wait(x, &t->job, LEADER_LOOK_MS);
   return respond_not_leader(&x->response);
@@ -84,10 +84,10 @@ static void transfer_release(struct replica *replica, struct job *job) {
 static const char *lack_for_leading(const struct api_view *view, const struct api_member *member) {
   const bool is_short =
       member->voter_state == API_VOTER_MEMORY_SHORT || member->storage == STORAGE_MEMORY_SHORT;
-  if (member->voter_state == API_VOTER_DISK_FULL) return "has no room on its disk";
-  if (member->voter_state == API_VOTER_DISK_HANGS) return "has a disk that hangs";
+  if (member->voter_state == API_VOTER_DISK_FULL) return "has a full disk";
+  if (member->voter_state == API_VOTER_DISK_HANGS) return "has a disk that does not respond";
   if (is_short && view->memory_short == NULL) return "is short of memory";
-  return member->voter_state == API_VOTER_STANDS_STILL ? "lacks entries, and gets none" : NULL;
+  return member->voter_state == API_VOTER_STANDS_STILL ? "is behind and not catching up" : NULL;
 }
 
 /* Sets *id to the node of that name, or to 0 for the best one if the name is empty. False: it cannot lead. */
@@ -101,25 +101,25 @@ static bool choose_leader(const struct api_view *view, struct slice name, uint64
       if (lack_for_leading(view, lacking) == NULL) return true;
     }
     if (lacking != NULL)
-      return error_set(error, PROBLEM_CANNOT_LEAD,
-                       "No other voter could take writes: %s %s. Mend that first.", lacking->name,
-                       lack_for_leading(view, lacking));
+      return error_set(error, PROBLEM_CANNOT_LEAD, "No other voter could take writes: %s %s. Fix that first.",
+                       lacking->name, lack_for_leading(view, lacking));
     return error_set(error, PROBLEM_CANNOT_LEAD, "No other voter is in contact with the leader; start one.");
   }
   const struct api_member *member = member_named(view, name);
   if (member == NULL)
     return error_set(error, PROBLEM_MEMBER_NOT_FOUND,
-                     "The cluster has no member \"%.*s\"; GET /v1/cluster lists them.", (int)name.n, name.at);
+                     "The cluster has no member \"%.*s\"; GET /v1/cluster lists the members.", (int)name.n,
+                     name.at);
   *id = member->id;
   if (member->self) return true;
   if (!member->voter)
     return error_set(error, PROBLEM_CANNOT_LEAD, "%s is a learner and has no vote yet.", member->name);
   if (!member->up)
     return error_set(error, PROBLEM_CANNOT_LEAD,
-                     "%s is not in contact with the leader; start it, or take another.", member->name);
+                     "%s is not in contact with the leader; start it, or choose another node.", member->name);
   const char *lack = lack_for_leading(view, member);
-  return lack == NULL || error_set(error, PROBLEM_CANNOT_LEAD, "%s %s; mend that first, or take another.",
-                                   member->name, lack);
+  return lack == NULL || error_set(error, PROBLEM_CANNOT_LEAD,
+                                   "%s %s; fix that first, or choose another node.", member->name, lack);
 }
 
 enum api_action leader_post(struct exchange *x) {
@@ -137,15 +137,17 @@ enum api_action leader_post(struct exchange *x) {
     is_chosen = choose_leader(x->view, slice_of_bytes(&name), &id, &error);
   else
     error_set(&error, PROBLEM_INVALID_LEADER,
-              "Send the name of the node that is to lead, {\"name\": \"b\"}, or no body for the best one.");
+              "Send the name of the new leader, as in {\"name\": \"b\"}, or send no body to let the cluster "
+              "choose.");
   bytes_close(&name);
   if (!is_chosen) return respond_error(&x->response, &error);
   if (id == x->view->id) return respond_leader(x);
   if (x->view->hands_on)
-    return respond_problem(&x->response, PROBLEM_BUSY, "Leadership is being handed on already; try again.");
+    return respond_problem(&x->response, PROBLEM_BUSY,
+                           "A leadership transfer is already in progress; try again.");
   struct transfer *t = memory_zalloc(sizeof *t);
   t->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
-  access_audit(x, "asks for another leader");
+  access_audit(x, "requests a leadership transfer");
   replica_transfer(x->replica, id);
   return job_begin(x, &t->job, &type);
 }
@@ -177,7 +179,7 @@ static enum api_action order_step(struct exchange *x, struct job *job, size_t *b
   }
   return respond_problem(
       &x->response, PROBLEM_OUTCOME_UNKNOWN,
-      "It is not known yet whether the members were changed; look at GET /v1/cluster, and try again.");
+      "The outcome of the membership change is not known yet; check GET /v1/cluster, and try again.");
 }
 
 static void order_release(struct replica *replica, struct job *job) {
@@ -193,7 +195,7 @@ static enum api_action give_order(struct exchange *x, const struct replica_order
   c->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
   if (replica_give_order(x->replica, &c->order)) return job_begin(x, &c->job, &type);
   free(c);
-  return respond_problem(&x->response, PROBLEM_BUSY, "The members are being changed already; try again.");
+  return respond_problem(&x->response, PROBLEM_BUSY, "Another membership change is in progress; try again.");
 }
 
 enum api_action member_delete(struct exchange *x) {
@@ -210,8 +212,8 @@ enum api_action member_delete(struct exchange *x) {
     return give_order(x, &(struct replica_order){.remove = member->id});
   }
   return respond_problem(&x->response, PROBLEM_MEMBER_NOT_FOUND,
-                         "The cluster has no member \"%.*s\"; GET /v1/cluster lists them.", (int)x->id.n,
-                         x->id.at);
+                         "The cluster has no member \"%.*s\"; GET /v1/cluster lists the members.",
+                         (int)x->id.n, x->id.at);
 }
 
 enum api_action size_put(struct exchange *x) {
@@ -225,7 +227,7 @@ enum api_action size_put(struct exchange *x) {
   }
   _Static_assert(CORACLE_RAFT_MEMBERS_MAX == 16, "the sentence says so");
   return respond_problem(&x->response, PROBLEM_INVALID_SIZE,
-                         "Send how many members are to vote, from 1 to 16: {\"size\": 3}.");
+                         "Send the number of voting members, from 1 to 16: {\"size\": 3}.");
 }
 
 /* ---- The streams of a leader ----
@@ -246,8 +248,8 @@ enum api_action replication_get(struct exchange *x) {
   }
   if (protocol == NULL) { /* RFC 9110, 15.5.22: 426 names the protocol in Upgrade */
     problem_open(&body, PROBLEM_UPGRADE_REQUIRED,
-                 "This path is for a leader, which sends GET with Connection: Upgrade and "
-                 "Upgrade: " REPLICATION_PROTOCOL ".");
+                 "This path is only for replication between nodes. It needs a GET with Connection: Upgrade "
+                 "and Upgrade: " REPLICATION_PROTOCOL ".");
     response_begin_problem(a, PROBLEM_UPGRADE_REQUIRED);
     http_response_header(a->out, "Upgrade", slice_of(REPLICATION_PROTOCOL));
     http_response_header(a->out, "Connection", slice_of("Upgrade"));
@@ -262,9 +264,9 @@ enum api_action replication_get(struct exchange *x) {
     response_end_problem(a, &body);
     return API_RESPONDED;
   case AUTHORIZATION_WRONG:
-    return respond_problem(
-        a, PROBLEM_TOKEN_WRONG,
-        "The token is not this node's, which makes a new one at every start; ask for its credentials again.");
+    return respond_problem(a, PROBLEM_TOKEN_WRONG,
+                           "The write token is wrong or outdated. This node creates a new one at every "
+                           "start; request its credentials again.");
   case AUTHORIZATION_RIGHT:
     break;
   }
@@ -272,9 +274,9 @@ enum api_action replication_get(struct exchange *x) {
   for (size_t i = 0; i < x->view->members_n; i++)
     if (x->view->members[i].self) votes = x->view->members[i].voter;
   if (x->view->stops && !votes)
-    return respond_problem(a, PROBLEM_NOT_READY, "This node is stopping, and is to get no vote now.");
+    return respond_problem(a, PROBLEM_NOT_READY, "This node is stopping, and must not become a voter now.");
   if (request->body.n > 0)
-    return respond_problem(a, PROBLEM_MALFORMED_REQUEST, "A request to upgrade has no body here; send none.");
+    return respond_problem(a, PROBLEM_MALFORMED_REQUEST, "An Upgrade request must not have a body.");
   response_begin(a, 101, CACHE_NO_STORE);
   http_response_header(a->out, "Upgrade", slice_of(protocol));
   http_response_header(a->out, "Connection", slice_of("Upgrade"));

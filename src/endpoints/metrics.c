@@ -168,9 +168,9 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
       failed_writes += responses[STATUS_503] + responses[STATUS_504];
   }
   counter(out, "coracle_proposals_failed_total",
-          "Writes that this node answered with 503 or 504, for want of a leader or a majority.",
+          "Writes that this node answered with 503 or 504 because there was no leader or no majority.",
           failed_writes);
-  begin_metric(out, total, "counter", "Requests answered.");
+  begin_metric(out, total, "counter", "HTTP requests that this node has answered.");
   for (size_t i = 0; i < requests->rows_n; i++) {
     if (!begin_row(requests, i, &labels)) continue;
     const size_t before = labels.n;
@@ -182,7 +182,7 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
       labels.n = before;
     }
   }
-  begin_metric(out, duration, "histogram", "From a whole request to its answer.");
+  begin_metric(out, duration, "histogram", "Time from receiving a complete HTTP request to its response.");
   for (size_t i = 0; i < requests->rows_n; i++)
     if (begin_row(requests, i, &labels))
       append_histogram(out, duration, slice_of_bytes(&labels), &requests->rows[i].durations);
@@ -194,26 +194,25 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
 static void expose_consensus(const struct api_view *view, struct bytes *out) {
   const struct api_progress *progress = view->progress;
   const uint64_t known = known_commit_index(view);
-  gauge(out, "coracle_has_leader", "Whether this node knows a leader and hears it.", view->leader != NULL);
-  gauge(out, "coracle_is_leader", "Whether this node leads.", view->role == CORACLE_RAFT_LEADER);
-  gauge(out, "coracle_term", "Raft's term, as this node knows it.", view->term);
+  gauge(out, "coracle_has_leader", "Whether this node is in contact with a leader.", view->leader != NULL);
+  gauge(out, "coracle_is_leader", "Whether this node is the leader.", view->role == CORACLE_RAFT_LEADER);
+  gauge(out, "coracle_term", "The current Raft term on this node.", view->term);
   if (view->may_fail_known)
     gauge(out, "coracle_voters_may_fail",
-          "Voters that may fail, as this leader knows, and writes are still taken.", view->may_fail);
+          "Number of voters that can fail without stopping writes, as seen by this leader.", view->may_fail);
   if (progress == NULL) return;
-  counter(out, "coracle_leader_changes_seen_total", "Times that this node saw a leader begin to lead.",
+  counter(out, "coracle_leader_changes_seen_total", "Leader changes that this node has seen.",
           progress->leaders_seen);
   counter(out, "coracle_proposals_committed_total", "Log entries committed.",
           progress->committed_before + view->commit);
   counter(out, "coracle_proposals_applied_total", "Log entries applied to the documents of this node.",
           progress->committed_before + view->applied);
   gauge(out, "coracle_proposals_pending",
-        "Log entries that this leader has proposed and no majority has yet.", progress->pending);
-  gauge(out, "coracle_lag_entries",
-        "Log entries that are committed, as this node knows, and not applied to its documents.",
+        "Log entries that this leader has proposed and that are not committed yet.", progress->pending);
+  gauge(out, "coracle_lag_entries", "Committed log entries that this node has not applied yet.",
         known > view->applied ? known - view->applied : 0);
   durations(out, "coracle_commit_duration_seconds",
-            "From the proposal of a write by this leader until a majority had it.", &progress->commits);
+            "Time from this leader's proposal of a write until its commit.", &progress->commits);
 }
 
 static void expose_peers(const struct api_view *view, struct bytes *out) {
@@ -223,11 +222,12 @@ static void expose_peers(const struct api_view *view, struct bytes *out) {
     const char *name, *help;
   } metrics[PEER_METRICS_N] = {
       [PEER_UP] = {"coracle_peer_up", "Whether this leader is in contact with the other member."},
-      [PEER_COUNTS] = {"coracle_peer_counts",
-                       "Whether the other member counts as a voter: in contact, with room, not left behind."},
+      [PEER_COUNTS] = {"coracle_peer_counts", "Whether the peer is a healthy voter: reachable, keeping up, "
+                                              "and with free disk space and memory."},
       [PEER_LAG] = {"coracle_peer_lag_entries",
-                    "Committed log entries that the other member lacks, as this leader knows."},
-      [PEER_CONTACT] = {"coracle_peer_last_contact_seconds", "Since this node last heard the other member."},
+                    "Committed log entries that the peer lacks, as seen by this leader."},
+      [PEER_CONTACT] = {"coracle_peer_last_contact_seconds",
+                        "Time since this node last heard from the peer."},
   };
   struct bytes text = {0};
   for (size_t metric = 0; metric < PEER_METRICS_N; metric++) {
@@ -249,7 +249,7 @@ static void expose_peers(const struct api_view *view, struct bytes *out) {
         append_seconds(out, name, labels, member->last_contact_ms * 1000);
     }
   }
-  begin_metric(out, dropped, "counter", "Datagrams from other nodes that were not heeded.");
+  begin_metric(out, dropped, "counter", "Datagrams from other nodes that this node dropped, by reason.");
   for (size_t i = 0; i < view->drops_n; i++) {
     text.n = 0;
     append_label(&text, "reason", slice_of(view->drop_reasons[i]));
@@ -266,15 +266,16 @@ static void expose_rights(const struct exchange *x, struct bytes *out) {
   const struct api *api = x->api;
   struct bytes labels = {0};
   gauge(out, "coracle_open", "Whether other hosts may do everything here without a token.", api_is_open(api));
-  begin_metric(out, refused, "counter", "Requests refused for want of a token, or of a right.");
+  begin_metric(out, refused, "counter",
+               "Requests rejected because they lacked a valid token or a permission.");
   append_value(out, refused, slice_of("reason=\"token_needed\""), api->rejected_n[0]);
   append_value(out, refused, slice_of("reason=\"not_allowed\""), api->rejected_n[1]);
   append_value(out, refused, slice_of("reason=\"too_many_requests\""), api->rejected_n[2]);
   if (x->view->requests != NULL)
     counter(out, "coracle_requests_without_token_total",
-            "Requests without a token, since there are tokens, that anyone still may make.",
+            "Requests that were allowed without a token although the cluster has tokens.",
             x->view->requests->without_token);
-  begin_metric(out, expires, "gauge", "Until the token expires.");
+  begin_metric(out, expires, "gauge", "Time until the token expires.");
   for (size_t i = 0; i < api->grants.n; i++) {
     const struct slice name = slice_of(api->grants.all[i]->name);
     const struct store_record *record =
@@ -294,23 +295,25 @@ static void expose_documents(const struct exchange *x, struct bytes *out) {
   const struct store *store = replica_store(x->replica);
   const struct api_view *view = x->view;
   const struct measures *measures = view->measures;
-  gauge(out, "coracle_documents", "Documents that this node has.",
+  gauge(out, "coracle_documents", "Number of documents stored on this node.",
         store_documents(store) - store_count(store, slice_of(TOKENS_COLLECTION)));
-  gauge(out, "coracle_documents_bytes", "Their collections, ids and bodies.", store_bytes(store));
+  gauge(out, "coracle_documents_bytes",
+        "Total size of all documents, including their ids and collection names.", store_bytes(store));
   if (x->api->data_bytes_max > 0)
-    gauge(out, "coracle_documents_limit_bytes", "What they may have at most (--max-data-bytes).",
-          x->api->data_bytes_max);
+    gauge(out, "coracle_documents_limit_bytes",
+          "Limit on the total size of all documents (--max-data-bytes).", x->api->data_bytes_max);
   if (view->storage == STORAGE_IN_MEMORY) return;
-  gauge(out, "coracle_disk_full", "Whether the disk has no room for more writes.",
+  gauge(out, "coracle_disk_full", "Whether the disk is too full for more writes.",
         view->storage == STORAGE_FULL);
-  gauge(out, "coracle_disk_hangs", "Whether nothing has become durable for some seconds.",
+  gauge(out, "coracle_disk_hangs", "Whether a disk write has been stuck for several seconds.",
         view->storage == STORAGE_HANGS);
   if (measures == NULL) return;
   durations(out, "coracle_disk_wal_fsync_duration_seconds",
-            "To write a batch to the log and sync it (fdatasync).", &measures->disk_writes);
+            "Time to write a batch to the log and sync it (fdatasync).", &measures->disk_writes);
   if (measures->disk_bytes == 0) return;
-  gauge(out, "coracle_disk_size_bytes", "The file system of the data directory.", measures->disk_bytes);
-  gauge(out, "coracle_disk_free_bytes", "Of that, what this process may still use.",
+  gauge(out, "coracle_disk_size_bytes", "Size of the file system that holds the data directory.",
+        measures->disk_bytes);
+  gauge(out, "coracle_disk_free_bytes", "Disk space available to this process in the data directory.",
         measures->disk_free_bytes);
 }
 
@@ -319,26 +322,29 @@ static void expose_process(const struct api_view *view, struct bytes *out) {
   const struct measures *measures = view->measures;
   const uint64_t now_s = view->wall_ms / 1000, until_s = measures->certificate_until_s;
   if (until_s != 0) {
-    gauge(out, "coracle_certificate_expires_in_seconds", "Until clients refuse the HTTP port's certificate.",
-          until_s > now_s ? until_s - now_s : 0);
-    gauge(out, "coracle_certificate_lifetime_seconds", "How long that certificate is valid in all.",
+    gauge(out, "coracle_certificate_expires_in_seconds",
+          "Time until the TLS certificate of the HTTP port expires.", until_s > now_s ? until_s - now_s : 0);
+    gauge(out, "coracle_certificate_lifetime_seconds", "Total validity period of the TLS certificate.",
           measures->certificate_life_s);
   }
   const uint64_t *longest_us = measures->turn_longest_us;
-  gauge(out, "coracle_memory_limit_bytes", "What this process may use.", measures->memory_max_bytes);
-  gauge(out, "coracle_memory_free_bytes", "Of that, what is left.", measures->memory_left_bytes);
-  durations(out, "coracle_loop_turn_duration_seconds", "What the loop does between two looks at its sockets.",
+  gauge(out, "coracle_memory_limit_bytes", "Memory limit of this process.", measures->memory_max_bytes);
+  gauge(out, "coracle_memory_free_bytes",
+        "Memory that this process can still use before it reaches its limit.", measures->memory_left_bytes);
+  durations(out, "coracle_loop_turn_duration_seconds", "Duration of one iteration of the event loop.",
             &measures->turns);
-  seconds(out, "coracle_loop_turn_longest_seconds", "gauge", "The longest turn of the last minute or two.",
+  seconds(out, "coracle_loop_turn_longest_seconds", "gauge",
+          "Longest iteration of the event loop in the last one to two minutes.",
           longest_us[0] > longest_us[1] ? longest_us[0] : longest_us[1]);
-  seconds(out, "process_cpu_seconds_total", "counter", "Processor time used, by user and system.",
+  seconds(out, "process_cpu_seconds_total", "counter", "User and system CPU time that this process has used.",
           measures->cpu_us);
-  seconds(out, "process_start_time_seconds", "gauge", "When the process started, since 1970.",
-          measures->started_wall_ms * 1000);
-  gauge(out, "process_resident_memory_bytes", "Memory that is resident.", measures->resident_bytes);
-  gauge(out, "process_virtual_memory_bytes", "Memory that is mapped.", measures->virtual_bytes);
-  gauge(out, "process_open_fds", "Open files, connections among them.", measures->open_files);
-  gauge(out, "process_max_fds", "Their limit.", measures->open_files_max);
+  seconds(out, "process_start_time_seconds", "gauge",
+          "Start time of the process, in seconds since the Unix epoch.", measures->started_wall_ms * 1000);
+  gauge(out, "process_resident_memory_bytes", "Resident memory size of this process.",
+        measures->resident_bytes);
+  gauge(out, "process_virtual_memory_bytes", "Virtual memory size of this process.", measures->virtual_bytes);
+  gauge(out, "process_open_fds", "Number of open file descriptors, including sockets.", measures->open_files);
+  gauge(out, "process_max_fds", "Maximum number of open file descriptors.", measures->open_files_max);
 }
 
 enum api_action metrics_get(struct exchange *x) {
@@ -346,15 +352,17 @@ enum api_action metrics_get(struct exchange *x) {
   const struct api_view *view = x->view;
   struct bytes text = {0};
   bytes_reserve(&text, TEXT_BYTES);
-  begin_metric(&text, "coracle_build_info", "gauge", "Always 1; the labels say which program runs.");
+  begin_metric(&text, "coracle_build_info", "gauge",
+               "Always 1; the labels give the version, commit and protocol version.");
   bytes_printf(&text, "coracle_build_info{version=\"%s\",commit=\"%s\",protocol_version=\"%" PRIu64 "\"} 1\n",
                CORACLE_VERSION, CORACLE_COMMIT, x->api->level);
   expose_consensus(view, &text);
   expose_peers(view, &text);
   expose_rights(x, &text);
   expose_documents(x, &text);
-  gauge(&text, "coracle_connections", "Connections of clients.", view->connections);
-  gauge(&text, "coracle_connections_limit", "Their limit (--max-connections).", view->connections_max);
+  gauge(&text, "coracle_connections", "Number of open client connections.", view->connections);
+  gauge(&text, "coracle_connections_limit", "Maximum number of client connections (--max-connections).",
+        view->connections_max);
   gauge(&text, "coracle_change_streams", "Requests that follow changes (GET /v1/changes).",
         changes_streams_n(x->api));
   if (view->requests != NULL) expose_requests(view->requests, &text);

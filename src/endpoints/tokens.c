@@ -133,7 +133,7 @@ static bool read_collections(struct slice value, bool is_patch, struct bytes *co
     return true;
   }
   return (is_fine && n > 0) ||
-         reject(error, "\"collections\" has 1 to 64 names of collections, or beginnings with * behind them: "
+         reject(error, "\"collections\" must list 1 to 64 collection names, or prefixes that end in *: "
                        "[\"items\", \"carts-*\"]. null stands for all collections.");
 }
 
@@ -156,9 +156,9 @@ static bool read_token(struct slice value, struct grant *wanted, struct error *e
   if (token.data != NULL) sodium_memzero(token.data, token.n);
   bytes_close(&token);
   return is_fine ||
-         reject(error, "A token that was made elsewhere has 32 to 256 letters, digits and -._~+/=, "
-                       "without a line break; one that begins with cor_ has all of its 40. Leave \"token\" "
-                       "out to get a new one.");
+         reject(error,
+                "A token that you supply must have 32 to 256 letters, digits and -._~+/=, without a line "
+                "break, or exactly 40 if it begins with cor_. Leave \"token\" out to have one generated.");
 }
 
 static bool read_right(struct slice value, enum right *may, struct error *error) {
@@ -191,11 +191,11 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
     } else if (json_strings_equal(name, slice_of("\"expires_in\""))) {
       c->has_lasts = true;
       is_fine = json_type(value) == JSON_NULL || expiry_parse(value, &c->lasts_ms) ||
-                reject(error, "\"expires_in\" is " EXPIRES_IN_ALLOWED ", or null.");
+                reject(error, "\"expires_in\" must be " EXPIRES_IN_ALLOWED ", or null.");
     } else if (c->kind != TOKEN_SET && json_strings_equal(name, slice_of("\"token\""))) {
       is_fine = read_token(value, &c->wanted, error);
     } else {
-      is_fine = error_set(error, PROBLEM_INVALID_TOKEN, "There is no member %.*s here; %s.",
+      is_fine = error_set(error, PROBLEM_INVALID_TOKEN, "The field %.*s is not allowed in this request; %s.",
                           (int)(name.n < 40 ? name.n : 40), name.at,
                           has_rights ? "use may, collections, expires_in" : "use expires_in and token");
     }
@@ -205,7 +205,7 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
     return reject(error, "Say what the token may do: {\"may\": \"read\"}, or watch, write, manage, nothing.");
   if (!c->is_patch && c->wanted.collections.n > 0 && c->wanted.may != RIGHT_READ &&
       c->wanted.may != RIGHT_WRITE)
-    return reject(error, "Only the rights to read and to write can be for some collections; leave "
+    return reject(error, "Only the rights to read and to write can be limited to some collections; leave "
                          "\"collections\" out.");
   return true;
 }
@@ -252,7 +252,7 @@ static bool set_rights(const struct token_change *c, struct grant *grant, struct
   if (grant->collections.n == 0 || (grant->may != RIGHT_WATCH && grant->may != RIGHT_MANAGE)) return true;
   return error_set(error, PROBLEM_INVALID_TOKEN,
                    "The right to %s cannot be limited to some collections. Send \"collections\": [\"*\"] "
-                   "with it, or take the right to read or write.",
+                   "with it, or grant the right to read or write instead.",
                    right_name(grant->may));
 }
 
@@ -262,19 +262,21 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
   const struct grant *wanted = &c->wanted;
   const bool is_anyone = strcmp(wanted->name, GRANT_ANYONE) == 0;
   if (c->kind == TOKEN_ADDED && (is_there || is_anyone))
-    return error_set(error, PROBLEM_TOKEN_EXISTS,
-                     is_anyone
-                         ? "\"anyone\" stands for requests without a token; set what it may do instead."
-                         : "There is a token of that name. Take another name, set its rights, or renew it.");
+    return error_set(
+        error, PROBLEM_TOKEN_EXISTS,
+        is_anyone
+            ? "The name \"anyone\" is reserved for requests without a token; you can only set its rights."
+            : "A token with this name already exists. Choose another name, or change or renew the existing "
+              "token.");
   if (c->kind == TOKEN_ADDED && x->api->grants.n >= GRANTS_MAX)
-    return error_set(error, PROBLEM_TOKEN_EXISTS, "There are %d names already; remove one that nobody needs.",
+    return error_set(error, PROBLEM_TOKEN_EXISTS,
+                     "The cluster has reached its limit of %d tokens; remove an unused token first.",
                      GRANTS_MAX);
   if (c->kind != TOKEN_ADDED && !is_there && (!is_anyone || c->kind != TOKEN_SET))
-    return is_anyone
-               ? reject(error, "\"anyone\" stands for requests without a token: it has none, and is always "
-                               "there. Set what it may do.")
-               : error_set(error, PROBLEM_TOKEN_NOT_FOUND,
-                           "There is no token of that name; GET /v1/tokens shows all.");
+    return is_anyone ? reject(error, "\"anyone\" stands for requests without a token, so it cannot be "
+                                     "renewed or removed. You can only set its rights.")
+                     : error_set(error, PROBLEM_TOKEN_NOT_FOUND,
+                                 "There is no token of that name; GET /v1/tokens lists all tokens.");
   switch (c->kind) {
   case TOKEN_ADDED:
   case TOKEN_SET:
@@ -282,28 +284,30 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
     if (!set_rights(c, grant, error)) return false;
     break;
   case TOKEN_RENEWED:
-    if (is_anyone) return reject(error, "\"anyone\" stands for requests without a token, and has none.");
+    if (is_anyone)
+      return reject(error, "\"anyone\" stands for requests without a token, so it cannot be renewed.");
     if (grant->tokens_n == GRANT_TOKENS_MAX)
       return error_set(
           error, PROBLEM_TOKEN_EXISTS,
-          "The name has two tokens already; end the former one first: 'coracle token renew %s --done'.",
+          "This token is already being renewed; revoke its old value first: 'coracle token renew %s --done'.",
           wanted->name);
     break;
   case FORMER_REMOVED:
   case LATTER_REMOVED:
     if (grant->tokens_n < GRANT_TOKENS_MAX)
-      return error_set(error, PROBLEM_TOKEN_NOT_FOUND, "The name has one token only; renew it first.");
+      return error_set(error, PROBLEM_TOKEN_NOT_FOUND,
+                       "This token is not being renewed, so it has no second value to revoke.");
     if (c->kind == FORMER_REMOVED) memcpy(grant->tokens[0], grant->tokens[1], TOKEN_HASH_BYTES);
     grant->tokens_n = 1;
     return true;
   case TOKEN_REMOVED:
-    return !is_anyone ||
-           reject(error, "\"anyone\" stands for requests without a token, and is always there. Set "
-                         "what it may do.");
+    return !is_anyone || reject(error, "\"anyone\" stands for requests without a token, and cannot be "
+                                       "removed. You can only set its rights.");
   }
   if (wanted->tokens_n > 0) {
     if (grants_find(&x->api->grants, wanted->tokens[0]) != NULL || is_proposed(x->api, c))
-      return error_set(error, PROBLEM_TOKEN_EXISTS, "This token is in use already; make another one.");
+      return error_set(error, PROBLEM_TOKEN_EXISTS,
+                       "This token value is already in use; supply a different one.");
     memcpy(grant->tokens[grant->tokens_n++], wanted->tokens[0], TOKEN_HASH_BYTES);
     /* A restore tells the newer token by this time, and the last leader's clock may have been ahead. */
     grant->made_ms = x->view->wall_ms > grant->made_ms ? x->view->wall_ms : grant->made_ms + 1;
@@ -317,8 +321,8 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
                                       [TOKEN_SET] = "sets the rights of",
                                       [TOKEN_RENEWED] = "renews the token",
                                       [TOKEN_REMOVED] = "removes the token",
-                                      [FORMER_REMOVED] = "ends the former token of",
-                                      [LATTER_REMOVED] = "ends the latter token of"};
+                                      [FORMER_REMOVED] = "revokes the old value of the token",
+                                      [LATTER_REMOVED] = "revokes the new value of the token"};
   const struct slice collection = slice_of(TOKENS_COLLECTION), name = slice_of(c->wanted.name);
   const struct store_record *current = store_get(replica_store(x->replica), collection, name);
   struct grant grant = {0};
@@ -363,7 +367,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (of->store.outcome != STORE_PRECONDITION_FAILED && of->store.outcome != STORE_NOT_FOUND)
     return respond_change(x, c, of->store.record);
   if (c->attempts < ATTEMPTS_MAX) return propose(x, c); /* another change came first */
-  return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT, "Others change the same token; try again.");
+  return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
+                         "Another request is changing the same token; try again.");
 }
 
 static void release(struct replica *replica, struct job *job) {
@@ -395,7 +400,7 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
   /* Proxies may give keys to PUT and DELETE, which can be sent twice anyway. */
   const bool makes_token = kind == TOKEN_ADDED || kind == TOKEN_RENEWED;
   if (!preconditions_forbid(x, "A token has no ETag; leave If-Match and If-None-Match out.") ||
-      (makes_token && !idempotency_forbid(x, "A token is made without an Idempotency-Key; leave it out.")))
+      (makes_token && !idempotency_forbid(x, "Token requests do not support Idempotency-Key; leave it out.")))
     return API_RESPONDED;
   if ((object.n > 0 || kind == TOKEN_ADDED || kind == TOKEN_SET) && has_body && !body_require_json(x))
     return API_RESPONDED;
@@ -410,9 +415,9 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
                   : reject(&error, "Send an object: {\"name\": \"shop\", \"may\": \"read\"}.");
   if (kind != TOKEN_ADDED) read_name(x->id, &c->wanted);
   if (is_fine && c->wanted.name[0] == '\0')
-    is_fine = reject(&error, "A token's name is 1 to 64 letters, digits, '-', '_' and '.'.");
+    is_fine = reject(&error, "A token's name must be 1 to 64 letters, digits, '-', '_' and '.'.");
   if (is_fine && c->lasts_ms != 0 && strcmp(c->wanted.name, GRANT_ANYONE) == 0)
-    is_fine = reject(&error, "What \"anyone\" may do does not expire; leave \"expires_in\" out.");
+    is_fine = reject(&error, "The rights of \"anyone\" cannot expire; leave \"expires_in\" out.");
   if (!is_fine) {
     release(x->replica, &c->job);
     return respond_error(&x->response, &error);

@@ -86,15 +86,16 @@ static bool read_members(struct slice value, struct slice members[MEMBERS_N], st
   enum { SPELLED_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* with each character escaped */
   struct slice name, member;
   if (json_type(value) != JSON_OBJECT)
-    return error_set(error, PROBLEM_INVALID_TRANSACTION, "An operation is an object.");
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "Each operation of a transaction must be a JSON object.");
   struct json_cursor cursor = json_open(value);
   while (json_next_member(&cursor, &name, &member)) {
     size_t i = name.n <= SPELLED_BYTES_MAX ? 0 : MEMBERS_N;
     while (i < MEMBERS_N && !json_strings_equal(name, slice_of(names[i]))) i++;
     if (i == MEMBERS_N)
       return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                       "An operation has no member %.*s; it can have method, path, if_match, if_none_match, "
-                       "expires_in and body.",
+                       "An operation has the unknown field %.*s; it can have method, path, if_match, "
+                       "if_none_match, expires_in and body.",
                        (int)(name.n < 32 ? name.n : 32), name.at);
     members[i] = member;
   }
@@ -139,8 +140,8 @@ static bool read_path(struct slice value, bool has_id, struct operation *op, str
   if (!is_path)
     return error_set(
         error, PROBLEM_INVALID_TRANSACTION, "%s",
-        has_id ? "The path of this operation is COLLECTION/ID, escaped as in a URL, such as \"items/1\"."
-               : "The path of a post is the collection alone, such as \"items\".");
+        has_id ? "The path of this operation must be COLLECTION/ID, escaped as in a URL, such as \"items/1\"."
+               : "The path of a post operation must be the collection alone, such as \"items\".");
   const struct slice names = slice_of_bytes(&op->names);
   op->command.collection = (struct slice){names.at, collection_bytes};
   if (has_id) op->command.id = (struct slice){names.at + collection_bytes, names.n - collection_bytes};
@@ -178,8 +179,8 @@ static bool is_merge_patch(struct slice patch, const char *way_out, struct error
     const char *name, *instead;
   } updates[] = {
       /* operators of MongoDB's updates, and what stands for them here */
-      {"\"$set\"", "the members themselves: {\"name\":\"New\"}"},
-      {"\"$unset\"", "null for the member: {\"name\":null}"},
+      {"\"$set\"", "the fields directly: {\"name\":\"New\"}"},
+      {"\"$unset\"", "null for the field: {\"name\":null}"},
       {"\"$inc\"", "[{\"op\":\"increment\",\"path\":\"/count\",\"value\":1}]"},
       {"\"$push\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
       {"\"$addToSet\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
@@ -198,15 +199,15 @@ static bool is_merge_patch(struct slice patch, const char *way_out, struct error
     for (size_t u = 0; u < sizeof updates / sizeof *updates; u++)
       if (slice_is(name, updates[u].name))
         return error_set(error, PROBLEM_INVALID_PATCH,
-                         "%s would become a member of the document. Send %s. If that member is meant, %s.",
+                         "%s is not an operator here, and would become a field of the document. Send %s. If "
+                         "you do mean a field of that name, %s.",
                          updates[u].name, updates[u].instead, way_out);
   }
   if (!has_op || !has_path) return true;
   return error_set(
       error, PROBLEM_INVALID_PATCH,
-      "This is an operation of a JSON patch, and they come in a list: send [%.*s%s], with the brackets, "
-      "which PowerShell takes away from a list of one. If \"op\" and \"path\" are members of the "
-      "document, %s.",
+      "A JSON patch operation must be inside an array: send [%.*s%s]. PowerShell drops the brackets of an "
+      "array with one element. If \"op\" and \"path\" are fields of the document, %s.",
       (int)(patch.n < 200 ? patch.n : 0), patch.at, patch.n < 200 ? "" : "{...}", way_out);
 }
 
@@ -214,9 +215,10 @@ static bool read_body(struct exchange *x, struct slice value, enum method method
                       struct error *error) {
   if (method == METHOD_DELETE)
     return value.at == NULL ||
-           error_set(error, PROBLEM_INVALID_TRANSACTION, "A delete has no body; leave it out.");
+           error_set(error, PROBLEM_INVALID_TRANSACTION, "A delete operation takes no body; leave it out.");
   if (value.at == NULL)
-    return error_set(error, PROBLEM_INVALID_TRANSACTION, "A %s needs a body.", method_names[method]);
+    return error_set(error, PROBLEM_INVALID_TRANSACTION, "A %s operation needs a body.",
+                     method_names[method]);
   if (method == METHOD_PATCH) {
     op->is_patch = op->is_plain = true;
     op->patch = value;
@@ -224,7 +226,7 @@ static bool read_body(struct exchange *x, struct slice value, enum method method
     if (json_type(value) == JSON_ARRAY) return true;
     if (json_type(value) == JSON_OBJECT) return is_merge_patch(value, "add it with a JSON patch", error);
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                     "The body of a patch is an object (a merge patch) or an array (a JSON patch).");
+                     "The body of a patch must be an object (a merge patch) or an array (a JSON patch).");
   }
   const struct slice id = method == METHOD_POST ? (struct slice){0} : op->command.id;
   if (!new_document_take(x, value, document_find_id(value), op->command.collection, id, &op->document, error))
@@ -252,7 +254,7 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
   }
   if (method == METHODS_N)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                     "An operation's method is \"put\", \"post\", \"patch\" or \"delete\".");
+                     "An operation's method must be \"put\", \"post\", \"patch\" or \"delete\".");
 
   if (!read_path(members[MEMBER_PATH], method != METHOD_POST, op, error)) return false;
   if (!access_check(x, NEED_WRITE, command->collection, error)) return false;
@@ -262,12 +264,12 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
 
   const struct slice expires_in = members[MEMBER_EXPIRES_IN];
   if (expires_in.at != NULL && method == METHOD_DELETE)
-    return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                     "A delete has no expires_in; a put, post or patch can have one, " EXPIRES_IN_ALLOWED
-                     ".");
+    return error_set(
+        error, PROBLEM_INVALID_TRANSACTION,
+        "A delete operation takes no expires_in. On a put, post or patch, it is " EXPIRES_IN_ALLOWED ".");
   if (expires_in.at != NULL && !expiry_parse(expires_in, &command->lasts_ms))
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                     "expires_in is %.*s; it can be " EXPIRES_IN_ALLOWED ".",
+                     "expires_in is %.*s; it must be " EXPIRES_IN_ALLOWED ".",
                      (int)(expires_in.n < 32 ? expires_in.n : 32), expires_in.at);
   return read_body(x, members[MEMBER_BODY], (enum method)method, op, error);
 }
@@ -301,7 +303,8 @@ static enum api_action fail_operation(struct exchange *x, const struct change *c
   if (error->current != NULL) field_etag(&inner, error->current->revision);
   bytes_append_string(&inner, "}");
   problem_open(&body, PROBLEM_TRANSACTION_FAILED,
-               "Operation %zu (the first is 0) failed as \"problem\" has it, so none of them took effect.",
+               "Operation %zu (the first is 0) failed, so no operation took effect. The field \"problem\" "
+               "has the reason.",
                operation);
   field_u64(&body, "operation", operation);
   field_name(&body, "problem");
@@ -435,7 +438,7 @@ static enum api_action begin_round(struct exchange *x, struct change *c) {
     struct store_record *base = store_get(replica_store(x->replica), op->command.collection, op->command.id);
     if (base == NULL && !op->creates) { /* whatever its conditions are (RFC 9110, 13.2.1) */
       error_set(&error, PROBLEM_DOCUMENT_NOT_FOUND,
-                "There is no document of that id to be patched; PUT creates one.");
+                "There is no document with this id to patch; use PUT to create it.");
       return fail_operation(x, c, i, &error);
     }
     if (!store_condition_holds(&op->command, base)) {
@@ -537,10 +540,9 @@ static enum api_action calculate(struct exchange *x, struct change *c, size_t *b
   if (has_to_wait(x, c)) {
     end_round(c);
     if (x->view->now_ms >= c->deadline_ms)
-      return respond_problem(
-          &x->response, PROBLEM_WRITE_CONFLICT,
-          "Other patches of the same document have not let this one through, so nothing has taken "
-          "effect; try again.");
+      return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
+                             "This patch waited too long for other patches of the same document, so nothing "
+                             "has taken effect; try again.");
     /* This takes until something is applied, or a moment, since the other patch may end without that. */
     c->awaited = AWAITED_OTHER;
     return job_wait(x, &c->job, PATCH_WAIT_MS);
@@ -580,16 +582,18 @@ static enum api_action read_operations(struct exchange *x, struct change *c, siz
     if (!read_operation(x, value, &c->operations[i], &error)) return reject_operation(x, c, i, &error);
     for (size_t other = 0; other < i; other++) {
       if (!are_on_one_document(&c->operations[other], &c->operations[i])) continue;
-      error_set(&error, PROBLEM_DUPLICATE_OPERATION,
-                "Operation %zu (the first is 0) is on the same document; make one operation of both.", other);
+      error_set(
+          &error, PROBLEM_DUPLICATE_OPERATION,
+          "Operation %zu (the first is 0) targets the same document; combine the two operations into one.",
+          other);
       return reject_operation(x, c, i, &error);
     }
     budget_spend(budget, OPERATION_UNITS + value.n);
     if (*budget == 0) return API_WORKING;
   }
   if (c->operations_n == 0 || json_next_element(&c->left, &value))
-    return respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION, "A transaction has 1 to %d operations.",
-                           COMMAND_TRANSACTION_MAX);
+    return respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION,
+                           "A transaction must have 1 to %d operations.", COMMAND_TRANSACTION_MAX);
   c->is_read = true;
   for (size_t i = 0; i < c->operations_n; i++) has_patches = has_patches || c->operations[i].is_patch;
   if (has_patches) return job_read(x, &c->job);
@@ -711,13 +715,13 @@ static bool find_operations(struct exchange *x, struct slice text, struct slice 
       return true;
   }
   return reject_request(x, PROBLEM_INVALID_TRANSACTION,
-                        "A transaction is {\"operations\": [...]}, and nothing else beside.");
+                        "A transaction must be {\"operations\": [...]}, without other fields.");
 }
 
 enum api_action transaction_post(struct exchange *x) {
   struct slice operations;
-  if (!preconditions_forbid(x,
-                            "A transaction's conditions are if_match and if_none_match in its operations.") ||
+  if (!preconditions_forbid(x, "A transaction takes no If-Match or If-None-Match header; use if_match and "
+                               "if_none_match in its operations.") ||
       !body_require_json(x))
     return API_RESPONDED;
   struct change *c = change_new(x, COMMAND_TRANSACTION_MAX);

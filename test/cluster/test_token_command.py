@@ -125,7 +125,7 @@ def test_without_the_secret(shell, shop):
 
 
 def test_changes(shell, shop):
-    assert "There is a token of that name" in shell.refused("token", "add", "shop", "--may", "read")
+    assert "A token with this name already exists" in shell.refused("token", "add", "shop", "--may", "read")
     ready = "m" * 40
     assert shell.done("token", "add", "bot", "--may", "watch", "--from", "-", stdin=ready) == ""
     assert "3 voters" in shell.done("members", CORACLE_TOKEN=ready)

@@ -185,21 +185,22 @@ static void what_is_no_whole_backup_is_told(void **state) {
     int status;
     unsigned stored;
   } cases[] = {
-      {"", "invalid_backup", "nothing in the body", 400, 0},
+      {"", "invalid_backup", "body is empty", 400, 0},
       {"{\"id\":\"a\"}\n{\"id\":\"b\"}\n", "invalid_backup", "/v1/collections/NAME", 400, 0},
-      {"[{\"id\":\"a\"}]", "invalid_backup", "no backup", 400, 0},
-      {"{\n\"id\":\"a\"\n}\n", "invalid_backup", "no backup", 400, 0},
+      {"[{\"id\":\"a\"}]", "invalid_backup", "not a backup", 400, 0},
+      {"{\n\"id\":\"a\"\n}\n", "invalid_backup", "not a backup", 400, 0},
       {"\x1f\x8b\x08 ...", "invalid_backup", "gunzip", 400, 0},
       {"\xff\xfe{", "invalid_backup", "UTF-16", 400, 0},
       {LINE_A LINE_B LAST, "invalid_backup", "beginning", 400, 0},
       {"{\"coracle_backup\":5,\"documents\":0}\n{\"end\":true,\"documents\":0}\n", "invalid_backup",
        "newer version", 400, 0},
       {FIRST LINE_A LINE_B, "incomplete_backup", "last line is missing", 400, 2},
-      {FIRST LINE_A "{\"collection\":\"d\",\"docu", "incomplete_backup", "Of 2 documents 1 came", 400, 1},
-      {FIRST LINE_A "{\"collection\":\"d\",\"document\":{\"id\"}", "incomplete_backup", "1 came", 400, 1},
+      {FIRST LINE_A "{\"collection\":\"d\",\"docu", "incomplete_backup", "2 documents, but received 1", 400,
+       1},
+      {FIRST LINE_A "{\"collection\":\"d\",\"document\":{\"id\"}", "incomplete_backup", "received 1", 400, 1},
       {FIRST LINE_A LAST, "incomplete_backup", "lines are missing", 400, 1},
-      {FIRST LINE_A LINE_B LAST LINE_A, "invalid_backup", "behind the last line", 400, 0},
-      {FIRST LINE_A FIRST, "invalid_backup", "another backup begins", 400, 0},
+      {FIRST LINE_A LINE_B LAST LINE_A, "invalid_backup", "after the last line", 400, 0},
+      {FIRST LINE_A FIRST, "invalid_backup", "second backup begins", 400, 0},
       {FIRST "{\"index\":\"c\"}\n" LAST, "invalid_backup", "newer version", 400, 0},
       {FIRST "{\"collection\":\"c/d\",\"document\":{}}\n" LAST, "invalid_collection", "Line 2", 400, 0},
       {FIRST "{\"collection\":\"c\",\"document\":[]}\n" LAST, "not_an_object", "Line 2", 400, 0},
@@ -404,7 +405,7 @@ static void tokens_are_replaced_only_where_that_is_said(void **state) {
   make_token(&to, "{\"name\":\"root\",\"may\":\"manage\"}", other_admin);
   restore(&to, "?existing=replace", (const char *)lines.data);
   assert_problem(&to, 409, "token_exists");
-  assert_non_null(strstr(to.body, "in use here under the name root"));
+  assert_non_null(strstr(to.body, "in this cluster under the name root"));
   client_close(&to);
 
   client_open(&to, LEADER, API_REDIRECT);

@@ -261,16 +261,16 @@ static void what_is_wrong_is_named(void **state) {
   static const struct {
     const char *query, *headers, *code, *words;
   } cases[] = {
-      {"?since=17", NULL, "invalid_parameter", "since is \"17\"; it can be a position"},
+      {"?since=17", NULL, "invalid_parameter", "since is \"17\"; it must be a position"},
       {"?since=", NULL, "invalid_parameter", "since is \"\""},
-      {"?since=" CLUSTER "-", NULL, "invalid_parameter", "it can be a position"},
-      {"?since=" CLUSTER "-1x", NULL, "invalid_parameter", "it can be a position"},
+      {"?since=" CLUSTER "-", NULL, "invalid_parameter", "it must be a position"},
+      {"?since=" CLUSTER "-1x", NULL, "invalid_parameter", "it must be a position"},
       {"", "Last-Event-ID: 17\r\n", "invalid_parameter", "Last-Event-ID is \"17\""},
       {"?limit=5", NULL, "invalid_parameter", "limit is not a parameter"},
       {"?sort=x", NULL, "invalid_parameter", "sort is not a parameter"},
       {"?left=5", NULL, "invalid_parameter", "left:lt=5"},
       {"?wait_ms=60001", NULL, "invalid_parameter", "60000"},
-      {"?wait_ms=5", EVENTS, "invalid_parameter", "wait_ms comes with Accept: application/json only"},
+      {"?wait_ms=5", EVENTS, "invalid_parameter", "wait_ms applies only with Accept: application/json"},
       {"?collection=a/b", NULL, "invalid_collection", "letters"},
       {"?collection=", NULL, "invalid_collection", "letters"},
       {"?collection=a,", NULL, "invalid_collection", "collection=cards,columns"},

@@ -16,14 +16,13 @@ static void each_line_has_its_result(void **state) {
   assert_header(&c, "Transfer-Encoding", "chunked");
   assert_header(&c, "Connection", NULL);
   assert_header(&c, "Cache-Control", "no-store");
-  assert_string_equal(
-      c.body,
-      "{\"line\":1,\"status\":201,\"id\":\"a\",\"revision\":17}\n"
-      "{\"line\":2,\"status\":201,\"id\":\"b\",\"revision\":17}\n"
-      "{\"line\":3,\"status\":409,\"id\":\"a\",\"code\":\"document_exists\",\"detail\":\"The document is "
-      "left as it is; import with existing=replace to replace it, or with existing=merge to change the "
-      "members that the line has.\"}\n"
-      "{\"line\":4,\"status\":201,\"id\":\"c\",\"revision\":17}\n");
+  assert_string_equal(c.body,
+                      "{\"line\":1,\"status\":201,\"id\":\"a\",\"revision\":17}\n"
+                      "{\"line\":2,\"status\":201,\"id\":\"b\",\"revision\":17}\n"
+                      "{\"line\":3,\"status\":409,\"id\":\"a\",\"code\":\"document_exists\",\"detail\":\"A "
+                      "document with this id exists and was not changed; import with existing=replace to "
+                      "replace it, or with existing=merge to update only the fields in this line.\"}\n"
+                      "{\"line\":4,\"status\":201,\"id\":\"c\",\"revision\":17}\n");
   assert_stored(&c, "a", "{\"id\":\"a\",\"x\":1.10}");
   assert_stored(&c, "b", "{ \"id\" : \"b\" }");
   client_close(&c);

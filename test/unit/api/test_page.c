@@ -76,7 +76,7 @@ static void it_begins_with_who_leads(void **state) {
   client_close(&c);
   client_open(&c, LEADERLESS, API_REDIRECT);
   ask(&c, "GET", "/", BROWSER, NULL);
-  assert_non_null(strstr(c.body, ">Nobody leads</h1>"));
+  assert_non_null(strstr(c.body, ">No leader</h1>"));
   client_close(&c);
 }
 

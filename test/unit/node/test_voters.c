@@ -269,7 +269,7 @@ static void leadership_goes_to_no_voter_without_room(void **state) {
   assert_no_hand_over(w, leader, follower, "is short of memory");
   set_memory(w, follower, true);
   set_full(w, follower, true);
-  assert_no_hand_over(w, leader, follower, "has no room on its disk");
+  assert_no_hand_over(w, leader, follower, "has a full disk");
   set_full(w, other, true);
   assert_answer(w, leader, "POST", "/v1/cluster/leader", NULL, 409, "No other voter could take writes");
   set_full(w, other, false);
@@ -277,7 +277,7 @@ static void leadership_goes_to_no_voter_without_room(void **state) {
   world_hang_disk(w, follower, LONG_MS);
   put(w);
   world_run(w, STORAGE_HANGS_MS + NEWS_MS);
-  assert_no_hand_over(w, leader, follower, "has a disk that hangs");
+  assert_no_hand_over(w, leader, follower, "has a disk that does not respond");
   assert_answer(w, leader, "POST", "/v1/cluster/leader", NULL, 200, NULL);
   assert_int_equal(world_leader(w), other);
   world_free(w);
