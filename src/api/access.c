@@ -10,13 +10,13 @@
 
 /* The result of authenticating a request. */
 enum token_status {
-  TOKEN_GIVEN,   /* the credentials are valid */
-  TOKEN_LACKING, /* the request has no credentials */
+  TOKEN_VALID,   /* the credentials are valid */
+  TOKEN_MISSING, /* the request has no credentials */
   TOKEN_TWICE,   /* Authorization appears twice, and a proxy may have checked the other one */
   TOKEN_UNKNOWN,
-  TOKEN_CUT_OFF,
-  PROOF_OLD, /* the proof's nonce has expired, or was already used */
-  PROOF_FALSE,
+  TOKEN_TRUNCATED,
+  PROOF_EXPIRED, /* the proof's nonce has expired, or was already used */
+  PROOF_INVALID,
 };
 
 /* ---- The write token ---- */
@@ -61,31 +61,31 @@ static void hash_proof_key(const struct api *api, size_t i, uint8_t hash[TOKEN_H
 static enum token_status check_proof(struct exchange *x, struct slice proof) {
   struct api *api = x->api;
   const struct http_request *request = x->request;
-  char wanted[HTTP_PROOF_TEXT_BYTES];
+  char expected[HTTP_PROOF_TEXT_BYTES];
   const char *colon = proof.n > 0 ? memchr(proof.at, ':', proof.n) : NULL;
-  if (colon == NULL) return PROOF_FALSE;
+  if (colon == NULL) return PROOF_INVALID;
   const struct slice claim = {proof.at, (size_t)(colon - proof.at)},
                      given = {colon + 1, proof.n - claim.n - 1};
   size_t key = 0;
   for (; key < 2; key++) {
-    http_proof(api->proof_keys[key], request->method_name, request->target, claim, wanted);
-    if (given.n == sizeof wanted - 1 && sodium_memcmp(given.at, wanted, given.n) == 0) break;
+    http_proof(api->proof_keys[key], request->method_name, request->target, claim, expected);
+    if (given.n == sizeof expected - 1 && sodium_memcmp(given.at, expected, given.n) == 0) break;
   }
-  if (key == 2) return PROOF_FALSE;
+  if (key == 2) return PROOF_INVALID;
 
   const char *dot = memchr(claim.at, '.', claim.n);
   const struct slice nonce = {claim.at, dot != NULL ? (size_t)(dot - claim.at) : claim.n};
   if (dot != NULL) {
-    http_proof_digest(request->body, wanted);
-    if (request->streams || !slice_is((struct slice){dot + 1, claim.n - nonce.n - 1}, wanted))
-      return PROOF_FALSE;
+    http_proof_digest(request->body, expected);
+    if (request->streams || !slice_is((struct slice){dot + 1, claim.n - nonce.n - 1}, expected))
+      return PROOF_INVALID;
   }
   /* A request that waited for a leader restarts with the same proof, whose nonce is already used. */
   if (!x->arrival->is_proven && !nonce_use(&api->nonces, nonce, x->view->now_ms | HTTP_NONCE_TAKES_DIGEST))
-    return PROOF_OLD;
+    return PROOF_EXPIRED;
   x->call->is_proven = true;
   hash_proof_key(api, key, x->call->token);
-  return TOKEN_GIVEN;
+  return TOKEN_VALID;
 }
 
 /* Returns true if the request authenticated with a secret that this node no longer accepts. */
@@ -114,7 +114,7 @@ static void read_sender(struct exchange *x) {
   if (address_parse(text, &x->call->client) != 0) x->call->client.family = ADDRESS_NONE;
 }
 
-static void hold(struct exchange *x, struct grant *grant) {
+void access_hold(struct exchange *x, struct grant *grant) {
   struct grant *before = x->call->grant;
   x->call->grant = grant_ref(grant);
   grant_unref(before);
@@ -131,15 +131,16 @@ static bool spans_collections(const struct exchange *x) {
 /* Returns true if the Authorization value contains something that starts like a Coracle token: with or
  * without a scheme, or as a Basic user name. Other credentials may be meant for a proxy. */
 static bool mentions_token(struct slice value) {
-  static const char as_name[] = "Basic Y29yX"; /* "cor_" in base64 */
-  if (value.n >= strlen(as_name) && memcmp(value.at, as_name, strlen(as_name)) == 0) return true;
+  static const char as_user_name[] = "Basic Y29yX"; /* "cor_" in base64 */
+  if (value.n >= strlen(as_user_name) && memcmp(value.at, as_user_name, strlen(as_user_name)) == 0)
+    return true;
   const char *at = memmem(value.at, value.n, TOKEN_PREFIX, strlen(TOKEN_PREFIX));
   return at != NULL && (at == value.at || strchr(HTTP_TOKEN_CHARACTERS, at[-1]) == NULL);
 }
 
 /* Returns true if the client tried to authenticate but has only anonymous rights for some collections. It
  * would mistake the partial response for all data. */
-static bool would_get_less(const struct api_call *call) {
+static bool would_get_partial_data(const struct api_call *call) {
   return call->needs_own_rights && is_anyone(call->grant) && call->grant->collections.n > 0;
 }
 
@@ -151,16 +152,16 @@ static enum token_status find_grant(struct exchange *x) {
   struct api_call *call = x->call;
   char storage[HTTP_TOKEN_BYTES_MAX];
   struct slice token = {0};
-  bool is_of_host = false;
+  bool is_host_command = false;
   if (forwarded.at != NULL) {
     read_sender(x);
-    is_of_host = slice_is(forwarded, FORWARDED_TOKEN_HOST);
-    if (!is_of_host &&
+    is_host_command = slice_is(forwarded, FORWARDED_TOKEN_HOST);
+    if (!is_host_command &&
         sodium_hex2bin(call->token, sizeof call->token, forwarded.at, forwarded.n, NULL, NULL, NULL) != 0)
       return TOKEN_UNKNOWN;
   } else {
     const struct slice value = http_request_header(request, HTTP_AUTHORIZATION);
-    if (value.at == NULL) return TOKEN_LACKING;
+    if (value.at == NULL) return TOKEN_MISSING;
     const bool is_twice = http_request_header_count(request, HTTP_AUTHORIZATION) > 1;
     const enum http_scheme scheme = http_credentials(value, storage, &token);
     call->needs_own_rights = spans_collections(x) && (is_twice || scheme == HTTP_SCHEME_PROOF ||
@@ -169,20 +170,20 @@ static enum token_status find_grant(struct exchange *x) {
     /* A browser attaches a saved password to requests from any page, so Basic from a browser is ignored. */
     if (scheme == HTTP_SCHEME_NONE ||
         (scheme == HTTP_SCHEME_BASIC && http_request_header(request, HTTP_SEC_FETCH_SITE).at != NULL))
-      return TOKEN_LACKING;
+      return TOKEN_MISSING;
     if (scheme == HTTP_SCHEME_PROOF) {
       const enum token_status status = check_proof(x, token);
-      if (status != TOKEN_GIVEN) return status;
-      is_of_host = true;
+      if (status != TOKEN_VALID) return status;
+      is_host_command = true;
     }
-    if (!is_of_host) token_hash(token, call->token);
+    if (!is_host_command) token_hash(token, call->token);
   }
-  call->has_token = !is_of_host;
-  struct grant *found = is_of_host ? grants->host : grants_find(grants, call->token);
-  if (found == NULL) return token_is_ours(token) && !token_is_whole(token) ? TOKEN_CUT_OFF : TOKEN_UNKNOWN;
+  call->has_token = !is_host_command;
+  struct grant *found = is_host_command ? grants->host : grants_find(grants, call->token);
+  if (found == NULL) return token_is_ours(token) && !token_is_whole(token) ? TOKEN_TRUNCATED : TOKEN_UNKNOWN;
   call->needs_own_rights = spans_collections(x); /* the token may be revoked while the request waits */
-  hold(x, found);
-  return TOKEN_GIVEN;
+  access_hold(x, found);
+  return TOKEN_VALID;
 }
 
 /* ---- Rejections ---- */
@@ -196,42 +197,43 @@ static bool is_browser(const struct http_request *request) {
          (agent.n > 0 && memmem(agent.at, agent.n, "Gecko", strlen("Gecko")) != NULL);
 }
 
-void access_challenge(const struct response *a) {
+void access_challenge(const struct response *r) {
   char nonce[NONCE_TEXT_BYTES], challenge[NONCE_TEXT_BYTES + 40];
-  nonce_make(&a->api->nonces, a->view->now_ms | HTTP_NONCE_TAKES_DIGEST, nonce);
+  nonce_make(&r->api->nonces, r->view->now_ms | HTTP_NONCE_TAKES_DIGEST, nonce);
   snprintf(challenge, sizeof challenge, HTTP_PROOF_SCHEME " nonce=\"%s\"", nonce);
-  http_response_header(a->out, "WWW-Authenticate", slice_of("Bearer realm=\"coracle\""));
-  http_response_header(a->out, "WWW-Authenticate", slice_of(challenge));
+  http_response_header(r->out, "WWW-Authenticate", slice_of("Bearer realm=\"coracle\""));
+  http_response_header(r->out, "WWW-Authenticate", slice_of(challenge));
   /* Basic must come last, or Wget 1.21 aborts. */
-  if (a->offers_basic) http_response_header(a->out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
+  if (r->offers_basic) http_response_header(r->out, "WWW-Authenticate", slice_of("Basic realm=\"coracle\""));
 }
 
 static void respond_unauthorized(struct exchange *x, enum token_status status) {
   static const char *const details[] = {
-      [TOKEN_GIVEN] = "",
-      [TOKEN_LACKING] = "This needs a token: send Authorization: Bearer TOKEN. To create one, run "
+      [TOKEN_VALID] = "",
+      [TOKEN_MISSING] = "This needs a token: send Authorization: Bearer TOKEN. To create one, run "
                         "'coracle token add' on a host of the cluster.",
       [TOKEN_TWICE] = "The request has the Authorization header twice; send it once.",
       [TOKEN_UNKNOWN] =
           "The token is not known here: it was removed, has expired, or belongs to another cluster. To see "
           "the valid tokens, run 'coracle token list' on a host of the cluster.",
-      [TOKEN_CUT_OFF] = "The token is not whole. A token has 40 characters; a shell or a line "
-                        "break may have cut it off.",
-      [PROOF_OLD] = "The proof of the cluster's secret was used before, or is older than a minute. Retry "
-                    "with the new nonce from WWW-Authenticate.",
-      [PROOF_FALSE] = "Authentication failed: the proof was made with another secret than this cluster's, or "
-                      "for another request. Check the secret file."};
+      [TOKEN_TRUNCATED] = "The token is not whole. A token has 40 characters; a shell or a line "
+                          "break may have cut it off.",
+      [PROOF_EXPIRED] = "The proof of the cluster's secret was used before, or is older than a minute. Retry "
+                        "with the new nonce from WWW-Authenticate.",
+      [PROOF_INVALID] =
+          "Authentication failed: the proof was made with another secret than this cluster's, or "
+          "for another request. Check the secret file."};
   respond_problem(&x->response, PROBLEM_TOKEN_NEEDED, "%s", details[status]);
 }
 
 /* Describes a grant's rights, as in "may write in items,carts-*". */
-static void describe(const struct grant *grant, char *text, size_t n) {
+static void describe_rights(const struct grant *grant, char *text, size_t n) {
   const char *limit = grant->collections.n > 0 ? " in " : "";
   snprintf(text, n, "may %s%s%.*s", right_name(grant->may), limit, (int)grant->collections.n,
            (const char *)grant->collections.data);
 }
 
-static const char *wanted_right(enum need need) {
+static const char *describe_need(enum need need) {
   static const char *const texts[] = {[NEED_NOTHING] = "",
                                       [NEED_STATUS] = "the right to watch",
                                       [NEED_WATCH] = "the right to watch, for all collections",
@@ -242,17 +244,17 @@ static const char *wanted_right(enum need need) {
 }
 
 /* Logs a denied request. Each token gets a burst of ten lines, and then one line per minute. */
-static void log_refusal(const struct exchange *x, struct slice collection, const char *may) {
-  enum { EACH_MS = 60000, IN_A_ROW = 10 };
+static void log_denial(const struct exchange *x, struct slice collection, const char *may) {
+  enum { INTERVAL_MS = 60000, BURST_LINES = 10 };
   struct api_call *call = x->call;
   struct grant *grant = call->grant;
   const uint64_t now_ms = x->view->now_ms;
   if (grant->logged_until_ms < now_ms) grant->logged_until_ms = now_ms;
-  if (grant->logged_until_ms - now_ms > (uint64_t)(IN_A_ROW - 1) * EACH_MS) {
+  if (grant->logged_until_ms - now_ms > (uint64_t)(BURST_LINES - 1) * INTERVAL_MS) {
     grant->unlogged_n++;
     return;
   }
-  grant->logged_until_ms += EACH_MS;
+  grant->logged_until_ms += INTERVAL_MS;
 
   const char *method, *pattern;
   char address[ADDRESS_TEXT_MAX] = "an unknown address";
@@ -287,10 +289,10 @@ static struct grant *grant_of_token(const struct api *api, const struct http_req
 }
 
 bool access_report_exposed_token(struct exchange *x) {
-  enum { EACH_MS = 60 * 60 * 1000 };
+  enum { INTERVAL_MS = 60 * 60 * 1000 };
   bool has_token;
   struct grant *grant = grant_of_token(x->api, x->request, &has_token);
-  if (grant == NULL || (grant->exposed_ms != 0 && x->view->now_ms - grant->exposed_ms < EACH_MS))
+  if (grant == NULL || (grant->exposed_ms != 0 && x->view->now_ms - grant->exposed_ms < INTERVAL_MS))
     return has_token;
   grant->exposed_ms = x->view->now_ms;
   snprintf(x->api->warnings.text, sizeof x->api->warnings.text,
@@ -322,13 +324,13 @@ void access_warn(struct exchange *x, const char *format, ...) {
 static bool deny(const struct exchange *x, enum need need, struct slice collection, struct error *error) {
   const struct grant *grant = x->call->grant;
   char may[400];
-  describe(grant, may, sizeof may);
+  describe_rights(grant, may, sizeof may);
   if (is_anyone(grant)) /* 401, because a token may help */
     return error_set(error, PROBLEM_TOKEN_NEEDED, "A request without a token %s; this request needs %s.", may,
-                     wanted_right(need));
-  log_refusal(x, collection, may);
+                     describe_need(need));
+  log_denial(x, collection, may);
   return error_set(error, PROBLEM_NOT_ALLOWED, "The token %s %s; this request needs %s.", grant->name, may,
-                   wanted_right(need));
+                   describe_need(need));
 }
 
 bool access_check(const struct exchange *x, enum need need, struct slice collection, struct error *error) {
@@ -340,14 +342,14 @@ bool access_check(const struct exchange *x, enum need need, struct slice collect
 static void reject(struct exchange *x, enum need need, enum token_status status) {
   const struct grant *grant = x->call->grant;
   struct error not_allowed;
-  if (x->arrival->is_rate_limited && (status != TOKEN_GIVEN || is_anyone(grant))) {
+  if (x->arrival->is_rate_limited && (status != TOKEN_VALID || is_anyone(grant))) {
     x->call->keep_alive = x->response.keep_alive = false;
     respond_problem(&x->response, PROBLEM_TOO_MANY_REQUESTS,
                     "Too many requests from this address had no valid token. Send "
                     "Authorization: Bearer TOKEN, or try again later.");
     return;
   }
-  if (status != TOKEN_GIVEN) {
+  if (status != TOKEN_VALID) {
     respond_unauthorized(x, status);
     return;
   }
@@ -383,7 +385,7 @@ struct grant *access_default_grant(const struct api *api, const struct api_view 
 
 /* Returns true on a leader that has applied every acknowledged change of tokens. A leader that has lost
  * contact with the majority may have been replaced, and may lack the newest changes. */
-static bool knows_all(const struct api_view *view) {
+static bool knows_all_tokens(const struct api_view *view) {
   return view->role == CORACLE_RAFT_LEADER && view->committed_own_term &&
          view->staleness_ms <= view->election_timeout_ms;
 }
@@ -398,7 +400,7 @@ enum access access_evaluate(struct exchange *x) {
   }
   const enum token_status status = find_grant(x);
   if (lacks_tokens(x->view) && !is_host(x->call->grant)) {
-    hold(x, x->api->grants.nobody);
+    access_hold(x, x->api->grants.nobody);
     x->call->has_token = false;
     if (need == NEED_NOTHING) return ACCESS_GRANTED;
     if (!x->view->lacks_tokens && x->arrival->ms != 0) {
@@ -409,48 +411,51 @@ enum access access_evaluate(struct exchange *x) {
                     "This node has not received the cluster's tokens yet. Try again, or use another node.");
     return ACCESS_DENIED;
   }
-  if (status != TOKEN_GIVEN && api_is_closed(x->api))
+  if (status != TOKEN_VALID && api_is_closed(x->api))
     x->call->offers_basic = x->response.offers_basic = !is_browser(x->request);
   /* If the path names no collection, the endpoint checks the rights for each collection itself. */
-  const bool judges_more = x->collection.at == NULL && x->call->grant->collections.n > 0 &&
-                           (need == NEED_READ || need == NEED_WRITE);
-  const bool is_allowed = grant_allows(x->call->grant, need, x->collection) && !would_get_less(x->call);
-  if (is_allowed && (status != TOKEN_UNKNOWN || !judges_more || knows_all(x->view))) return ACCESS_GRANTED;
+  const bool endpoint_checks_more = x->collection.at == NULL && x->call->grant->collections.n > 0 &&
+                                    (need == NEED_READ || need == NEED_WRITE);
+  const bool is_allowed =
+      grant_allows(x->call->grant, need, x->collection) && !would_get_partial_data(x->call);
+  if (is_allowed && (status != TOKEN_UNKNOWN || !endpoint_checks_more || knows_all_tokens(x->view)))
+    return ACCESS_GRANTED;
   if (x->route->respond_to_member != NULL && authorization_of(x->api, x->request) == AUTHORIZATION_RIGHT &&
       x->route->respond_to_member(x))
     return ACCESS_DENIED;
   /* A rate-limited client is probably guessing tokens, so the leader is not asked. A valid token is unknown
    * here only for a moment after it was created. */
   const bool is_guess = status == TOKEN_UNKNOWN && x->arrival->is_rate_limited;
-  if (is_guess || knows_all(x->view) ||
-      (status != TOKEN_UNKNOWN && (status != TOKEN_GIVEN || x->view->leader == NULL))) {
+  if (is_guess || knows_all_tokens(x->view) ||
+      (status != TOKEN_UNKNOWN && (status != TOKEN_VALID || x->view->leader == NULL))) {
     reject(x, need, status);
     return ACCESS_DENIED;
   }
   /* The token may be new, or may have just gained rights. It has no rights until the leader has been
    * asked. */
-  hold(x, x->api->grants.nobody);
+  access_hold(x, x->api->grants.nobody);
   x->call->needs_token_check = true;
   return ACCESS_ASK_LEADER;
 }
 
 /* Looks up the request's token again, and returns the grant that it has now. */
-static struct grant *grant_of_now(const struct exchange *x, enum token_status *status) {
+static struct grant *current_grant(const struct exchange *x, enum token_status *status) {
   const struct grants *grants = &x->api->grants;
   const struct api_call *call = x->call;
-  *status = proved_dropped_secret(x) ? PROOF_FALSE : TOKEN_LACKING;
+  *status = proved_dropped_secret(x) ? PROOF_INVALID : TOKEN_MISSING;
   if (!call->has_token)
-    return is_anyone(call->grant) || *status == PROOF_FALSE ? grants->anyone : call->grant;
+    return is_anyone(call->grant) || *status == PROOF_INVALID ? grants->anyone : call->grant;
   struct grant *now = grants_find(grants, call->token);
-  *status = now != NULL ? TOKEN_GIVEN : TOKEN_UNKNOWN;
+  *status = now != NULL ? TOKEN_VALID : TOKEN_UNKNOWN;
   return now != NULL ? now : grants->anyone;
 }
 
 bool access_recheck(struct exchange *x) {
   enum token_status status;
-  hold(x, grant_of_now(x, &status));
+  access_hold(x, current_grant(x, &status));
   x->call->needs_token_check = false;
-  if (grant_allows(x->call->grant, x->route->need, x->collection) && !would_get_less(x->call)) return true;
+  if (grant_allows(x->call->grant, x->route->need, x->collection) && !would_get_partial_data(x->call))
+    return true;
   reject(x, x->route->need, status);
   return false;
 }
@@ -458,11 +463,11 @@ bool access_recheck(struct exchange *x) {
 bool access_is_still_valid(struct exchange *x) {
   enum token_status status;
   if (!x->call->grant->has_ended && !proved_dropped_secret(x)) return true;
-  struct grant *now = grant_of_now(x, &status);
+  struct grant *now = current_grant(x, &status);
   /* A watcher whose token was revoked must not silently continue with anonymous rights. */
   if (x->call->is_watching && is_anyone(now) && !is_anyone(x->call->grant)) return false;
   if (!grant_covers(now, x->call->grant)) return false;
-  hold(x, now);
+  access_hold(x, now);
   return true;
 }
 
@@ -470,7 +475,7 @@ void access_end(struct exchange *x) {
   enum token_status status;
   if (!x->call->is_shared || x->call->streams) x->call->keep_alive = x->response.keep_alive = false;
   if (x->call->streams) return; /* the response has begun, so closing the connection is the only signal */
-  hold(x, grant_of_now(x, &status));
+  access_hold(x, current_grant(x, &status));
   reject(x, x->route->need, status);
 }
 

@@ -24,6 +24,8 @@ bool access_sees(const struct exchange *, struct slice collection);
 bool access_check(const struct exchange *, enum need, struct slice collection, struct error *);
 /* Returns the grant that applies to a request before it is authenticated. */
 struct grant *access_default_grant(const struct api *, const struct api_view *);
+/* Makes the grant the request's own, and releases the previous one. */
+void access_hold(struct exchange *, struct grant *);
 /* Writes the WWW-Authenticate headers. */
 void access_challenge(const struct response *);
 

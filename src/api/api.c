@@ -95,7 +95,7 @@ bool api_has_tls(const struct api *api) {
 uint64_t secret_hash(const struct api *api, const void *data, size_t n) {
   uint64_t hash;
   _Static_assert(API_SECRET_BYTES == crypto_shorthash_KEYBYTES, "the secret is a key");
-  _Static_assert(sizeof hash == crypto_shorthash_BYTES, "it fits");
+  _Static_assert(sizeof hash == crypto_shorthash_BYTES, "the hash has 64 bits");
   crypto_shorthash((uint8_t *)&hash, data, n, api->secret);
   return hash;
 }
@@ -120,11 +120,11 @@ void api_look_at_openness(struct api *api, const struct api_view *view, const st
 /* ---- Whether the leader accepts a write ---- */
 
 /* Rejects the write if this leader cannot accept it now. */
-static bool leader_takes_write(struct exchange *x) {
+static bool leader_accepts_write(struct exchange *x) {
   struct error error;
   if (leader_can_write(x->view, &error)) return true;
-  if (x->view->has_reserve && x->route->need == NEED_MANAGE)
-    return true; /* so that a leaked token can be revoked */
+  /* A leaked token must be revocable even when the disk is full. */
+  if (x->view->has_reserve && x->route->need == NEED_MANAGE) return true;
   /* A request with an idempotency key may be a retry of a write that succeeded before the disk was full. The
    * endpoint looks the key up first, and rejects new writes with writes_check_space(). */
   if (error.problem == PROBLEM_DISK_FULL && x->view->committed_own_term && idempotency_is_asked(x->request))
@@ -134,7 +134,7 @@ static bool leader_takes_write(struct exchange *x) {
 }
 
 /* Returns true if this leader will accept writes shortly, so that a write should wait instead of failing. */
-static bool leads_in_a_moment(const struct api_view *view) {
+static bool will_accept_writes_soon(const struct api_view *view) {
   if (view->disk_full != NULL) return false;
   if (view->writes_stopped != NULL) return view->writes_begin;
   return view->hands_on || !view->committed_own_term;
@@ -147,13 +147,13 @@ static void reject_head(struct api *api, const struct api_view *view, const stru
                         enum problem problem, const char *detail, struct bytes *out) {
   char *member_origin;
   const char *origin = cors_allowed_origin(api, view, head, &member_origin);
-  const struct response a = {.api = api,
+  const struct response r = {.api = api,
                              .view = view,
                              .head_only = head->method == HTTP_HEAD_,
                              .out = out,
                              .origin = origin,
                              .hides_node_details = access_default_grant(api, view)->may == RIGHT_NOTHING};
-  respond_problem(&a, problem, "%s", detail);
+  respond_problem(&r, problem, "%s", detail);
   free(member_origin);
 }
 
@@ -185,75 +185,63 @@ struct large_body {
 };
 
 static void large_body_release(struct replica *replica, struct job *job) {
-  struct large_body *l = CONTAINER_OF(job, struct large_body, job);
+  struct large_body *large = CONTAINER_OF(job, struct large_body, job);
   (void)replica;
-  json_checker_free(l->checker);
-  free(l->request);
-  free(l);
+  json_checker_free(large->checker);
+  free(large->request);
+  free(large);
 }
 
 static enum api_action large_body_step(struct exchange *x, struct job *job, size_t *budget) {
   enum { ENDPOINT_BYTES_PER_UNIT = 4 }; /* the endpoint reads the whole body again, but faster */
-  struct large_body *l = CONTAINER_OF(job, struct large_body, job);
+  struct large_body *large = CONTAINER_OF(job, struct large_body, job);
   struct json_error syntax;
-  if (json_checker_go_on(l->checker, budget, &syntax) == JSON_CHECK_MORE) return API_WORKING;
+  if (json_checker_go_on(large->checker, budget, &syntax) == JSON_CHECK_MORE) return API_WORKING;
   /* This job is finished. The endpoint may start a job of its own. */
   x->call->job = NULL;
-  x->request = l->request;
-  x->body = body_text(l->request->body);
+  x->request = large->request;
+  x->body = body_text(large->request->body);
   x->checked = &syntax;
-  x->body_id = json_checker_found(l->checker);
+  x->body_id = json_checker_found(large->checker);
   route_find(x); /* points the collection and the id into the copy */
   x->call->units += x->body.n / ENDPOINT_BYTES_PER_UNIT;
   enum api_action action = API_RESPONDED;
   if (x->view->role != CORACLE_RAFT_LEADER)
     respond_not_leader(&x->response);
-  else if (leader_takes_write(x))
+  else if (leader_accepts_write(x))
     action = x->route->run(x);
-  large_body_release(x->replica, &l->job);
+  large_body_release(x->replica, &large->job);
   return action;
 }
 
 static enum api_action large_body_begin(struct exchange *x) {
   static const struct job_type type = {large_body_step, NULL, large_body_release};
-  struct large_body *l = memory_zalloc(sizeof *l);
-  l->request = http_request_copy(x->request);
-  l->checker = body_checker_new(x->api, body_text(l->request->body));
-  return job_begin(x, &l->job, &type);
+  struct large_body *large = memory_zalloc(sizeof *large);
+  large->request = http_request_copy(x->request);
+  large->checker = body_checker_new(x->api, body_text(large->request->body));
+  return job_begin(x, &large->job, &type);
 }
 
 /* ---- Starting a request ---- */
 
 /* Initializes the call of a new request, and returns its first exchange. */
-static struct exchange exchange_first(struct api *api, const struct api_view *view, struct replica *replica,
+static struct exchange exchange_start(struct api *api, const struct api_view *view, struct replica *replica,
                                       const struct http_request *request, const struct api_arrival *arrival,
                                       struct api_call *call, void *waiter, struct bytes *out) {
-  char *member_origin;
-  const char *origin = cors_allowed_origin(api, view, request, &member_origin);
-  grants_refresh(&api->grants, replica_store(replica));
   *call =
       (struct api_call){.keep_alive = request->keep_alive && !request->streams,
                         .head_only = request->method == HTTP_HEAD_,
                         .http_1_0 = request->http_1_0,
-                        .grant = grant_ref(access_default_grant(api, view)),
                         .client = arrival->client,
-                        .origin = origin,
-                        .member_origin = member_origin,
                         .by_https = arrival->is_encrypted || (api->has_tls && request_is_forwarded(request))};
+  call->origin = cors_allowed_origin(api, view, request, &call->member_origin);
   proxy_prefix_append(request, &call->prefix);
-  struct exchange x = {
-      .response = response_for(api, view, call, out),
-      .api = api,
-      .view = view,
-      .replica = replica,
-      .request = request,
-      .call = call,
-      .waiter = waiter,
-      .arrival = arrival,
-      .body = body_text(request->body),
-      .consistency = {.wait_ms = WAIT_DEFAULT_MS},
-  };
-  x.response.clock_ms = replica_clock_ms(replica, view->now_ms);
+  struct exchange x = exchange_resume(api, view, replica, call, waiter, out);
+  access_hold(&x, access_default_grant(api, view));
+  x.request = request;
+  x.arrival = arrival;
+  x.body = body_text(request->body);
+  x.consistency.wait_ms = WAIT_DEFAULT_MS;
   return x;
 }
 
@@ -293,7 +281,7 @@ static enum api_action reject_nothing(const struct exchange *x, enum replica_ver
 enum api_action api_request_head(struct api *api, const struct api_view *view, struct replica *replica,
                                  const struct http_request *request, const struct api_arrival *arrival,
                                  bool lacks_body, struct api_call *call, void *waiter, struct bytes *out) {
-  struct exchange x = exchange_first(api, view, replica, request, arrival, call, waiter, out);
+  struct exchange x = exchange_start(api, view, replica, request, arrival, call, waiter, out);
   char storage[HTTP_TOKEN_BYTES_MAX];
   struct slice proof;
   /* A proof of the secret includes a hash of the body, so it cannot be checked before the body arrives. */
@@ -324,7 +312,7 @@ static bool is_well_formed(struct exchange *x) {
 enum api_action api_request(struct api *api, const struct api_view *view, struct replica *replica,
                             const struct http_request *request, const struct api_arrival *arrival,
                             struct api_call *call, void *waiter, struct bytes *out) {
-  struct exchange x = exchange_first(api, view, replica, request, arrival, call, waiter, out);
+  struct exchange x = exchange_start(api, view, replica, request, arrival, call, waiter, out);
   const enum access access = check_head(&x);
   const struct route *route = x.route;
   if (access == ACCESS_DENIED) return API_RESPONDED;
@@ -342,9 +330,9 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   case BY_WRITER:
     call->minimal = prefers_minimal(request);
     if (!leader_is_here(&x, &action)) return action;
-    if (leads_in_a_moment(view) && leaderless_waits(&x, &action)) return action;
+    if (will_accept_writes_soon(view) && leaderless_waits(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
-    if (!leader_takes_write(&x)) return API_RESPONDED;
+    if (!leader_accepts_write(&x)) return API_RESPONDED;
     if ((request->body.n > 0 || !(route->flags & ROUTE_OPTIONAL_BODY)) && !content_check_type(&x))
       return API_RESPONDED;
     if (route->body_types != NULL && request->body.n > BODY_SMALL_BYTES) return large_body_begin(&x);
@@ -413,9 +401,9 @@ bool api_cancel(struct replica *replica, struct api_call *call) {
 
 void api_abandoned(struct api *api, const struct api_view *view, const struct api_call *call,
                    struct bytes *out) {
-  struct response a = response_for(api, view, call, out);
-  a.keep_alive = false;
-  respond_not_leader(&a);
+  struct response r = response_for(api, view, call, out);
+  r.keep_alive = false;
+  respond_not_leader(&r);
 }
 
 size_t api_call_bytes(const struct api_call *call) {

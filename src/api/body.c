@@ -25,50 +25,31 @@ struct json_checker *body_checker_new(const struct api *api, struct slice text) 
 }
 
 void body_syntax_error(const struct json_error *syntax, struct error *error) {
-  switch (syntax->fault) {
-  case JSON_EMPTY:
-    error_set(error, PROBLEM_INVALID_JSON, "The text is empty, but JSON is expected.");
-    break;
-  case JSON_MARK:
-    error_set(error, PROBLEM_INVALID_JSON, "The JSON begins with two byte order marks; remove them.");
-    break;
-  case JSON_UTF16:
-    error_set(error, PROBLEM_INVALID_JSON,
-              "The JSON is encoded in UTF-16; save the text as UTF-8 and send it again.");
-    break;
-  case JSON_UTF8:
-    error_set(error, PROBLEM_INVALID_JSON,
-              "The JSON has invalid UTF-8 at the given offset; save the text as UTF-8 and "
-              "send it again.");
-    break;
-  case JSON_UNQUOTED:
-    error_set(error, PROBLEM_INVALID_JSON,
-              "JSON needs double quotes around names and strings: {\"name\": \"value\"}. The Windows command "
-              "line removes them; there, write \"{\\\"name\\\": \\\"value\\\"}\".");
-    break;
-  case JSON_SEVERAL:
-    error_set(error, PROBLEM_INVALID_JSON,
-              "There is extra text after the end of the JSON value. An import needs one document per line; "
-              "with curl, use --data-binary, because -d removes the line breaks.");
-    break;
-  case JSON_NAME_TWICE:
-    error_set(
-        error, PROBLEM_INVALID_JSON,
-        "A JSON object has two fields with the same name; the second is at the given offset. Remove one.");
-    break;
-  case JSON_TOO_DEEP:
+  static const char *const details[] = {
+      [JSON_EMPTY] = "The text is empty, but JSON is expected.",
+      [JSON_MARK] = "The JSON begins with two byte order marks; remove them.",
+      [JSON_UTF16] = "The JSON is encoded in UTF-16; save the text as UTF-8 and send it again.",
+      [JSON_UTF8] = "The JSON has invalid UTF-8 at the given offset; save the text as UTF-8 and "
+                    "send it again.",
+      [JSON_UNQUOTED] =
+          "JSON needs double quotes around names and strings: {\"name\": \"value\"}. The Windows command "
+          "line removes them; there, write \"{\\\"name\\\": \\\"value\\\"}\".",
+      [JSON_SEVERAL] =
+          "There is extra text after the end of the JSON value. An import needs one document per line; "
+          "with curl, use --data-binary, because -d removes the line breaks.",
+      [JSON_NAME_TWICE] =
+          "A JSON object has two fields with the same name; the second is at the given offset. Remove one.",
+  };
+  if (syntax->fault == JSON_TOO_DEEP)
     error_set(error, PROBLEM_TOO_DEEP, "The document is nested too deeply; the limit is %d levels.",
               JSON_DEPTH_MAX);
-    break;
-  case JSON_TOO_MANY_MEMBERS:
+  else if (syntax->fault == JSON_TOO_MANY_MEMBERS)
     error_set(error, PROBLEM_TOO_MANY_KEYS, "A JSON object has too many fields; the limit is %d.",
               JSON_MEMBERS_MAX);
-    break;
-  case JSON_FINE:
-  case JSON_SYNTAX:
-  case JSON_SURROGATE:
+  else if (syntax->fault < sizeof details / sizeof *details && details[syntax->fault] != NULL)
+    error_set(error, PROBLEM_INVALID_JSON, "%s", details[syntax->fault]);
+  else
     error_set(error, PROBLEM_INVALID_JSON, "Invalid JSON at the given offset: %s.", syntax->detail);
-  }
   error->has_offset = true;
   error->offset = syntax->offset;
   error->is_many = syntax->fault == JSON_SEVERAL;

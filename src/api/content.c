@@ -167,10 +167,9 @@ bool accept_choose(struct exchange *x) {
   x->media = produced != 0 ? preferred_media(x->request, produced) : (enum media)0;
   if (produced == 0 || x->media != 0) return true;
   append_types(&names, produced, "");
-  bytes_append(&names, "", 1);
   problem_open(&body, PROBLEM_NOT_ACCEPTABLE,
                "The Accept header allows none of the media types of this resource, which are: %s.",
-               (const char *)names.data);
+               bytes_text(&names));
   field_name(&body, "available");
   bytes_append_string(&body, "[");
   append_types(&body, produced, "\"");
@@ -239,47 +238,32 @@ void request_append_upload_command(const struct exchange *x, const char *type, s
   request_append_url(x, out);
 }
 
-/* Unsupported media types that clients use for files with many documents. They get a hint on how to
- * import. */
-static const struct {
-  const char *type;
-  bool is_table;
-} bulk_types[] = {
-    {"application/ndjson", false},
-    {"application/jsonl", false},
-    {"application/x-jsonl", false},
-    {"application/jsonlines", false},
-    {"application/x-ldjson", false},
-    {"application/x-jsonlines", false},
-    {"text/x-ndjson", false},
-    {"text/jsonl", false},
-    {"application/csv", true},
-    {"application/vnd.ms-excel", true},
-    {"application/vnd.openxmlformats-officedocument.spreadsheetml.sheet", true},
-    {"application/vnd.oasis.opendocument.spreadsheet", true},
-    {"text/tab-separated-values", true},
-};
-enum { BULK_TYPES_N = sizeof bulk_types / sizeof *bulk_types };
+/* Clients send these unsupported media types for files with many documents, and get a hint on importing. */
+static const char line_types[] =
+    "application/ndjson, application/jsonl, application/x-jsonl, application/jsonlines, "
+    "application/x-ldjson, application/x-jsonlines, text/x-ndjson, text/jsonl";
+static const char table_types[] = "application/csv, application/vnd.ms-excel, text/tab-separated-values, "
+                                  "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet, "
+                                  "application/vnd.oasis.opendocument.spreadsheet";
 
 /* Appends advice for a body of the wrong media type. The usual cause is `curl -d`, which declares a form. */
 static void append_advice(const struct exchange *x, struct bytes *out) {
   const struct http_request *request = x->request;
-  const struct slice types_taken = slice_of(x->route->body_types);
-  const struct slice type = sent_type(request), method = request->method_name;
-  size_t i = header_has_item(types_taken, slice_of(API_STREAMED_TYPE)) ? 0 : BULK_TYPES_N;
-  while (i < BULK_TYPES_N && !slice_is_caseless(type, bulk_types[i].type)) i++;
-  if (slice_is(types_taken, API_STREAMED_TYPE)) {
+  const struct slice accepted = slice_of(x->route->body_types);
+  const struct slice method = request->method_name;
+  const bool can_import = header_has_item(accepted, slice_of(API_STREAMED_TYPE));
+  if (slice_is(accepted, API_STREAMED_TYPE)) {
     /* The client may be trying to create a collection. */
     bytes_append_string(out, "To create a collection, POST its first document to /v1/collections/NAME. This "
                              "URL only restores a backup: ");
     request_append_upload_command(x, API_STREAMED_TYPE, out);
-  } else if (header_has_item(types_taken, slice_of("application/json-patch+json"))) {
+  } else if (header_has_item(accepted, slice_of("application/json-patch+json"))) {
     bytes_append_string(out, "Send the fields to change with Content-Type: application/merge-patch+json (or "
                              "application/json), or a list of operations with application/json-patch+json.");
-  } else if (i < BULK_TYPES_N && bulk_types[i].is_table) {
+  } else if (can_import && content_is(request, table_types)) {
     bytes_append_string(out, "This spreadsheet format is not supported. Save the table as CSV, and run: ");
     request_append_upload_command(x, API_TABLE_TYPE, out);
-  } else if (i < BULK_TYPES_N) {
+  } else if (can_import && content_is(request, line_types)) {
     bytes_append_string(out, "To import many documents, one per line, run: ");
     request_append_upload_command(x, API_STREAMED_TYPE, out);
   } else {

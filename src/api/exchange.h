@@ -130,7 +130,7 @@ struct exchange {
   enum media media; /* the media type that was chosen for the response */
 };
 
-/* Returns the exchange with which a request continues after it has waited. */
+/* Returns a new exchange for the call, without the request. */
 struct exchange exchange_resume(struct api *, const struct api_view *, struct replica *, struct api_call *,
                                 void *waiter, struct bytes *out);
 

@@ -29,34 +29,35 @@ bool leader_can_write(const struct api_view *view, struct error *error) {
 /* ---- No leader ---- */
 
 /* Adds the fields "leader" and "term" to a problem, and ends the response. */
-static void end_leader_problem(const struct response *a, struct bytes *body) {
-  field_leader(body, a->view);
-  field_u64(body, "term", a->view->term);
-  response_end_problem(a, body);
+static void end_leader_problem(const struct response *r, struct bytes *body) {
+  field_leader(body, r->view);
+  field_u64(body, "term", r->view->term);
+  response_end_problem(r, body);
 }
 
-enum api_action respond_not_leader(const struct response *a) {
-  const enum problem problem = a->view->leader ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER;
+enum api_action respond_not_leader(const struct response *r) {
+  const enum problem problem = r->view->leader ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER;
   struct bytes body = {0};
-  if (a->hides_node_details)
-    return respond_problem(a, problem,
+  if (r->hides_node_details)
+    return respond_problem(r, problem,
                            "This node cannot reach a leader; try again. Send a token to see the reason.");
-  if (a->view->leader)
+  if (r->view->leader)
     problem_open(&body, problem,
                  "This node is not the leader. Send the request to %s%s, or try again in a moment.",
-                 api_scheme(a->view->leader->has_tls), a->view->leader->http);
+                 api_scheme(r->view->leader->has_tls), r->view->leader->http);
   else
-    problem_open(&body, problem, "%s", a->view->no_leader_reason);
-  response_begin_problem(a, problem);
-  end_leader_problem(a, &body);
+    problem_open(&body, problem, "%s", r->view->no_leader_reason);
+  response_begin_problem(r, problem);
+  end_leader_problem(r, &body);
   return API_RESPONDED;
 }
 
 uint64_t leaderless_until_ms(const struct exchange *x) {
-  const uint64_t asked_ms = x->arrival->ms + x->consistency.wait_ms,
-                 known_ms = x->api->leader_seen_ms + WAIT_DEFAULT_MS;
+  const uint64_t request_deadline_ms = x->arrival->ms + x->consistency.wait_ms,
+                 cluster_deadline_ms = x->api->leader_seen_ms + WAIT_DEFAULT_MS;
   if (x->arrival->ms == 0) return 0;
-  return x->consistency.has_wait_ms || asked_ms < known_ms ? asked_ms : known_ms;
+  return x->consistency.has_wait_ms || request_deadline_ms < cluster_deadline_ms ? request_deadline_ms
+                                                                                 : cluster_deadline_ms;
 }
 
 bool leaderless_waits(struct exchange *x, enum api_action *action) {
@@ -67,13 +68,13 @@ bool leaderless_waits(struct exchange *x, enum api_action *action) {
   return true;
 }
 
-enum api_action respond_outcome_unknown(const struct response *a) {
+enum api_action respond_outcome_unknown(const struct response *r) {
   struct bytes body = {0};
   problem_open(&body, PROBLEM_OUTCOME_UNKNOWN,
                "Contact with the leader was lost before it confirmed the write. The write may or may not "
                "take effect. Read the document before you try again.");
   field_string(&body, "outcome", slice_of("unknown"));
-  return respond_problem_body(a, PROBLEM_OUTCOME_UNKNOWN, &body);
+  return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
 }
 
 /* ---- Another node leads ---- */
@@ -81,7 +82,7 @@ enum api_action respond_outcome_unknown(const struct response *a) {
 /* Returns true if the client can probably follow a redirect to the leader's own address. A client behind a
  * proxy or a published port can reach only one node. A proxy that adds no headers usually shows itself by
  * using HTTP/1.0, or by a foreign name in Host. Web pages are recognised by Origin. */
-static bool can_follow(const struct exchange *x) {
+static bool can_follow_redirect(const struct exchange *x) {
   const struct http_request *request = x->request;
   if (http_request_is_of_proxy(request) || http_request_header(request, HTTP_ORIGIN).at != NULL) return false;
   /* A plain HTTP client may not trust the leader's certificate, and an HTTPS client must not be sent to plain
@@ -112,7 +113,7 @@ static enum api_action follower_write(struct exchange *x) {
   case API_AUTO:
     /* Clients drop Authorization when redirected to another port. That matters only if the cluster has
      * tokens. */
-    redirects = !x->view->leader_closed && can_follow(x) && !x->call->is_proven &&
+    redirects = !x->view->leader_closed && can_follow_redirect(x) && !x->call->is_proven &&
                 (!x->call->has_token || x->api->grants.n == 0);
     break;
   case API_FORWARD_WRITES:
@@ -171,24 +172,22 @@ static void append_line(struct bytes *out, struct slice name, struct slice value
 
 void api_forward_request(struct api *api, const struct api_view *view, const struct api_call *call,
                          const struct http_request *request, struct bytes *out) {
-  /* These headers are hop-by-hop, or are replaced below. */
-  static const char *const left_out[] = {
-      "Authorization",
-      "Connection",
-      "Content-Length",
-      "Expect",
-      "Host",
-      FORWARDED_BY,
-      FORWARDED_TOKEN,
-      "Keep-Alive",
-      "Origin", /* this node has already checked it */
-      "Proxy-Connection",
-      "TE",
-      "Trailer",
-      "Upgrade",
-      "Transfer-Encoding",
-      NULL,
-  };
+  /* These headers are hop-by-hop, or are replaced below. This node has already checked Origin. */
+  static const char *const dropped[] = {"Authorization",
+                                        "Connection",
+                                        "Content-Length",
+                                        "Expect",
+                                        "Host",
+                                        FORWARDED_BY,
+                                        FORWARDED_TOKEN,
+                                        "Keep-Alive",
+                                        "Origin",
+                                        "Proxy-Connection",
+                                        "TE",
+                                        "Trailer",
+                                        "Upgrade",
+                                        "Transfer-Encoding",
+                                        NULL};
   bytes_append_slice(out, request->method_name);
   bytes_append_string(out, " ");
   bytes_append_slice(out, request->target);
@@ -201,12 +200,12 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
   }
   for (size_t i = 0; i < request->headers_n; i++) {
     const struct http_field *field = &request->headers[i];
-    bool goes_along = !is_one_of(field->name, left_out);
+    bool is_copied = !is_one_of(field->name, dropped);
     /* The Connection header lists further hop-by-hop headers (RFC 9110, 7.6.1). */
     struct slice options;
-    for (size_t c = 0; goes_along && http_request_next_header(request, HTTP_CONNECTION, &c, &options);)
-      goes_along = !header_has_item(options, field->name);
-    if (goes_along) append_line(out, field->name, field->value);
+    for (size_t c = 0; is_copied && http_request_next_header(request, HTTP_CONNECTION, &c, &options);)
+      is_copied = !header_has_item(options, field->name);
+    if (is_copied) append_line(out, field->name, field->value);
   }
   access_write_sender(api, call, out);
   if (view->leader_token == NULL) access_write_token(call, out);      /* an older leader has no tokens */
@@ -225,16 +224,14 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
  * because only it has seen the client's connection and Origin. */
 static void begin_response(struct api *api, const struct api_call *call, int status, struct slice head,
                            struct bytes *out) {
-  static const char *const left_out[] = {
-      "Access-Control-Allow-Origin",
-      "Access-Control-Expose-Headers",
-      "Connection",
-      "Content-Length",
-      "Keep-Alive",
-      "Transfer-Encoding",
-      "Vary",
-      NULL,
-  };
+  static const char *const dropped[] = {"Access-Control-Allow-Origin",
+                                        "Access-Control-Expose-Headers",
+                                        "Connection",
+                                        "Content-Length",
+                                        "Keep-Alive",
+                                        "Transfer-Encoding",
+                                        "Vary",
+                                        NULL};
   http_response_begin(out, status);
   while (head.n > 0) {
     const char *end = memchr(head.at, '\r', head.n);
@@ -243,7 +240,7 @@ static void begin_response(struct api *api, const struct api_call *call, int sta
     const size_t taken = line.n + 2 < head.n ? line.n + 2 : head.n; /* includes the CRLF */
     struct slice rest = line;
     head = (struct slice){head.at + taken, head.n - taken};
-    if (is_one_of(header_take(&rest, ':'), left_out)) continue;
+    if (is_one_of(header_take(&rest, ':'), dropped)) continue;
     bytes_append_slice(out, line);
     bytes_append_string(out, "\r\n");
   }
@@ -292,18 +289,19 @@ bool api_forward_is_decided(const struct api_call *call, struct slice response) 
   enum { VERSION_BYTES = sizeof version - 1 };
   if (response.n <= VERSION_BYTES) return true;
   const char first_digit = response.at[VERSION_BYTES];
-  const bool is_read_first = call->route->method == HTTP_PATCH_ || call->route->flags & ROUTE_READS_FIRST;
+  const bool may_skip_log =
+      call->route == NULL || call->route->method == HTTP_PATCH_ || call->route->flags & ROUTE_READS_FIRST;
   if (first_digit == '5') return false;
-  return first_digit != '4' || !is_read_first ||
+  return first_digit != '4' || !may_skip_log ||
          memmem(response.at, response.n, replayed, sizeof replayed - 1) != NULL;
 }
 
 void api_forward_failed(struct api *api, const struct api_view *view, const struct api_call *call, bool sent,
                         struct bytes *out) {
-  const struct response a = response_for(api, view, call, out);
+  const struct response r = response_for(api, view, call, out);
   if (sent)
-    respond_outcome_unknown(&a);
+    respond_outcome_unknown(&r);
   else
-    respond_problem(&a, PROBLEM_LEADER_UNREACHABLE,
+    respond_problem(&r, PROBLEM_LEADER_UNREACHABLE,
                     "The write could not be sent to the leader and has not taken effect; try again.");
 }

@@ -29,7 +29,7 @@
 enum { PORT_OF_HTTP = 80, PORT_OF_HTTPS = 443 };
 
 /* Splits HOST[:PORT], and returns the host. *port is empty if there is none. */
-static struct slice take_host(struct slice authority, struct slice *port) {
+static struct slice split_host(struct slice authority, struct slice *port) {
   size_t n = authority.n;
   while (n > 0 && isdigit((unsigned char)authority.at[n - 1])) n--;
   *port = (struct slice){0};
@@ -56,14 +56,14 @@ static const char *split_origin(struct slice origin, struct slice *scheme, struc
                                 struct slice *port) {
   static const char malformed[] =
       "is not a list of origins: each must be SCHEME://HOST or SCHEME://HOST:PORT";
-  const char *behind = origin.n > 0 ? memmem(origin.at, origin.n, "://", 3) : NULL;
+  const char *separator = origin.n > 0 ? memmem(origin.at, origin.n, "://", 3) : NULL;
   uint64_t number;
-  if (behind == NULL) return malformed;
-  *scheme = (struct slice){origin.at, (size_t)(behind - origin.at)};
-  const struct slice authority = {behind + 3, origin.n - scheme->n - 3};
+  if (separator == NULL) return malformed;
+  *scheme = (struct slice){origin.at, (size_t)(separator - origin.at)};
+  const struct slice authority = {separator + 3, origin.n - scheme->n - 3};
   if (authority.n > 0 && memchr(authority.at, '/', authority.n) != NULL)
     return "has an origin with a path: an origin ends with its host or port, without a slash";
-  *host = take_host(authority, port);
+  *host = split_host(authority, port);
   if (!is_host_name(*host) || (port->at != NULL && !is_port(*port, &number))) return malformed;
   if (scheme->n == 0 || !isalpha((unsigned char)scheme->at[0])) return malformed;
   for (size_t i = 1; i < scheme->n; i++)
@@ -147,7 +147,7 @@ static bool is_localhost(struct slice host) {
  * cannot produce any of these. */
 static bool is_name_of_this_host(const struct api *api, struct slice authority) {
   if (slice_is(authority, api->http_text)) return true; /* fast path for the usual case */
-  struct slice port, host = take_host(authority, &port);
+  struct slice port, host = split_host(authority, &port);
   struct address address;
   if (is_localhost(host) || (api->host != NULL && slice_is_caseless(host, api->host))) return true;
   return is_address(host, &address) && (address_is_loopback(&address) || is_same_host(&address, &api->http));
@@ -184,7 +184,7 @@ void proxy_prefix_append(const struct http_request *request, struct bytes *prefi
 bool origin_host_is_own(const struct exchange *x) {
   const struct api *api = x->api;
   const struct slice authority = http_request_header(x->request, HTTP_HOST);
-  struct slice port, host = take_host(authority, &port);
+  struct slice port, host = split_host(authority, &port);
   struct address address;
   uint64_t number = x->call->by_https ? PORT_OF_HTTPS : PORT_OF_HTTP;
   if ((port.n > 0 && !is_port(port, &number)) || number != api->http.port) return false;
@@ -203,11 +203,11 @@ static bool is_own_origin(const struct http_request *request, struct slice origi
   if (slice_is(http_request_header(request, HTTP_SEC_FETCH_SITE), "same-origin")) return true;
   if (origin.n <= n || strncasecmp(origin.at, scheme, n) != 0) return false;
   struct slice ports[2];
-  struct slice of_page = take_host((struct slice){origin.at + n, origin.n - n}, &ports[0]);
-  struct slice of_node = take_host(http_request_header(request, HTTP_HOST), &ports[1]);
+  struct slice page_host = split_host((struct slice){origin.at + n, origin.n - n}, &ports[0]);
+  struct slice node_host = split_host(http_request_header(request, HTTP_HOST), &ports[1]);
   for (size_t i = 0; i < 2; i++)
     if (ports[i].n == 0) ports[i] = slice_of(by_https ? "443" : "80");
-  return slice_equal_caseless(of_page, of_node) && slice_equal(ports[0], ports[1]);
+  return slice_equal_caseless(page_host, node_host) && slice_equal(ports[0], ports[1]);
 }
 
 const char *cors_allowed_origin(const struct api *api, const struct api_view *view,
@@ -231,7 +231,7 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
   const bool has_address = is_address(host, &address);
   const bool is_loopback = has_address ? address_is_loopback(&address) : is_localhost(host);
   for (const struct api_member *member = view->members; member < view->members + view->members_n; member++) {
-    struct slice member_port, member_host = take_host(slice_of(member->http), &member_port);
+    struct slice member_port, member_host = split_host(slice_of(member->http), &member_port);
     uint64_t member_number;
     if (!is_port(member_port, &member_number) || member_number != number) continue;
     /* A member with a certificate serves plain HTTP pages only on loopback. Any other plain page from its
@@ -252,25 +252,25 @@ bool origin_check(struct exchange *x) {
   const size_t origins_n = http_request_header_count(request, HTTP_ORIGIN);
   const struct slice origin = http_request_header(request, HTTP_ORIGIN);
   const struct slice authority = http_request_header(request, HTTP_HOST);
-  const bool host_is_fine =
+  const bool is_host_allowed =
       !x->api->loopback || is_name_of_this_host(x->api, authority) ||
       http_request_header_count(request, HTTP_HOST) == 0; /* HTTP/1.0 may omit Host; browsers never do */
-  const bool origin_is_fine =
+  const bool is_origin_allowed =
       origins_n == 0 ||
       (origins_n == 1 && (x->call->origin != NULL || is_own_origin(request, origin, x->call->by_https)));
-  if ((host_is_fine && origin_is_fine) || is_from_member(x)) return true;
+  if ((is_host_allowed && is_origin_allowed) || is_from_member(x)) return true;
 
   struct slice scheme, host, port;
   const int n = (int)origin.n;
   if (origins_n > 1)
     return reject_request(x, PROBLEM_MALFORMED_REQUEST,
                           "The request has the Origin header twice; send it once or not at all.");
-  if (!host_is_fine) {
+  if (!is_host_allowed) {
     respond_problem(&x->response, PROBLEM_HOST_NOT_ALLOWED,
                     "This node listens on loopback only, and does not accept the Host header \"%.*s\". Use "
                     "localhost or the node's IP address.",
                     (int)authority.n, authority.at);
-    host = take_host(authority, &port);
+    host = split_host(authority, &port);
     if (authority.n <= WARNED_NAME_BYTES_MAX && is_host_name(host))
       access_warn(x,
                   "a request to the host %.*s was refused: a reverse proxy in front of this port must send "
@@ -325,9 +325,10 @@ void cors_preflight_headers(const struct exchange *x, struct slice methods) {
   if (x->call->origin == NULL || http_request_header(request, HTTP_ACCESS_CONTROL_REQUEST_METHOD).at == NULL)
     return;
   bytes_append_slice(&headers, known);
-  struct slice asked, name;
-  for (size_t i = 0; http_request_next_header(request, HTTP_ACCESS_CONTROL_REQUEST_HEADERS, &i, &asked);) {
-    while (http_list_next(&asked, &name)) {
+  struct slice requested, name;
+  for (size_t i = 0;
+       http_request_next_header(request, HTTP_ACCESS_CONTROL_REQUEST_HEADERS, &i, &requested);) {
+    while (http_list_next(&requested, &name)) {
       if (!http_is_token(name) || header_has_item(known, name)) continue;
       bytes_append_string(&headers, ", ");
       bytes_append_slice(&headers, name);
@@ -363,7 +364,8 @@ bool https_check(struct exchange *x) {
   if (x->route->flags & ROUTE_PLAIN_HTTP) return true;
   if (request_is_forwarded(request) || authorization_of(x->api, request) == AUTHORIZATION_RIGHT) return true;
 
-  const bool is_of_proxy = http_request_is_of_proxy(request), redirects = !is_of_proxy && is_navigation(x);
+  const bool is_from_proxy = http_request_is_of_proxy(request),
+             redirects = !is_from_proxy && is_navigation(x);
   const char *advice =
       access_report_exposed_token(x)
           ? " The token came unencrypted, so others may know it: replace it ('coracle token renew')."
@@ -371,7 +373,7 @@ bool https_check(struct exchange *x) {
   const enum problem problem = redirects ? PROBLEM_HTTPS_REDIRECT : PROBLEM_HTTPS_REQUIRED;
   x->call->by_https = true;
   request_append_url(x, &url);
-  if (is_of_proxy)
+  if (is_from_proxy)
     problem_open(&body, problem,
                  "A proxy on another host forwarded this request unencrypted. Configure the proxy to connect "
                  "to this node over HTTPS.%s",

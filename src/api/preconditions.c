@@ -65,9 +65,9 @@ static bool read_tags(struct exchange *x, enum http_header header, uint64_t revi
     /* The value is a list of tags, in which empty items are allowed (RFC 9110, 5.6.1.2). */
     text = http_trim(text);
     while (text.n > 0) {
-      const bool is_fine = *text.at == ',' || take_tag(&text, revision, tags);
-      if (is_fine) text = http_trim(text);
-      if (!is_fine || (text.n > 0 && *text.at != ',')) {
+      const bool is_valid = *text.at == ',' || take_tag(&text, revision, tags);
+      if (is_valid) text = http_trim(text);
+      if (!is_valid || (text.n > 0 && *text.at != ',')) {
         const char *name = http_header_name(header);
         return reject_request(
             x, PROBLEM_INVALID_PRECONDITION,
@@ -119,8 +119,9 @@ void preconditions_adjust_delete(const struct exchange *x, struct command *comma
     /* A missing document cannot reappear with that revision if the revision is already applied here, or is
      * not yet committed, so that no client has seen it. A revision in between may have been read on a node
      * that is ahead of this one. */
-    const bool is_settled = command->revision <= store_revision(store) || command->revision > x->view->commit;
-    if (!is_settled || store_get(store, command->collection, command->id) != NULL) return;
+    const bool cannot_reappear =
+        command->revision <= store_revision(store) || command->revision > x->view->commit;
+    if (!cannot_reappear || store_get(store, command->collection, command->id) != NULL) return;
     command->condition = COMMAND_IF_ABSENT;
     command->revision = 0;
   }

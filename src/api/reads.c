@@ -17,15 +17,15 @@ uint64_t known_commit_index(const struct api_view *view) {
   return view->leader_commit > view->commit ? view->leader_commit : view->commit;
 }
 
-enum api_action respond_not_ready(const struct response *a, const char *detail) {
+enum api_action respond_not_ready(const struct response *r, const char *detail) {
   struct bytes body = {0};
-  if (a->hides_node_details)
-    return respond_problem(a, PROBLEM_NOT_READY,
+  if (r->hides_node_details)
+    return respond_problem(r, PROBLEM_NOT_READY,
                            "This node is not ready yet; try again. Send a token to see the reason.");
   problem_open(&body, PROBLEM_NOT_READY, "%s", detail);
-  field_u64(&body, "applied", a->view->applied);
-  field_u64(&body, "commit", known_commit_index(a->view));
-  return respond_problem_body(a, PROBLEM_NOT_READY, &body);
+  field_u64(&body, "applied", r->view->applied);
+  field_u64(&body, "commit", known_commit_index(r->view));
+  return respond_problem_body(r, PROBLEM_NOT_READY, &body);
 }
 
 /* A number with thousands separators, such as 12,345. */
@@ -45,8 +45,8 @@ static struct grouped grouped(uint64_t value) {
   return result;
 }
 
-enum api_action respond_catching_up(const struct response *a, uint64_t until) {
-  const struct api_view *view = a->view;
+enum api_action respond_catching_up(const struct response *r, uint64_t until) {
+  const struct api_view *view = r->view;
   char detail[200];
   if (view->image_bytes > 0)
     snprintf(detail, sizeof detail,
@@ -55,7 +55,7 @@ enum api_action respond_catching_up(const struct response *a, uint64_t until) {
   else
     snprintf(detail, sizeof detail, "This node has applied %s of %s entries.", grouped(view->applied).text,
              grouped(until).text);
-  return respond_not_ready(a, detail);
+  return respond_not_ready(r, detail);
 }
 
 /* ---- Failed reads ---- */
@@ -96,14 +96,14 @@ enum api_action respond_read_failed(const struct exchange *x, enum replica_verdi
 /* ---- Reading now or later ---- */
 
 /* Runs the endpoint, unless the read is stale and the store is incomplete or older than ?max_stale_ms=. */
-static enum api_action respond_read(struct exchange *x, endpoint *reader) {
+static enum api_action run_read(struct exchange *x, endpoint *run) {
   const struct consistency *wanted = &x->consistency;
   const struct api_view *view = x->view;
   x->response.stale = wanted->stale;
-  if (!wanted->stale) return reader(x);
+  if (!wanted->stale) return run(x);
   if (view->incomplete) return respond_store_incomplete(x);
   if (!wanted->bounded || (view->freshness_known && view->staleness_ms <= wanted->stale_ms_max))
-    return reader(x);
+    return run(x);
   if (view->freshness_known)
     respond_problem(&x->response, PROBLEM_TOO_STALE,
                     "This node's data may be %" PRIu64
@@ -116,17 +116,17 @@ static enum api_action respond_read(struct exchange *x, endpoint *reader) {
   return API_RESPONDED;
 }
 
-enum api_action reads_begin(struct exchange *x, endpoint *reader) {
+enum api_action reads_begin(struct exchange *x, endpoint *run) {
   struct consistency *wanted = &x->consistency;
   const bool asks_leader = !wanted->stale || x->call->needs_token_check;
-  if (!asks_leader && wanted->min_revision <= replica_applied(x->replica)) return respond_read(x, reader);
+  if (!asks_leader && wanted->min_revision <= replica_applied(x->replica)) return run_read(x, run);
   if (asks_leader && x->view->leader == NULL) {
     const uint64_t until_ms = leaderless_until_ms(x);
     if (x->route->responder != BY_READER || x->view->now_ms >= until_ms)
       return respond_not_leader(&x->response);
     wanted->wait_ms = until_ms - x->view->now_ms; /* the replica retries until then */
   }
-  return reads_wait(x, reader, respond_read_failed);
+  return reads_wait(x, run, respond_read_failed);
 }
 
 /* The data of a waiting request, in one allocation. The text that the slices point to follows the fields. */
@@ -157,7 +157,7 @@ static struct http_field save_field(char **at, struct http_field field) {
   return (struct http_field){name, save_text(at, field.value)};
 }
 
-enum api_action reads_wait(struct exchange *x, endpoint *reader, read_failure_handler *on_failure) {
+enum api_action reads_wait(struct exchange *x, endpoint *run, read_failure_handler *on_failure) {
   const struct http_request *request = x->request;
   const struct consistency *wanted = &x->consistency;
   size_t headers_n = 0, text_bytes = request->path.n + x->collection.n + x->id.n;
@@ -171,7 +171,7 @@ enum api_action reads_wait(struct exchange *x, endpoint *reader, read_failure_ha
   const size_t fields_n = headers_n + request->parameters_n;
   struct saved_read *saved = memory_alloc(sizeof *saved + fields_n * sizeof saved->fields[0] + text_bytes);
   char *text = (char *)&saved->fields[fields_n];
-  saved->endpoint = reader;
+  saved->endpoint = run;
   saved->on_failure = on_failure;
   saved->path = save_text(&text, request->path);
   saved->collection = save_text(&text, x->collection);
@@ -214,7 +214,7 @@ enum api_action reads_complete(struct exchange *x, enum replica_verdict verdict)
   if (verdict != REPLICA_READABLE)
     saved->on_failure(x, verdict);
   else if (access_recheck(x))
-    action = respond_read(x, saved->endpoint);
+    action = run_read(x, saved->endpoint);
   x->request = NULL;
   return action;
 }

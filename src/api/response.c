@@ -115,74 +115,74 @@ struct response response_for(struct api *api, const struct api_view *view, const
                            .prefix = slice_of_bytes(&call->prefix)};
 }
 
-void response_begin(const struct response *a, int status, enum cache cache) {
+void response_begin(const struct response *r, int status, enum cache cache) {
   enum { HEAD_BYTES = 512 }; /* enough for most headers, so that one allocation suffices */
-  struct date_cache *date = &a->api->date;
-  const time_t now_s = (time_t)(a->view->wall_ms / 1000);
+  struct date_cache *date = &r->api->date;
+  const time_t now_s = (time_t)(r->view->wall_ms / 1000);
   if (now_s != date->s || date->text[0] == '\0') {
     struct tm utc;
     date->s = now_s;
     gmtime_r(&now_s, &utc);
     strftime(date->text, sizeof date->text, "%a, %d %b %Y %H:%M:%S GMT", &utc);
   }
-  bytes_reserve(a->out, HEAD_BYTES);
-  http_response_begin(a->out, status);
-  http_response_header(a->out, "Server", slice_of("coracle/" CORACLE_VERSION)); /* RFC 9110, 10.2.4 */
-  http_response_line(a->out, slice_of("Date"), slice_of(date->text));           /* RFC 9110, 6.6.1 */
-  http_response_line(a->out, slice_of("Cache-Control"),
+  bytes_reserve(r->out, HEAD_BYTES);
+  http_response_begin(r->out, status);
+  http_response_header(r->out, "Server", slice_of("coracle/" CORACLE_VERSION)); /* RFC 9110, 10.2.4 */
+  http_response_line(r->out, slice_of("Date"), slice_of(date->text));           /* RFC 9110, 6.6.1 */
+  http_response_line(r->out, slice_of("Cache-Control"),
                      slice_of(cache == CACHE_NO_CACHE ? "no-cache" : "no-store"));
-  if (!a->hides_node_details) {
-    http_response_header_u64(a->out, "Coracle-Revision", a->view->applied);
-    http_response_header_u64(a->out, "Coracle-Term", a->view->term);
-    http_response_header(a->out, "Coracle-Node", slice_of(a->api->name));
-    http_response_line(a->out, slice_of("Coracle-Role"), role_name(a->view->role));
+  if (!r->hides_node_details) {
+    http_response_header_u64(r->out, "Coracle-Revision", r->view->applied);
+    http_response_header_u64(r->out, "Coracle-Term", r->view->term);
+    http_response_header(r->out, "Coracle-Node", slice_of(r->api->name));
+    http_response_line(r->out, slice_of("Coracle-Role"), role_name(r->view->role));
   }
-  if (a->stale && a->view->freshness_known)
-    http_response_header_u64(a->out, "Coracle-Staleness-Ms", a->view->staleness_ms);
-  cors_headers(&a->api->origins, a->origin, a->out);
+  if (r->stale && r->view->freshness_known)
+    http_response_header_u64(r->out, "Coracle-Staleness-Ms", r->view->staleness_ms);
+  cors_headers(&r->api->origins, r->origin, r->out);
 }
 
-void response_end_json(const struct response *a, struct bytes *body) {
-  http_response_end(a->out, "application/json", slice_of_bytes(body), a->keep_alive, a->head_only);
+void response_end_json(const struct response *r, struct bytes *body) {
+  http_response_end(r->out, "application/json", slice_of_bytes(body), r->keep_alive, r->head_only);
   bytes_close(body);
 }
 
-void response_end_empty(const struct response *a) {
-  http_response_end(a->out, NULL, (struct slice){0}, a->keep_alive, a->head_only);
+void response_end_empty(const struct response *r) {
+  http_response_end(r->out, NULL, (struct slice){0}, r->keep_alive, r->head_only);
 }
 
-enum api_action respond_json(const struct response *a, int status, struct bytes *body) {
-  response_begin(a, status, CACHE_NO_STORE);
-  response_end_json(a, body);
+enum api_action respond_json(const struct response *r, int status, struct bytes *body) {
+  response_begin(r, status, CACHE_NO_STORE);
+  response_end_json(r, body);
   return API_RESPONDED;
 }
 
-enum api_action respond_empty(const struct response *a, int status) {
-  response_begin(a, status, CACHE_NO_STORE);
-  response_end_empty(a);
+enum api_action respond_empty(const struct response *r, int status) {
+  response_begin(r, status, CACHE_NO_STORE);
+  response_end_empty(r);
   return API_RESPONDED;
 }
 
-void response_stream(const struct response *a, const char *media_type) {
-  http_response_stream(a->out, media_type, a->keep_alive, a->http_1_0);
+void response_stream(const struct response *r, const char *media_type) {
+  http_response_stream(r->out, media_type, r->keep_alive, r->http_1_0);
 }
 
-void response_chunk(const struct response *a, struct bytes *text) {
-  http_response_chunk(a->out, slice_of_bytes(text), a->http_1_0);
+void response_chunk(const struct response *r, struct bytes *text) {
+  http_response_chunk(r->out, slice_of_bytes(text), r->http_1_0);
   bytes_close(text);
 }
 
-enum api_action response_end_stream(const struct response *a) {
-  http_response_last_chunk(a->out, a->http_1_0);
+enum api_action response_end_stream(const struct response *r) {
+  http_response_last_chunk(r->out, r->http_1_0);
   return API_RESPONDED;
 }
 
 /* ---- Headers about a document ---- */
 
-void response_etag(const struct response *a, uint64_t revision) {
-  bytes_append_string(a->out, "ETag: \"");
-  bytes_append_u64(a->out, revision);
-  bytes_append_string(a->out, "\"\r\n");
+void response_etag(const struct response *r, uint64_t revision) {
+  bytes_append_string(r->out, "ETag: \"");
+  bytes_append_u64(r->out, revision);
+  bytes_append_string(r->out, "\"\r\n");
 }
 
 /* An expired document stays visible until its deletion is applied from the log, and shows one second left
@@ -199,15 +199,15 @@ uint64_t expiry_left_s(const struct store_record *record, uint64_t clock_ms) {
   return left_s < 1 ? 1 : left_s > EXPIRES_IN_MAX_S ? EXPIRES_IN_MAX_S : left_s;
 }
 
-void response_document_headers(const struct response *a, const struct store_record *record) {
-  const uint64_t left_s = expiry_left_s(record, a->clock_ms);
-  response_etag(a, record->revision);
-  if (left_s > 0) http_response_header_u64(a->out, "Coracle-Expires-In", left_s);
+void response_document_headers(const struct response *r, const struct store_record *record) {
+  const uint64_t left_s = expiry_left_s(record, r->clock_ms);
+  response_etag(r, record->revision);
+  if (left_s > 0) http_response_header_u64(r->out, "Coracle-Expires-In", left_s);
 }
 
-void response_document_path(const struct response *a, struct slice collection, struct slice id,
+void response_document_path(const struct response *r, struct slice collection, struct slice id,
                             struct bytes *out) {
-  bytes_append_slice(out, a->prefix);
+  bytes_append_slice(out, r->prefix);
   bytes_append_string(out, "/v1/collections/");
   percent_encode(out, collection);
   bytes_append_string(out, "/");
@@ -264,37 +264,37 @@ void problem_open(struct bytes *out, enum problem problem, const char *detail, .
   va_end(arguments);
 }
 
-void response_begin_problem(const struct response *a, enum problem problem) {
+void response_begin_problem(const struct response *r, enum problem problem) {
   enum { RETRY_AFTER_S = 1 }; /* elections and promotions take well under a second */
   const int status = problem_status(problem);
-  a->api->rejected_n[0] += problem == PROBLEM_TOKEN_NEEDED;
-  a->api->rejected_n[1] += problem == PROBLEM_NOT_ALLOWED;
-  a->api->rejected_n[2] += problem == PROBLEM_TOO_MANY_REQUESTS;
-  response_begin(a, status, CACHE_NO_STORE);
-  if (status == 503 || status == 429) http_response_header_u64(a->out, "Retry-After", RETRY_AFTER_S);
+  r->api->rejected_n[0] += problem == PROBLEM_TOKEN_NEEDED;
+  r->api->rejected_n[1] += problem == PROBLEM_NOT_ALLOWED;
+  r->api->rejected_n[2] += problem == PROBLEM_TOO_MANY_REQUESTS;
+  response_begin(r, status, CACHE_NO_STORE);
+  if (status == 503 || status == 429) http_response_header_u64(r->out, "Retry-After", RETRY_AFTER_S);
   /* The challenge lets a command on the node's host authenticate even before the node knows the tokens. */
-  if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && a->view->lacks_tokens)) access_challenge(a);
+  if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && r->view->lacks_tokens)) access_challenge(r);
 }
 
-void response_end_problem(const struct response *a, struct bytes *body) {
+void response_end_problem(const struct response *r, struct bytes *body) {
   bytes_append_string(body, "}");
-  http_response_end(a->out, "application/problem+json", slice_of_bytes(body), a->keep_alive, a->head_only);
+  http_response_end(r->out, "application/problem+json", slice_of_bytes(body), r->keep_alive, r->head_only);
   bytes_close(body);
 }
 
-enum api_action respond_problem_body(const struct response *a, enum problem problem, struct bytes *body) {
-  response_begin_problem(a, problem);
-  response_end_problem(a, body);
+enum api_action respond_problem_body(const struct response *r, enum problem problem, struct bytes *body) {
+  response_begin_problem(r, problem);
+  response_end_problem(r, body);
   return API_RESPONDED;
 }
 
-enum api_action respond_problem(const struct response *a, enum problem problem, const char *detail, ...) {
+enum api_action respond_problem(const struct response *r, enum problem problem, const char *detail, ...) {
   struct bytes body = {0};
   va_list arguments;
   va_start(arguments, detail);
   open_problem(&body, problem, detail, arguments);
   va_end(arguments);
-  return respond_problem_body(a, problem, &body);
+  return respond_problem_body(r, problem, &body);
 }
 
 bool reject_request(const struct exchange *x, enum problem problem, const char *detail, ...) {
@@ -337,12 +337,12 @@ void error_write(const struct error *error, struct bytes *out) {
   if (error->has_operation) field_u64(out, "operation", error->operation);
 }
 
-enum api_action respond_error(const struct response *a, const struct error *error) {
+enum api_action respond_error(const struct response *r, const struct error *error) {
   struct bytes body = {0};
   error_write(error, &body);
-  response_begin_problem(a, error->problem);
-  if (error->current != NULL) response_document_headers(a, error->current);
-  response_end_problem(a, &body);
+  response_begin_problem(r, error->problem);
+  if (error->current != NULL) response_document_headers(r, error->current);
+  response_end_problem(r, &body);
   return API_RESPONDED;
 }
 
@@ -351,7 +351,7 @@ void api_malformed(struct api *api, const struct api_view *view, const struct ht
                    const struct http_error *failure, struct bytes *out) {
   char *member_origin;
   const char *origin = cors_allowed_origin(api, view, head, &member_origin);
-  const struct response a = {.api = api,
+  const struct response r = {.api = api,
                              .view = view,
                              .out = out,
                              .origin = origin,
@@ -366,7 +366,7 @@ void api_malformed(struct api *api, const struct api_view *view, const struct ht
   open_object(&body, failure->status, failure->code, http_reason(failure->status),
               is_too_large ? too_large : failure->detail);
   if (is_too_large) field_u64(&body, "limit", api->document_bytes_max);
-  response_begin(&a, failure->status, CACHE_NO_STORE);
-  response_end_problem(&a, &body);
+  response_begin(&r, failure->status, CACHE_NO_STORE);
+  response_end_problem(&r, &body);
   free(member_origin);
 }

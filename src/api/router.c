@@ -17,7 +17,7 @@ static struct slice next_segment(const char **pattern) {
 
 /* Returns true if the request's path matches the pattern. Sets the exchange's collection and id as it
  * goes. */
-static bool matches(const char *pattern, struct exchange *x) {
+static bool path_matches(const char *pattern, struct exchange *x) {
   for (size_t i = 0; i < x->request->segments_n; i++) {
     struct slice wanted = next_segment(&pattern), segment = x->request->segments[i];
     if (wanted.at == NULL) return false;
@@ -85,7 +85,7 @@ const struct route *route_find(struct exchange *x) {
     return NULL;
   }
   for (const struct route *route = first; route < end; route++) {
-    if (!matches(route->pattern, x)) continue;
+    if (!path_matches(route->pattern, x)) continue;
     if (lacks_id(route->pattern, request)) {
       respond_problem(&x->response, PROBLEM_INVALID_ID,
                       "The path %.*s has no document id after its last slash. Add the id, and write # as "
@@ -113,7 +113,7 @@ enum api_class api_classify(const struct api *api, const struct http_request *re
   struct exchange x = {.request = request};
   if (authorization_of(api, request) == AUTHORIZATION_RIGHT) return API_CLASS_MEMBER;
   for (const struct route *route = first; route < end; route++) {
-    if (route->method != method || !matches(route->pattern, &x)) continue;
+    if (route->method != method || !path_matches(route->pattern, &x)) continue;
     if (route->flags & ROUTE_ENDLESS) return API_CLASS_STREAM;
     if (route->responder != BY_READER && route->responder != BY_WRITER) return API_CLASS_STATUS;
     return route->need == NEED_MANAGE ? API_CLASS_TOKENS : API_CLASS_DATA;

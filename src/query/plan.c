@@ -82,51 +82,52 @@ static bool plan_filter(struct plan *plan, const struct condition *condition) {
  * Entries with equal keys are in id order, which is also the order of the result. That does not hold if there
  * are further sort keys, or if the index key is a truncated value. Then all entries with the key are
  * included. */
-static void plan_order(struct plan *plan, const struct selection *s, uint64_t need) {
+static void plan_order(struct plan *plan, const struct selection *s, uint64_t needed) {
   enum { ORDER_RANGES_MAX = 5 };
   const struct index *entries = plan->entries;
-  const bool is_single = s->query.keys_n == 1, continues = s->after.n > 0;
+  const bool has_one_key = s->query.keys_n == 1, has_cursor = s->after.n > 0;
   struct value_key key;
   plan->ranges = memory_alloc(ORDER_RANGES_MAX * sizeof *plan->ranges);
   value_key_first(&key, KEY_UNKNOWN);
-  const uint64_t known = rank_after(entries, value_key_slice(&key));
+  const uint64_t first_known = rank_after(entries, value_key_slice(&key));
   value_key_first(&key, KEY_MISSING); /* documents without the field sort last in both directions */
-  const uint64_t missing = rank_before(entries, value_key_slice(&key));
-  add_range(plan, 0, known);
+  const uint64_t first_missing = rank_before(entries, value_key_slice(&key));
+  add_range(plan, 0, first_known);
 
-  if (continues) value_key_of(&key, s->after_place.values[0]);
-  const bool descends = s->query.keys[0].descends && !(continues && key.bytes[0] == KEY_MISSING);
-  uint64_t from = descends ? missing : known;
-  if (continues) { /* include the remaining documents that have the cursor's key */
+  if (has_cursor) value_key_of(&key, s->after_place.values[0]);
+  const bool descends = s->query.keys[0].descends && !(has_cursor && key.bytes[0] == KEY_MISSING);
+  uint64_t from = descends ? first_missing : first_known;
+  if (has_cursor) { /* include the remaining documents that have the cursor's key */
     const struct slice last = value_key_slice(&key);
     const uint64_t begin = rank_before(entries, last), end = rank_after(entries, last);
     uint64_t rest = begin;
-    if (is_single && value_key_is_exact(last)) {
+    if (has_one_key && value_key_is_exact(last)) {
       rest = index_rank(entries, &(struct index_key){.collection = last, .id = s->after_place.id});
-      need -= end - rest < need ? end - rest : need;
+      needed -= end - rest < needed ? end - rest : needed;
     }
     add_range(plan, rest, end);
     from = descends ? begin : end;
   }
 
-  if (descends && need > 0 && need < from - known) { /* keys descend, but ids within one key ascend */
-    const struct slice last = key_at(entries, from - need);
+  if (descends && needed > 0 &&
+      needed < from - first_known) { /* keys descend, but ids within one key ascend */
+    const struct slice last = key_at(entries, from - needed);
     const uint64_t begin = rank_before(entries, last);
     uint64_t end = rank_after(entries, last);
     if (end > from) end = from;
     add_range(plan, end, from);
-    add_range(plan, begin, is_single && value_key_is_exact(last) ? begin + need - (from - end) : end);
-    need = 0;
-  } else if (descends && need > 0) {
-    add_range(plan, known, from);
-    need -= from - known;
-    from = missing;
+    add_range(plan, begin, has_one_key && value_key_is_exact(last) ? begin + needed - (from - end) : end);
+    needed = 0;
+  } else if (descends && needed > 0) {
+    add_range(plan, first_known, from);
+    needed -= from - first_known;
+    from = first_missing;
   }
-  if (need > 0) {
+  if (needed > 0) {
     uint64_t to = index_records(entries);
-    if (need < to - from) {
-      const struct slice last = key_at(entries, from + need - 1);
-      to = is_single && value_key_is_exact(last) ? from + need : rank_after(entries, last);
+    if (needed < to - from) {
+      const struct slice last = key_at(entries, from + needed - 1);
+      to = has_one_key && value_key_is_exact(last) ? from + needed : rank_after(entries, last);
     }
     add_range(plan, from, to);
   }
