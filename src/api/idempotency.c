@@ -90,6 +90,33 @@ static void digest_request(const struct exchange *x, const char *variant,
   bytes_close(&text);
 }
 
+/* Sets call->once.key, and returns the shared key if that is a different one. A token that is limited to some
+ * collections has its own keys, unless a member is too old for that. The choice is made again for each lookup
+ * and proposal, so that no such token writes a shared key after the cluster's version was raised. */
+static const uint8_t *choose_key(struct exchange *x) {
+  struct api_call *call = x->call;
+  const struct grant *grant = call->grant;
+  if (grant->collections.n == 0 || !protocol_is_available(x, PROTOCOL_SCOPED_KEYS)) {
+    memcpy(call->once.key, call->shared_key, sizeof call->once.key);
+    return NULL;
+  }
+  crypto_generichash(call->once.key, sizeof call->once.key, (const uint8_t *)grant->name, strlen(grant->name),
+                     call->shared_key, sizeof call->shared_key);
+  return call->shared_key;
+}
+
+void idempotency_add_key(struct exchange *x, struct command *command) {
+  command->once = idempotency_once(x->call);
+  command->shared_key = command->once != NULL ? choose_key(x) : NULL;
+}
+
+/* Returns true, and fills in the original outcome, if the store knows the request's key. */
+static bool find_first_try(struct exchange *x, struct store_result *first) {
+  *first = (struct store_result){0};
+  return idempotency_once(x->call) != NULL &&
+         store_replay(replica_store(x->replica), &x->call->once, choose_key(x), first);
+}
+
 bool idempotency_begin(struct exchange *x, const char *variant) {
   const struct http_request *request = x->request;
   struct command_once *once = &x->call->once;
@@ -104,8 +131,9 @@ bool idempotency_begin(struct exchange *x, const char *variant) {
     bytes_close(&key);
     return false;
   }
-  crypto_generichash(once->key, sizeof once->key, key.data, key.n, NULL, 0);
+  crypto_generichash(x->call->shared_key, sizeof x->call->shared_key, key.data, key.n, NULL, 0);
   bytes_close(&key);
+  choose_key(x);
 
   struct list *bucket =
       &x->api->in_flight[secret_hash(x->api, once->key, sizeof once->key) % IN_FLIGHT_BUCKETS];
@@ -134,14 +162,11 @@ void idempotency_set_location(struct exchange *x, struct slice id, bool is_gener
 /* The call stays in the hash bucket of its original key, where it is no longer found. A concurrent retry then
  * gets no 409, which is harmless: the store still applies only one of them. */
 void idempotency_skip_lost_create(struct exchange *x) {
-  struct command_once *once = &x->call->once;
-  struct store_key known;
-  if (idempotency_once(x->call) == NULL) return;
-  while (store_find_key(replica_store(x->replica), once->key, &known) && known.outcome == STORE_EXISTS &&
-         memcmp(known.once.request, once->request, sizeof once->request) == 0) {
-    uint8_t next[COMMAND_DIGEST_BYTES];
-    crypto_generichash(next, sizeof next, once->key, sizeof once->key, NULL, 0);
-    memcpy(once->key, next, sizeof next);
+  uint8_t *key = x->call->shared_key, next[COMMAND_DIGEST_BYTES];
+  struct store_result first;
+  while (find_first_try(x, &first) && first.outcome == STORE_EXISTS) {
+    crypto_generichash(next, sizeof next, key, sizeof next, NULL, 0);
+    memcpy(key, next, sizeof next);
   }
 }
 
@@ -207,15 +232,6 @@ bool replay_result(const struct response *a, const struct api_call *call, const 
 }
 
 bool replay_if_known(struct exchange *x) {
-  const struct command_once *once = idempotency_once(x->call);
-  struct store_key key;
-  if (once == NULL || !store_find_key(replica_store(x->replica), once->key, &key)) return false;
-  struct store_result first = {.outcome = key.outcome,
-                               .revision = key.revision,
-                               .replayed = true,
-                               .failed = key.failed,
-                               .failed_outcome = key.failed_outcome};
-  memcpy(first.note, key.once.note, sizeof first.note);
-  if (memcmp(once->request, key.once.request, sizeof once->request) != 0) first.outcome = STORE_KEY_REUSED;
-  return replay_result(&x->response, x->call, &first);
+  struct store_result first;
+  return find_first_try(x, &first) && replay_result(&x->response, x->call, &first);
 }

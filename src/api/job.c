@@ -53,8 +53,8 @@ enum api_action job_propose(struct exchange *x, struct job *job, const struct co
 }
 
 bool job_try_propose(struct exchange *x, struct job *job, const struct command *command,
-                     uint64_t growth_bytes) {
-  if (!writes_try_propose(x, command, growth_bytes)) return false;
+                     uint64_t growth_bytes, struct error *error) {
+  if (!writes_try_propose(x, command, growth_bytes, error)) return false;
   job->proposals_n++;
   return true;
 }

@@ -53,7 +53,8 @@ enum api_action job_wait(struct exchange *, struct job *, uint64_t wait_ms);
  * out. If the verdict is not REPLICA_APPLIED, pass it to respond_not_applied(). */
 enum api_action job_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes);
 /* Like job_propose(), but returns false and writes no response if memory runs out. */
-bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes);
+bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes,
+                     struct error *);
 /* Frees a store view without blocking the event loop. `replica` is the argument of release(). */
 void job_release_view(struct replica *replica, struct store_view *);
 

@@ -105,8 +105,6 @@ struct api_view {
   const char *writes_stopped;   /* one sentence, on a leader that must not take writes; else NULL */
   bool writes_begin;            /* the leader will take writes in a moment; only with writes_stopped */
   const char *writes_in_vain;   /* one sentence, on a leader whose voters get no more entries; else NULL */
-  const char *older_members; /* on a leader whose members may not all know indexes and documents that expire:
-                                the rest of a sentence that begins with one of these; else NULL */
   bool hands_on;             /* a leader that is transferring leadership: it takes no writes meanwhile */
   bool stops;                /* this node got SIGTERM, and only finishes requests that have begun */
   const char *disk_full;    /* one sentence, on a leader without room on its disk or its voters'; else NULL */
@@ -131,7 +129,6 @@ struct api_view {
   size_t connections, connections_max;
   bool lacks_tokens;           /* the store is older than the tokens that there are */
   uint64_t tokens_told_ms;     /* until then the leader will say whether there are tokens; 0: it has */
-  const char *tokens_too_old;  /* as older_members, for tokens */
   bool leader_closed;          /* follower only: it did not reach the leader's HTTP port the last time */
   bool leader_takes;           /* follower only: it has a way to forward writes to the leader */
   const uint8_t *leader_token; /* WRITE_TOKEN_BYTES of an older leader, which takes writes by HTTP; or NULL */

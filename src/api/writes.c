@@ -70,29 +70,58 @@ bool writes_check_space(const struct exchange *x, uint64_t growth_bytes) {
   return false;
 }
 
-/* view->older_members is NULL once any document expires, because all members must support expiry by then. */
-bool expiry_is_known(const struct exchange *x, uint64_t lasts_ms, struct error *error) {
-  return lasts_ms == 0 || lasts_ms == COMMAND_LASTS_AS_BEFORE || x->view->older_members == NULL ||
-         error_set(error, PROBLEM_CLUSTER_TOO_OLD, "Documents that expire %s", x->view->older_members);
+/* ---- The protocol version ---- */
+
+/* Only the leader knows the members' versions. A member that is out of contact has version 0 here, since it
+ * may come back with any version. */
+bool protocol_is_available(const struct exchange *x, uint64_t version) {
+  if (version == PROTOCOL_FIRST || version <= replica_protocol(x->replica)) return true;
+  for (size_t i = 0; i < x->view->members_n; i++)
+    if (x->view->members[i].level < version) return false;
+  return x->view->role == CORACLE_RAFT_LEADER;
+}
+
+bool protocol_check(const struct exchange *x, uint64_t version, struct error *error) {
+  struct bytes names = {0};
+  if (protocol_is_available(x, version)) return true;
+  if (x->view->role != CORACLE_RAFT_LEADER) return leader_can_write(x->view, error);
+  for (size_t i = 0; i < x->view->members_n; i++) {
+    const struct api_member *member = &x->view->members[i];
+    if (member->level >= version) continue;
+    bytes_printf(&names, "%s%s (%s)", names.n > 0 ? ", " : "", member->name,
+                 member->level > 0 ? "older version" : "out of contact");
+  }
+  error_set(error, PROBLEM_CLUSTER_TOO_OLD,
+            "This request uses a feature that needs protocol version %" PRIu64
+            " on every node. Upgrade, start or remove these nodes first: %.*s.",
+            version, (int)names.n, (const char *)names.data);
+  bytes_close(&names);
+  return false;
 }
 
 /* ---- Proposing ---- */
 
-bool writes_try_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes) {
+bool writes_try_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes,
+                        struct error *error) {
   struct command whole = *command;
-  whole.once = idempotency_once(x->call);
+  idempotency_add_key(x, &whole);
   whole.clock_ms = replica_clock_ms(x->replica, x->view->now_ms);
+  const uint64_t version = command_protocol(&whole);
+  if (!protocol_check(x, version, error)) return false;
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&whole));
-  if (entry == NULL) return false;
+  if (entry == NULL)
+    return error_set(error, PROBLEM_BUSY, "The node has no memory for this write now. Try again.");
   command_encode(&whole, entry->data);
+  replica_raise_protocol(x->replica, version);
   replica_propose(x->replica, entry, growth_bytes, x->waiter);
   return true;
 }
 
 bool writes_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes) {
-  if (writes_try_propose(x, command, growth_bytes)) return true;
-  return reject_request(x, PROBLEM_BUSY,
-                        "The node does not have enough memory for the write right now; try again.");
+  struct error error;
+  if (writes_try_propose(x, command, growth_bytes, &error)) return true;
+  respond_error(&x->response, &error);
+  return false;
 }
 
 /* ---- Outcomes ---- */

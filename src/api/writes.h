@@ -51,7 +51,9 @@ void idempotency_set_location(struct exchange *, struct slice id, bool is_genera
 /* A PATCH that creates may have lost the race to create the document, which leaves its key recorded with no
  * effect. This switches to a new key derived from the old one. Every retry derives the same key. */
 void idempotency_skip_lost_create(struct exchange *);
-/* Returns the key to put into the command, or NULL if the request has none. */
+/* Puts the request's key into the command, if it has one. */
+void idempotency_add_key(struct exchange *, struct command *);
+/* Returns the request's key, or NULL if it has none. */
 const struct command_once *idempotency_once(const struct api_call *);
 /* Rejects the request with `detail` if it has an idempotency key. */
 bool idempotency_forbid(struct exchange *, const char *detail);
@@ -64,8 +66,12 @@ bool replay_result(const struct response *, const struct api_call *, const struc
 
 /* ---- Proposing: writes.c ---- */
 
-/* Returns false if the command sets a time to live, and some member may be too old to support that. */
-bool expiry_is_known(const struct exchange *, uint64_t lasts_ms, struct error *);
+/* Returns true if commands of this protocol version may be proposed: the cluster has the version already, or
+ * this node leads and every member has it. */
+bool protocol_is_available(const struct exchange *, uint64_t version);
+/* Like protocol_is_available(), and names the members in the way in a 409 cluster_too_old. Every proposal is
+ * checked this way. An endpoint calls this itself only to fail before it has done other work. */
+bool protocol_check(const struct exchange *, uint64_t version, struct error *);
 /* Returns the number of bytes by which the command would grow the store. While memory is full, every PUT
  * counts as at least one byte, because the replaced document stays in memory for a while. */
 uint64_t writes_growth(const struct exchange *, const struct command *);
@@ -75,10 +81,11 @@ bool writes_fit(const struct exchange *, uint64_t growth_bytes);
 void writes_space_error(const struct exchange *, uint64_t growth_bytes, struct error *);
 /* Rejects a write that does not fit with 507, or with 503 if space will soon be free. */
 bool writes_check_space(const struct exchange *, uint64_t growth_bytes);
-/* Proposes the command with the request's idempotency key. Rejects the request if memory runs out. */
+/* Proposes the command with the request's idempotency key. Rejects the request if a member is too old for
+ * the command, or if memory runs out. */
 bool writes_propose(struct exchange *, const struct command *, uint64_t growth_bytes);
 /* Like writes_propose(), but writes no response on failure. */
-bool writes_try_propose(struct exchange *, const struct command *, uint64_t growth_bytes);
+bool writes_try_propose(struct exchange *, const struct command *, uint64_t growth_bytes, struct error *);
 
 /* ---- Outcomes: writes.c ---- */
 

@@ -101,7 +101,6 @@ bool import_batch_propose(struct exchange *x, struct job *job, const struct impo
   for (size_t i = 0, n = 0; i < batch->lines_n; i++) {
     const struct import_line *line = &batch->lines[i];
     if (!line->is_put) continue;
-    if (!expiry_is_known(x, line->lasts_ms, error)) return false;
     const struct slice id = import_line_id(batch, line);
     commands[n++] = (struct command){
         .type = COMMAND_PUT,
@@ -115,9 +114,7 @@ bool import_batch_propose(struct exchange *x, struct job *job, const struct impo
         .lasts_ms = line->lasts_ms,
     };
   }
-  return job_try_propose(x, job, &all, batch->growth_bytes) ||
-         error_set(error, PROBLEM_BUSY,
-                   "This node has too little memory for the write now; send the line again.");
+  return job_try_propose(x, job, &all, batch->growth_bytes, error);
 }
 
 void import_batch_empty(struct import_batch *batch) {
@@ -572,7 +569,8 @@ const struct parameter import_parameters[] = {
 enum api_action collection_import(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   struct error error;
-  if (!expiry_is_known(x, parameter_ttl_ms(x), &error)) return respond_error(&x->response, &error);
+  if (parameter_ttl_ms(x) > 0 && !protocol_check(x, PROTOCOL_EXPIRY, &error))
+    return respond_error(&x->response, &error);
   const bool is_table = content_is(x->request, API_TABLE_TYPE);
   struct import_table *table = is_table ? import_table_new(x) : NULL;
   if (is_table && table == NULL) return API_RESPONDED;

@@ -222,9 +222,7 @@ static bool reject(struct error *error, const char *detail) {
 
 /* The client may store tokens, and all members of the cluster know them. */
 static bool takes_tokens(const struct exchange *x, struct error *error) {
-  if (!access_check(x, NEED_MANAGE, (struct slice){0}, error)) return false;
-  return x->view->tokens_too_old == NULL ||
-         error_set(error, PROBLEM_CLUSTER_TOO_OLD, "Tokens %s", x->view->tokens_too_old);
+  return access_check(x, NEED_MANAGE, (struct slice){0}, error) && protocol_check(x, PROTOCOL_TOKENS, error);
 }
 
 /* The cluster's token is newer than the backup's, or a renewal that was under way then has ended since. */
@@ -285,10 +283,7 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r) {
   }
   if (n == 0) return API_WORKING;
   const struct command all = {.type = COMMAND_BATCH, .operations = commands, .operations_n = n};
-  const bool is_fine =
-      leader_can_write(x->view, &error) &&
-      (job_try_propose(x, &r->job, &all, 0) ||
-       error_set(&error, PROBLEM_BUSY, "This node has too little memory to restore the tokens now."));
+  const bool is_fine = leader_can_write(x->view, &error) && job_try_propose(x, &r->job, &all, 0, &error);
   if (!is_fine) return stop(x, r, 0, &error);
   r->awaited = AWAITS_TOKENS;
   return API_WAITING;
@@ -316,12 +311,9 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
                                     .collection = slice_of_bytes(&next->collection),
                                     .id = slice_of_bytes(&next->member)};
     if (!leader_can_write(x->view, &error) ||
-        !index_may_be_declared(x, command.collection, command.id, &error))
+        !index_may_be_declared(x, command.collection, command.id, &error) ||
+        !job_try_propose(x, &r->job, &command, 0, &error))
       return stop(x, r, 0, &error);
-    if (!job_try_propose(x, &r->job, &command, 0)) {
-      error_set(&error, PROBLEM_BUSY, "This node has too little memory to restore the indexes now.");
-      return stop(x, r, 0, &error);
-    }
     r->awaited = AWAITS_INDEX;
     return API_WAITING;
   }
@@ -366,7 +358,7 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
                      "This backup was made by a newer version of Coracle (its format is %" PRIu64
                      ", and this node supports formats up to %d); upgrade the nodes, then restore it.",
                      line->version, BACKUP_VERSION);
-  if (line->version >= BACKUP_VERSION_EXPIRY && !expiry_is_known(x, 1, error)) return false;
+  if (line->version >= BACKUP_VERSION_EXPIRY && !protocol_check(x, PROTOCOL_EXPIRY, error)) return false;
   r->has_begun = true;
   r->promised = line->documents;
   return true;

@@ -159,6 +159,7 @@ enum api_action cluster_get(struct exchange *x) {
   field_u64(&body, "applied", view->applied);
   field_node_id(&body, "self", view->id);
   field_u64_if(&body, "size", view->has_cluster, view->size);
+  field_u64_if(&body, "protocol_version", view->has_cluster, replica_protocol(x->replica));
   field_name(&body, "members");
   bytes_append_string(&body, "[");
   for (size_t i = 0; i < view->members_n; i++) {

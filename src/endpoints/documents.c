@@ -46,9 +46,7 @@ enum api_action document_get(struct exchange *x) {
 /* Proposes the command of a request that is well formed, unless it is a retry or there is no room. */
 static enum api_action propose(struct exchange *x, const struct command *command) {
   const uint64_t growth = writes_growth(x, command);
-  struct error error;
   if (replay_if_known(x)) return API_RESPONDED;
-  if (!expiry_is_known(x, command->lasts_ms, &error)) return respond_error(&x->response, &error);
   if (!writes_check_space(x, growth)) return API_RESPONDED;
   return writes_propose(x, command, growth) ? API_WAITING : API_RESPONDED;
 }

@@ -329,8 +329,7 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
   struct bytes record = {0};
   struct error error;
   bool is_fine = x->view->has_reserve || leader_can_write(x->view, &error);
-  if (is_fine && x->view->tokens_too_old != NULL)
-    is_fine = error_set(&error, PROBLEM_CLUSTER_TOO_OLD, "Tokens %s", x->view->tokens_too_old);
+  is_fine = is_fine && protocol_check(x, PROTOCOL_TOKENS, &error);
   if (is_fine && current != NULL && !grant_decode(store_record_body(current), &grant))
     is_fine = reject(&error, "A newer version of Coracle has made this token; upgrade the leader.");
   if (!is_fine || !change_grant(x, c, current != NULL, &grant, &error)) {

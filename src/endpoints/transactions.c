@@ -484,17 +484,16 @@ static enum api_action propose(struct exchange *x, struct change *c) {
   struct error error;
   uint64_t growth_bytes = 0;
   for (size_t i = 0; i < c->operations_n; i++)
-    if (!expiry_is_known(x, c->operations[i].command.lasts_ms, &error))
+    if (!protocol_check(x, command_protocol(&c->operations[i].command), &error))
       return reject_operation(x, c, i, &error);
   for (size_t i = 0; i < c->operations_n; i++) {
     operations[i] = command_of(&c->operations[i]);
     preconditions_adjust_delete(x, &operations[i]);
     growth_bytes += writes_growth(x, &operations[i]);
   }
-  const struct command transaction = {.type = COMMAND_TRANSACTION,
-                                      .operations = operations,
-                                      .operations_n = c->operations_n,
-                                      .once = idempotency_once(x->call)};
+  struct command transaction = {
+      .type = COMMAND_TRANSACTION, .operations = operations, .operations_n = c->operations_n};
+  idempotency_add_key(x, &transaction);
   if (c->is_transaction && command_size(&transaction) > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_size(x);
   if (!writes_check_space(x, growth_bytes)) return API_RESPONDED;
 

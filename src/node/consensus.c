@@ -173,6 +173,7 @@ bool consensus_step(struct node *node, struct coracle_raft_event *event) {
 void consensus_flush(struct node *node) {
   const struct coracle_raft_effects *effects = NULL;
   const uint64_t now_ms = node->outbox.now_ms;
+  if (replica_has_queued_raise(node->replica)) peers_close_too_old(node->peers);
   if (storage_is_behind(&node->storage))
     replica_refuse(node->replica);
   else if (now_ms >= replica_flush_due_ms(node->replica))
@@ -329,33 +330,6 @@ static void tend_order(struct node *node, const struct join_situation *s) {
   if (verdict == JOIN_REFUSED_ORDER) order->state = ORDER_REFUSED;
 }
 
-/* Names the members of versions below that level, or nobody. A member out of contact counts as one: it may
- * come back with any version. */
-static void name_older_members(struct node *node, const struct join_situation *s, uint64_t wanted,
-                               char text[SENTENCE_BYTES_MAX]) {
-  const struct coracle_raft_configuration *members = s->configuration;
-  size_t n = 0;
-  text[0] = '\0';
-  if (s->raft.role != CORACLE_RAFT_LEADER) return;
-  for (uint32_t i = 0; i < members->members_n; i++) {
-    struct join_member info;
-    const uint64_t id = members->members[i].id;
-    const uint64_t level =
-        id != join_id(node->join) ? peers_follower_level(node->peers, id) : PROTOCOL_VERSION;
-    if (level >= wanted) continue;
-    const char *name = peers_member_name(node->peers, id, &info);
-    if (n == 0)
-      n = (size_t)snprintf(text, SENTENCE_BYTES_MAX,
-                           "need every node in contact and of a version that knows them. "
-                           "Upgrade, start or remove first: ");
-    else
-      n += (size_t)snprintf(text + n, SENTENCE_BYTES_MAX - n, ", ");
-    n += (size_t)snprintf(text + n, SENTENCE_BYTES_MAX - n, "%s (%s)", name != NULL ? name : "?",
-                          level > 0 ? "older version" : "out of contact");
-  }
-  if (n > 0) snprintf(text + n, SENTENCE_BYTES_MAX - n, ".");
-}
-
 /* Returns the lowest protocol version among the members, or 0 if this node does not lead. A member that is
  * out of contact counts as 0, since it may come back with any version. */
 static uint64_t members_protocol(struct node *node, const struct join_situation *s) {
@@ -399,8 +373,6 @@ void consensus_changed(struct node *node) {
   coracle_raft_want_voters(replica_raft(node->replica), join_voters_wanted(node->join, &s));
   coracle_raft_hold_back(replica_raft(node->replica), s.lacks_room);
 
-  name_older_members(node, &s, PROTOCOL_EXPIRY, node->older_members);
-  name_older_members(node, &s, PROTOCOL_TOKENS, node->tokens_too_old);
   establish_founding_protocol(node, &s);
   tend_order(node, &s);
 }

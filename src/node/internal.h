@@ -206,8 +206,6 @@ struct node {
   uint64_t texts_index, texts_term;   /* of the configuration entry that they were made from */
   char disk_full[SENTENCE_BYTES_MAX]; /* sentences for clients */
   char memory_short[SENTENCE_BYTES_MAX];
-  char older_members[SENTENCE_BYTES_MAX];  /* see struct api_view; empty: there are none */
-  char tokens_too_old[SENTENCE_BYTES_MAX]; /* likewise */
 };
 
 static inline void node_status(const struct node *node, struct coracle_raft_status *status) {

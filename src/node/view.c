@@ -172,11 +172,6 @@ static void fill_refusals(struct node *node, struct api_view *view, const struct
   view->writes_stopped = join_writes_stopped(node->join, situation);
   view->has_older_follower = peers_level(node->peers) < PROTOCOL_WRITE_STREAMS;
   view->writes_begin = join_begins(node->join, situation);
-  /* A count of milliseconds in the log says that all members know what expires, and indexes. */
-  if (node->older_members[0] != '\0' && replica_protocol(node->replica) < PROTOCOL_EXPIRY)
-    view->older_members = node->older_members;
-  if (node->tokens_too_old[0] != '\0' && replica_protocol(node->replica) < PROTOCOL_TOKENS)
-    view->tokens_too_old = node->tokens_too_old;
   if (node->handover.stays[0] != '\0') view->stays = node->handover.stays;
   if (view->hands_on) return; /* writes wait: the next leader may have room */
   const enum storage_condition memory = shortage_of_memory(node, &situation->raft);

@@ -52,6 +52,9 @@ uint64_t peers_level(const struct peers *);
 uint64_t peers_leader_level(const struct peers *, uint64_t leader);
 /* Returns the level of that follower; 0: there is no open stream to it. */
 uint64_t peers_follower_level(struct peers *, uint64_t id);
+/* Closes the streams to followers that are older than the cluster's protocol version. A removed member, or a
+ * learner of a sole voter, can still have such a stream when the version is raised. */
+void peers_close_too_old(struct peers *);
 /* Returns the name of a connected follower whose version is below that level; NULL: there is none. */
 const char *peers_older_follower(struct peers *, uint64_t level, struct join_member *info);
 /* Returns the member's name, which lies in *info; NULL: the configuration does not have it. */

@@ -150,7 +150,6 @@ void replica_expire_tokens(struct replica *, uint64_t now_ms);
 /* Returns the oldest protocol version that a member may have. Commands of this version can always be
  * proposed, even while members are out of contact. */
 uint64_t replica_protocol(const struct replica *);
-#define replica_level replica_protocol
 /* To be called by a leader before it proposes a command of that version. The cluster must have the version
  * already, or every member must be known to have it. Queues a raise if the log needs one. */
 void replica_raise_protocol(struct replica *, uint64_t version);

@@ -4,6 +4,7 @@
 
 #include "api/access.h"
 #include "api/job.h"
+#include "api/writes.h"
 
 enum { INDEXES_RESERVED = 4 }; /* kept free for tokens that have all collections */
 
@@ -30,7 +31,6 @@ static bool is_within_share(const struct exchange *x, struct error *error) {
 bool index_may_be_declared(const struct exchange *x, struct slice collection, struct slice field,
                            struct error *error) {
   struct store_index index;
-  if (store_find_index(replica_store(x->replica), collection, field, &index)) return true;
-  if (x->view->older_members == NULL) return is_within_share(x, error);
-  return error_set(error, PROBLEM_CLUSTER_TOO_OLD, "Indexes %s", x->view->older_members);
+  return store_find_index(replica_store(x->replica), collection, field, &index) ||
+         (protocol_check(x, PROTOCOL_INDEXES, error) && is_within_share(x, error));
 }

@@ -317,9 +317,11 @@ void model_apply(struct world *w, struct model *m, const struct coracle_raft_ent
   if (command_decode(entry->data, entry->bytes, &command, &key.once, &has_key) != 0)
     world_fail(w, "what was committed at %" PRIu64 " is no command", entry->index);
   if (has_key && ledger_get(&m->key_places, digest_hash(key.once.key)) != NULL) return;
-  /* No client here uses the key of another, so a shared key that is known is that of the first try. */
-  if (command.shared_key != NULL && ledger_get(&m->key_places, digest_hash(command.shared_key)) != NULL)
-    return;
+  /* A scoped key is also a retry if the same request was written under the shared key. */
+  const uint64_t *place =
+      command.shared_key != NULL ? ledger_get(&m->key_places, digest_hash(command.shared_key)) : NULL;
+  const struct store_key *first = place != NULL ? queue_at(&m->keys, (size_t)*place - 1) : NULL;
+  if (first != NULL && memcmp(first->once.request, key.once.request, COMMAND_DIGEST_BYTES) == 0) return;
   key.outcome = apply(w, m, entry->index, &command, &key);
   if (has_key && key.outcome != STORE_BASE_MOVED) remember(w, m, &key);
 }

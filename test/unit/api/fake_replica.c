@@ -20,7 +20,7 @@ struct replica {
   uint64_t pending_bytes; /* of all that were proposed since nothing waited */
   struct list reads;
   struct replica_order *order;
-  uint64_t transfer_to;
+  uint64_t transfer_to, protocol;
 };
 
 struct replica *fake_replica_new(void) {
@@ -29,6 +29,7 @@ struct replica *fake_replica_new(void) {
   replica->store = store_new(key);
   replica->applied = FIRST_INDEX - 1;
   replica->transfer_to = UINT64_MAX;
+  replica->protocol = PROTOCOL_VERSION;
   list_init(&replica->reads);
   return replica;
 }
@@ -168,6 +169,18 @@ void replica_propose(struct replica *replica, struct coracle_raft_entry *entry, 
   assert(replica->proposals_n < PROPOSALS_MAX && waiter != NULL);
   replica->proposals[replica->proposals_n].entry = entry;
   replica->proposals[replica->proposals_n++].waiter = waiter;
+}
+
+uint64_t replica_protocol(const struct replica *replica) {
+  return replica->protocol;
+}
+
+void replica_raise_protocol(struct replica *replica, uint64_t version) {
+  if (version > replica->protocol) replica->protocol = version;
+}
+
+void fake_replica_downgrade(struct replica *replica) {
+  replica->protocol = PROTOCOL_FIRST;
 }
 
 uint64_t replica_pending_bytes(const struct replica *replica) {

@@ -17,6 +17,8 @@ void fake_replica_write(struct replica *, const struct command *);
 /* Ends the oldest proposal; false when none waits. */
 bool fake_replica_finish(struct replica *, enum replica_verdict, struct replica_result *);
 size_t fake_replica_waiting(const struct replica *);
+/* Puts the cluster at PROTOCOL_FIRST. The versions of the members then decide what may be proposed. */
+void fake_replica_downgrade(struct replica *);
 
 /* As if so much more waited to be applied, until something is. */
 void fake_replica_burden(struct replica *, uint64_t growth_bytes);

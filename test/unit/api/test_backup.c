@@ -409,7 +409,7 @@ static void tokens_are_replaced_only_where_that_is_said(void **state) {
   client_close(&to);
 
   client_open(&to, LEADER, API_REDIRECT);
-  to.view.tokens_too_old = "need all nodes of the cluster to be upgraded: b.";
+  fake_replica_downgrade(to.replica);
   restore(&to, "", (const char *)lines.data);
   assert_problem(&to, 409, "cluster_too_old");
   assert_int_equal(store_documents(replica_store(to.replica)), 0);
@@ -524,7 +524,7 @@ static void one_that_does_not_fit_says_how_much_it_needs(void **state) {
   client_open_limited(&c, 20);
   restore(&c, "", FIRST LINE_A LINE_B LAST);
   assert_problem(&c, 507, "store_full");
-  assert_non_null(strstr(c.body, "would have 24 bytes, and they may have 20"));
+  assert_non_null(strstr(c.body, "would have 24 bytes, but the limit is 20"));
   client_close(&c);
 }
 

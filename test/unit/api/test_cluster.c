@@ -82,7 +82,8 @@ static void cluster_shows_the_members(void **state) {
       &c,
       "{\"cluster_id\":\"ab000000000000000000000000000001\",\"term\":7,"
       "\"leader\":{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\"},"
-      "\"commit\":17,\"applied\":16,\"self\":\"000000000000000a\",\"size\":3,\"members\":["
+      "\"commit\":17,\"applied\":16,\"self\":\"000000000000000a\",\"size\":3,\"protocol_version\":10,"
+      "\"members\":["
       "{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\",\"role\":\"voter\","
       "\"match\":17,\"last_contact_ms\":null,\"up\":null,\"storage\":\"full\","
       "\"counts\":false,\"why_not\":\"disk_full\"},"
@@ -109,7 +110,8 @@ static void cluster_of_a_fresh_node(void **state) {
   ask(&c, "GET", "/v1/cluster", NULL, NULL);
   assert_body_without_health(
       &c, "{\"cluster_id\":null,\"term\":0,\"leader\":null,\"commit\":17,\"applied\":16,"
-          "\"self\":\"000000000000000a\",\"size\":null,\"members\":[],\"may_fail\":null,"
+          "\"self\":\"000000000000000a\",\"size\":null,\"protocol_version\":null,\"members\":[],\"may_fail\":"
+          "null,"
           "\"data_bytes\":0,\"data_bytes_max\":null,\"uptime_ms\":42,\"founded\":null,"
           "\"options\":{\"heartbeat_ms\":0,\"election_timeout_ms\":0,\"max_document_bytes\":65536,"
           "\"cors_origin\":[]},\"datagrams_unopened\":0,\"anyone\":\"manage\",\"reachable\":true,"

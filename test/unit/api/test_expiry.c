@@ -184,11 +184,13 @@ static void older_nodes_are_not_given_any(void **state) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, A, "{}");
-  c.view.older_members = "Upgrade first: b (older version).";
+  fake_replica_downgrade(c.replica);
+  c.members[0].level = PROTOCOL_VERSION;
+  c.members[1].level = PROTOCOL_FIRST;
   const uint64_t applied = replica_applied(c.replica);
   ask(&c, "PUT", A "?expires_in=30", JSON, "{}");
   assert_problem(&c, 409, "cluster_too_old");
-  assert_non_null(strstr(c.body, "b (older version)"));
+  assert_non_null(strstr(c.body, "first: b (older version), c (out of contact)."));
   ask(&c, "POST", ITEMS "?expires_in=30", JSON, "{}");
   assert_problem(&c, 409, "cluster_too_old");
   ask(&c, "PATCH", A "?expires_in=30", MERGE, "{}");
@@ -221,11 +223,11 @@ static void a_backup_has_what_is_left(void **state) {
                       "{\"collection\":\"items\",\"document\":{\"id\":\"c\"}}\n"
                       "{\"end\":true,\"documents\":3}\n");
   client_open(&to, LEADER, API_REDIRECT);
-  to.view.older_members = "Upgrade first: b (older version).";
+  fake_replica_downgrade(to.replica);
   ask(&to, "POST", ALL, NDJSON, from.body);
   assert_problem(&to, 409, "cluster_too_old");
   assert_non_null(strstr(to.body, "Nothing was stored"));
-  to.view.older_members = NULL;
+  for (size_t i = 0; i < to.view.members_n; i++) to.members[i].level = PROTOCOL_EXPIRY;
   send_to(&to, "POST", ALL, NDJSON, from.body, 200);
   assert_left(&to, A, "20");
   assert_left(&to, ITEMS "/b", "30");

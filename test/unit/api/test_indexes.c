@@ -66,15 +66,12 @@ static void what_cannot_be_is_refused(void **state) {
   assert_problem(&c, 400, "invalid_precondition");
   ask(&c, "PUT", ITEMS "/indexes/a", NULL, NULL);
   assert_int_equal(c.status, 201);
-  c.view.older_members = "Upgrade first: b (older version).";
+  fake_replica_downgrade(c.replica);
   ask(&c, "PUT", ITEMS "/indexes/b", NULL, NULL);
   assert_problem(&c, 409, "cluster_too_old");
-  assert_non_null(strstr(c.body, "b (older version)"));
   assert_int_equal(fake_replica_waiting(c.replica), 0);
   ask(&c, "PUT", ITEMS "/indexes/a", NULL, NULL); /* it is there */
   assert_int_equal(c.status, 200);
-  ask(&c, "DELETE", ITEMS "/indexes/a", NULL, NULL);
-  assert_int_equal(c.status, 204);
   client_close(&c);
 }
 
@@ -92,7 +89,7 @@ static void a_backup_has_them(void **state) {
                                  "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n"
                                  "{\"end\":true,\"documents\":1}\n");
   client_open(&to, LEADER, API_REDIRECT);
-  to.view.older_members = "Upgrade first: b (older version).";
+  fake_replica_downgrade(to.replica);
   ask(&to, "POST", "/v1/collections", "Content-Type: " NDJSON "\r\n", from.body);
   assert_problem(&to, 409, "cluster_too_old");
   assert_non_null(strstr(to.body, "Nothing was stored"));

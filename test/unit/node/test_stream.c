@@ -483,28 +483,6 @@ static void an_endless_answer_is_not_waited_for(void **state) {
   world_free(b.world);
 }
 
-/* Goal: what older nodes cannot read is refused, with their names, until all are known to read it. */
-static void a_followers_level_says_what_the_log_may_get(void **state) {
-  (void)state;
-  static const char *const headers[] = {"", "Coracle-Level: 6\r\n"};
-  for (size_t i = 0; i < 2; i++) {
-    struct impostor b;
-    struct wire *wire = open_following(&b, 1);
-    struct node *node = world_node(b.world, 0);
-    assert_non_null(strstr(node->older_members, "(out of contact)"));
-    wire->received.n = 0;
-    wire_send_text(b.world, wire, "HTTP/1.1 101 Switching Protocols\r\n");
-    wire_send_text(b.world, wire, headers[i]);
-    wire_send_text(b.world, wire, "\r\n");
-    impostor_greet(&b, wire, false);
-    impostor_answer_hello(&b, wire);
-    world_run(b.world, 50);
-    assert_true(i == 1 ? node->older_members[0] == '\0'
-                       : strstr(node->older_members, "(older version)") != NULL);
-    world_free(b.world);
-  }
-}
-
 /* Replies that no follower sends: the core drops what is impossible, the stream ends at what is no reply. */
 static void a_followers_lies(void **state) {
   (void)state;
@@ -562,7 +540,6 @@ UNIT(stream) {
       cmocka_unit_test(what_is_no_upgrade_is_tried_again),
       cmocka_unit_test(what_ends_at_once_is_not_opened_at_once),
       cmocka_unit_test(an_endless_answer_is_not_waited_for),
-      cmocka_unit_test(a_followers_level_says_what_the_log_may_get),
       cmocka_unit_test(a_followers_lies),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

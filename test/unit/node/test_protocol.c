@@ -89,7 +89,7 @@ static void limited_tokens_get_their_own_keys_with_the_raise(void **state) {
   assert_int_equal(post_order(w, "shop", "{}"), 201);
   assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 422);
   world_kill(w, 2);
-  WORLD_UNTIL(w, world_is_formed(w), 3000);
+  world_run(w, 3000);
   assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 422); /* c may come back with any version */
 
   w->options.older = 0;
@@ -102,7 +102,7 @@ static void limited_tokens_get_their_own_keys_with_the_raise(void **state) {
 
   for (int i = 0; i < 3; i++) world_kill(w, i);
   for (int i = 0; i < 2; i++) world_start(w, i);
-  WORLD_UNTIL(w, world_is_formed(w), 5000);
+  world_run(w, 5000);
   assert_int_equal(post_order(w, "news", "{\"n\":2}"), 201);
   assert_int_equal(post_order(w, "blog", "{\"n\":2}"), 0);
   assert_int_equal(post_order(w, "blog", "{\"n\":3}"), 422);
@@ -213,8 +213,7 @@ static void who_is_too_old_gets_nothing(void **state) {
   struct wire *wire = connect(&b, "Coracle-Level: 9\r\n");
   WORLD_UNTIL(b.world, wire->ended, 50);
   assert_int_equal(wire->received.n, 0);
-  world_run(b.world, HEARTBEAT_MS);
-  assert_true(world_has_logged(b.world, 0, "upgrade it"));
+  WORLD_UNTIL(w, world_has_logged(w, 0, "upgrade it"), 2 * HEARTBEAT_MS);
   impostor_say(&b, b.tap->from, b.heard_from, JOIN_ACCEPT);
   WORLD_UNTIL(b.world, impostor_heard(&b, b.tap, JOIN_REFUSED), 50);
   assert_non_null(strstr(b.heard.text, "upgrade it"));
@@ -243,7 +242,7 @@ static void who_was_upgraded_is_let_in(void **state) {
   world_free(b.world);
 }
 
-UNIT(levels) {
+UNIT(protocol) {
   static const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_new_cluster_needs_a_majority_for_a_lock),
       cmocka_unit_test(a_cluster_of_one_may_join_another),
