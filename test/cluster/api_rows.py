@@ -43,7 +43,8 @@ class Row:
 
     @property
     def is_read(self):
-        return self.path.startswith(("/v1/collections", "/v1/indexes")) and not self.is_write and self.method != "OPTIONS"
+        is_of_data = self.path.startswith(("/v1/collections", "/v1/indexes"))
+        return is_of_data and not self.is_write and self.method != "OPTIONS"
 
     @property
     def is_stale(self):
@@ -108,7 +109,8 @@ READS = both(
         expected={"x-total-count": "2", "link": r'<[^>]*\?[^>]*after=[^>]*>; rel="next"'},
         shows=r'^\[\{"id":"{id}"[^\[]*\}\]$'),
     Row("last page", "GET", COLLECTION + "?limit=1&after=a", 200, expected={"link": None}),
-    Row("condition and order", "GET", COLLECTION + "?n:lt=2&sort=-price&fields=price", 200, shows=r'\[\{"price":0.10\}\]',
+    Row("condition and order", "GET", COLLECTION + "?n:lt=2&sort=-price&fields=price", 200,
+        shows=r'\[\{"price":0.10\}\]',
         before=[("PUT", COLLECTION + "/z", '{"n":2}', {})], expected={"x-total-count": "1", "link": None}),
     Row("list of nothing", "GET", COLLECTION, 200, makes=None, expected={"x-total-count": "0"},
         shows=r"^\[\]$"),
@@ -173,8 +175,8 @@ CREATES = [
     Row("put of a new one", "PUT", DOCUMENT, 201, body='{"n":1}', makes=None, expected=STORED,
         shows=r'^\{"id":"{id}","n":1\}$'),
     Row("put of a new one, minimal", "PUT", DOCUMENT, 201, body="{}", makes=None,
-        headers={"Prefer": "return=minimal"}, expected={"etag": ETAG, "preference-applied": "return=minimal",
-        "content-length": "0", "content-type": None}, shows="^$"),
+        headers={"Prefer": "return=minimal"}, shows="^$",
+        expected={"etag": ETAG, "preference-applied": "return=minimal", "content-length": "0", "content-type": None}),
     Row("put if none match", "PUT", DOCUMENT, 201, body="{}", makes=None, headers={"If-None-Match": "*"}),
     Row("put if none match, of what exists", "PUT", DOCUMENT, 412, "precondition_failed", body="{}",
         headers={"If-None-Match": "*"}, expected={"etag": ETAG}, shows=r'"current":\{"id":"{id}","n": 1,'),
@@ -344,4 +346,4 @@ CLUSTER = [
 ]  # fmt: skip
 
 ROWS = [*READS, *INDEXES, *CONDITIONED_READS, *CREATES, *REPLACES, *PATCHES, *DELETES, *MANY, *KEYS, *ANYWHERE,
-*CLUSTER]
+        *CLUSTER]

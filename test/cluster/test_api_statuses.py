@@ -16,11 +16,13 @@ LEADER = "/v1/cluster/leader"
 SIZE, MEMBERS = "/v1/cluster/size", "/v1/cluster/members/"
 INDEX, INDEXES = COLLECTION + "/indexes/n", "/v1/indexes"
 TOKENS, TOKEN = "/v1/tokens", "/v1/tokens/t"
-OF_THE_NODE = ["/", "/livez", "/readyz", "/openapi.json", "/metrics", "/v1/cluster", "/v1/cluster/events", "/v1/changes"]
+OF_THE_NODE = ["/", "/livez", "/readyz", "/openapi.json", "/metrics", "/v1/changes"]
+OF_THE_NODE += ["/v1/cluster", "/v1/cluster/events"]
 OF_DATA = ["/v1/collections", COLLECTION, DOCUMENT, INDEX, INDEXES, TOKENS]
 NDJSON = {"Content-Type": "application/x-ndjson"}
 ALL = "/v1/collections"
-BACKUP = '{"coracle_backup":1,"revision":1,"documents":1}\n{"collection":"backup","document":%s}\n{"end":true,"documents":1}\n'
+BACKUP = '{"coracle_backup":1,"revision":1,"documents":1}\n{"collection":"backup","document":%s}\n'
+BACKUP += '{"end":true,"documents":1}\n'
 BIG = '{"v":"%s"}' % ("x" * 2000)
 TRANSACTION = '{"operations":[{"method":"put","path":"statuses/%s","body":%s}]}'
 WRITES = {  # some write of each kind: method, path, body
@@ -84,7 +86,8 @@ def test_what_a_restore_refuses(shared_trio):
     leader, _ = shared_trio.wait_formed()
     assert leader.request("POST", ALL, BACKUP % "{}", {**NDJSON, "Origin": "https://example.org"}).status == 403
     assert leader.request("POST", ALL, BACKUP % "{}", {**NDJSON, "If-Match": "*"}).code == "invalid_precondition"
-    assert leader.request("POST", ALL, BACKUP % "{}", {**NDJSON, "Idempotency-Key": "k"}).code == "invalid_idempotency_key"
+    keyed = leader.request("POST", ALL, BACKUP % "{}", {**NDJSON, "Idempotency-Key": "k"})
+    assert keyed.code == "invalid_idempotency_key"
 
 
 def test_conditions_of_reads(shared_trio):

@@ -74,7 +74,7 @@ def stranger(shared_trio):
     stranger.socket.close()
     assert shared_trio.wait_formed()[0] is leader
     assert state() == before
-    lines = [line for n in shared_trio.nodes for line in n.log()[logged[n] :].splitlines()]
+    lines = [line for n in shared_trio.nodes for line in n.log()[logged[n]:].splitlines()]
     assert len(lines) < 30 and all("dropped a datagram" in line for line in lines), lines
     assert leader.put("kept", "{}").status == 200
 

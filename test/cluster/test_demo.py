@@ -140,7 +140,7 @@ def assert_whole_tour(text, nodes):
     assert f"ok: {nodes} voters" in text
     assert re.search(r"307 Temporary Redirect   Location: http://127\.0\.0\.1:\d+/v1/collections/", text)
     assert re.search(r"accepted a write \d+\.\d ms after the kill", text)
-    summary = text[text.index("== Summary") :]
+    summary = text[text.index("== Summary"):]
     assert len(re.findall(r"has 20 of 20 documents, byte for byte", summary)) == nodes
 
 

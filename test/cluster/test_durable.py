@@ -40,7 +40,7 @@ def write_version(path, version):
     data = bytearray(path.read_bytes())
     for block in (0, 4096):
         struct.pack_into("<I", data, block + 4, version)
-        struct.pack_into("<Q", data, block + META_CHECKSUM_AT, xxh3(data[block : block + META_CHECKSUM_AT]))
+        struct.pack_into("<Q", data, block + META_CHECKSUM_AT, xxh3(data[block:block + META_CHECKSUM_AT]))
     path.write_bytes(data)
 
 
@@ -214,7 +214,7 @@ def test_a_long_recovery_tells_how_far_it_is(make_cluster):
 @needs_strace
 @pytest.mark.long
 def test_the_end_does_not_wait_for_a_disk_that_hangs(make_cluster):
-    """Goal: SIGTERM waits for what is being written, but not for ever. Method: a sync takes as long as strace holds it."""
+    """Goal: SIGTERM waits for what is being written, but not for ever. Method: strace holds up a sync."""
     cluster = make_cluster(1)
     strace.without_leak_check(cluster.nodes)
     (node,) = cluster.start().nodes

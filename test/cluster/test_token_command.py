@@ -83,7 +83,7 @@ def test_a_token_of_the_environment(shell, shop):
     file.chmod(0o644)
     assert "is readable by all users of this host" in shell.refused("status", CORACLE_TOKEN_FILE="token")
 
-    assert "this needs the right to manage" in shell.refused("token", "list", CORACLE_TOKEN=shop)
+    assert "needs the right to manage" in shell.refused("token", "list", CORACLE_TOKEN=shop)
     for token, why in (
         (shop[:-3], "is not whole"),
         ("x" * 40, "is not known here"),

@@ -12,8 +12,8 @@ IP4 = 4
 
 
 def test_what_a_node_sends_is_read(make_cluster, storage):
-    """Goal: an ACCEPT has the layout of docs/internals/wire-format.md, with the node's name and address, each with a nonce of
-    its own and the next counter. Method: the test holds the election address that the node wants."""
+    """Goal: an ACCEPT has the layout of docs/internals/wire-format.md, with the node's name and address, each with a
+    nonce of its own and the next counter. Method: the test holds the election address that the node wants."""
     cluster = make_cluster(1, storage)
     (node,) = cluster.nodes
     flags = MEMORY_STORAGE if cluster.forgets else 0

@@ -138,7 +138,7 @@ class Connection:
         order."""
         answers = []
         for start in range(0, len(requests), PIPELINE_DEPTH):
-            batch = requests[start : start + PIPELINE_DEPTH]
+            batch = requests[start:start + PIPELINE_DEPTH]
             self.send(b"".join(request_bytes(*r) for r in batch))
             answers += [self.answer(head_only=r[0] == "HEAD") for r in batch]
         return answers

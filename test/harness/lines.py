@@ -122,7 +122,7 @@ class ChunkedAnswer:
         size = int(self._line(), 16)
         while len(self.rest) < size + 2:
             self._fill()
-        data, self.rest = self.rest[:size], self.rest[size + 2 :]
+        data, self.rest = self.rest[:size], self.rest[size + 2:]
         self.ended = size == 0
         return data
 

@@ -38,8 +38,8 @@ def seal(secret, content):
 
 def unseal(secret, datagram):
     """What is in a datagram, or nacl.exceptions.CryptoError."""
-    tag, sealed = datagram[SEALED_OFFSET - TAG_BYTES : SEALED_OFFSET], datagram[SEALED_OFFSET:]
-    nonce = datagram[CLEAR_BYTES : CLEAR_BYTES + NONCE_BYTES]
+    tag, sealed = datagram[SEALED_OFFSET - TAG_BYTES:SEALED_OFFSET], datagram[SEALED_OFFSET:]
+    nonce = datagram[CLEAR_BYTES:CLEAR_BYTES + NONCE_BYTES]
     return crypto_aead_xchacha20poly1305_ietf_decrypt(
         sealed + tag, datagram[:CLEAR_BYTES], nonce, datagram_key(secret)
     )
