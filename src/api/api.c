@@ -236,7 +236,7 @@ static struct exchange exchange_start(struct api *api, const struct api_view *vi
                         .by_https = arrival->is_encrypted || (api->has_tls && request_is_forwarded(request))};
   call->origin = cors_allowed_origin(api, view, request, &call->member_origin);
   proxy_prefix_append(request, &call->prefix);
-  struct exchange x = exchange_resume(api, view, replica, call, waiter, out);
+  struct exchange x = exchange_new(api, view, replica, call, waiter, out);
   access_hold(&x, access_default_grant(api, view));
   x.request = request;
   x.arrival = arrival;
@@ -356,8 +356,8 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
 
 /* ---- Continuing and ending a request ---- */
 
-struct exchange exchange_resume(struct api *api, const struct api_view *view, struct replica *replica,
-                                struct api_call *call, void *waiter, struct bytes *out) {
+struct exchange exchange_new(struct api *api, const struct api_view *view, struct replica *replica,
+                             struct api_call *call, void *waiter, struct bytes *out) {
   static const struct api_arrival no_arrival;
   struct exchange x = {
       .response = response_for(api, view, call, out),
@@ -377,7 +377,7 @@ struct exchange exchange_resume(struct api *api, const struct api_view *view, st
 enum api_action api_complete(struct api *api, const struct api_view *view, struct replica *replica,
                              struct api_call *call, void *waiter, struct replica_result *result,
                              struct bytes *out) {
-  struct exchange x = exchange_resume(api, view, replica, call, waiter, out);
+  struct exchange x = exchange_new(api, view, replica, call, waiter, out);
   const enum api_action action = call->job != NULL     ? job_complete(&x, result)
                                  : call->saved != NULL ? reads_complete(&x, result->verdict)
                                                        : writes_complete(&x, result);

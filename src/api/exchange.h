@@ -131,7 +131,7 @@ struct exchange {
 };
 
 /* Returns a new exchange for the call, without the request. */
-struct exchange exchange_resume(struct api *, const struct api_view *, struct replica *, struct api_call *,
-                                void *waiter, struct bytes *out);
+struct exchange exchange_new(struct api *, const struct api_view *, struct replica *, struct api_call *,
+                             void *waiter, struct bytes *out);
 
 #endif

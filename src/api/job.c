@@ -94,7 +94,7 @@ static enum api_action reject_job(struct exchange *x, struct job *job) {
 
 enum api_action api_work(struct api *api, const struct api_view *view, struct replica *replica,
                          struct api_call *call, void *waiter, size_t *budget, struct bytes *out) {
-  struct exchange x = exchange_resume(api, view, replica, call, waiter, out);
+  struct exchange x = exchange_new(api, view, replica, call, waiter, out);
   struct job *job = call->job;
   if (job->is_denied || !access_is_still_valid(&x)) return end_when_responded(&x, reject_job(&x, job));
   return end_when_responded(&x, job->type->step(&x, job, budget));

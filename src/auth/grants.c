@@ -1,4 +1,4 @@
-/* Grants: made of the records in the store, and found by the hash of a token. */
+/* Builds grants from the records in the store, and finds them by the hash of a token. */
 #include "auth/grants.h"
 #include "base/codec.h"
 #include "base/memory.h"
@@ -9,8 +9,8 @@
 
 enum { RECORD_VERSION = 1 };
 
-struct token_place {
-  const uint8_t *hash; /* the grant's */
+struct token_entry {
+  const uint8_t *hash; /* points into the grant */
   struct grant *grant;
 };
 
@@ -23,11 +23,11 @@ const char *right_name(enum right right) {
   return names[right];
 }
 
-/* ---- Texts ---- */
+/* ---- The format of tokens ---- */
 
 enum { TOKEN_SUM_BYTES = 3 };
 
-static void add_sum(uint8_t bytes[TOKEN_RANDOM_BYTES + TOKEN_SUM_BYTES]) {
+static void add_checksum(uint8_t bytes[TOKEN_RANDOM_BYTES + TOKEN_SUM_BYTES]) {
   uint8_t hash[crypto_generichash_BYTES_MIN];
   crypto_generichash(hash, sizeof hash, bytes, TOKEN_RANDOM_BYTES, NULL, 0);
   memcpy(bytes + TOKEN_RANDOM_BYTES, hash, TOKEN_SUM_BYTES);
@@ -36,7 +36,7 @@ static void add_sum(uint8_t bytes[TOKEN_RANDOM_BYTES + TOKEN_SUM_BYTES]) {
 void token_write(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]) {
   uint8_t bytes[TOKEN_RANDOM_BYTES + TOKEN_SUM_BYTES];
   memcpy(bytes, random, TOKEN_RANDOM_BYTES);
-  add_sum(bytes);
+  add_checksum(bytes);
   memcpy(text, TOKEN_PREFIX, sizeof TOKEN_PREFIX);
   sodium_bin2base64(text + sizeof TOKEN_PREFIX - 1, TOKEN_TEXT_BYTES - (sizeof TOKEN_PREFIX - 1), bytes,
                     sizeof bytes, sodium_base64_VARIANT_URLSAFE_NO_PADDING);
@@ -57,26 +57,26 @@ bool token_is_whole(struct slice token) {
       n != sizeof bytes)
     return false;
   memcpy(sum, bytes + TOKEN_RANDOM_BYTES, sizeof sum);
-  add_sum(bytes);
+  add_checksum(bytes);
   return memcmp(sum, bytes + TOKEN_RANDOM_BYTES, sizeof sum) == 0;
 }
 
 void token_hash(struct slice token, uint8_t hash[TOKEN_HASH_BYTES]) {
-  /* Tokens are random and long, so a fast hash will do. */
+  /* Tokens are long and random, so they need no slow password hash. */
   crypto_generichash(hash, TOKEN_HASH_BYTES, (const uint8_t *)token.at, token.n, NULL, 0);
 }
 
 /* ---- Nonces ----
  *
- * A nonce is its number, the time at which it was made, and a keyed hash of both. So a bit is all that is
- * kept of each: clients cause as many as they like. */
+ * A nonce holds its sequence number, its creation time, and a keyed hash of both. The node thus stores only
+ * one bit per nonce, which matters because any client can cause nonces to be issued. */
 
 enum { NONCE_PLAIN_BYTES = 16, NONCE_BYTES = 32, NONCE_MS = 60000 };
 
 void nonce_make(struct nonces *nonces, uint64_t now_ms, char text[NONCE_TEXT_BYTES]) {
   uint8_t bytes[NONCE_BYTES];
-  const uint64_t place = ++nonces->made % NONCES_KEPT;
-  nonces->used[place / 8] &= (uint8_t) ~(1U << place % 8);
+  const uint64_t position = ++nonces->made % NONCES_KEPT;
+  nonces->used[position / 8] &= (uint8_t) ~(1U << position % 8);
   write_uint(write_uint(bytes, nonces->made, 8), now_ms, 8);
   crypto_generichash(bytes + NONCE_PLAIN_BYTES, NONCE_BYTES - NONCE_PLAIN_BYTES, bytes, NONCE_PLAIN_BYTES,
                      nonces->key, sizeof nonces->key);
@@ -107,9 +107,9 @@ bool token_name_is_valid(struct slice name) {
 }
 
 bool token_pattern_is_valid(struct slice pattern) {
-  const bool is_beginning = pattern.n > 1 && pattern.at[pattern.n - 1] == '*';
-  if (is_beginning) pattern.n--;
-  return pattern.n > 0 && (collection_name_is_valid(pattern) || (is_beginning && slice_is(pattern, ".")));
+  const bool is_prefix = pattern.n > 1 && pattern.at[pattern.n - 1] == '*';
+  if (is_prefix) pattern.n--;
+  return pattern.n > 0 && (collection_name_is_valid(pattern) || (is_prefix && slice_is(pattern, ".")));
 }
 
 bool names_next(struct slice *list, struct slice *name) {
@@ -173,23 +173,23 @@ struct slice grant_from(const struct grant *grant, struct slice name) {
   struct slice rest = slice_of_bytes(&grant->collections), pattern, first = {0};
   if (rest.n == 0) return name;
   while (names_next(&rest, &pattern)) {
-    const bool is_beginning = pattern.at[pattern.n - 1] == '*';
-    if (is_beginning) pattern.n--;
-    if (is_beginning && name.n >= pattern.n && memcmp(name.at, pattern.at, pattern.n) == 0) return name;
+    const bool is_prefix = pattern.at[pattern.n - 1] == '*';
+    if (is_prefix) pattern.n--;
+    if (is_prefix && name.n >= pattern.n && memcmp(name.at, pattern.at, pattern.n) == 0) return name;
     if (slice_compare(pattern, name) >= 0 && (first.at == NULL || slice_compare(pattern, first) < 0))
       first = pattern;
   }
   return first.at != NULL && slice_equal(first, name) ? name : first;
 }
 
-/* The collection can be a pattern too: all that it stands for is seen then. */
+/* `collection` may itself be a pattern. The grant must then allow every collection that it matches. */
 bool grant_sees(const struct grant *grant, struct slice collection) {
   struct slice rest = slice_of_bytes(&grant->collections), pattern;
   if (rest.n == 0) return true;
   while (names_next(&rest, &pattern)) {
-    const bool is_beginning = pattern.at[pattern.n - 1] == '*';
-    if (is_beginning) pattern.n--;
-    if ((is_beginning ? collection.n >= pattern.n : collection.n == pattern.n) &&
+    const bool is_prefix = pattern.at[pattern.n - 1] == '*';
+    if (is_prefix) pattern.n--;
+    if ((is_prefix ? collection.n >= pattern.n : collection.n == pattern.n) &&
         memcmp(collection.at, pattern.at, pattern.n) == 0)
       return true;
   }
@@ -258,21 +258,21 @@ void grants_close(struct grants *grants) {
   free(grants->tokens);
 }
 
-static int compare_places(const void *a, const void *b) {
-  const struct token_place *left = a, *right = b;
+static int compare_entries(const void *a, const void *b) {
+  const struct token_entry *left = a, *right = b;
   return memcmp(left->hash, right->hash, TOKEN_HASH_BYTES);
 }
 
 struct grant *grants_find(const struct grants *grants, const uint8_t token[TOKEN_HASH_BYTES]) {
-  const struct token_place key = {.hash = token};
+  const struct token_entry key = {.hash = token};
   if (grants->tokens_n == 0) return NULL;
-  const struct token_place *found =
-      bsearch(&key, grants->tokens, grants->tokens_n, sizeof *grants->tokens, compare_places);
+  const struct token_entry *found =
+      bsearch(&key, grants->tokens, grants->tokens_n, sizeof *grants->tokens, compare_entries);
   return found != NULL ? found->grant : NULL;
 }
 
-/* Makes the grant of a record. A record of a newer version allows nothing: this node may not know what it
- * forbids. */
+/* Builds the grant for a record. A record of a newer version gets no rights, because it may hold restrictions
+ * that this node does not understand. */
 static struct grant *make_grant(const struct store_record *record) {
   char name[GRANT_NAME_BYTES_MAX + 1] = "";
   const struct slice id = store_record_id(record);
@@ -290,8 +290,8 @@ bool grants_refresh(struct grants *grants, const struct store *store) {
   const struct state_hash hash = store_tokens_hash(store);
   if (state_hash_equal(hash, grants->made_of)) return false;
 
-  /* Both the records and the grants of before are in the order of names. Grants that are still right stay, so
-   * the requests that hold them need not look. */
+  /* Merge the records with the previous grants; both are sorted by name. An unchanged grant is reused, so
+   * that the requests that hold it need no new check. */
   struct grant **before = grants->all, *anyone = NULL;
   const size_t before_n = grants->n, count = (size_t)store_count(store, collection);
   size_t at = 0;
@@ -315,14 +315,14 @@ bool grants_refresh(struct grants *grants, const struct store *store) {
     if (grant == NULL) grant = make_grant(record);
     grants->all[grants->n++] = grant;
     for (size_t i = 0; i < grant->tokens_n; i++)
-      grants->tokens[grants->tokens_n++] = (struct token_place){grant->tokens[i], grant};
+      grants->tokens[grants->tokens_n++] = (struct token_entry){grant->tokens[i], grant};
     if (slice_is(last, GRANT_ANYONE)) anyone = grant;
   }
   while (at < before_n) end_grant(before[at++]);
   free(before);
-  qsort(grants->tokens, grants->tokens_n, sizeof *grants->tokens, compare_places);
+  qsort(grants->tokens, grants->tokens_n, sizeof *grants->tokens, compare_entries);
 
-  if (anyone == NULL && grants->anyone->revision == 0) return true; /* there is no record, as before */
+  if (anyone == NULL && grants->anyone->revision == 0) return true; /* "anyone" still has no record */
   if (anyone == grants->anyone) return true;
   struct grant *former = grants->anyone;
   grants->anyone = anyone != NULL ? grant_ref(anyone) : grant_new(GRANT_ANYONE, RIGHT_MANAGE);

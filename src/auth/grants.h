@@ -1,16 +1,15 @@
-/* The rights of those who ask.
+/* Tokens, and the rights that they grant.
  *
- * The cluster's tokens are records in the store's collection of tokens, one for each name. A record has the
- * rights of the name, and hashes of up to two tokens. Whoever comes without a token has the rights of the
- * name "anyone", which may do everything until somebody says otherwise.
+ * The store keeps one record for each token name, with the name's rights and the hashes of up to two tokens.
+ * A request without a token has the rights of the name "anyone", which has full rights by default.
  *
- * Each node keeps the records as grants, and makes them anew when they have changed. A request holds the
- * grant that it was let in with. When that has ended, because the token was removed, has expired or may do
- * something else, the request goes on with the grant of now, if that allows as much, and else ends.
+ * Each node caches the records as grants, and rebuilds the cache when they change. A request holds a
+ * reference to its grant. If that grant ends, because the token was removed, expired or changed, the request
+ * continues only if the new grant allows at least as much.
  *
- * Rights are judged before a command is proposed, and never when it is applied, so nodes cannot differ. A
- * follower may not know a new token yet. It then asks the leader how far the log is, as for any read, or
- * sends the write on with the hash of the token, and the leader judges. */
+ * Rights are checked before a command is proposed, never when it is applied, so that nodes cannot diverge. A
+ * follower may not know a new token yet. For a read it then catches up first; for a write it forwards the
+ * token's hash, and the leader decides. */
 #ifndef CORACLE_AUTH_GRANTS_H
 #define CORACLE_AUTH_GRANTS_H
 
@@ -20,7 +19,7 @@ enum {
   GRANTS_MAX = 1000,
   GRANT_NAME_BYTES_MAX = 64,
   GRANT_COLLECTIONS_MAX = 64,
-  GRANT_TOKENS_MAX = 2, /* while a token is being replaced */
+  GRANT_TOKENS_MAX = 2, /* a name has two tokens during a renewal */
   TOKEN_HASH_BYTES = 32,
   TOKEN_RANDOM_BYTES = 24,
 };
@@ -32,48 +31,49 @@ const char *right_name(enum right);
 /* The right that a route needs. */
 enum need {
   NEED_NOTHING,
-  NEED_STATUS, /* any right */
-  NEED_WATCH,  /* WATCH; a grant for some collections does not have it */
-  NEED_READ,   /* in the collection, if the path names one; else the endpoint shows what the grant sees */
-  NEED_WRITE,  /* likewise */
+  NEED_STATUS, /* any right except RIGHT_NOTHING */
+  NEED_WATCH,  /* at least RIGHT_WATCH, and not limited to some collections */
+  NEED_READ,   /* for the collection in the path; without one, the endpoint checks each collection */
+  NEED_WRITE,  /* like NEED_READ, but for writing */
   NEED_MANAGE,
 };
 
-/* The rights of a name, as of one revision. */
+/* The rights of one token name, as of one revision of its record. */
 struct grant {
   uint32_t references;
   bool has_ended;
   enum right may;
-  char name[GRANT_NAME_BYTES_MAX + 1]; /* empty: a command on the host of a node */
-  struct bytes collections;            /* "items,carts-*", for READ and WRITE; empty: all; owned */
-  uint64_t made_ms;                    /* since 1970 */
-  uint64_t revision;                   /* 0: there is no record */
-  uint8_t tokens[GRANT_TOKENS_MAX][TOKEN_HASH_BYTES]; /* the older one first */
+  char name[GRANT_NAME_BYTES_MAX + 1]; /* empty for a command that proved the cluster's secret */
+  struct bytes collections; /* allowed collections, such as "items,carts-*"; empty means all; owned */
+  uint64_t made_ms;         /* Unix time at which the newest token was created */
+  uint64_t revision;        /* revision of the record, or 0 if there is none */
+  uint8_t tokens[GRANT_TOKENS_MAX][TOKEN_HASH_BYTES]; /* token hashes, oldest first */
   size_t tokens_n;
 
-  /* Each name has its own share of this node's log, so that no client can crowd out another. */
-  uint64_t logged_until_ms; /* each logged refusal moves it on */
-  uint64_t unlogged_n;      /* refusals since the last one that was logged */
-  uint64_t exposed_ms;      /* when the log last said that the token came unencrypted; 0: never */
+  /* Log lines are rate-limited per name, so that one client cannot crowd out the others. */
+  uint64_t logged_until_ms; /* advanced by one minute for each logged denial */
+  uint64_t unlogged_n;      /* number of denials that were not logged since the last line */
+  uint64_t exposed_ms;      /* time of the last warning about unencrypted use, or 0 */
 };
 
 struct grant *grant_ref(struct grant *);
-void grant_unref(struct grant *); /* NULL is fine */
+void grant_unref(struct grant *); /* accepts NULL */
 
-/* The record of a name, in the store: u8 1, u8 may, u64 made_ms, u16 n and the collections, u8 n and the
- * hashes. It expires as documents do. */
+/* Encodes the record that the store keeps for a name: u8 version, u8 may, u64 made_ms, u16 length and the
+ * collections, u8 count and the hashes. A record can expire like a document. */
 void grant_encode(const struct grant *, struct bytes *out);
-/* False: a newer version made it. The caller closes grant->collections in either case. */
+/* Returns false if the record is malformed or of a newer version. Always close grant->collections
+ * afterwards. */
 MUST_CHECK bool grant_decode(struct slice record, struct grant *);
 
-/* The grant is for all collections, or has a pattern for this one. */
+/* Returns true if the grant is for all collections, or has a pattern that matches this one. */
 bool grant_sees(const struct grant *, struct slice collection);
-/* Returns the first name from `name` on that the grant may see, or with which such names begin; .at == NULL:
+/* Returns the smallest collection name or prefix, starting at `name`, that the grant allows; .at is NULL if
  * there is none. */
 struct slice grant_from(const struct grant *, struct slice name);
-/* The grant allows all that the other one does. */
+/* Returns true if the grant allows everything that `other` allows. */
 bool grant_covers(const struct grant *, const struct grant *other);
-/* `collection`: .at == NULL: none is named. */
+/* Returns true if the grant satisfies `need`. collection.at is NULL if the request names no collection. */
 bool grant_allows(const struct grant *, enum need, struct slice collection);
 
 /* Like store_collection_after(), but skips the collections that the grant does not see. */
@@ -86,53 +86,55 @@ bool token_pattern_is_valid(struct slice);
 /* Removes the next name from a comma-separated list of collections. Returns false at the end of the list. */
 bool names_next(struct slice *list, struct slice *name);
 
-struct token_place;
+struct token_entry;
 
-/* All grants of now. */
+/* This node's cache of all current grants. */
 struct grants {
-  struct state_hash made_of; /* store_tokens_hash() */
-  struct grant **all;        /* of the names, in their order; owned */
+  struct state_hash made_of; /* store_tokens_hash() when the cache was built */
+  struct grant **all;        /* one grant per record, sorted by name; owned */
   size_t n;
-  struct token_place *tokens; /* of all tokens, in the order of their hashes; owned */
+  struct token_entry *tokens; /* all token hashes, sorted for binary search; owned */
   size_t tokens_n;
-  struct grant *anyone; /* owned, as are the next two */
-  struct grant *nobody; /* may do nothing: while this node does not know the tokens */
-  struct grant *host;   /* of a command that has read the cluster's secret */
+  struct grant *anyone; /* for requests without a token; owned */
+  struct grant *nobody; /* has no rights; used while this node does not know the tokens; owned */
+  struct grant *host;   /* for a command that proved the cluster's secret; owned */
 };
 void grants_init(struct grants *);
 void grants_close(struct grants *);
-/* Makes the grants anew if the tokens have changed. Returns whether they have. */
+/* Rebuilds the cache if the tokens in the store have changed. Returns true if they have. */
 bool grants_refresh(struct grants *, const struct store *);
-/* Returns the grant of that token, or NULL; borrowed until grants_refresh(). */
+/* Returns the grant for a token's hash, or NULL. The pointer is valid until grants_refresh(). */
 struct grant *grants_find(const struct grants *, const uint8_t token[TOKEN_HASH_BYTES]);
 
-/* ---- The texts of tokens ----
+/* ---- The format of tokens ----
  *
- * A token is "cor_" and 36 characters of base64url: 24 random bytes, and 3 of their hash. So a token that was
- * cut off is told from one that is unknown. A cluster also takes tokens that were made elsewhere. */
+ * A token is "cor_" and 36 characters of base64url, which encode 24 random bytes and a 3-byte checksum. The
+ * checksum distinguishes a truncated token from an unknown one. Tokens generated elsewhere are accepted
+ * too. */
 #define TOKEN_PREFIX "cor_"
-enum { TOKEN_TEXT_BYTES = 4 + 36 + 1 }; /* with the NUL */
+enum { TOKEN_TEXT_BYTES = 4 + 36 + 1 }; /* includes the NUL */
 
 void token_write(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]);
-/* It begins as a token does. */
+/* Returns true if the text starts with TOKEN_PREFIX. */
 bool token_is_ours(struct slice);
-/* It is one, and its hash is right. */
+/* Returns true if the text is a complete Coracle token with a valid checksum. */
 bool token_is_whole(struct slice);
 void token_hash(struct slice token, uint8_t hash[TOKEN_HASH_BYTES]);
 
-/* ---- Commands on the host of a node ---- */
+/* ---- Nonces, with which a command proves the cluster's secret (http/authorization.h) ---- */
 
-/* Nonces that this node has given out (http/authorization.h). Each is good once, for a minute, and while it
- * is among the last NONCES_KEPT. A 401 costs one, so clients would have to cause so many between two requests
- * of a command. */
+/* A nonce is valid once, for one minute, and only while it is among the newest NONCES_KEPT. Each 401 issues
+ * one, so other clients would need that many 401s between a command's two requests to invalidate its
+ * nonce. */
 enum { NONCES_KEPT = 1 << 18, NONCE_KEY_BYTES = 32, NONCE_TEXT_BYTES = 64 + 1 };
 struct nonces {
-  uint8_t key[NONCE_KEY_BYTES];      /* of this process */
-  uint64_t made;                     /* number of the last one */
-  uint8_t used[NONCES_KEPT / 8];     /* a bit for each, at its number modulo NONCES_KEPT */
+  uint8_t key[NONCE_KEY_BYTES];  /* this process's key for signing nonces */
+  uint64_t made;                 /* sequence number of the newest nonce */
+  uint8_t used[NONCES_KEPT / 8]; /* one bit per nonce, by its sequence number modulo NONCES_KEPT */
 };
 void nonce_make(struct nonces *, uint64_t now_ms, char text[NONCE_TEXT_BYTES]);
-/* This node has given out the nonce less than a minute ago, and it was not used yet. */
+/* Marks the nonce as used. Returns false unless this node issued it within the last minute, and it is
+ * unused. */
 bool nonce_use(struct nonces *, struct slice text, uint64_t now_ms);
 
 #endif

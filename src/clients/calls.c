@@ -4,7 +4,7 @@
  * All requests together may take NODE_TURN_UNITS of a turn. The others wait for the next turn, which comes
  * at once, and between two turns the shell reads its sockets. Probes come first, and where tokens are needed,
  * requests without one get a part of the turn only. A request that takes longer than a turn
- * (api/internal.h) is worked at in slices. These requests take turns, with the units that short ones leave,
+ * (api/job.h) is worked at in slices. These requests take turns, with the units that short ones leave,
  * but get one slice in any case. Only the first call of a connection is worked at, and only while the
  * connection's output has room. So an answer that streams takes no more memory than its client has left
  * unread.

@@ -1,7 +1,7 @@
-/* GET, PUT, POST and DELETE of one document, and DELETE of a whole collection.
+/* GET, PUT, POST and DELETE of one document, and DELETE of a whole collection. PATCH is in transactions.c.
  *
- * A read copies the document's bytes and parses nothing. A write proposes a command, and is answered when the
- * command has been applied. PATCH is in transactions.c. */
+ * A read copies the document's bytes without parsing them. A write proposes a command, and writes_complete()
+ * responds when the command has been applied. */
 #include "api/access.h"
 #include "api/content.h"
 #include "api/parameters.h"
@@ -18,9 +18,8 @@ enum api_action document_get(struct exchange *x) {
     return respond_problem(
         a, PROBLEM_DOCUMENT_NOT_FOUND,
         "The collection has no document with this id; list the collection to see its ids.");
-  /* Answers are no-store: a cluster that is set up anew begins its revisions anew, and a browser's cache
-   * would take an old document for the new one with the same ETag. A client that sends If-None-Match knows
-   * which document it has. */
+  /* Responses are no-store, because a newly created cluster reuses revision numbers. A browser's cache could
+   * then mistake an old document for a new one with the same ETag. Clients may still send If-None-Match. */
   switch (preconditions_of_read(x, record->revision)) {
   case PRECONDITIONS_INVALID:
     break;
@@ -43,7 +42,7 @@ enum api_action document_get(struct exchange *x) {
 
 /* ---- Writes ---- */
 
-/* Proposes the command of a request that is well formed, unless it is a retry or there is no room. */
+/* Proposes the command of a valid request, unless the request is a retry or the write does not fit. */
 static enum api_action propose(struct exchange *x, const struct command *command) {
   const uint64_t growth = writes_growth(x, command);
   if (replay_if_known(x)) return API_RESPONDED;
@@ -51,7 +50,7 @@ static enum api_action propose(struct exchange *x, const struct command *command
   return writes_propose(x, command, growth) ? API_WAITING : API_RESPONDED;
 }
 
-/* Stores the request's body. `id` is the path's; a POST has none there (id.at == NULL). */
+/* Stores the request's body under `id`. For a POST, id.at is NULL. */
 static enum api_action store_document(struct exchange *x, struct slice id) {
   const bool is_post = id.at == NULL;
   struct new_document document;
@@ -89,8 +88,8 @@ enum api_action document_post(struct exchange *x) {
   return store_document(x, (struct slice){0});
 }
 
-/* True if the body of a document's DELETE seems to have a condition, or to choose a part. Many clients send
- * the document itself or a note there, and do mean the whole document. */
+/* Returns true if the body of a DELETE seems to hold a condition, or to select part of the document. Other
+ * bodies are allowed, because many clients send the document itself or a comment there. */
 static bool restricts_delete(struct exchange *x, struct slice body) {
   static const char *const names[] = {"\"if_match\"", "\"ifMatch\"", "\"If-Match\"", "\"etag\"",
                                       "\"_rev\"",     "\"rev\"",     "\"revision\"", "\"fields\"",
@@ -123,8 +122,8 @@ enum api_action document_delete(struct exchange *x) {
   return propose(x, &command);
 }
 
-/* A DELETE of a collection with a parameter is meant for some of its documents, and would drop them all. So
- * the advice is never to leave the parameter out. */
+/* A DELETE of a collection with an unknown parameter is probably meant as a filter, but would drop all
+ * documents. So the message must never advise to just remove the parameter. */
 static bool reject_partial_drop(struct exchange *x, struct slice name, struct slice value) {
   (void)value;
   const struct slice id = http_request_parameter(x->request, "id");

@@ -1,5 +1,5 @@
-/* Indexes on members: requests declare, remove and show them. store/member_index.c builds them, and matches.c
- * uses them for lists. */
+/* Declares, removes and shows indexes on fields. store/member_index.c builds them, and query/plan.c uses
+ * them. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -32,7 +32,7 @@ bool index_path_check(struct exchange *x) {
       (int)member.n, member.at, error);
 }
 
-/* ---- Showing ---- */
+/* ---- Showing indexes ---- */
 
 static void append_index(struct bytes *out, const struct store_index *index) {
   bytes_append_string(out, "{");
@@ -76,18 +76,18 @@ enum api_action indexes_get(struct exchange *x) {
   return respond_json(&x->response, 200, &body);
 }
 
-/* ---- Declaring and removing ----
+/* ---- Declaring and removing indexes ----
  *
- * The store is read first. If the index is there already, or is not there to be removed, the request is
- * answered without an entry in the log, which old nodes could not read. */
+ * The job reads the store first. If there is nothing to change, it responds without writing a log entry,
+ * which old nodes could not read. */
 
 struct index_change {
   struct job job;
-  struct command command; /* its slices point into `names` */
-  struct bytes names;     /* owned */
+  struct command command; /* points into `names` */
+  struct bytes names;     /* the collection name followed by the field path; owned */
 };
 
-/* This node's estimate decides. A node that has less memory gives the index up by itself. */
+/* The leader decides by its own memory. A node with less memory stops building the index by itself. */
 static bool has_memory_for(const struct exchange *x, const struct command *command, struct error *error) {
   enum { MIB = 1024 * 1024 };
   uint64_t bytes;
@@ -100,7 +100,7 @@ static bool has_memory_for(const struct exchange *x, const struct command *comma
              bytes / MIB + 1);
 }
 
-/* The store may be read. */
+/* Proposes the change once the store is readable, unless there is nothing to change. */
 static enum api_action propose(struct exchange *x, struct index_change *c) {
   struct store_index index;
   struct error error;

@@ -1,8 +1,8 @@
-/* Lists, a page at a time: the collections, and the documents of one.
+/* Paged lists of the collections, and of the documents in one collection.
  *
- * A plain page is answered at once. A page with conditions, an order, an offset or the like is a work: all
- * documents that may be on it go by in slices, as of one revision (query/scan.h). Of a sorted list no more
- * documents are kept than there are up to the end of the page. */
+ * A plain page is written at once. A page with filters, a sort order or an offset is a job, which scans the
+ * documents as of one revision (query/scan.h). A sorted list keeps only offset + limit documents in
+ * memory. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -15,8 +15,8 @@
 
 enum {
   PAGE_BYTES_MAX = 2 * 1024 * 1024,                  /* a page ends early when it reaches this size */
-  ENTRY_UNITS = 64,                                  /* what it takes to find an entry of a plain page */
-  LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32, /* of a URL that can be asked for */
+  ENTRY_UNITS = 64,                                  /* cost of finding one entry of a plain page */
+  LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32, /* longest URL that a node accepts */
 };
 
 static const struct slot_kind list_slots = {64, "filtered or sorted lists"};
@@ -25,7 +25,7 @@ static enum api_action selection_page(struct exchange *, const struct selection 
 
 /* ---- Plain pages ---- */
 
-/* Writes the Link header (RFC 8288). `next` has the path and query of the next page, and is released. */
+/* Writes the Link header (RFC 8288) for the path and query in `next`, and releases `next`. */
 static void write_link(const struct response *a, struct bytes *next) {
   struct bytes link = {0};
   bytes_append_string(&link, "<");
@@ -37,8 +37,8 @@ static void write_link(const struct response *a, struct bytes *next) {
   bytes_close(next);
 }
 
-/* Links to the page behind the entry `last`, with the same parameters: a page that waited for a revision is
- * followed by pages that do. */
+/* Links to the page after the entry `last`. The link repeats the consistency parameters, so that all pages
+ * are read in the same way. */
 static void link_plain_page(struct exchange *x, struct slice last) {
   const struct consistency *wanted = &x->consistency;
   struct bytes link = {0};
@@ -110,48 +110,50 @@ enum api_action collections_get(struct exchange *x) {
   return API_RESPONDED;
 }
 
-/* ---- Pages with conditions, an order or the like ---- */
+/* ---- Pages with filters, a sort order or an offset ---- */
 
 struct page {
   struct job job;
-  struct bytes head; /* of the answer, as of the view */
-  enum { PAGE_LOOKS, PAGE_SORTS, PAGE_WRITES } stage;
-  bool goes_through; /* it looks at all documents, to count the matches */
-  bool is_ranked;    /* the documents do not come in the order of the list */
-  uint64_t total;  /* matches, as far as they are known */
-  uint64_t behind; /* matches behind `after` */
+  struct bytes head; /* the response headers, written when the view was taken */
+  enum { PAGE_SCANS, PAGE_SORTS, PAGE_WRITES } stage;
+  bool counts_matches;     /* the scan must reach the end, to count the matches */
+  bool is_ranked;          /* the scan's order differs from the list's, so matches are sorted */
+  uint64_t total;          /* number of matches, as far as known */
+  uint64_t after_cursor_n; /* number of matches after the cursor */
   struct scan scan;
-  struct best best;    /* if it is ranked: the first matches behind `after` */
-  struct ranked *rows; /* the documents of the page, up to `limit`; owned */
+  struct best best;    /* the first matches after the cursor, if `is_ranked` */
+  struct ranked *rows; /* the documents of the page; owned */
   size_t rows_n, written_n;
   struct selected_row row;
   struct bytes body;
 };
 
-/* False: the budget is used up. True: nothing further can be on the page, or has to be known. */
-static bool look(struct page *p, size_t *budget) {
+/* Scans until the page and the count are determined. Returns false if the budget runs out first. */
+static bool find_matches(struct page *p, size_t *budget) {
   const struct selection *s = p->scan.selection;
   for (;;) {
-    const enum scan_result matching = scan_next(&p->scan, budget);
-    if (matching == SCAN_MORE) return false;
-    if (matching == SCAN_END) return true;
+    const enum scan_result found = scan_next(&p->scan, budget);
+    if (found == SCAN_MORE) return false;
+    if (found == SCAN_END) return true;
     struct ranked row = {.place.id = store_record_id(p->scan.record), .document = p->scan.record};
     judge_place(&p->scan.judge, &row.place);
-    if (p->goes_through) p->total++;
+    if (p->counts_matches) p->total++;
     if (s->after.n > 0 && order_compare(&s->query, &row.place, &s->after_place) <= 0) continue;
-    p->behind++;
+    p->after_cursor_n++;
     if (p->is_ranked)
       best_add(&p->best, &row, budget);
-    else if (p->behind > s->offset && p->rows_n < s->limit)
+    else if (p->after_cursor_n > s->offset && p->rows_n < s->limit)
       p->rows[p->rows_n++] = row;
-    /* One match behind the page is looked for: it shows that there is a next page. */
-    if (!p->goes_through && !p->is_ranked && p->behind > s->offset && p->behind - s->offset > s->limit)
+    /* One match beyond the page is needed to know that there is a next page. */
+    if (!p->counts_matches && !p->is_ranked && p->after_cursor_n > s->offset &&
+        p->after_cursor_n - s->offset > s->limit)
       return true;
   }
 }
 
-/* The page consists of the last documents that were kept. They come out from its end on. */
-static bool sort(struct page *p, size_t *budget) {
+/* Moves the page out of the heap, which yields the last document first. Returns false if the budget runs
+ * out. */
+static bool sort_rows(struct page *p, size_t *budget) {
   const uint64_t offset = p->scan.selection->offset;
   if (p->best.n <= offset) return true;
   if (p->rows_n == 0) p->rows_n = p->best.n - (size_t)offset;
@@ -175,8 +177,7 @@ static bool write_rows(struct page *p, size_t *budget) {
   return true;
 }
 
-/* Links to the page behind the last document of this one. Where its place makes the URL too long, the page is
- * given by numbers. */
+/* Links to the next page by a cursor, or by an offset if the cursor would make the URL too long. */
 static void link_next_page(const struct page *p, const struct listing *listing, const struct response *a) {
   const struct selection *s = p->scan.selection;
   const uint64_t next = s->offset + p->written_n;
@@ -209,18 +210,18 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   const struct selection *s = p->scan.selection;
   struct bytes *out = x->response.out;
   job->bytes = (p->best.capacity + (size_t)s->limit) * sizeof *p->rows + p->body.capacity;
-  if (p->stage == PAGE_LOOKS) {
-    if (!look(p, budget)) return API_WORKING;
+  if (p->stage == PAGE_SCANS) {
+    if (!find_matches(p, budget)) return API_WORKING;
     p->stage = PAGE_SORTS;
   }
   if (p->stage == PAGE_SORTS) {
-    if (!sort(p, budget)) return API_WORKING;
+    if (!sort_rows(p, budget)) return API_WORKING;
     p->stage = PAGE_WRITES;
   }
   if (!write_rows(p, budget)) return API_WORKING;
   bytes_append_slice(out, slice_of_bytes(&p->head));
   if (!s->is_uncounted) http_response_header_u64(out, "X-Total-Count", p->total);
-  if (p->written_n > 0 && p->behind > s->offset + p->written_n)
+  if (p->written_n > 0 && p->after_cursor_n > s->offset + p->written_n)
     link_next_page(p, listing_of(x), &x->response);
   response_end_json(&x->response, &p->body);
   return API_RESPONDED;
@@ -240,7 +241,7 @@ static enum api_action selection_page(struct exchange *x, const struct selection
   static const struct job_type type = {.step = step, .release = release};
   const bool is_sorted = s->query.keys_n > 0, selects = query_selects(&s->query);
   const uint64_t total = store_count(replica_store(x->replica), x->collection);
-  /* Documents up to the end of the page; beyond the end of the collection there is nothing to keep. */
+  /* A sorted list keeps all documents up to the end of the page, unless the page is beyond the collection. */
   const uint64_t kept = s->offset < total ? s->offset + s->limit : 1;
   if (is_sorted && kept > SELECTION_SORTED_MAX)
     return respond_problem(
@@ -249,14 +250,14 @@ static enum api_action selection_page(struct exchange *x, const struct selection
         "%" PRIu64 ". Follow the Link header from page to page, which has no such limit, or add filters.",
         SELECTION_SORTED_MAX, kept);
   struct page *p = memory_zalloc(sizeof *p);
-  p->goes_through = selects && !s->is_uncounted;
-  p->total = p->goes_through ? 0 : total;
+  p->counts_matches = selects && !s->is_uncounted;
+  p->total = p->counts_matches ? 0 : total;
   p->best = (struct best){.query = &s->query, .max = (size_t)kept};
   p->rows = memory_alloc((size_t)s->limit * sizeof *p->rows);
-  const bool needs_all = p->goes_through || (selects && is_sorted);
-  const bool begins_behind = !p->goes_through && !is_sorted;
-  const struct scan_goal goal = {.after = begins_behind ? slice_of_bytes(&s->after) : (struct slice){0},
-                                 .first = needs_all ? UINT64_MAX : kept + 1, /* is there a next page? */
+  const bool needs_all = p->counts_matches || (selects && is_sorted);
+  const bool starts_at_cursor = !p->counts_matches && !is_sorted;
+  const struct scan_goal goal = {.after = starts_at_cursor ? slice_of_bytes(&s->after) : (struct slice){0},
+                                 .first = needs_all ? UINT64_MAX : kept + 1, /* one more shows a next page */
                                  .by_id = !is_sorted && kept > SELECTION_SORTED_MAX};
   scan_open(&p->scan, replica_store(x->replica), x->collection, s, &goal);
   p->is_ranked = is_sorted || !scan_is_by_id(&p->scan);

@@ -95,8 +95,8 @@ static const struct route routes[] = {
      .body_types = TYPE_JSON, .flags = ROUTE_READS_FIRST},
 };
 
-/* Says that there is nothing at the path. Other servers have collections at /NAME, /api/NAME or /v1/NAME;
- * those are told where it is here. */
+/* Responds with 404. Other servers keep collections at /NAME, /api/NAME or /v1/NAME, so for such a path the
+ * message suggests the right one. */
 static enum api_action respond_unknown_path(struct exchange *x) {
   static const char *const prefixes[] = {"/v1/collections/", "/collections/", "/api/", "/v1/", "/"};
   const struct slice path = x->request->path;

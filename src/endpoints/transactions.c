@@ -1,13 +1,12 @@
-/* PATCH (RFC 5789), and transactions: several operations all of which take effect, or none. A PATCH is a
- * transaction of one operation, but for its answer.
+/* PATCH (RFC 5789) and transactions, whose operations take effect together or not at all. A PATCH is a
+ * transaction with one operation and a different response.
  *
- * Patches are applied here, in slices, to the documents of one moment. The results go into the log on the
- * condition that those documents have not changed by then; if one has, the patches are applied anew. The
- * moment is that of a linearizable read, so a refusal that never reaches the log (404, 412, 422) is as true
- * as a read.
+ * The leader applies the patches to the documents as of one revision, and proposes the results on condition
+ * that those documents are unchanged. If one has changed, it starts again. The documents come from a
+ * linearizable read, so an error that never reaches the log (404, 412, 422) is as reliable as a read.
  *
- * A patch that changes nothing is a write as well, as a PUT of the same bytes is: clients differ on which
- * documents are "the same" (order, spelling, white space), and one more revision does no harm. */
+ * A patch that changes nothing still counts as a write, like a PUT of the same bytes. Clients disagree on
+ * when two documents are equal, and one more revision does no harm. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,24 +22,24 @@
 #include "write/patch.h"
 
 enum {
-  OPERATION_UNITS = 1024, /* of the budget, for each operation beside its bytes */
-  PATCH_WAIT_MS = 200,    /* for another patch of the same document */
+  OPERATION_UNITS = 1024, /* fixed cost of parsing one operation, in units of the budget */
+  PATCH_WAIT_MS = 200,    /* longest single wait for another patch of the same document */
 };
 
-/* One operation, as a command whose body is missing until its patch is calculated. */
+/* One operation of a transaction. For a patch, the command has no body until the patch has been applied. */
 struct operation {
-  struct command command;       /* its slices point into the text, `names`, `document` and `patched` */
-  struct bytes names;           /* collection and id; owned */
-  struct new_document document; /* of a put or post */
+  struct command command;       /* points into the request text, `names`, `document` and `patched` */
+  struct bytes names;           /* the collection name followed by the id; owned */
+  struct new_document document; /* the document of a put or post */
 
-  bool is_patch;             /* the command's condition is then the client's, to be judged on `base` */
-  enum json_patch_kind kind; /* of the patch */
-  struct slice patch;        /* not owned: within the text */
-  bool is_plain;             /* it came as application/json, not as the type of an RFC */
-  bool creates;              /* where there is no document, an empty one is patched */
-  struct store_record *base; /* the document before the patch, while that is calculated; owned; NULL: none */
-  uint64_t base_revision;    /* revision of `base` when the patch was proposed; 0: there was none */
-  struct list_link proposed; /* in bucket_of(), while it is in the log */
+  bool is_patch;             /* if set, the command holds the client's condition, checked against `base` */
+  enum json_patch_kind kind; /* merge patch or JSON patch */
+  struct slice patch;        /* points into the request text */
+  bool is_plain;             /* the patch was sent as plain application/json */
+  bool creates;              /* a missing document is treated as an empty one */
+  struct store_record *base; /* a reference to the document being patched, or NULL */
+  uint64_t base_revision;    /* revision of `base` when the patch was proposed, or 0 */
+  struct list_link proposed; /* linked in bucket_of() while the proposal is pending */
   struct bytes patched;      /* the document after the patch; owned */
 };
 
@@ -48,62 +47,62 @@ enum awaited { AWAITED_READ, AWAITED_OTHER, AWAITED_OUTCOME };
 
 struct change {
   struct job job;
-  struct bytes text;       /* of the request's body; owned */
-  bool is_transaction;     /* else a PATCH, which has one operation */
-  struct json_cursor left; /* operations that are still to be read */
-  bool is_read;            /* all operations are */
-  enum awaited awaited;    /* what the next result is for */
-  unsigned attempts;       /* to calculate the patches */
-  size_t at;               /* the operation that is calculated */
-  size_t patched_bytes;    /* of the documents calculated so far */
-  struct patcher patcher;  /* the patch of operation `at` */
-  uint64_t deadline_ms;    /* until then it waits for others that patch the same document */
+  struct bytes text;       /* a copy of the request body; owned */
+  bool is_transaction;     /* false for a PATCH, which has one operation */
+  struct json_cursor left; /* the operations that are not parsed yet */
+  bool is_parsed;          /* all operations are parsed */
+  enum awaited awaited;    /* which result from the replica comes next */
+  unsigned attempts;       /* number of rounds that ended in a conflict */
+  size_t at;               /* index of the operation being patched */
+  size_t patched_bytes;    /* total size of the documents patched so far */
+  struct patcher patcher;  /* applies the patch of operation `at` */
+  uint64_t deadline_ms;    /* the job waits for other patches of its documents until this time */
   size_t operations_n;
-  struct operation operations[]; /* room for one, or for COMMAND_TRANSACTION_MAX */
+  struct operation operations[]; /* one element for a PATCH, else COMMAND_TRANSACTION_MAX */
 };
 
 /* ---- Reading an operation of a transaction ----
  *
  *     {"method": "put", "path": "items/1", "if_match": "17", "expires_in": 30, "body": {...}} */
 
-enum member {
-  MEMBER_METHOD,
-  MEMBER_PATH,
-  MEMBER_IF_MATCH,
-  MEMBER_IF_NONE_MATCH,
-  MEMBER_EXPIRES_IN,
-  MEMBER_BODY,
-  MEMBERS_N
+enum field {
+  FIELD_METHOD,
+  FIELD_PATH,
+  FIELD_IF_MATCH,
+  FIELD_IF_NONE_MATCH,
+  FIELD_EXPIRES_IN,
+  FIELD_BODY,
+  FIELDS_N
 };
 
 enum method { METHOD_PUT, METHOD_POST, METHOD_PATCH, METHOD_DELETE, METHODS_N };
 
 static const char *const method_names[METHODS_N] = {"put", "post", "patch", "delete"};
 
-static bool read_members(struct slice value, struct slice members[MEMBERS_N], struct error *error) {
-  static const char *const names[MEMBERS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
-                                               "\"if_none_match\"", "\"expires_in\"", "\"body\""};
-  enum { SPELLED_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* with each character escaped */
-  struct slice name, member;
+static bool read_fields(struct slice value, struct slice fields[FIELDS_N], struct error *error) {
+  static const char *const names[FIELDS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
+                                              "\"if_none_match\"", "\"expires_in\"", "\"body\""};
+  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* if every character is escaped */
+  struct slice name, field;
   if (json_type(value) != JSON_OBJECT)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "Each operation of a transaction must be a JSON object.");
   struct json_cursor cursor = json_open(value);
-  while (json_next_member(&cursor, &name, &member)) {
-    size_t i = name.n <= SPELLED_BYTES_MAX ? 0 : MEMBERS_N;
-    while (i < MEMBERS_N && !json_strings_equal(name, slice_of(names[i]))) i++;
-    if (i == MEMBERS_N)
+  while (json_next_member(&cursor, &name, &field)) {
+    size_t i = name.n <= NAME_BYTES_MAX ? 0 : FIELDS_N;
+    while (i < FIELDS_N && !json_strings_equal(name, slice_of(names[i]))) i++;
+    if (i == FIELDS_N)
       return error_set(error, PROBLEM_INVALID_TRANSACTION,
                        "An operation has the unknown field %.*s; it can have method, path, if_match, "
                        "if_none_match, expires_in and body.",
                        (int)(name.n < 32 ? name.n : 32), name.at);
-    members[i] = member;
+    fields[i] = field;
   }
   return true;
 }
 
-/* Decodes one segment of a path. False: it contains a character that a path has to escape, or a wrong escape.
- */
+/* Percent-decodes one path segment. Returns false for an invalid escape, or a character that needs
+ * escaping. */
 static bool decode_segment(struct slice segment, struct bytes *out) {
   for (size_t i = 0; i < segment.n; i++) {
     char c = segment.at[i];
@@ -120,8 +119,8 @@ static bool decode_segment(struct slice segment, struct bytes *out) {
   return true;
 }
 
-/* Reads COLLECTION/ID, or COLLECTION alone, escaped as in a URL. It may be the path of a URL, also of a proxy
- * that shows the node at a path of its own. */
+/* Parses COLLECTION/ID, or just COLLECTION, escaped as in a URL. A full URL path is accepted too, even with a
+ * proxy's prefix. */
 static bool read_path(struct slice value, bool has_id, struct operation *op, struct error *error) {
   static const char prefix[] = "/v1/collections/";
   struct bytes text = {0};
@@ -152,16 +151,16 @@ static bool read_path(struct slice value, bool has_id, struct operation *op, str
   return true;
 }
 
-static bool read_conditions(const struct slice members[MEMBERS_N], struct command *command,
+static bool read_conditions(const struct slice fields[FIELDS_N], struct command *command,
                             struct error *error) {
-  static const enum member asked[] = {MEMBER_IF_MATCH, MEMBER_IF_NONE_MATCH};
+  static const enum field names[] = {FIELD_IF_MATCH, FIELD_IF_NONE_MATCH};
   struct bytes texts[2] = {{0}, {0}};
   struct slice values[2] = {{0}, {0}};
   for (size_t i = 0; i < 2; i++) {
-    const struct slice member = members[asked[i]];
-    if (member.at == NULL) continue;
-    bytes_reserve(&texts[i], 1); /* an empty text needs an address, too: NULL means that it is not there */
-    if (json_type(member) == JSON_STRING) json_decode(member, &texts[i]);
+    const struct slice field = fields[names[i]];
+    if (field.at == NULL) continue;
+    bytes_reserve(&texts[i], 1); /* makes an empty text non-NULL, since NULL means absent */
+    if (json_type(field) == JSON_STRING) json_decode(field, &texts[i]);
     values[i] = slice_of_bytes(&texts[i]);
   }
   const char *wrong = preconditions_of_operation(values[0], values[1], command);
@@ -169,16 +168,17 @@ static bool read_conditions(const struct slice members[MEMBERS_N], struct comman
   return wrong == NULL || error_set(error, PROBLEM_INVALID_PRECONDITION, "%s", wrong);
 }
 
-/* Returns false if an object plainly is no merge patch, but would become members of the document. *fault then
- * has the request that works. `way_out` says how to send it if those members are meant all the same. */
-static bool is_merge_patch(struct slice patch, const char *way_out, struct error *error) {
-  enum { LOOKED_AT_MAX = 8 }; /* members; other kinds of patches have few */
+/* Returns false if the object is obviously another kind of patch, whose operators a merge patch would store
+ * as fields. The error shows the correct request. `override_hint` explains what to do if those fields are
+ * intended. */
+static bool is_merge_patch(struct slice patch, const char *override_hint, struct error *error) {
+  enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
   static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
                                            "\"copy\"", "\"test\"",   "\"increment\""};
   static const struct {
-    const char *name, *instead;
+    const char *name, *equivalent;
   } updates[] = {
-      /* operators of MongoDB's updates, and what stands for them here */
+      /* MongoDB's update operators, and their equivalents here */
       {"\"$set\"", "the fields directly: {\"name\":\"New\"}"},
       {"\"$unset\"", "null for the field: {\"name\":null}"},
       {"\"$inc\"", "[{\"op\":\"increment\",\"path\":\"/count\",\"value\":1}]"},
@@ -191,7 +191,7 @@ static bool is_merge_patch(struct slice patch, const char *way_out, struct error
   struct json_cursor cursor = json_open(patch);
   struct slice name, value;
   bool has_op = false, has_path = false;
-  for (int i = 0; i < LOOKED_AT_MAX && json_next_member(&cursor, &name, &value); i++) {
+  for (int i = 0; i < INSPECTED_MAX && json_next_member(&cursor, &name, &value); i++) {
     const bool is_op = slice_is(name, "\"op\"");
     for (size_t o = 0; is_op && o < sizeof operations / sizeof *operations; o++)
       has_op = has_op || slice_is(value, operations[o]);
@@ -201,14 +201,14 @@ static bool is_merge_patch(struct slice patch, const char *way_out, struct error
         return error_set(error, PROBLEM_INVALID_PATCH,
                          "%s is not an operator here, and would become a field of the document. Send %s. If "
                          "you do mean a field of that name, %s.",
-                         updates[u].name, updates[u].instead, way_out);
+                         updates[u].name, updates[u].equivalent, override_hint);
   }
   if (!has_op || !has_path) return true;
   return error_set(
       error, PROBLEM_INVALID_PATCH,
       "A JSON patch operation must be inside an array: send [%.*s%s]. PowerShell drops the brackets of an "
       "array with one element. If \"op\" and \"path\" are fields of the document, %s.",
-      (int)(patch.n < 200 ? patch.n : 0), patch.at, patch.n < 200 ? "" : "{...}", way_out);
+      (int)(patch.n < 200 ? patch.n : 0), patch.at, patch.n < 200 ? "" : "{...}", override_hint);
 }
 
 static bool read_body(struct exchange *x, struct slice value, enum method method, struct operation *op,
@@ -236,18 +236,17 @@ static bool read_body(struct exchange *x, struct slice value, enum method method
   return true;
 }
 
-/* Reads one operation from its JSON value, within a text that was checked. False: *fault says what is wrong.
- * release() closes the operation in either case. */
+/* Parses one operation from validated JSON. release() frees the operation even if this fails. */
 static bool read_operation(struct exchange *x, struct slice value, struct operation *op,
                            struct error *error) {
-  struct slice members[MEMBERS_N] = {{0}};
+  struct slice fields[FIELDS_N] = {{0}};
   struct command *command = &op->command;
-  if (!read_members(value, members, error)) return false;
+  if (!read_fields(value, fields, error)) return false;
 
   struct bytes text = {0};
   size_t method = METHODS_N;
-  if (members[MEMBER_METHOD].at != NULL && json_type(members[MEMBER_METHOD]) == JSON_STRING) {
-    json_decode(members[MEMBER_METHOD], &text);
+  if (fields[FIELD_METHOD].at != NULL && json_type(fields[FIELD_METHOD]) == JSON_STRING) {
+    json_decode(fields[FIELD_METHOD], &text);
     method = 0;
     while (method < METHODS_N && !slice_is_caseless(slice_of_bytes(&text), method_names[method])) method++;
     bytes_close(&text);
@@ -256,13 +255,13 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "An operation's method must be \"put\", \"post\", \"patch\" or \"delete\".");
 
-  if (!read_path(members[MEMBER_PATH], method != METHOD_POST, op, error)) return false;
+  if (!read_path(fields[FIELD_PATH], method != METHOD_POST, op, error)) return false;
   if (!access_check(x, NEED_WRITE, command->collection, error)) return false;
   command->type = method == METHOD_DELETE ? COMMAND_DELETE : COMMAND_PUT;
   command->condition = method == METHOD_POST ? COMMAND_CREATE : COMMAND_ALWAYS;
-  if (!read_conditions(members, command, error)) return false;
+  if (!read_conditions(fields, command, error)) return false;
 
-  const struct slice expires_in = members[MEMBER_EXPIRES_IN];
+  const struct slice expires_in = fields[FIELD_EXPIRES_IN];
   if (expires_in.at != NULL && method == METHOD_DELETE)
     return error_set(
         error, PROBLEM_INVALID_TRANSACTION,
@@ -271,7 +270,7 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "expires_in is %.*s; it must be " EXPIRES_IN_ALLOWED ".",
                      (int)(expires_in.n < 32 ? expires_in.n : 32), expires_in.at);
-  return read_body(x, members[MEMBER_BODY], (enum method)method, op, error);
+  return read_body(x, fields[FIELD_BODY], (enum method)method, op, error);
 }
 
 static bool are_on_one_document(const struct operation *a, const struct operation *b) {
@@ -279,9 +278,9 @@ static bool are_on_one_document(const struct operation *a, const struct operatio
          slice_equal(a->command.collection, b->command.collection);
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
-/* One of the operations cannot be read. */
+/* Responds with an error about an invalid operation, and gives its index in a transaction. */
 static enum api_action reject_operation(struct exchange *x, const struct change *c, size_t operation,
                                         struct error *error) {
   if (c->is_transaction) {
@@ -291,8 +290,7 @@ static enum api_action reject_operation(struct exchange *x, const struct change 
   return respond_error(&x->response, error);
 }
 
-/* One of the operations has failed, and with it the whole. A transaction is answered with 409, which contains
- * the problem that the operation alone would have been answered with. */
+/* Responds to an operation that failed. A transaction gets 409, which embeds the operation's own problem. */
 static enum api_action fail_operation(struct exchange *x, const struct change *c, size_t operation,
                                       struct error *error) {
   const struct response *a = &x->response;
@@ -313,7 +311,7 @@ static enum api_action fail_operation(struct exchange *x, const struct change *c
   return respond_problem_body(a, PROBLEM_TRANSACTION_FAILED, &body);
 }
 
-/* The documents together have more bytes than an entry of the log can have. */
+/* Responds with 413 when the documents do not fit into one log entry. */
 static enum api_action reject_size(struct exchange *x) {
   struct error error;
   error_set(&error, PROBLEM_TRANSACTION_TOO_LARGE,
@@ -342,15 +340,15 @@ static void append_operation_result(struct bytes *body, const struct command *co
   bytes_close(&path);
 }
 
-/* All operations have taken effect. */
+/* Responds when all operations have taken effect. */
 static enum api_action respond_success(struct exchange *x, const struct change *c,
                                        const struct store_result *result) {
   const struct response *a = &x->response;
   struct bytes body = {0};
   if (!c->is_transaction) return respond_stored(x, result, result->outcome == STORE_CREATED);
   assert(result->operations_n == c->operations_n);
-  /* All documents of a transaction have the revision in its ETag. A client that lost the answer gets this
-   * revision from a replay. */
+  /* The ETag is the revision of all documents in the transaction. A replay returns it too, in case the client
+   * has lost this response. */
   if (x->call->minimal) {
     response_begin(a, 204, CACHE_NO_STORE);
     response_etag(a, result->revision);
@@ -370,12 +368,12 @@ static enum api_action respond_success(struct exchange *x, const struct change *
   return API_RESPONDED;
 }
 
-/* ---- Patches of one document at the same time ----
+/* ---- Concurrent patches of one document ----
  *
- * Of several patches of one document that are in the log at the same time the first succeeds, and the others
- * have to be calculated again. So the patches that come to one leader wait for each other. */
+ * If several patches of one document are in the log at once, only the first succeeds, and the others must be
+ * applied again. To avoid that wasted work, patches wait for each other on the leader. */
 
-/* 0, which no document has: there is none. */
+/* Returns 0 for a missing document, since no document has that revision. */
 static uint64_t revision_of(const struct store_record *record) {
   return record != NULL ? record->revision : 0;
 }
@@ -394,8 +392,8 @@ static struct list *bucket_of(struct api *api, const struct operation *op) {
   return &buckets[secret_hash(api, op->names.data, op->names.n) % PROPOSED_BUCKETS];
 }
 
-/* Another patch is in the log that was calculated from the same revision. (If the document has changed since,
- * that patch is decided, even if its request has not heard so yet.) */
+/* Returns true if a pending patch is based on the same revision of one of this job's documents. A patch based
+ * on an older revision no longer matters, even if its request is still waiting for the result. */
 static bool has_to_wait(struct exchange *x, const struct change *c) {
   for (size_t i = 0; i < c->operations_n; i++) {
     const struct operation *op = &c->operations[i];
@@ -414,10 +412,10 @@ static void forget_proposed(struct change *c) {
     if (list_is_linked(&c->operations[i].proposed)) list_remove(&c->operations[i].proposed);
 }
 
-/* ---- Calculating all patches, and proposing ----
+/* ---- Applying the patches, and proposing ----
  *
- * A round calculates all patches from the documents of one moment. If one of these has changed meanwhile, the
- * next round begins. */
+ * One round applies all patches to the documents as of one revision. If any of them changes meanwhile, a new
+ * round starts. */
 
 static void end_round(struct change *c) {
   patcher_close(&c->patcher);
@@ -427,7 +425,7 @@ static void end_round(struct change *c) {
   }
 }
 
-/* The store may be read. The documents to be patched are taken at once, as of one revision. */
+/* Starts a round once the store is readable, by taking references to all documents that are to be patched. */
 static enum api_action begin_round(struct exchange *x, struct change *c) {
   if (c->operations[0].creates) idempotency_skip_lost_create(x);
   if (replay_if_known(x)) return API_RESPONDED;
@@ -436,7 +434,7 @@ static enum api_action begin_round(struct exchange *x, struct change *c) {
     struct error error;
     if (!op->is_patch) continue;
     struct store_record *base = store_get(replica_store(x->replica), op->command.collection, op->command.id);
-    if (base == NULL && !op->creates) { /* whatever its conditions are (RFC 9110, 13.2.1) */
+    if (base == NULL && !op->creates) { /* 404 comes before preconditions (RFC 9110, 13.2.1) */
       error_set(&error, PROBLEM_DOCUMENT_NOT_FOUND,
                 "There is no document with this id to patch; use PUT to create it.");
       return fail_operation(x, c, i, &error);
@@ -452,8 +450,8 @@ static enum api_action begin_round(struct exchange *x, struct change *c) {
   return API_WORKING;
 }
 
-/* Begins again, from the documents as they are now. If the log has shown that another write came first, the
- * store has that write already, and no read is needed. */
+/* Starts a new round after a conflict. No new read is needed, because the store has already applied the
+ * conflicting write. */
 static enum api_action try_again(struct exchange *x, struct change *c) {
   end_round(c);
   if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_round(x, c);
@@ -462,9 +460,9 @@ static enum api_action try_again(struct exchange *x, struct change *c) {
   return respond_error(&x->response, &error);
 }
 
-/* The operation as it is proposed. A patch has the condition that its base is still the same, or that there
- * still is none. Without an expires_in of its own it leaves the document's time as it is; the command of a
- * document that stays is then as all versions know it. */
+/* Returns the command to propose. A patch is conditional on its base being unchanged, or still missing.
+ * Without expires_in it keeps the document's time to live. That is encoded only for documents that expire, so
+ * that older nodes can still read all other commands. */
 static struct command command_of(const struct operation *op) {
   struct command command = op->command;
   if (!op->is_patch) return command;
@@ -510,7 +508,7 @@ static enum api_action propose(struct exchange *x, struct change *c) {
   return action;
 }
 
-static bool has_moved(struct exchange *x, const struct change *c) {
+static bool base_has_changed(struct exchange *x, const struct change *c) {
   for (size_t i = 0; i < c->operations_n; i++) {
     const struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
@@ -521,28 +519,28 @@ static bool has_moved(struct exchange *x, const struct change *c) {
   return false;
 }
 
-/* A patch of many small values takes far more memory than its text. The factors are from measurements. */
+/* A patch with many small values takes far more memory than its text. The factors were measured. */
 static bool has_memory_for(const struct exchange *x, struct slice document, struct slice patch) {
   enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
   const struct measures *measures = x->view->measures;
   if (measures == NULL || measures->memory_max_bytes == 0) return true;
-  /* Up to half of what is left may lie in pieces that are too small. */
+  /* Count only half of the free memory, to allow for fragmentation. */
   return DOCUMENT_TIMES * (uint64_t)document.n + PATCH_TIMES * (uint64_t)patch.n <=
          measures->memory_left_bytes / 2;
 }
 
-static enum api_action calculate(struct exchange *x, struct change *c, size_t *budget) {
+static enum api_action apply_patches(struct exchange *x, struct change *c, size_t *budget) {
   struct error error;
   if (x->view->memory_full && !writes_check_space(x, 1))
-    return API_RESPONDED; /* calculating takes memory too */
-  if (has_moved(x, c)) return try_again(x, c);
+    return API_RESPONDED; /* applying a patch takes memory too */
+  if (base_has_changed(x, c)) return try_again(x, c);
   if (has_to_wait(x, c)) {
     end_round(c);
     if (x->view->now_ms >= c->deadline_ms)
       return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
                              "This patch waited too long for other patches of the same document, so nothing "
                              "has taken effect; try again.");
-    /* This takes until something is applied, or a moment, since the other patch may end without that. */
+    /* Wait for the next applied entry, but only briefly, because the other patch may end without one. */
     c->awaited = AWAITED_OTHER;
     return job_wait(x, &c->job, PATCH_WAIT_MS);
   }
@@ -564,13 +562,13 @@ static enum api_action calculate(struct exchange *x, struct change *c, size_t *b
       return fail_operation(x, c, c->at, &error);
     op->command.body = slice_of_bytes(&op->patched);
     patcher_close(&c->patcher);
-    c->patched_bytes += op->command.body.n; /* no more of them are kept than an entry can have */
+    c->patched_bytes += op->command.body.n; /* bounded by the size of a log entry */
     if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_size(x);
   }
   return propose(x, c);
 }
 
-/* ---- The work ---- */
+/* ---- The job ---- */
 
 static enum api_action read_operations(struct exchange *x, struct change *c, size_t *budget) {
   struct slice value;
@@ -593,7 +591,7 @@ static enum api_action read_operations(struct exchange *x, struct change *c, siz
   if (c->operations_n == 0 || json_next_element(&c->left, &value))
     return respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION,
                            "A transaction must have 1 to %d operations.", COMMAND_TRANSACTION_MAX);
-  c->is_read = true;
+  c->is_parsed = true;
   for (size_t i = 0; i < c->operations_n; i++) has_patches = has_patches || c->operations[i].is_patch;
   if (has_patches) return job_read(x, &c->job);
   return replay_if_known(x) ? API_RESPONDED : propose(x, c);
@@ -601,23 +599,23 @@ static enum api_action read_operations(struct exchange *x, struct change *c, siz
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct change *c = CONTAINER_OF(job, struct change, job);
-  const enum api_action action = c->is_read ? calculate(x, c, budget) : read_operations(x, c, budget);
-  /* Each result is in the log and in the answer as well. */
+  const enum api_action action = c->is_parsed ? apply_patches(x, c, budget) : read_operations(x, c, budget);
+  /* Each patched document is also copied into the log and into the response. */
   job->bytes = c->text.capacity + c->patcher.text_bytes + 3 * c->patched_bytes;
   return action;
 }
 
-static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
+static enum api_action result(struct exchange *x, struct job *job, struct replica_result *reply) {
   struct change *c = CONTAINER_OF(job, struct change, job);
-  const struct store_result *stored = &of->store;
+  const struct store_result *stored = &reply->store;
   if (c->awaited != AWAITED_OUTCOME) {
-    const bool may_read =
-        of->verdict == REPLICA_READABLE || (c->awaited == AWAITED_OTHER && of->verdict == REPLICA_TOO_LATE);
-    return may_read ? begin_round(x, c) : job_reject_read(x, of->verdict);
+    const bool may_read = reply->verdict == REPLICA_READABLE ||
+                          (c->awaited == AWAITED_OTHER && reply->verdict == REPLICA_TOO_LATE);
+    return may_read ? begin_round(x, c) : job_reject_read(x, reply->verdict);
   }
   forget_proposed(c);
-  if (of->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, of->verdict);
-  if (stored->outcome == STORE_EXISTS) return try_again(x, c); /* another has created it: that is patched */
+  if (reply->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, reply->verdict);
+  if (stored->outcome == STORE_EXISTS) return try_again(x, c); /* another write created it; patch that */
   if (replay_result(&x->response, x->call, stored)) return API_RESPONDED;
   if (stored->outcome == STORE_BASE_MOVED) return try_again(x, c);
   if (stored->outcome != STORE_REFUSED) return respond_success(x, c, stored);
@@ -671,8 +669,8 @@ enum api_action document_patch(struct exchange *x) {
   struct error error;
   if (!body_require_json(x)) return API_RESPONDED;
 
-  /* Most clients send plain application/json, whichever kind they mean. A list is then a JSON patch, as in
-   * transactions, and an object a merge patch, unless it plainly is something else. */
+  /* Most clients send plain application/json for either kind of patch. An array is then taken as a JSON
+   * patch, and an object as a merge patch, unless it is obviously something else. */
   const struct slice patch = json_trim(x->body);
   const bool is_plain = content_is(x->request, "application/json");
   const bool is_json_patch =
@@ -697,13 +695,13 @@ enum api_action document_patch(struct exchange *x) {
   op->is_plain = is_plain;
   op->creates = creates;
   c->operations_n = 1;
-  c->is_read = true;
+  c->is_parsed = true;
   if (creates) idempotency_set_location(x, x->id, false);
   job_begin(x, &c->job, &change_type);
   return job_read(x, &c->job);
 }
 
-/* Finds the array of operations within the text. False: answered. */
+/* Finds the array of operations in the body, or rejects the request. */
 static bool find_operations(struct exchange *x, struct slice text, struct slice *operations) {
   struct slice name, other;
   if (json_type(text) == JSON_OBJECT) {

@@ -1,12 +1,12 @@
 #include "query/id_prefix.h"
 
-/* Upper case comes before lower case, and is the same where there is no case. */
+/* Returns the prefix's i-th byte in upper case, which sorts before lower case. */
 static uint8_t upper_at(struct slice prefix, size_t i) {
   const uint8_t c = (uint8_t)prefix.at[i];
   return c >= 'a' && c <= 'z' ? (uint8_t)(c - 'a' + 'A') : c;
 }
 
-/* How many bytes of the prefix the id has. */
+/* Returns the length of the common prefix, ignoring case. */
 static size_t common_bytes(struct slice prefix, struct slice id) {
   size_t n = 0;
   while (n < prefix.n && n < id.n && (id.at[n] == prefix.at[n] || (uint8_t)id.at[n] == upper_at(prefix, n)))
@@ -26,7 +26,7 @@ bool id_prefix_next(struct slice prefix, struct slice from, struct bytes *next) 
     bytes_append_slice(next, from);
     return true;
   }
-  /* Finds the last byte that can become greater: the first one that differs, or one before it. */
+  /* Find the last byte that can be increased: the first byte that differs, or an earlier one. */
   for (;; n--) {
     const uint8_t upper = upper_at(prefix, n), lower = (uint8_t)prefix.at[n];
     c = n == from.n || (uint8_t)from.at[n] < upper ? upper : lower;

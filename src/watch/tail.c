@@ -6,12 +6,12 @@
 #include "base/memory.h"
 #include "store/store.h"
 
-/* The cost of each, in units. */
+/* The cost of each step, in units of the budget. */
 enum {
   ENTRY_UNITS = 48,
   OPERATION_UNITS = 64,
   DELETION_UNITS = 64,
-  SEARCH_UNITS = 128, /* for the next run of documents */
+  SEARCH_UNITS = 128, /* to find the next run of documents */
   DOCUMENT_UNITS = 4,
 };
 
@@ -19,7 +19,7 @@ void tail_open(struct tail *t, struct slice collections, uint64_t index, bool re
   *t = (struct tail){.collections = collections, .index = index, .resets = resets};
 }
 
-/* Returns the first collection that the tail follows, from `name` on; .at == NULL: there is none. */
+/* Returns the first watched collection starting at `name`; .at is NULL if there is none. */
 static struct slice followed_from(const struct tail *t, struct slice name) {
   struct slice rest = t->collections, followed;
   if (rest.at == NULL) return t->grant != NULL ? grant_from(t->grant, name) : name;
@@ -32,16 +32,16 @@ static bool follows(const struct tail *t, struct slice name) {
   return !collection_is_tokens(name) && slice_equal(followed_from(t, name), name);
 }
 
-/* ---- A walk over the documents ---- */
+/* ---- Walking over the store ---- */
 
 struct walk {
-  uint64_t since, end;             /* the revisions after `since` are told; the log continues after `end` */
-  uint64_t deletion;               /* number of the next deletion to be told */
-  bool resets, has_reset;          /* a reset is to be told, and was */
-  struct store_record *const *run; /* the next documents; the store's until tail_rest() */
-  size_t run_n;                    /* number of them */
-  uint8_t collection_bytes; /* length of the collection in `names`, after which it continues; 0: none yet */
-  uint16_t id_bytes;        /* length of the id behind it; 0: none of its documents was looked at */
+  uint64_t since, end;             /* reports revisions after `since`; the log then continues after `end` */
+  uint64_t deletion;               /* sequence number of the next deletion to report */
+  bool resets, has_reset;          /* whether a reset is needed, and whether it was already reported */
+  struct store_record *const *run; /* the next documents; valid until tail_rest() */
+  size_t run_n;                    /* number of documents in `run` */
+  uint8_t collection_bytes;        /* length of the saved collection name in `names`; 0 at the start */
+  uint16_t id_bytes;               /* length of the saved id after it; 0 at the start of a collection */
   char names[COLLECTION_BYTES_MAX + DOCUMENT_ID_BYTES_MAX];
 };
 
@@ -73,17 +73,16 @@ static void begin_walk(struct tail *t, const struct replica *replica) {
   t->entry = NULL;
 }
 
-/* The walk continues behind this document when its run is used up or gone. An empty id: it continues with the
- * first document of the collection. */
-static void note_place(struct walk *walk, struct slice collection, struct slice id) {
+/* Saves the position after which the walk resumes. With an empty id it resumes at the collection's start. */
+static void save_position(struct walk *walk, struct slice collection, struct slice id) {
   walk->collection_bytes = (uint8_t)collection.n;
   walk->id_bytes = (uint16_t)id.n;
   memcpy(walk->names, collection.at, collection.n);
   memcpy(walk->names + collection.n, id.at, id.n);
 }
 
-/* Tells the next document with a revision after walk->since. It looks at one document at least, so any budget
- * makes progress. */
+/* Reports the next document with a revision after walk->since. It visits at least one document, so it makes
+ * progress with any budget. */
 static enum tail_result walk_documents(struct tail *t, const struct store *store, size_t *budget,
                                        struct change *change) {
   struct walk *walk = t->walk;
@@ -102,18 +101,18 @@ static enum tail_result walk_documents(struct tail *t, const struct store *store
     id = store_record_id(record);
     const struct slice followed = followed_from(t, collection);
     if (followed.at == NULL) return TAIL_END;
-    if (!slice_equal(followed, collection)) { /* the collections before it are passed over */
-      note_place(walk, followed, slice_of(""));
+    if (!slice_equal(followed, collection)) { /* skip ahead to the next watched collection */
+      save_position(walk, followed, slice_of(""));
       walk->run_n = 0;
       continue;
     }
     walk->run++;
     walk->run_n--;
-    if (walk->run_n == 0) note_place(walk, collection, id);
+    if (walk->run_n == 0) save_position(walk, collection, id);
     budget_spend(budget, DOCUMENT_UNITS);
     if (record->revision > walk->since || *budget == 0) break;
   }
-  note_place(walk, collection, id);
+  save_position(walk, collection, id);
   if (record->revision <= walk->since) return TAIL_MORE;
   *change = (struct change){.type = CHANGE_WRITTEN,
                             .revision = record->revision,
@@ -124,13 +123,13 @@ static enum tail_result walk_documents(struct tail *t, const struct store *store
   return TAIL_CHANGE;
 }
 
-/* Tells the reset, the deletions, and then the documents. */
+/* Reports the reset, the deletions, and then the documents. */
 static enum tail_result walk_next(struct tail *t, const struct replica *replica, size_t *budget,
                                   struct change *change) {
   const struct store *store = replica_store(replica);
   const struct deletions *deletions = store_deletions(store);
   struct deletion d;
-  if (!t->walk->resets && t->walk->deletion < deletions->first) { /* forgotten since the walk began */
+  if (!t->walk->resets && t->walk->deletion < deletions->first) { /* needed deletions were forgotten */
     tail_reset(t);
     begin_walk(t, replica);
   }
@@ -145,7 +144,7 @@ static enum tail_result walk_next(struct tail *t, const struct replica *replica,
     walk->deletion++;
     budget_spend(budget, DELETION_UNITS);
     if (!follows(t, d.collection)) continue;
-    if (d.id.n > 0 && store_get(store, d.collection, d.id) != NULL) continue; /* it was written again */
+    if (d.id.n > 0 && store_get(store, d.collection, d.id) != NULL) continue; /* the document exists again */
     *change = (struct change){.type = d.id.n > 0 ? CHANGE_DELETED : CHANGE_DROPPED,
                               .revision = d.revision,
                               .collection = d.collection,
@@ -155,9 +154,9 @@ static enum tail_result walk_next(struct tail *t, const struct replica *replica,
   return *budget > 0 ? walk_documents(t, store, budget, change) : TAIL_MORE;
 }
 
-/* ---- The log ---- */
+/* ---- Reading the log ---- */
 
-/* Continues in the entry behind the operations that were looked at before. */
+/* Decodes the entry, and skips the operations that are already processed. */
 static void begin_entry(struct tail *t, const struct coracle_raft_entry *entry) {
   struct command skipped;
   struct command_once once;
@@ -168,13 +167,13 @@ static void begin_entry(struct tail *t, const struct coracle_raft_entry *entry) 
   if (command_decode(entry->data, entry->bytes, &t->command, &once, &has_once) != 0) return;
   t->operations = t->command.encoded_operations;
   for (size_t i = 0; i < t->step; i++)
-    if (!command_next(&t->operations, &skipped)) t->command = (struct command){0}; /* it was the only one */
+    if (!command_next(&t->operations, &skipped)) t->command = (struct command){0}; /* no operation is left */
 }
 
-/* The operation has left a change that is to be told. The store remembers what was deleted; the command alone
- * may have found nothing. */
-static bool has_left_change(const struct tail *t, const struct command *operation, const struct store *store,
-                            struct change *change) {
+/* Returns true if the operation's effect is still current, and fills in *change. Deletions are confirmed with
+ * the store, because the command may have found nothing to delete. */
+static bool find_change(const struct tail *t, const struct command *operation, const struct store *store,
+                        struct change *change) {
   const uint64_t revision = t->entry->index;
   if (!follows(t, operation->collection)) return false;
   *change = (struct change){.revision = revision, .collection = operation->collection, .id = operation->id};
@@ -196,10 +195,10 @@ static bool has_left_change(const struct tail *t, const struct command *operatio
   }
 }
 
-/* Continues in t->entry. END: it has no more changes. */
+/* Reports the next change in t->entry. Returns TAIL_END when the entry has no more. */
 static enum tail_result entry_next(struct tail *t, const struct store *store, size_t *budget,
                                    struct change *change) {
-  do { /* once at least, so that any budget makes progress */
+  do { /* runs at least once, to make progress with any budget */
     struct command operation;
     bool is_there;
     if (t->command.operations_n > 0) {
@@ -216,7 +215,7 @@ static enum tail_result entry_next(struct tail *t, const struct store *store, si
     }
     t->step++;
     budget_spend(budget, OPERATION_UNITS);
-    if (has_left_change(t, &operation, store, change)) return TAIL_CHANGE;
+    if (find_change(t, &operation, store, change)) return TAIL_CHANGE;
   } while (*budget > 0);
   return TAIL_MORE;
 }

@@ -1,20 +1,17 @@
-/* Tells the changes after a position, one after the other.
+/* A tail reports, one by one, the changes after a position in the log. The store keeps no state for it.
  *
- * A tail is a place in the log, and the store keeps nothing for it. Each entry behind that place says which
- * documents it has written. The tail looks them up in the store as it is now, and tells a document whose
- * revision is the entry's; any other has been written again or deleted, which a newer entry will tell. So
- * changes in between may be missing, and the last one never is. A reader at the end of the log knows the
- * store as it is at that moment.
+ * Each log entry lists the documents that it wrote. The tail looks them up in the current store, and reports
+ * those that still have the entry's revision. The others were overwritten or deleted, which a later entry
+ * reports. So intermediate versions may be skipped, but the latest change never is. If older entries are only
+ * on disk, the tail waits while they are loaded.
  *
- * Older entries are on the disk alone, and the tail waits while they are loaded.
- *
- * Where the log no longer has its place, the tail walks over the documents instead. It tells first the
- * deletions, then the documents of later revisions. Then it continues in the log, at the entry that was the
- * last one when the walk began, so a change during the walk is told at the latest there. If deletions that
- * it still has to tell were forgotten, it tells a reset and then all documents.
+ * If the position is no longer in the log, the tail walks over the store instead. It reports the deletions
+ * first, and then the documents with newer revisions. It then continues at the entry that was last when the
+ * walk began, so changes during the walk are not lost. If the store has forgotten deletions that the tail
+ * needs, the tail reports a reset and then all documents.
  *
  *     while (tail_next(&tail, replica, &budget, &change) == TAIL_CHANGE) ...
- *     tail_rest(&tail);       // before anything else may be applied */
+ *     tail_rest(&tail);       // before the next entry is applied */
 #ifndef CORACLE_WATCH_TAIL_H
 #define CORACLE_WATCH_TAIL_H
 
@@ -23,52 +20,52 @@
 #include "watch/watchers.h"
 
 enum change_type {
-  CHANGE_RESET,   /* earlier changes do not count any more: all documents follow */
+  CHANGE_RESET,   /* the client must discard its state; all documents follow */
   CHANGE_WRITTEN, /* `record` has the document */
   CHANGE_DELETED,
-  CHANGE_DROPPED, /* the whole collection */
+  CHANGE_DROPPED, /* the whole collection was dropped */
 };
 
 struct change {
   enum change_type type;
   uint64_t revision;
-  struct slice collection, id; /* borrowed until tail_rest() */
-  struct store_record *record; /* likewise */
-  bool is_first;               /* after a reset, and no change of the document was told since */
+  struct slice collection, id; /* valid until tail_rest() */
+  struct store_record *record; /* valid until tail_rest() */
+  bool is_first;               /* this is the document's first report after a reset */
 };
 
 struct walk;
 
 struct tail {
-  struct slice collections;  /* their names, as in watchers.h; not owned; .at == NULL: all */
-  const struct grant *grant; /* the reader sees no other collections; not owned; NULL: it sees all */
-  uint64_t index;            /* all changes up to this entry were told */
-  bool resets;               /* a reset and all documents are to be told */
-  size_t step;               /* number of operations of the next entry that were looked at */
-  struct walk *walk;         /* owned; NULL: it reads the log */
-  /* They know which entries concern the reader, once it has slept. Not owned; NULL: look at all entries. */
+  struct slice collections;  /* the watched collections (see watchers.h); .at NULL means all; not owned */
+  const struct grant *grant; /* limits the visible collections; NULL means no limit; not owned */
+  uint64_t index;            /* all changes up to this log index have been reported */
+  bool resets;               /* a reset and all documents must be reported next */
+  size_t step;               /* number of operations of the next entry that are already processed */
+  struct walk *walk;         /* the state of a walk over the store, or NULL while reading the log; owned */
+  /* These let the tail skip entries for other collections. If they are NULL, it reads every entry. */
   const struct watchers *watchers;
   const struct watcher *watcher;
-  /* The next entry, until tail_rest(). */
+  /* The entry that is being read, and its decoded command. They are valid until tail_rest(). */
   const struct coracle_raft_entry *entry;
   struct command command;
   struct slice operations;
 };
 
-/* Begins behind the entry `index`; `resets`: with a reset and all documents. */
+/* Starts after the log entry `index`. With `resets`, starts with a reset and all documents instead. */
 void tail_open(struct tail *, struct slice collections, uint64_t index, bool resets);
 void tail_close(struct tail *);
 /* Continues with a reset and all documents. */
 void tail_reset(struct tail *);
 
 enum tail_result {
-  TAIL_CHANGE, /* *change is the next one */
-  TAIL_MORE,   /* the budget, in units of api_work(), is used up */
-  TAIL_WAITS,  /* the entry after `index` has to be loaded: replica_want_entry() */
-  TAIL_END,    /* all changes up to replica_applied() were told */
+  TAIL_CHANGE, /* *change holds the next change */
+  TAIL_MORE,   /* the budget ran out; call again */
+  TAIL_WAITS,  /* the entry after `index` must be loaded with replica_want_entry() */
+  TAIL_END,    /* all changes up to replica_applied() have been reported */
 };
 enum tail_result tail_next(struct tail *, const struct replica *, size_t *budget, struct change *);
-/* Gives back all that was borrowed from the log and the store. */
+/* Drops all pointers into the log and the store. */
 void tail_rest(struct tail *);
 
 #endif

@@ -8,48 +8,48 @@
 #include "base/memory.h"
 
 enum {
-  BUCKETS = 4096,      /* a power of two */
-  LOOK_AGAIN_MS = 100, /* the store becomes whole without an entry that says so */
-  TIMED_AT_ONCE = 64,  /* in one look, so that thousands of them do not delay readers that have news */
+  BUCKETS = 4096,      /* must be a power of two */
+  LOOK_AGAIN_MS = 100, /* polling interval, since no entry signals that the store is complete */
+  TIMED_AT_ONCE = 64,  /* deadlines handled per poll, so that they do not delay real changes */
   TOUCHED_MAX = 6,
   HEAP_CAPACITY_MIN = 64,
 };
 
-/* A collection that has readers, or several that have readers in common. */
+/* A watched collection, or a set of collections that are watched together. */
 struct topic {
-  struct topic *next;            /* in its bucket */
-  size_t readers;                /* asleep or awake, and `unions`; without any the topic is freed */
-  struct list watchers;          /* of struct watcher.link */
-  struct list_link woken;        /* in watchers.woken */
-  uint64_t touched[TOUCHED_MAX]; /* the last entries that have changed it, the newest first; 0: no more */
-  uint64_t known_from;           /* `touched` has all of them after this entry */
-  struct list unions;            /* of struct part.link: the topics of several that this collection is in */
-  struct part *parts;            /* of such a topic: its collections; owned; NULL: it has one */
+  struct topic *next;            /* the next topic in the hash bucket */
+  size_t readers;                /* counts its watchers and its `unions`; the topic is freed at 0 */
+  struct list watchers;          /* the watchers for watchers_next_awake() */
+  struct list_link woken;        /* linked in watchers.woken */
+  uint64_t touched[TOUCHED_MAX]; /* indexes of the latest entries that changed it, newest first */
+  uint64_t known_from;           /* `touched` is complete for the entries after this index */
+  struct list unions;            /* the sets that contain this collection, linked by part.link */
+  struct part *parts;            /* the collections of a set; NULL for a single collection; owned */
   size_t bucket, name_n;
   char name[];
 };
 
 struct part {
-  struct list_link link; /* in collection->unions */
+  struct list_link link; /* linked in collection->unions */
   struct topic *whole, *collection;
   struct part *next;
 };
 
 struct watchers {
   uint8_t key[crypto_shorthash_KEYBYTES];
-  struct topic **buckets; /* owned; NULL until a collection has a reader */
-  struct topic *all;      /* for readers of all collections; owned */
-  size_t readers;         /* of all topics */
-  uint64_t seen;          /* entries up to this one have been looked at */
-  struct list woken;      /* of struct topic.woken: collections that have changed */
-  struct list loading;    /* of struct watcher.link: they wait for the disk */
-  struct list awake;      /* of struct watcher.link */
-  struct list behind;     /* of struct watcher.link: they wait for an index */
-  uint64_t index_min;     /* none of them waits for a lower one */
-  uint64_t look_again_ms; /* at them */
-  struct watcher **heap;  /* all that sleep; a binary heap with the earliest time first; owned */
+  struct topic **buckets; /* the hash table of topics; NULL until first needed; owned */
+  struct topic *all;      /* the topic for watchers of all collections; owned */
+  size_t readers;         /* number of watchers in all topics */
+  uint64_t seen;          /* the last log index that was polled */
+  struct list woken;      /* the topics that have changed during this poll */
+  struct list loading;    /* the watchers that wait for entries from disk */
+  struct list awake;      /* the watchers for watchers_next_awake() */
+  struct list behind;     /* the watchers that wait for a log index */
+  uint64_t index_min;     /* the lowest index that any of those waits for */
+  uint64_t look_again_ms; /* when to poll `behind` again */
+  struct watcher **heap;  /* all sleeping watchers, as a min-heap by deadline; owned */
   size_t heap_n, heap_capacity;
-  struct state_hash tokens; /* store_tokens_hash() at the last look */
+  struct state_hash tokens; /* store_tokens_hash() at the last poll */
 };
 
 _Static_assert((int)WATCHERS_KEY_BYTES == (int)crypto_shorthash_KEYBYTES, "as the header says");
@@ -86,7 +86,7 @@ void watchers_free(struct watchers *s) {
 
 /* ---- Topics ---- */
 
-/* Returns NULL if the collection has no readers. s->buckets is there. */
+/* Returns NULL if the collection has no watchers. The hash table must exist. */
 static struct topic *topic_find(const struct watchers *s, struct slice name, size_t *bucket) {
   uint64_t hash;
   _Static_assert(sizeof hash == crypto_shorthash_BYTES, "all of it");
@@ -99,7 +99,7 @@ static struct topic *topic_find(const struct watchers *s, struct slice name, siz
 
 static struct topic *topic_add(struct watchers *s, struct slice name, size_t bucket);
 
-/* Returns the topic of that name, which has one reader more. */
+/* Finds or creates the topic, and counts one more watcher for it. */
 static struct topic *topic_join(struct watchers *s, struct slice name) {
   struct topic *topic = s->all;
   if (name.at != NULL) {
@@ -109,7 +109,7 @@ static struct topic *topic_join(struct watchers *s, struct slice name) {
     if (topic == NULL) topic = topic_add(s, name, bucket);
   }
   if (topic->readers++ == 0) {
-    memset(topic->touched, 0, sizeof topic->touched); /* s->all may have entries of earlier readers */
+    memset(topic->touched, 0, sizeof topic->touched); /* s->all may be out of date */
     topic->known_from = s->seen;
   }
   return topic;
@@ -162,7 +162,7 @@ uint64_t watchers_quiet_until(const struct watchers *s, const struct watcher *wa
 
 /* ---- Sleeping ---- */
 
-/* Puts the watcher into the heap at `place`, which is free, or above or below it, as its time demands. */
+/* Inserts the watcher at the free heap position `place`, and sifts it up or down by its deadline. */
 static void heap_put(struct watchers *s, struct watcher *watcher, size_t place) {
   struct watcher **heap = s->heap;
   for (; place > 1 && heap[place / 2 - 1]->until_ms > watcher->until_ms; place /= 2) {
@@ -194,7 +194,7 @@ static void fall_asleep(struct watchers *s, struct watcher *watcher, struct list
 void watchers_add(struct watchers *s, struct watcher *watcher, struct slice collections, uint64_t index,
                   uint64_t until_ms) {
   if (watcher->topic == NULL) {
-    if (s->readers++ == 0) s->seen = index; /* without readers no entry was looked at */
+    if (s->readers++ == 0) s->seen = index; /* nothing was polled without watchers */
     watcher->topic = topic_join(s, collections);
   }
   fall_asleep(s, watcher, &watcher->topic->watchers, until_ms);
@@ -213,7 +213,7 @@ void watchers_add_loading(struct watchers *s, struct watcher *watcher, uint64_t 
 void watchers_remove(struct watchers *s, struct watcher *watcher) {
   const size_t place = watcher->place;
   list_remove(&watcher->link);
-  if (place == 0) return; /* it is awake */
+  if (place == 0) return; /* it has already woken */
   struct watcher *last = s->heap[--s->heap_n];
   watcher->place = 0;
   if (last != watcher) heap_put(s, last, place);
@@ -226,7 +226,7 @@ static void wake(struct watchers *s, struct watcher *watcher) {
   list_append(&s->awake, &watcher->link);
 }
 
-/* The entry has changed a collection of the topic. */
+/* Records that the entry `index` changed the topic, and queues the topic for waking. */
 static void touch(struct watchers *s, struct topic *topic, uint64_t index) {
   if (topic->touched[0] == index) return;
   const uint64_t dropped = topic->touched[TOUCHED_MAX - 1];
@@ -255,14 +255,14 @@ static void look_into(struct watchers *s, const struct coracle_raft_entry *entry
   if (command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0) return;
   touch(s, s->all, entry->index);
   touch_collection(s, &command, entry->index);
-  /* The batch of an import has up to COMMAND_BATCH_MAX operations, mostly on one collection. */
+  /* An import's batch has many operations, mostly on the same collection, so skip repeated lookups. */
   while (command_next(&command.encoded_operations, &operation)) {
     if (!slice_equal(operation.collection, last)) touch_collection(s, &operation, entry->index);
     last = operation.collection;
   }
 }
 
-/* A snapshot has taken the place of the log up to `last`, so any collection may have changed. */
+/* A snapshot has replaced the log up to `last`, so any collection may have changed. */
 static void touch_everything(struct watchers *s, uint64_t last) {
   touch(s, s->all, last);
   s->all->known_from = last;

@@ -1,20 +1,19 @@
-/* Readers of changes sleep here while there is nothing new for them.
+/* A watcher is a reader of changes that sleeps here until there is something new for it.
  *
  *     watchers_add(watchers, &watcher, collection, replica_applied(replica), until_ms);
  *     ...
- *     watchers_poll(watchers, replica, is_whole, now_ms);      // once in a turn
+ *     watchers_poll(watchers, replica, is_whole, now_ms);      // once per turn
  *     while ((watcher = watchers_next_awake(watchers)) != NULL) ...
  *
- * A hash table has the readers of each collection. Each look goes once through the entries that were applied
- * since the last one, and wakes the readers of their collections. Other readers cost nothing, and without
- * readers no entry is looked at. The table also remembers the last entries that have changed a collection
- * with readers, so a reader that is awake skips the entries of others (watchers_quiet_until()).
+ * A hash table maps each collection to its watchers. Each poll reads the newly applied entries once, and
+ * wakes only the watchers of their collections. Without watchers it reads nothing. The table also remembers
+ * the last entries that changed each watched collection, so that a tail can skip the others
+ * (watchers_quiet_until()).
  *
- * A reader may also wait until the node itself has caught up, or has loaded entries from its disk. Every
- * watcher has a time at which it wakes in any case. A change of tokens wakes all of them.
+ * A watcher can also wait until the node has caught up, or has loaded entries from disk. Every watcher has a
+ * deadline, and any change of tokens wakes all of them.
  *
- * A reader of several collections gives their names with commas, in byte order, each once: "cards,columns".
- */
+ * A list of collections is comma-separated, sorted by bytes, and free of duplicates: "cards,columns". */
 #ifndef CORACLE_WATCH_WATCHERS_H
 #define CORACLE_WATCH_WATCHERS_H
 
@@ -26,50 +25,49 @@ enum { WATCHERS_KEY_BYTES = 16 };
 struct topic;
 struct watchers;
 
-/* A reader. The caller owns the struct, sets it to zero before the first use, and does not move it until
+/* The caller owns this struct, zeroes it before the first use, and must not move it until
  * watchers_leave(). */
 struct watcher {
-  void *owner; /* the caller's own */
+  void *owner; /* for the caller's use */
   /* The rest is private to watchers.c. */
-  uint64_t until_ms;     /* when it wakes at the latest */
-  size_t place;          /* in the heap of these times, from 1 on; 0: it is not there */
-  struct list_link link; /* in the list of watchers of its topic, of those that wait for an index or a load,
-                            or of those that are awake */
-  struct topic *topic;   /* its collections; NULL until it first sleeps for changes */
-  uint64_t until_index;  /* the index that it waits for */
+  uint64_t until_ms;     /* the deadline at which it wakes in any case */
+  size_t place;          /* 1-based position in the heap of deadlines; 0 if it is not there */
+  struct list_link link; /* in its topic's list, or in `behind`, `loading` or `awake` */
+  struct topic *topic;   /* the watched collections; NULL until it first waits for changes */
+  uint64_t until_index;  /* the log index that it waits for */
 };
 
-/* `key` is random, since clients choose the names of collections; it is copied. */
+/* `key` is a random hash key, needed because clients choose the collection names. It is copied. */
 struct watchers *watchers_new(const uint8_t key[WATCHERS_KEY_BYTES]);
-/* Takes NULL too. There must be no readers left. */
+/* Accepts NULL. All watchers must have left. */
 void watchers_free(struct watchers *);
 
-/* The reader sleeps until something changes in the collections (.at == NULL: in any), or the time has come.
- * `index` is the index that is applied now; the reader has all changes up to there. */
+/* Sleeps until one of the collections changes, or until the deadline. If collections.at is NULL, any change
+ * counts. `index` is the applied index, up to which the watcher has seen all changes. */
 void watchers_add(struct watchers *, struct watcher *, struct slice collections, uint64_t index,
                   uint64_t until_ms);
-/* The reader sleeps until the store is whole and has applied the index, or the time has come. */
+/* Sleeps until the store is complete and has applied `index`, or until the deadline. */
 void watchers_add_behind(struct watchers *, struct watcher *, uint64_t index, uint64_t until_ms);
-/* The reader sleeps while replica_loads_for_reader(), or until the time has come. */
+/* Sleeps while the replica loads entries from disk, or until the deadline. */
 void watchers_add_loading(struct watchers *, struct watcher *, uint64_t until_ms);
-/* The reader sleeps, or is awake and was not returned by watchers_next_awake() yet. */
+/* Returns true if the watcher sleeps, or has woken but was not yet returned by watchers_next_awake(). */
 static inline bool watcher_is_in(const struct watcher *watcher) {
   return list_is_linked(&watcher->link);
 }
-/* Wakes such a reader, which watchers_next_awake() then does not return. */
+/* Takes such a watcher back, so that watchers_next_awake() does not return it. */
 void watchers_remove(struct watchers *, struct watcher *);
-/* The reader has gone. It must not be in (watcher_is_in()). */
+/* Unregisters a watcher for good. watcher_is_in() must be false. */
 void watchers_leave(struct watchers *, struct watcher *);
-/* Returns the last entry up to which none concerns a reader that has read up to `index`. */
+/* Returns the index up to which a watcher that has read up to `index` can skip the log. */
 uint64_t watchers_quiet_until(const struct watchers *, const struct watcher *, uint64_t index);
 
-/* There is something to do for watchers_poll(). */
+/* Returns true if watchers_poll() has something to do. */
 bool watchers_are_due(const struct watchers *, const struct replica *, uint64_t now_ms);
-/* `is_whole`: the store lacks nothing that it once had. */
+/* Wakes the watchers that are due. `is_whole` says that the store lacks nothing that it once had. */
 void watchers_poll(struct watchers *, const struct replica *, bool is_whole, uint64_t now_ms);
-/* Returns the next reader that is awake, or NULL. It is the caller's again. */
+/* Returns the next watcher that has woken, or NULL. The watcher is then no longer in any list. */
 struct watcher *watchers_next_awake(struct watchers *);
-/* Returns the time at which watchers_poll() is due at the latest; UINT64_MAX: none. */
+/* Returns the latest time at which watchers_poll() must be called, or UINT64_MAX. */
 uint64_t watchers_wakeup_ms(const struct watchers *);
 
 #endif

@@ -1,18 +1,16 @@
-/* The ids that POST makes are ULIDs that sort behind those that are there.
+/* Generates document ids: ULIDs that sort after all earlier generated ids.
  *
- * The clock may have been set back over a restart, and a node whose clock was ahead may have led before. So
- * at the beginning of each of its terms a leader looks for the newest ULID that is ahead of its clock,
- * collection by collection, and continues behind that. In the rest of the term that costs nothing, since new
- * ULIDs are its own. */
+ * The clock may have been set back, or an earlier leader's clock may have been ahead. So at the start of its
+ * term, a leader searches each collection for the newest ULID that is ahead of its own clock, and continues
+ * after it. For the rest of the term no search is needed, since the leader generates all new ids. */
 #include "write/document.h"
 
 enum {
-  /* How far ahead of the clock an id may be to be followed. A clock that shows local time in place of UTC is
-   * up to 14 hours off. A client has chosen an id that is further ahead, and all ids would have its time from
-   * then on. */
+  /* Ids further in the future than this are ignored. A clock set to local time instead of UTC is off by at
+   * most 14 hours. Anything beyond was chosen by a client, and would distort the time in all later ids. */
   AHEAD_MS_MAX = 24 * 60 * 60 * 1000,
-  COLLECTIONS_AT_ONCE = 64, /* looked at for one id */
-  ENTRIES_MAX = 128,        /* of the log, looked at in a term */
+  COLLECTIONS_AT_ONCE = 64, /* collections searched per generated id */
+  ENTRIES_MAX = 128,        /* log entries searched per term */
 };
 
 struct new_ids {
@@ -20,8 +18,8 @@ struct new_ids {
   uint64_t term;                        /* the term to which the following fields apply */
   uint64_t commit;                      /* the commit index when this node first made an id in that term */
   bool is_done;                         /* all collections have been searched */
-  char looked_at[COLLECTION_BYTES_MAX]; /* name of the last collection that was searched */
-  size_t looked_at_n;
+  char searched[COLLECTION_BYTES_MAX];  /* name of the last collection that was searched */
+  size_t searched_n;
 };
 
 static void new_ids_init(const struct api *api, void *state) {
@@ -33,7 +31,7 @@ static struct new_ids *new_ids_of(struct exchange *x) {
   return api_state(x->api, &type);
 }
 
-/* Is there an id between the first ULIDs of these two milliseconds? */
+/* Returns true if the collection has an id between the first ULIDs of the two times. */
 static bool has_between(const struct store *store, struct slice collection, uint64_t from_ms,
                         uint64_t to_ms) {
   char from[ULID_CHARACTERS], to[ULID_CHARACTERS];
@@ -43,9 +41,9 @@ static bool has_between(const struct store *store, struct slice collection, uint
   return next != NULL && slice_compare(store_record_id(next), (struct slice){to, sizeof to}) < 0;
 }
 
-/* Goes beyond the newest ULID of the collection that is ahead of the clock. Mostly there is none, as one
- * search tells. */
-static void look_at_collection(struct exchange *x, struct slice collection) {
+/* Advances the generator past the collection's newest future ULID, found by binary search over time. Usually
+ * the first lookup shows that there is none. */
+static void search_collection(struct exchange *x, struct slice collection) {
   struct ulids *ulids = &new_ids_of(x)->ulids;
   const struct store *store = replica_store(x->replica);
   const uint64_t now_ms = x->view->wall_ms, end_ms = now_ms + AHEAD_MS_MAX;
@@ -61,16 +59,16 @@ static void look_at_collection(struct exchange *x, struct slice collection) {
   ulids_go_beyond(ulids, from_ms);
 }
 
-static void look_at_id(struct exchange *x, struct slice id) {
+static void note_id(struct exchange *x, struct slice id) {
   const uint64_t now_ms = x->view->wall_ms;
   uint64_t ms;
   if (ulid_read_ms(id.at, id.n, &ms) && ms >= now_ms && ms < now_ms + AHEAD_MS_MAX)
     ulids_go_beyond(&new_ids_of(x)->ulids, ms);
 }
 
-/* After a restart all of the log may be still to be applied, in many turns. Its last entries have the newest
+/* Searches the last committed entries that are not applied yet. After a restart, these hold the newest
  * ids. */
-static void look_at_log(struct exchange *x) {
+static void search_log(struct exchange *x) {
   const uint64_t applied = replica_applied(x->replica);
   uint64_t index = new_ids_of(x)->commit;
   for (int i = 0; i < ENTRIES_MAX && index > applied; i++, index--) {
@@ -81,8 +79,8 @@ static void look_at_log(struct exchange *x) {
     if (entry == NULL || entry->type != CORACLE_RAFT_COMMAND ||
         command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0)
       continue;
-    if (command.type == COMMAND_PUT) look_at_id(x, command.id);
-    while (command_next(&command.encoded_operations, &operation)) look_at_id(x, operation.id);
+    if (command.type == COMMAND_PUT) note_id(x, command.id);
+    while (command_next(&command.encoded_operations, &operation)) note_id(x, operation.id);
   }
 }
 
@@ -92,22 +90,22 @@ void new_id_make(struct exchange *x, struct slice collection, char text[ULID_CHA
     ids->term = x->view->term;
     ids->commit = x->view->commit;
     ids->is_done = false;
-    ids->looked_at_n = 0;
-    look_at_log(x);
+    ids->searched_n = 0;
+    search_log(x);
   }
-  if (!ids->is_done) look_at_collection(x, collection);
+  if (!ids->is_done) search_collection(x, collection);
   for (int i = 0; i < COLLECTIONS_AT_ONCE && !ids->is_done; i++) {
-    const struct slice last = {ids->looked_at, ids->looked_at_n};
+    const struct slice last = {ids->searched, ids->searched_n};
     struct slice name;
     uint64_t count;
     if (!store_collection_after(replica_store(x->replica), last, &name, &count)) {
-      ids->looked_at_n = 0;
+      ids->searched_n = 0;
       ids->is_done = x->view->applied >= ids->commit;
       break;
     }
-    look_at_collection(x, name);
-    memcpy(ids->looked_at, name.at, name.n);
-    ids->looked_at_n = name.n;
+    search_collection(x, name);
+    memcpy(ids->searched, name.at, name.n);
+    ids->searched_n = name.n;
   }
   ulids_next(&ids->ulids, x->view->wall_ms, text);
 }

@@ -395,7 +395,7 @@ static void what_is_no_request(void **state) {
 
 /* ---- Large bodies ---- */
 
-enum { LARGE_BYTES = 40000 }; /* more than api/request.c has checked at once */
+enum { LARGE_BYTES = 40000 }; /* more than BODY_SMALL_BYTES */
 
 /* As long as is wanted, with `end` at its end. */
 static struct bytes padded(const char *begin, size_t n, const char *end) {
