@@ -376,7 +376,7 @@ static bool has_token_in_url(const struct exchange *x) {
 
 /* Returns true if this node does not know the tokens yet: it has just joined, or is receiving a snapshot. */
 static bool lacks_tokens(const struct api_view *view) {
-  return view->lacks_tokens || view->now_ms < view->tokens_told_ms;
+  return view->lacks_tokens || view->now_ms < view->tokens_known_by_ms;
 }
 
 struct grant *access_default_grant(const struct api *api, const struct api_view *view) {
@@ -404,7 +404,7 @@ enum access access_evaluate(struct exchange *x) {
     x->call->has_token = false;
     if (need == NEED_NOTHING) return ACCESS_GRANTED;
     if (!x->view->lacks_tokens && x->arrival->ms != 0) {
-      x->call->give_up_ms = x->view->tokens_told_ms;
+      x->call->give_up_ms = x->view->tokens_known_by_ms;
       return ACCESS_RETRY_LATER;
     }
     respond_problem(&x->response, PROBLEM_NOT_READY,

@@ -136,8 +136,8 @@ static bool leader_accepts_write(struct exchange *x) {
 /* Returns true if this leader will accept writes shortly, so that a write should wait instead of failing. */
 static bool will_accept_writes_soon(const struct api_view *view) {
   if (view->disk_full != NULL) return false;
-  if (view->writes_stopped != NULL) return view->writes_begin;
-  return view->hands_on || !view->committed_own_term;
+  if (view->writes_stopped != NULL) return view->writes_resume_soon;
+  return view->is_transferring || !view->committed_own_term;
 }
 
 /* ---- Rejecting a request by its head alone ---- */

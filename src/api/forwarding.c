@@ -113,7 +113,7 @@ static enum api_action follower_write(struct exchange *x) {
   case API_AUTO:
     /* Clients drop Authorization when redirected to another port. That matters only if the cluster has
      * tokens. */
-    redirects = !x->view->leader_closed && can_follow_redirect(x) && !x->call->is_proven &&
+    redirects = !x->view->leader_http_unreachable && can_follow_redirect(x) && !x->call->is_proven &&
                 (!x->call->has_token || x->api->grants.n == 0);
     break;
   case API_FORWARD_WRITES:
@@ -133,7 +133,7 @@ static enum api_action follower_write(struct exchange *x) {
     bytes_close(&location);
     return API_RESPONDED;
   }
-  if (x->view->leader_takes) {
+  if (x->view->can_forward) {
     x->call->give_up_ms = leaderless_until_ms(x);
     return API_FORWARD;
   }

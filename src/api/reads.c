@@ -48,10 +48,10 @@ static struct grouped grouped(uint64_t value) {
 enum api_action respond_catching_up(const struct response *r, uint64_t until) {
   const struct api_view *view = r->view;
   char detail[200];
-  if (view->image_bytes > 0)
+  if (view->snapshot_bytes > 0)
     snprintf(detail, sizeof detail,
              "This node is receiving a snapshot of all documents; it has %s of %s bytes.",
-             grouped(view->image_received).text, grouped(view->image_bytes).text);
+             grouped(view->snapshot_received).text, grouped(view->snapshot_bytes).text);
   else
     snprintf(detail, sizeof detail, "This node has applied %s of %s entries.", grouped(view->applied).text,
              grouped(until).text);
@@ -66,7 +66,7 @@ enum api_action respond_store_incomplete(const struct exchange *x) {
   const struct api_view *view = x->view;
   const char *reason = view->no_leader_reason;
   char detail[PROBLEM_DETAIL_BYTES_MAX];
-  if (view->image_bytes > 0 || view->complete_at > 0)
+  if (view->snapshot_bytes > 0 || view->complete_at > 0)
     return respond_catching_up(&x->response, view->complete_at);
   snprintf(detail, sizeof detail,
            "This node's data may be incomplete, so it serves no reads until it hears from a leader%s%s",

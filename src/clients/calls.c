@@ -69,7 +69,7 @@ static void timing_end(struct clients *c, struct call *call) {
   c->slow_told++;
 
   const uint64_t waited_us = call->begun_us - call->read_us;
-  const struct api_progress *progress = c->view->progress;
+  const struct api_progress *progress = c->view->report.progress;
   struct bytes why = {0};
   if (waited_us > took_us / 2) {
     bytes_printf(&why, ": it waited %" PRIu64 " ms for %s", waited_us / 1000,
@@ -316,7 +316,7 @@ static void complete_due(struct clients *c, struct call *call) {
 static bool take_back(struct clients *c, struct call *call, const struct replica_result *result) {
   struct client *client = call->client;
   const bool is_refused =
-      result->verdict == REPLICA_NOT_LEADER || (result->verdict == REPLICA_BUSY && c->view->hands_on);
+      result->verdict == REPLICA_NOT_LEADER || (result->verdict == REPLICA_BUSY && c->view->is_transferring);
   if (client == NULL || !call->is_write || !is_refused || call->body_streams || call->begun) return false;
   if (call->request != NULL) return resend_later(c, call);
   if (!client->has_request || client->taken_back || list_last(&client->calls) != &call->link) return false;
@@ -503,7 +503,7 @@ static void abandon(struct clients *c, struct client *client) {
     if (call->state == CALL_IS_DUE && !call->is_write) call->api.result.verdict = REPLICA_NOT_LEADER;
     if (call->state == CALL_IS_DUE) complete_due(c, call);
     const bool can_go_on = call->state == CALL_WORKS || call->state == CALL_SLEEPS;
-    if (can_go_on && call->api.is_watching && c->view->stops) { /* it gets a proper end */
+    if (can_go_on && call->api.is_watching && c->view->is_stopping) { /* it gets a proper end */
       size_t left = SLICE_UNITS;
       call->api.must_finish = true;
       call_went_on(call, api_work(c->api, c->view, c->replica, &call->api, call, &left, &call->answer));

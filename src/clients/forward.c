@@ -62,7 +62,7 @@ bool clients_reach_leader(const struct clients *c, uint64_t leader) {
 /* An unused connection to the leader, which takes writes; NULL: there is none now. */
 static struct forward *forward_open(struct clients *c) {
   const struct api_member *leader = c->view->leader;
-  if (leader == NULL || !c->view->leader_takes) return NULL;
+  if (leader == NULL || !c->view->can_forward) return NULL;
   if (c->view->leader_token == NULL) {
     struct forward *f = find_offered(c, leader->id);
     if (f != NULL) list_remove(&f->offered);
@@ -99,7 +99,7 @@ static bool fits_older_leader(struct slice head) {
 }
 
 bool forward_submit(struct clients *c, struct call *call, const struct http_request *request) {
-  if (c->view->leader == NULL || !c->view->leader_takes) return false;
+  if (c->view->leader == NULL || !c->view->can_forward) return false;
   /* While the secret is replaced, writes move to a new connection. The old one ends with its last answer. */
   if (c->forward != NULL && c->forward->stream->is_outdated && find_offered(c, c->view->leader->id) != NULL) {
     if (c->forward->calls.n == 0) forward_end(c, c->forward->stream);
@@ -444,12 +444,12 @@ bool waiting_try(struct clients *c) {
                                  .leader = view->leader != NULL ? view->leader->id : 0,
                                  .leads = view->role == CORACLE_RAFT_LEADER,
                                  .committed_own_term = view->committed_own_term,
-                                 .hands_on = view->hands_on,
+                                 .hands_on = view->is_transferring,
                                  .writes_stopped = view->writes_stopped != NULL,
-                                 .writes_begin = view->writes_begin,
+                                 .writes_begin = view->writes_resume_soon,
                                  .disk_full = view->disk_full != NULL,
-                                 .takes = view->leader_takes,
-                                 .has_told = view->tokens_told_ms == 0,
+                                 .takes = view->can_forward,
+                                 .has_told = view->tokens_known_by_ms == 0,
                                  .offers = c->offers};
   c->tried = now;
   /* Something is new since the last attempt that may let a request find a leader. */

@@ -404,7 +404,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct feed *f = CONTAINER_OF(job, struct feed, job);
   struct bytes text = {0};
   if (watcher_is_in(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher); /* call->must_finish */
-  if (x->view->stops && f->is_stream) return response_end_stream(&x->response);
+  if (x->view->is_stopping && f->is_stream) return response_end_stream(&x->response);
   if (!store_is_whole(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
   follow_grant(x, f);
   const enum tail_result result = write_changes(x, f, &text, budget);

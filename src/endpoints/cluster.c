@@ -98,7 +98,7 @@ static void append_member(struct bytes *out, const struct api_member *member, co
 /* Returns why this leader would reject a new document, or could not store it on a majority; else NULL. */
 static const char *why_writes_fail(const struct exchange *x, struct error *error) {
   if (!leader_can_write(x->view, error)) return error->detail;
-  if (writes_fit(x, 1)) return x->view->writes_in_vain;
+  if (writes_fit(x, 1)) return x->view->report.writes_stalled;
   writes_space_error(x, 1, error);
   return error->detail;
 }
@@ -158,25 +158,25 @@ enum api_action cluster_get(struct exchange *x) {
   field_u64(&body, "commit", view->commit);
   field_u64(&body, "applied", view->applied);
   field_node_id(&body, "self", view->id);
-  field_u64_if(&body, "size", view->has_cluster, view->size);
+  field_u64_if(&body, "size", view->has_cluster, view->report.size);
   field_u64_if(&body, "protocol_version", view->has_cluster, replica_protocol(x->replica));
   field_name(&body, "members");
   bytes_append_string(&body, "[");
   for (size_t i = 0; i < view->members_n; i++) {
     if (i > 0) bytes_append_string(&body, ",");
-    append_member(&body, &view->members[i], view->voteless);
+    append_member(&body, &view->members[i], view->report.no_vote_reason);
   }
   bytes_append_string(&body, "]");
-  field_u64_if(&body, "may_fail", view->may_fail_known, view->may_fail);
+  field_u64_if(&body, "may_fail", view->report.may_fail_known, view->report.may_fail);
   field_u64_if(&body, "data_bytes", sees_all, facts.data_bytes);
   field_u64_if(&body, "data_bytes_max", x->api->data_bytes_max > 0, x->api->data_bytes_max);
-  field_u64(&body, "uptime_ms", view->uptime_ms);
-  if (view->founded_wall_ms != 0)
-    field_time(&body, "founded", view->founded_wall_ms);
+  field_u64(&body, "uptime_ms", view->report.uptime_ms);
+  if (view->report.founded_wall_ms != 0)
+    field_time(&body, "founded", view->report.founded_wall_ms);
   else
     field_null(&body, "founded");
   field_options(&body, x);
-  field_u64(&body, "datagrams_unopened", view->unopened);
+  field_u64(&body, "datagrams_unopened", view->report.undecrypted_n);
   field_string(&body, "anyone", slice_of(right_name(facts.anyone)));
   field_bool(&body, "reachable", facts.is_reachable);
   field_u64_if(&body, "tokens_expire_in", facts.token_expiry_s > 0, facts.token_expiry_s);
@@ -186,7 +186,8 @@ enum api_action cluster_get(struct exchange *x) {
   else
     field_null(&body, "writes_taken");
   if (facts.writes_refused != NULL) field_string(&body, "writes_refused", slice_of(facts.writes_refused));
-  if (view->stays != NULL) field_string(&body, "stays", slice_of(view->stays));
+  if (view->report.handover_failure != NULL)
+    field_string(&body, "stays", slice_of(view->report.handover_failure));
   bytes_append_string(&body, "}");
   return respond_json(&x->response, 200, &body);
 }
@@ -195,9 +196,9 @@ enum api_action cluster_get(struct exchange *x) {
  * token. That token travels unencrypted, so it opens this one number only. */
 bool cluster_respond_to_member(struct exchange *x) {
   struct bytes body = {0};
-  if (!x->view->may_fail_known) return false;
+  if (!x->view->report.may_fail_known) return false;
   bytes_append_string(&body, "{");
-  field_u64(&body, "may_fail", x->view->may_fail);
+  field_u64(&body, "may_fail", x->view->report.may_fail);
   bytes_append_string(&body, "}");
   respond_json(&x->response, 200, &body);
   return true;
@@ -211,7 +212,7 @@ const struct parameter events_parameters[] = {
 };
 
 enum api_action events_get(struct exchange *x) {
-  const struct api_events *events = x->view->events;
+  const struct api_events *events = x->view->report.events;
   const uint64_t n = events != NULL ? events->n : 0;
   struct bytes body = {0};
   const uint64_t after = parameter_number(x, "after", 0);
@@ -275,7 +276,7 @@ static enum api_action respond_ready(struct exchange *x) {
 static enum api_action respond_behind(const struct exchange *x) {
   const struct api_view *view = x->view;
   char why[120];
-  if (view->image_bytes > 0 || view->applied < known_commit_index(view))
+  if (view->snapshot_bytes > 0 || view->applied < known_commit_index(view))
     return respond_catching_up(&x->response, known_commit_index(view));
   snprintf(why, sizeof why, "The leader did not confirm within %" PRIu64 " ms that this node is up to date.",
            x->consistency.wait_ms);
@@ -285,10 +286,10 @@ static enum api_action respond_behind(const struct exchange *x) {
 /* Says why a read would not be answered, if that is known without asking the leader. False: it is not. */
 static bool is_out_of_question(const struct exchange *x) {
   const struct api_view *view = x->view;
-  if (x->consistency.stale && !view->stops) return false;
-  if (view->stops)
+  if (x->consistency.stale && !view->is_stopping) return false;
+  if (view->is_stopping)
     respond_not_ready(&x->response, "This node is stopping; ask another node.");
-  else if (view->image_bytes > 0)
+  else if (view->snapshot_bytes > 0)
     respond_behind(x);
   else if (view->leader == NULL)
     respond_not_leader(&x->response);

@@ -55,7 +55,7 @@ static const char *plural(uint64_t n) {
 /* Appends a text such as "size 3, 3 voters, 1 of them silent; none of the others may fail". */
 static void append_summary(struct bytes *out, const struct api_view *view, uint32_t voters) {
   uint32_t unavailable = 0, silent = 0;
-  if (view->has_cluster) bytes_printf(out, "size %" PRIu32 ", ", view->size);
+  if (view->has_cluster) bytes_printf(out, "size %" PRIu32 ", ", view->report.size);
   bytes_printf(out, "%" PRIu32 " voter%s", voters, plural(voters));
   for (size_t state = API_VOTER_OUT_OF_CONTACT; state < sizeof problems / sizeof *problems; state++) {
     uint32_t n = 0;
@@ -70,14 +70,14 @@ static void append_summary(struct bytes *out, const struct api_view *view, uint3
   const char *others = unavailable > 0 ? " of the others" : "";
   if (view->leader == NULL)
     bytes_append_string(out, "; no leader, so no writes");
-  else if (!view->may_fail_known)
+  else if (!view->report.may_fail_known)
     bytes_append_string(out, "; only the leader knows how many may fail");
   else if (voters - silent <= voters / 2)
     bytes_append_string(out, "; the others are not a majority");
-  else if (view->may_fail == 0)
+  else if (view->report.may_fail == 0)
     bytes_printf(out, "; none%s may fail", others);
   else
-    bytes_printf(out, "; %" PRIu32 "%s may fail", view->may_fail, others);
+    bytes_printf(out, "; %" PRIu32 "%s may fail", view->report.may_fail, others);
 }
 
 /* Appends an element to the array that is open in `out`. `node` is the name of the node that the finding is
@@ -113,20 +113,20 @@ static void add_member_findings(struct bytes *out, const struct api_view *view,
                 problems[state].in_finding, name);
   else if (problems[state].code != NULL)
     add_finding(out, problems[state].code, WARNING, name, "Node %s %s", name, problems[state].in_finding);
-  if (!member->voter && view->voteless != NULL)
-    add_finding(out, "no_vote", INFO, name, "Node %s has no vote: %s", name, view->voteless);
+  if (!member->voter && view->report.no_vote_reason != NULL)
+    add_finding(out, "no_vote", INFO, name, "Node %s has no vote: %s", name, view->report.no_vote_reason);
 }
 
 static void add_size_finding(struct bytes *out, const struct api_view *view, uint32_t voters) {
-  if (!view->has_cluster || voters == view->size) return;
+  if (!view->has_cluster || voters == view->report.size) return;
   char advice[80] = "A learner gets its vote when it has caught up.";
-  if (view->members_n < view->size)
+  if (view->members_n < view->report.size)
     snprintf(advice, sizeof advice, "Start %zu more node%s, or run 'coracle resize'.",
-             view->size - view->members_n, plural(view->size - view->members_n));
-  const bool has_too_few = voters < view->size;
+             view->report.size - view->members_n, plural(view->report.size - view->members_n));
+  const bool has_too_few = voters < view->report.size;
   add_finding(out, has_too_few ? "too_few_voters" : "too_many_voters", has_too_few ? WARNING : INFO, NULL,
               "The cluster has %" PRIu32 " voter%s, but should have %" PRIu32 ". %s", voters, plural(voters),
-              view->size, has_too_few ? advice : "The leader turns the extra voters into learners.");
+              view->report.size, has_too_few ? advice : "The leader turns the extra voters into learners.");
 }
 
 /* Adds the findings that only this node can make, because they concern its options and its counters. */
@@ -136,11 +136,11 @@ static void add_own_findings(struct bytes *out, const struct api_view *view,
                                                     [RIGHT_READ] = "read documents",
                                                     [RIGHT_WRITE] = "read and write documents",
                                                     [RIGHT_MANAGE] = "read and write everything"};
-  if (view->leader == NULL && view->unopened > 0)
+  if (view->leader == NULL && view->report.undecrypted_n > 0)
     add_finding(out, "secret_differs", WARNING, view->name,
                 "Node %s has dropped %" PRIu64 " datagram%s encrypted with a different secret. Give all "
                 "nodes the same secret file, and restart the nodes whose file you changed.",
-                view->name, view->unopened, plural(view->unopened));
+                view->name, view->report.undecrypted_n, plural(view->report.undecrypted_n));
   /* The leader's own limit is reported as writes_refused. */
   if (view->role != CORACLE_RAFT_LEADER && facts->data_bytes_max > 0 &&
       facts->data_bytes > facts->data_bytes_max)
@@ -175,7 +175,8 @@ void health_append(struct bytes *out, const struct api_view *view, const struct 
   for (size_t i = 0; i < view->members_n; i++)
     add_member_findings(out, view, &view->members[i], facts->writes_refused == NULL);
   add_size_finding(out, view, voters);
-  if (view->stays != NULL) add_finding(out, "handover_failed", INFO, view->name, "%s", view->stays);
+  if (view->report.handover_failure != NULL)
+    add_finding(out, "handover_failed", INFO, view->name, "%s", view->report.handover_failure);
   add_own_findings(out, view, facts);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
   if (days > 0 && days <= TOKEN_NOTICE_DAYS)

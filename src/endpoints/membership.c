@@ -65,7 +65,7 @@ static enum api_action transfer_step(struct exchange *x, struct job *job, size_t
   const struct api_view *view = x->view;
   const bool leads = view->role == CORACLE_RAFT_LEADER;
   if (!leads && view->leader != NULL) return respond_leader(x);
-  if (leads && !view->hands_on)
+  if (leads && !view->is_transferring)
     return respond_problem(
         &x->response, PROBLEM_CANNOT_LEAD,
         "The other node did not take over within an election timeout, so %s is still the leader; try again.",
@@ -142,7 +142,7 @@ enum api_action leader_post(struct exchange *x) {
   bytes_close(&name);
   if (!is_chosen) return respond_error(&x->response, &error);
   if (id == x->view->id) return respond_leader(x);
-  if (x->view->hands_on)
+  if (x->view->is_transferring)
     return respond_problem(&x->response, PROBLEM_BUSY,
                            "A leadership transfer is already in progress; try again.");
   struct transfer *t = memory_zalloc(sizeof *t);
@@ -273,7 +273,7 @@ enum api_action replication_get(struct exchange *x) {
   bool votes = false;
   for (size_t i = 0; i < x->view->members_n; i++)
     if (x->view->members[i].self) votes = x->view->members[i].voter;
-  if (x->view->stops && !votes)
+  if (x->view->is_stopping && !votes)
     return respond_problem(a, PROBLEM_NOT_READY, "This node is stopping, and must not become a voter now.");
   if (request->body.n > 0)
     return respond_problem(a, PROBLEM_MALFORMED_REQUEST, "An Upgrade request must not have a body.");

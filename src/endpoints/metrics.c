@@ -192,14 +192,15 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
 /* ---- Consensus ---- */
 
 static void expose_consensus(const struct api_view *view, struct bytes *out) {
-  const struct api_progress *progress = view->progress;
+  const struct api_progress *progress = view->report.progress;
   const uint64_t known = known_commit_index(view);
   gauge(out, "coracle_has_leader", "Whether this node is in contact with a leader.", view->leader != NULL);
   gauge(out, "coracle_is_leader", "Whether this node is the leader.", view->role == CORACLE_RAFT_LEADER);
   gauge(out, "coracle_term", "The current Raft term on this node.", view->term);
-  if (view->may_fail_known)
+  if (view->report.may_fail_known)
     gauge(out, "coracle_voters_may_fail",
-          "Number of voters that can fail without stopping writes, as seen by this leader.", view->may_fail);
+          "Number of voters that can fail without stopping writes, as seen by this leader.",
+          view->report.may_fail);
   if (progress == NULL) return;
   counter(out, "coracle_leader_changes_seen_total", "Leader changes that this node has seen.",
           progress->leaders_seen);
@@ -250,10 +251,10 @@ static void expose_peers(const struct api_view *view, struct bytes *out) {
     }
   }
   begin_metric(out, dropped, "counter", "Datagrams from other nodes that this node dropped, by reason.");
-  for (size_t i = 0; i < view->drops_n; i++) {
+  for (size_t i = 0; i < view->report.drops_n; i++) {
     text.n = 0;
-    append_label(&text, "reason", slice_of(view->drop_reasons[i]));
-    append_value(out, dropped, slice_of_bytes(&text), view->drops[i]);
+    append_label(&text, "reason", slice_of(view->report.drop_reasons[i]));
+    append_value(out, dropped, slice_of_bytes(&text), view->report.drops[i]);
   }
   bytes_close(&text);
 }
@@ -271,10 +272,10 @@ static void expose_rights(const struct exchange *x, struct bytes *out) {
   append_value(out, refused, slice_of("reason=\"token_needed\""), api->rejected_n[0]);
   append_value(out, refused, slice_of("reason=\"not_allowed\""), api->rejected_n[1]);
   append_value(out, refused, slice_of("reason=\"too_many_requests\""), api->rejected_n[2]);
-  if (x->view->requests != NULL)
+  if (x->view->report.requests != NULL)
     counter(out, "coracle_requests_without_token_total",
             "Requests that were allowed without a token although the cluster has tokens.",
-            x->view->requests->without_token);
+            x->view->report.requests->without_token);
   begin_metric(out, expires, "gauge", "Time until the token expires.");
   for (size_t i = 0; i < api->grants.n; i++) {
     const struct slice name = slice_of(api->grants.all[i]->name);
@@ -360,12 +361,12 @@ enum api_action metrics_get(struct exchange *x) {
   expose_peers(view, &text);
   expose_rights(x, &text);
   expose_documents(x, &text);
-  gauge(&text, "coracle_connections", "Number of open client connections.", view->connections);
+  gauge(&text, "coracle_connections", "Number of open client connections.", view->report.connections);
   gauge(&text, "coracle_connections_limit", "Maximum number of client connections (--max-connections).",
         view->connections_max);
   gauge(&text, "coracle_change_streams", "Requests that follow changes (GET /v1/changes).",
         changes_streams_n(x->api));
-  if (view->requests != NULL) expose_requests(view->requests, &text);
+  if (view->report.requests != NULL) expose_requests(view->report.requests, &text);
   if (view->measures != NULL) expose_process(view, &text);
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_end(x->response.out, "text/plain; version=0.0.4; charset=utf-8", slice_of_bytes(&text),

@@ -256,7 +256,7 @@ bool node_is_spare(struct node *node) {
   struct coracle_raft_status status;
   if (!node->member) return true;
   node_status(node, &status);
-  if (status.role == CORACLE_RAFT_LEADER) return node_view(node)->may_fail > 0;
+  if (status.role == CORACLE_RAFT_LEADER) return node_view(node)->report.may_fail > 0;
   return peers_linked_leader(node->peers) != 0 && (!status.voter || peers_may_go(node->peers));
 }
 

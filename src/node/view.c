@@ -171,9 +171,9 @@ static enum storage_condition shortage_of_memory(struct node *node,
 static void fill_refusals(struct node *node, struct api_view *view, const struct join_situation *situation) {
   view->writes_stopped = join_writes_stopped(node->join, situation);
   view->has_older_follower = peers_level(node->peers) < PROTOCOL_WRITE_STREAMS;
-  view->writes_begin = join_begins(node->join, situation);
-  if (node->handover.stays[0] != '\0') view->stays = node->handover.stays;
-  if (view->hands_on) return; /* writes wait: the next leader may have room */
+  view->writes_resume_soon = join_begins(node->join, situation);
+  if (node->handover.stays[0] != '\0') view->report.handover_failure = node->handover.stays;
+  if (view->is_transferring) return; /* writes wait: the next leader may have room */
   const enum storage_condition memory = shortage_of_memory(node, &situation->raft);
   view->disk_full = shortage_of_disks(node, &situation->raft);
   view->has_reserve = view->disk_full != NULL && !integrity_blocks_writes(node) &&
@@ -193,10 +193,10 @@ const struct api_view *node_view(struct node *node) {
   *view =
       (struct api_view){.now_ms = node->outbox.now_ms,
                         .wall_ms = node->wall_ms,
-                        .uptime_ms = node->outbox.now_ms - node->started_ms,
+                        .report.uptime_ms = node->outbox.now_ms - node->started_ms,
                         .heartbeat_ms = node->options.settings.heartbeat_ms,
                         .election_timeout_ms = node->options.settings.election_timeout_ms,
-                        .founded_wall_ms = node->founded_wall_ms,
+                        .report.founded_wall_ms = node->founded_wall_ms,
                         .id = join_id(node->join),
                         .name = node->name,
                         .has_cluster = node->member && !cluster_id_is_none(cluster),
@@ -207,21 +207,21 @@ const struct api_view *node_view(struct node *node) {
                         .leader_commit = raft->leader_commit,
                         .members = node->members,
                         .members_n = raft->peers_n,
-                        .size = join_size(node->join, &situation),
-                        .voteless = join_voteless_reason(node->join),
+                        .report.size = join_size(node->join, &situation),
+                        .report.no_vote_reason = join_voteless_reason(node->join),
                         .storage = node->options.durable ? shortage_of_storage(node) : STORAGE_IN_MEMORY,
                         .measures = node->options.measures,
-                        .progress = &node->progress.shown,
-                        .events = &node->events.shown,
-                        .requests = clients_numbers(node->clients)->requests,
-                        .drops = peers_faults(node->peers) + 1, /* the first is none */
-                        .drop_reasons = drop_reasons + 1,
-                        .drops_n = DATAGRAM_FAULTS_N - 1,
-                        .unopened = peers_faults(node->peers)[DATAGRAM_SEAL],
-                        .connections = clients_numbers(node->clients)->connections,
+                        .report.progress = &node->progress.shown,
+                        .report.events = &node->events.shown,
+                        .report.requests = clients_numbers(node->clients)->requests,
+                        .report.drops = peers_faults(node->peers) + 1, /* the first is none */
+                        .report.drop_reasons = drop_reasons + 1,
+                        .report.drops_n = DATAGRAM_FAULTS_N - 1,
+                        .report.undecrypted_n = peers_faults(node->peers)[DATAGRAM_SEAL],
+                        .report.connections = clients_numbers(node->clients)->connections,
                         .connections_max = node->options.settings.connections_max,
-                        .hands_on = replica_hands_on(node->replica, raft),
-                        .stops = node->stop_deadline_ms != 0,
+                        .is_transferring = replica_hands_on(node->replica, raft),
+                        .is_stopping = node->stop_deadline_ms != 0,
                         .committed_own_term = raft->committed_own_term && replica_knows_clock(node->replica),
                         .freshness_known = fresh_ms != 0};
   memcpy(view->cluster, cluster, sizeof view->cluster);
@@ -229,8 +229,9 @@ const struct api_view *node_view(struct node *node) {
   view->lacks_tokens =
       !replica_knows_tokens(node->replica) || (view->incomplete && peers_heard_of_tokens(node->peers));
   if (node->member && view->incomplete && raft->last_index == 0 && !peers_heard_leader(node->peers))
-    view->tokens_told_ms = node->joined_ms + node->options.settings.election_timeout_ms;
-  if (raft->hears_leader) view->image_bytes = replica_incoming_image(node->replica, &view->image_received);
+    view->tokens_known_by_ms = node->joined_ms + node->options.settings.election_timeout_ms;
+  if (raft->hears_leader)
+    view->snapshot_bytes = replica_incoming_image(node->replica, &view->snapshot_received);
   if (view->freshness_known && view->now_ms > fresh_ms) view->staleness_ms = view->now_ms - fresh_ms;
 
   for (size_t i = 0; i < raft->peers_n; i++) {
@@ -239,9 +240,9 @@ const struct api_view *node_view(struct node *node) {
     view->leader = &node->members[i];
     view->leader_linked = peers_linked_leader(node->peers) == raft->leader;
   }
-  view->may_fail_known = raft->role == CORACLE_RAFT_LEADER;
-  view->may_fail = voters_may_fail(view);
-  view->writes_in_vain = voters_fault(node, view);
+  view->report.may_fail_known = raft->role == CORACLE_RAFT_LEADER;
+  view->report.may_fail = voters_may_fail(view);
+  view->report.writes_stalled = voters_fault(node, view);
   if (raft->role == CORACLE_RAFT_LEADER) fill_refusals(node, view, &situation);
 
   struct progress *progress = &node->progress;
@@ -252,10 +253,10 @@ const struct api_view *node_view(struct node *node) {
   }
   if (view->leader != NULL && !view->leader->self) {
     const uint64_t level = peers_leader_level(node->peers, view->leader->id);
-    view->leader_closed = peers_misses_leader(node->peers);
+    view->leader_http_unreachable = peers_misses_leader(node->peers);
     if (level > 0 && level < PROTOCOL_WRITE_STREAMS)
       view->leader_token = join_leader_token(node->join, view->leader->id);
-    view->leader_takes = view->leader_token != NULL || clients_reach_leader(node->clients, view->leader->id);
+    view->can_forward = view->leader_token != NULL || clients_reach_leader(node->clients, view->leader->id);
   }
   if (view->leader == NULL || (!view->leader->self && !view->leader_linked))
     view->no_leader_reason = node->stopping
@@ -267,9 +268,9 @@ const struct api_view *node_view(struct node *node) {
 void node_summary(struct node *node, struct bytes *out) {
   const struct api_view *view = node_view(node);
   const char *const troubles[] = {view->writes_stopped, view->disk_full, view->memory_short,
-                                  view->writes_in_vain};
+                                  view->report.writes_stalled};
   uint32_t voters = 0, up = 0;
-  if (view->stops) {
+  if (view->is_stopping) {
     bytes_append_string(out, "stopping");
     return;
   }
@@ -287,7 +288,7 @@ void node_summary(struct node *node, struct bytes *out) {
     up += view->members[i].voter && view->members[i].up;
   }
   bytes_printf(out, "leader, %" PRIu32 " of %" PRIu32 " voters up, %" PRIu32 " may fail", up, voters,
-               view->may_fail);
+               view->report.may_fail);
   for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++)
     if (troubles[i] != NULL) bytes_printf(out, "; %s", troubles[i]);
 }

@@ -293,17 +293,17 @@ static void log_counting(struct node *node, const struct api_view *view, const s
     voter->is_told = false;
     outbox_log(&node->outbox, NODE_LOG_INFO,
                "voter %s is healthy again; the cluster tolerates %" PRIu32 " voter failure(s)", member->name,
-               view->may_fail);
+               view->report.may_fail);
   } else if (!voter->is_told && is_to_be_told) {
     voter->is_told = true;
     outbox_log(&node->outbox, NODE_LOG_WARN,
                "voter %s %s; the cluster now tolerates %" PRIu32 " voter failure(s)", member->name,
-               state_texts[member->voter_state], view->may_fail);
+               state_texts[member->voter_state], view->report.may_fail);
   } else {
     return;
   }
   outbox_log_text(&node->outbox, "peer", member->name);
-  outbox_log_number(&node->outbox, "may_fail", view->may_fail);
+  outbox_log_number(&node->outbox, "may_fail", view->report.may_fail);
 }
 
 /* Keeps the commit indexes of the last election timeout. A new leader knows only its own. */

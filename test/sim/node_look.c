@@ -33,7 +33,7 @@ uint64_t node_applied_shown(struct node *node) {
 }
 
 bool node_can_forward(struct node *node) {
-  return node_view(node)->leader_takes;
+  return node_view(node)->can_forward;
 }
 
 bool node_step_core(struct node *node, struct coracle_raft_event *event) {

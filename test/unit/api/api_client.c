@@ -13,7 +13,7 @@ static void view_init(struct client *c, enum client_view which) {
   c->members[2] = (struct api_member){.id = 0xc, .name = "c", .http = "[::1]:8003"};
   c->view = (struct api_view){
       .wall_ms = UINT64_C(1700000000123),
-      .uptime_ms = 42,
+      .report.uptime_ms = 42,
       .id = 0xa,
       .name = "a",
       .has_cluster = true,
@@ -28,7 +28,7 @@ static void view_init(struct client *c, enum client_view which) {
                                     : NULL,
       .no_leader_reason = which == LEADERLESS ? "need 2 of 3 voters, reached 1; b silent for 4.2 s" : NULL,
       .committed_own_term = which == LEADER,
-      .leader_takes = which == FOLLOWER,
+      .can_forward = which == FOLLOWER,
       .leader_token = which == FOLLOWER ? leader_token : NULL,
       .has_older_follower = true,
       .leader_linked = which == FOLLOWER,

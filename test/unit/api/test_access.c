@@ -178,7 +178,7 @@ static void a_follower_may_forward_writes(void **state) {
     assert_int_equal(c.action, API_FORWARD);
     assert_int_equal(c.answer.n, 0);
   }
-  c.view.leader_takes = false;
+  c.view.can_forward = false;
   write_number(&c, 0, "");
   assert_problem(&c, 503, "not_ready");
   client_close(&c);
@@ -232,7 +232,7 @@ static void nobody_is_sent_to_a_closed_port(void **state) {
   client_open_with(&c, FOLLOWER, options);
   write_number(&c, 1, "");
   assert_problem(&c, 307, "not_leader");
-  c.view.leader_closed = true;
+  c.view.leader_http_unreachable = true;
   write_number(&c, 1, "");
   assert_int_equal(c.action, API_FORWARD);
   client_close(&c);

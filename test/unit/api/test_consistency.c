@@ -379,7 +379,7 @@ static void what_is_known_of_readiness_is_said_at_once(void **state) {
   ask(&c, "GET", "/readyz", NULL, NULL);
   assert_problem(&c, 503, "not_ready");
   assert_false(c.was_read);
-  c.view.leader_linked = c.view.stops = true;
+  c.view.leader_linked = c.view.is_stopping = true;
   ask(&c, "GET", "/readyz", NULL, NULL);
   assert_problem(&c, 503, "not_ready");
   assert_false(c.was_read);
@@ -413,13 +413,13 @@ static void who_is_not_ready_says_how_far_it_is(void **state) {
   assert_non_null(strstr(detail(&c), "applied 12,345 of 400,000 entries"));
   assert_int_equal(number(&c, "applied"), 12345);
   assert_int_equal(number(&c, "commit"), 400000);
-  c.view.image_bytes = 1000000;
-  c.view.image_received = 999;
+  c.view.snapshot_bytes = 1000000;
+  c.view.snapshot_received = 999;
   ask(&c, "GET", "/readyz", NULL, NULL);
   assert_problem(&c, 503, "not_ready");
   assert_non_null(strstr(detail(&c), "999 of 1,000,000 bytes"));
   assert_false(c.was_read);
-  c.view.image_bytes = 0;
+  c.view.snapshot_bytes = 0;
   c.view.commit = c.view.leader_commit = 0;
   ask(&c, "GET", "/readyz", NULL, NULL);
   assert_problem(&c, 503, "not_ready");
@@ -428,7 +428,7 @@ static void who_is_not_ready_says_how_far_it_is(void **state) {
   ask(&c, "GET", "/readyz", NULL, NULL);
   assert_problem(&c, 503, "busy");
   c.read_verdict = REPLICA_NOT_LEADER; /* it was given up: the node stops */
-  c.view.stops = true;
+  c.view.is_stopping = true;
   ask(&c, "GET", "/readyz", NULL, NULL);
   assert_problem(&c, 503, "not_ready");
   client_close(&c);

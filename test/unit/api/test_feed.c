@@ -107,7 +107,7 @@ static void a_node_that_stops_ends_it(void **state) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   follow(&c, CHANGES, LINES);
-  c.view.stops = true;
+  c.view.is_stopping = true;
   c.call.must_finish = true;
   c.next = API_WORKING;
   while (ask_on(&c)) continue;

@@ -28,15 +28,16 @@ static void the_leader_reports_on_all_members(void **state) {
   (void)state;
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
-  c.view.size = 3, c.view.may_fail_known = true, c.view.voteless = "one more node is needed";
+  c.view.report.size = 3, c.view.report.may_fail_known = true,
+  c.view.report.no_vote_reason = "one more node is needed";
   assert_health(&c, "size 3, 2 voters; none may fail | info no_vote c | warning too_few_voters -" OPEN);
-  c.members[2].voter = true, c.view.may_fail = 1;
+  c.members[2].voter = true, c.view.report.may_fail = 1;
   assert_health(&c, "size 3, 3 voters; 1 may fail" OPEN);
-  c.members[2].voter_state = API_VOTER_OUT_OF_CONTACT, c.view.may_fail = 0;
+  c.members[2].voter_state = API_VOTER_OUT_OF_CONTACT, c.view.report.may_fail = 0;
   assert_health(&c, "size 3, 3 voters, 1 of them silent; none of the others may fail"
                     " | warning out_of_contact c" OPEN);
   assert_non_null(strstr(c.body, "'coracle remove c'"));
-  c.members[1].voter_state = API_VOTER_STANDS_STILL, c.view.writes_in_vain = "No majority.";
+  c.members[1].voter_state = API_VOTER_STANDS_STILL, c.view.report.writes_stalled = "No majority.";
   assert_health(&c, "size 3, 3 voters, 1 of them silent, 1 stalled; none of the others may fail"
                     " | critical writes_refused - | warning stands_still b | warning out_of_contact c" OPEN);
   assert_null(strstr(c.body, "coracle remove"));
@@ -47,10 +48,10 @@ static void other_nodes_report_on_themselves(void **state) {
   (void)state;
   struct client c;
   client_open(&c, LEADERLESS, API_REDIRECT);
-  c.view.size = 2, c.view.unopened = 7, c.members[0].storage = STORAGE_FULL;
+  c.view.report.size = 2, c.view.report.undecrypted_n = 7, c.members[0].storage = STORAGE_FULL;
   assert_health(&c, "size 2, 2 voters; no leader, so no writes"
                     " | critical no_leader a | warning disk_full a | warning secret_differs a" OPEN);
-  c.view.leader = &c.members[1], c.view.size = 1, c.members[0].storage = STORAGE_FINE;
+  c.view.leader = &c.members[1], c.view.report.size = 1, c.members[0].storage = STORAGE_FINE;
   assert_health(&c,
                 "size 1, 2 voters; only the leader knows how many may fail | info too_many_voters -" OPEN);
   client_close(&c);
@@ -62,7 +63,7 @@ static void a_token_that_expires_soon(void **state) {
   (void)state;
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
-  c.view.size = 2;
+  c.view.report.size = 2;
   ask(&c, "POST", "/v1/tokens", JSON, "{\"name\":\"late\",\"may\":\"read\",\"expires_in\":1209601}");
   assert_health(&c, FOLLOWS OPEN);
   ask(&c, "POST", "/v1/tokens", JSON, "{\"name\":\"soon\",\"may\":\"read\",\"expires_in\":1209600}");
@@ -76,7 +77,7 @@ static void a_limited_client_does_not_learn_the_size(void **state) {
   (void)state;
   struct client c;
   client_open_limited(&c, 10);
-  c.view.size = 2;
+  c.view.report.size = 2;
   fake_replica_write(c.replica, &(struct command){.type = COMMAND_PUT,
                                                   .collection = slice_of("orders"),
                                                   .id = slice_of("o"),

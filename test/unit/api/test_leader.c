@@ -68,9 +68,9 @@ static void nobody_took_over(void **state) {
   struct client c;
   open_leader(&c);
   ask_begin(&c, "POST", PATH, JSON, slice_of(NAMED("b")));
-  c.view.hands_on = true;
+  c.view.is_transferring = true;
   for (int i = 0; i < 3; i++) assert_true(ask_on(&c));
-  c.view.hands_on = false;
+  c.view.is_transferring = false;
   while (ask_on(&c)) continue;
   ask_end(&c);
   assert_problem(&c, 409, "cannot_lead");

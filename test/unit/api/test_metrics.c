@@ -46,7 +46,7 @@ static void requests_are_counted_by_route(void **state) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   struct api_requests *requests = api_requests_new(c.api);
-  c.view.requests = requests;
+  c.view.report.requests = requests;
   for (int i = 0; i < 40; i++) {
     char path[64];
     snprintf(path, sizeof path, "/v1/collections/c%d/%d", i, i);
@@ -89,7 +89,7 @@ static void peers_are_told_by_name(void **state) {
   c.members[1].match = 12;
   c.members[1].last_contact_ms = 1250;
   c.members[1].voter_state = API_VOTER_STANDS_STILL;
-  c.view.may_fail_known = true;
+  c.view.report.may_fail_known = true;
   ask(&c, "GET", "/metrics", NULL, NULL);
 #define PEER "{peer=\"b\\\"\\\\\xef\xbf\xbd\",id=\"000000000000000b\"}"
   assert_true(has(&c, "\ncoracle_peer_lag_entries" PEER " 5\n"));
@@ -108,7 +108,7 @@ static void rights_are_told(void **state) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   struct api_requests *requests = api_requests_new(c.api);
-  c.view.requests = requests;
+  c.view.report.requests = requests;
   ask(&c, "GET", "/v1/collections", NULL, NULL);
   api_requests_count(requests, &c.call, c.status, 1);
   ask(&c, "GET", "/metrics", NULL, NULL);

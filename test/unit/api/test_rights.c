@@ -252,7 +252,7 @@ static void the_leader_logs_the_address_of_a_followers_client(void **state) {
   open_node(&leader);
   follower.view.role = CORACLE_RAFT_FOLLOWER;
   follower.view.leader = &follower.members[1];
-  follower.view.leader_takes = true;
+  follower.view.can_forward = true;
   follower.view.leader_token = NULL;
   ask_begin(&follower, "DELETE", COLLECTIONS "/orders/o", BEARER(APP), (struct slice){0});
   assert_int_equal(follower.action, API_FORWARD);
@@ -303,15 +303,15 @@ static void the_write_token_opens_one_number(void **state) {
   (void)state;
   open_node(&c);
   manage(&c, "PUT", "/v1/tokens/anyone", "{\"may\":\"nothing\"}");
-  c.view.may_fail_known = true;
-  c.view.may_fail = 1;
+  c.view.report.may_fail_known = true;
+  c.view.report.may_fail = 1;
   ask(&c, "GET", "/v1/cluster", BEARER(TOKEN), NULL);
   assert_string_equal(c.body, "{\"may_fail\":1}");
   assert_header(&c, "Coracle-Node", NULL);
   ask(&c, "GET", "/", BEARER(TOKEN), NULL);
   assert_problem(&c, 401, "token_needed");
   c.view.role = CORACLE_RAFT_FOLLOWER;
-  c.view.may_fail_known = false;
+  c.view.report.may_fail_known = false;
   ask(&c, "GET", "/v1/cluster", BEARER(TOKEN), NULL);
   assert_problem(&c, 401, "token_needed");
   client_close(&c);
