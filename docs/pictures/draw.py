@@ -1,9 +1,9 @@
-"""Draws the manual's pictures: steps.svg, hosts.svg, and rooms.svg from the table in docs/internals/architecture.md.
+"""Draws the manual's pictures: steps.svg, hosts.svg, and modules.svg from the table in internals/architecture.md.
 
     draw.py            (or: make pictures)
 
-The output depends on nothing but this file and that table. test/structure/test_pictures.py fails when a committed picture
-differs from it. The colours are the console's, light or dark as the reader's browser prefers.
+The output depends on nothing but this file and that table. test/structure/test_pictures.py fails when a committed
+picture differs. The colours are the console's, light or dark as the reader's browser prefers.
 """
 
 import graphlib
@@ -17,7 +17,7 @@ HERE = Path(__file__).resolve().parent
 ARCHITECTURE = HERE.parent / "internals/architecture.md"
 
 Point = tuple[int, int]
-Uses = dict[str, set[str]]  # of each room, the rooms that it may use
+Uses = dict[str, set[str]]  # for each module, the modules that it may use
 Edge = tuple[str, str]
 
 # Each picture has a background of its own: the theme of the page around it need not be the browser's.
@@ -148,11 +148,11 @@ def hosts() -> str:
     return picture.svg()
 
 
-def read_rooms(page: str) -> Uses:
-    """Reads the table "room | what it is for | what it may use". Leaves out `base`, which all use, and headers."""
-    table = re.search(r"^\| room \|.*\n\|[-| ]+\n((?:\|.*\n)+)", page, re.M)
+def read_modules(page: str) -> Uses:
+    """Reads the table "module | purpose | may use". Leaves out `base`, which all modules use."""
+    table = re.search(r"^\| module \|.*\n\|[-| ]+\n((?:\|.*\n)+)", page, re.M)
     if table is None:
-        raise ValueError('architecture.md has no table whose first column is "room"')
+        raise ValueError('architecture.md has no table whose first column is "module"')
     uses: Uses = {}
     for row in table[1].splitlines():
         cells = row.split("|")
@@ -167,82 +167,87 @@ def without_shortcuts(uses: Uses) -> Uses:
     """Drops each use that a chain of others implies."""
     below: Uses = {}
     direct: Uses = {}
-    for room in graphlib.TopologicalSorter(uses).static_order():
-        indirect = set().union(*(below[used] for used in uses[room]))
-        below[room], direct[room] = uses[room] | indirect, uses[room] - indirect
+    for module in graphlib.TopologicalSorter(uses).static_order():
+        indirect = set().union(*(below[used] for used in uses[module]))
+        below[module], direct[module] = uses[module] | indirect, uses[module] - indirect
     return direct
 
 
 def rows_of(uses: Uses) -> dict[str, int]:
-    """Puts each room below all its users, and then as close as can be to the rooms that it uses."""
+    """Puts each module below all its users, and then as close as can be to the modules that it uses."""
     upwards = list(graphlib.TopologicalSorter(uses).static_order())
     row: dict[str, int] = {}
-    for room in reversed(upwards):
-        row[room] = max((row[user] + 1 for user in uses if room in uses[user]), default=0)
-    for room in upwards:
-        row[room] = min((row[used] - 1 for used in uses[room]), default=row[room])
+    for module in reversed(upwards):
+        row[module] = max((row[user] + 1 for user in uses if module in uses[user]), default=0)
+    for module in upwards:
+        row[module] = min((row[used] - 1 for used in uses[module]), default=row[module])
     return row
 
 
-def columns_of(row: dict[str, int], edges: list[Edge], width: int) -> dict[str, int]:
-    """Searches for columns with few crossings and short arrows. Every edge joins two adjacent rows."""
-    rows = [sorted(name for name in row if row[name] == number) for number in range(max(row.values()) + 1)]
-    column = {name: place for names in rows for place, name in enumerate(names)}
-    pairs = [(one, other) for one, other in itertools.combinations(edges, 2) if row[one[0]] == row[other[0]]]
+def columns_of(spans: dict[str, range], edges: list[Edge], width: int) -> dict[str, int]:
+    """Searches for columns with few crossings and short arrows. Each name takes one column in all rows of its span."""
+    names = sorted(spans)
+    rivals = [(a, b) for a, b in itertools.combinations(names, 2) if set(spans[a]) & set(spans[b])]
+    gaps = [(a, b, spans[a][-1]) for a, b in edges] + [(a, a, row) for a in names for row in spans[a][:-1]]
+    pairs = [(a, b, c, d) for (a, b, row), (c, d, other) in itertools.combinations(gaps, 2) if row == other]
 
     def cost(at: dict[str, int]) -> int:
-        crossings = sum((at[a] - at[c]) * (at[b] - at[d]) < 0 for (a, b), (c, d) in pairs)
-        return 8 * crossings + sum((at[a] - at[b]) ** 2 for a, b in edges)
+        overlaps = sum(at[a] == at[b] for a, b in rivals)
+        crossings = sum((at[a] - at[c]) * (at[b] - at[d]) < 0 for a, b, c, d in pairs)
+        return 200 * overlaps + 8 * crossings + sum((at[a] - at[b]) ** 2 for a, b in edges)
 
-    # Swaps two places of a row, and accepts ever less of a change for the worse. Of Python's generator only random()
-    # gives the same numbers in every version.
+    # Moves a name to another column, swaps it with its rivals there, and accepts ever less of a change for the worse.
+    # Of Python's generator only random() gives the same numbers in every version.
     draw = random.Random(1).random
+    column = {name: number % width for number, name in enumerate(names)}
     current = cost(column)
     for left in reversed(range(12000)):
-        names = rows[int(draw() * len(rows))]
-        one, other = column[names[int(draw() * len(names))]], int(draw() * width)
-        swap = {one: other, other: one}
-        trial = column | {name: swap.get(column[name], column[name]) for name in names}
-        if (trial_cost := cost(trial)) <= current + left // 1000:
+        name, target = names[int(draw() * len(names))], int(draw() * width)
+        displaced = {other for pair in rivals if name in pair for other in pair if column[other] == target}
+        trial = column | dict.fromkeys(displaced, column[name]) | {name: target}
+        if (trial_cost := cost(trial)) <= current + left // 600:
             column, current = trial, trial_cost
     return column
 
 
-def rooms(page: str) -> str:
+def modules(page: str) -> str:
     """The modules, each above those that it uses."""
-    uses = without_shortcuts(read_rooms(page))
+    uses = without_shortcuts(read_modules(page))
     row = rows_of(uses)
+    spans = {module: range(row[module], row[module] + 1) for module in uses}
     routes = []
-    for room in sorted(uses):
-        for used in sorted(uses[room]):  # an arrow that passes a row takes a place in it, like a room
-            passes = {f"{room} {used} {number}": number for number in range(row[room] + 1, row[used])}
-            row |= passes
-            routes.append([room, *passes, used])
-    columns = max(list(row.values()).count(number) for number in row.values())
-    column = columns_of(row, [edge for route in routes for edge in itertools.pairwise(route)], columns)
-    width, bottom = max(130 * columns + 20, 640), 36 + 72 * (max(row.values()) + 1)
-    margin = (width - 130 * (columns - 1)) // 2
-    place = {name: (margin + 130 * column[name], 36 + 72 * row[name]) for name in row}
+    for module in sorted(uses):
+        for used in sorted(uses[module]):
+            passed = range(row[module] + 1, row[used])
+            lanes = {f"{module} {used}": passed} if passed else {}  # a long arrow takes a column, like a module
+            spans |= lanes
+            routes.append([module, *lanes, used])
+    columns = max(sum(number in span for span in spans.values()) for number in row.values())
+    column = columns_of(spans, [edge for route in routes for edge in itertools.pairwise(route)], columns)
+    width, bottom = max(112 * columns + 20, 640), 36 + 72 * (max(row.values()) + 1)
+    margin = (width - 112 * (columns - 1)) // 2
+    x = {name: margin + 112 * column[name] for name in spans}
+    top = {name: 20 + 72 * span[0] for name, span in spans.items()}
+    foot = {name: 52 + 72 * span[-1] for name, span in spans.items()}
 
     picture = Picture(width, bottom + 70, "The modules of src/, each above those that it uses")
-    for first, *passed, last in routes:
-        points = [(place[first][0], place[first][1] + 16)]
-        points += [(place[name][0], place[name][1] + side) for name in passed for side in (-16, 16)]
-        x, y = place[last]
-        points.append((x + max(-36, min(36, (points[-1][0] - x) // 6)), y - 17))  # keeps arrowheads apart
-        picture.line(*points)
-    for room in sorted(uses):
-        picture.box(*place[room], 96, 32, room, "bold")
+    for first, *passed_lanes, last in routes:
+        points = [(x[first], foot[first]), *((x[lane], y[lane]) for lane in passed_lanes for y in (top, foot))]
+        aside = max(-36, min(36, (points[-1][0] - x[last]) // 6))  # keeps arrowheads apart
+        picture.line(*points, (x[last] + aside, top[last] - 1))
+    for module in sorted(uses):
+        picture.box(x[module], top[module] + 16, 96, 32, module, "bold")
     picture.box(width // 2, bottom - 12, width - 54, 32, "base", "bold")
-    legend = "An arrow means: may use. All may use base. Uses of the header raft.h are not drawn."
+    legend = "An arrow means: may use. Every module may use base."
     picture.text(width // 2, bottom + 26, legend, "note")
-    picture.text(width // 2, bottom + 46, "Where a chain of arrows leads to a module, no direct one is drawn.", "note")
+    picture.text(width // 2, bottom + 46, "A direct arrow is left out if a chain of arrows leads there.", "note")
     return picture.svg()
 
 
 def pictures() -> dict[str, str]:
     """The text of each file, by its name."""
-    return {"steps.svg": steps(), "hosts.svg": hosts(), "rooms.svg": rooms(ARCHITECTURE.read_text(encoding="utf-8"))}
+    page = ARCHITECTURE.read_text(encoding="utf-8")
+    return {"steps.svg": steps(), "hosts.svg": hosts(), "modules.svg": modules(page)}
 
 
 if __name__ == "__main__":

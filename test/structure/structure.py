@@ -7,7 +7,8 @@ SOURCE is the project's folder, BUILD a folder in which everything is built. The
 - A module includes and calls only the modules that target_link_libraries() names in its CMakeLists.txt.
 - Modules do not use each other in a circle, and do not include each other's private headers.
 - A third-party library is used only by the modules that LIBRARIES names for it.
-- Every source file is built, with asserts. No file is too long, and none names a path on one person's machine.
+- Every source file is built, with asserts. No file names a path on one person's machine.
+- No file and no module is too long.
 
 Exit status: 0 if all rules hold, 1 if there are violations.
 """
@@ -37,7 +38,9 @@ LIBRARIES = {
     "ssl.h": {"tls"},
 }
 
-FILE_LINES_MAX = 1000  # a file that is longer has two subjects
+FILE_LINES_MAX = 1000  # a longer file has two subjects
+MODULE_LINES_MAX = 6000
+LARGE_MODULES = {"cmd", "console"}  # exempt, because their parts are independent of each other
 SKIPPED_FOLDERS = {"build", "__pycache__", "node_modules", "CMakeFiles"}  # and hidden folders, except SHOWN_FOLDERS
 SKIPPED_FILES = {".git", "CMakeCache.txt"}  # .git is a file in a work tree; a refused `cmake .` leaves its cache
 SHOWN_FOLDERS = {".ci"}
@@ -178,6 +181,10 @@ def check_lengths(source: Path) -> Violations:
             lines = path.read_bytes().count(b"\n") if path.suffix in SOURCE_SUFFIXES else 0
             if lines > FILE_LINES_MAX:
                 yield f"{path.relative_to(source)}:{FILE_LINES_MAX + 1}: {lines} lines, at most {FILE_LINES_MAX}"
+    for module in sorted(declared_uses(source).keys() - LARGE_MODULES):
+        lines = sum(path.read_bytes().count(b"\n") for path in (source / "src" / module).rglob("*.[ch]"))
+        if lines > MODULE_LINES_MAX:
+            yield f"src/{module}/: {lines} lines, at most {MODULE_LINES_MAX}"
 
 
 def check_no_personal_paths(source: Path) -> Violations:

@@ -1,4 +1,4 @@
-"""The pictures in docs/pictures/ are what draw.py makes today, and draw.py reads the table of rooms correctly."""
+"""The pictures in docs/pictures/ are what draw.py makes today, and draw.py reads the table of modules correctly."""
 
 import pathlib
 import runpy
@@ -7,10 +7,10 @@ from xml.etree import ElementTree
 
 FOLDER = pathlib.Path(__file__).resolve().parents[2] / "docs/pictures"
 DRAW = runpy.run_path(str(FOLDER / "draw.py"))
-TABLE = """| room | what it is for | what it may use |
+TABLE = """| module | what it is for | what it may use |
 |---|---|---|
 | `base` | bytes | |
-| `low` | unlike `top` | `raft.h` |
+| `low` | unlike `top` | `base` |
 | `middle` | | `low` |
 | `top` | | `middle`, `low` |
 """
@@ -26,15 +26,15 @@ class Pictures(unittest.TestCase):
                 self.assertTrue((FOLDER / name).read_text() == svg, f"{name} is out of date: run `make pictures`")
 
     def test_implied_arrows_are_left_out(self):
-        uses = DRAW["without_shortcuts"](DRAW["read_rooms"](TABLE))
+        uses = DRAW["without_shortcuts"](DRAW["read_modules"](TABLE))
         self.assertEqual(uses, {"low": set(), "middle": {"low"}, "top": {"middle"}})
-        self.assertEqual(DRAW["rooms"](TABLE).count("<polyline"), 2)
+        self.assertEqual(DRAW["modules"](TABLE).count("<polyline"), 2)
 
     def test_a_wrong_table_is_refused(self):
         with self.assertRaisesRegex(ValueError, "no table"):
-            DRAW["rooms"]("# Architecture\n")
+            DRAW["modules"]("# Architecture\n")
         with self.assertRaisesRegex(ValueError, "no row for attic"):
-            DRAW["rooms"](TABLE + "| `roof` | | `attic` |\n")
+            DRAW["modules"](TABLE + "| `roof` | | `attic` |\n")
 
 
 if __name__ == "__main__":
