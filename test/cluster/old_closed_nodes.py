@@ -9,7 +9,7 @@ import threading
 import pytest
 from certificates import Authority
 from client import DEADLINE_S, JSON, LOOPBACK, NETWORK_ERRORS, wait_until
-from old_nodes import COMPACT, of_old_nodes
+from old_nodes import COMPACT, OLD_BINARY, of_old_nodes, restart_as, start_old_node
 from process import BINARY, run
 
 TOKEN = "made-elsewhere-for-an-upgrade-with-tls"
@@ -101,3 +101,36 @@ def test_upgraded_with_tokens_and_tls(make_cluster, tmp_path, measured):
             after = f"&after={page[-1]['id']}"
         assert acknowledged <= found, f"{node} lacks {len(acknowledged - found)}"
     measured(f"{len(acknowledged)} acknowledged writes, each on all three nodes")
+
+
+def test_keys_across_the_raise(make_cluster):
+    """Goal: limited tokens share their idempotency keys while a member is old, and a node can go back until the first
+    such write after the upgrade. From then on keys are their own, retries take effect once, and old nodes stay out."""
+    cluster = of_old_nodes(make_cluster(3, ["--follower-writes", "forward"]))
+    leader, _ = cluster.start().wait_formed()
+    for name in ("shop", "blog"):
+        add = json.dumps({"name": name, "token": TOKEN + name, "may": "write", "collections": [name]})
+        wait_until("all are known", lambda add=add: leader.request("POST", "/v1/tokens", add).status == 201)
+
+    def order(name, key):
+        headers = {"Authorization": f"Bearer {TOKEN}{name}", "Idempotency-Key": key}
+        answer = cluster.wait_leader().request("POST", f"/v1/collections/{name}", "{}", headers)
+        return answer.status, answer.header("idempotency-replayed")
+
+    assert order("shop", "old") == (201, None)
+    for node in cluster.nodes:
+        restart_as(cluster, node, BINARY)
+    back = cluster.nodes[0]
+    restart_as(cluster, back, OLD_BINARY)
+    while cluster.wait_leader() is back:
+        restart_as(cluster, back, OLD_BINARY)
+    assert [order("shop", "mixed"), order("blog", "mixed")] == [(201, None), (422, None)]
+    assert cluster.wait_leader().view()["protocol_version"] == 8
+
+    restart_as(cluster, back, BINARY)
+    wait_until("the key is its own", lambda: order("blog", "mixed") == (201, None))
+    assert [order("shop", "old"), order("shop", "mixed"), order("blog", "mixed")] == [(201, "true")] * 3
+    wait_until("all know it", lambda: all(node.view()["protocol_version"] == 10 for node in cluster.nodes))
+    late = start_old_node(cluster)
+    cluster.wait_leader().wait_logged("d runs an older version")
+    assert late.stop() == 0

@@ -190,7 +190,7 @@ def test_too_old_for_a_new_cluster(make_cluster):
     in."""
     cluster = make_cluster(3)
     leader, _ = cluster.start().wait_formed()
-    wait_until("all are known", lambda: leader.request("PUT", f"{COUNTED}?expires_in=100", "{}").status < 300)
+    assert leader.put("a", "{}").status == 201
     old = start_old_node(cluster)
     refused = wait_until("it is told", lambda: "upgrade it" in (a := old.get("/readyz")).body.decode() and a)
     assert refused.status == 503 and "d runs an older version" in refused.json()["detail"]
@@ -286,15 +286,16 @@ CREATED = "/v1/collections/items/b?create=true"
 
 
 def start_mixed(make_cluster, leading, following):
-    """Returns the cluster, and its leader, which is of the version `leading`. The third node is new."""
-    cluster = make_cluster(3, ["--follower-writes", "forward"])
+    """Returns the cluster, and its leader, which is of the version `leading`. The third node is new. A new founder
+    lets old nodes in only while it waits for its first voters."""
+    cluster = make_cluster(3, ["--follower-writes", "forward", "--expect", "3"])
     for node, binary in zip(cluster.nodes, (leading, following, BINARY)):
         node.binary = binary
     leader = cluster.wait_leader([cluster.nodes[0].start()])
     for node in cluster.nodes[1:]:
         node.start()
     assert cluster.wait_formed()[0] is leader
-    assert leader.put("a", "{}").status == 201
+    wait_until("it takes writes", lambda: leader.put("a", "{}").status == 201)
     return cluster, leader
 
 
