@@ -152,7 +152,7 @@ def test_writes_wait_for_the_voters_that_are_expected(make_peers):
     a longer list, makes it write; and when one is gone again, and no member any more, it goes on."""
     cluster = make_peers(options=["--expect", "4", "--storage=memory"]).start()
     leader = cluster.wait_leader()
-    wait_until("three are here", lambda: "3 of the 4 voters" in leader.put("early", "{}").json()["detail"])
+    wait_until("three are here", lambda: "3 of the 4 initial" in leader.put("early", "{}").json()["detail"])
     answer = leader.put("early", "{}")
     assert (answer.status, answer.code) == (503, "writes_stopped")
     leader.wait_ready()
@@ -183,7 +183,7 @@ def test_founders_that_get_their_peers_later(make_peers):
     for node in cluster.nodes:
         cluster.wait_leader([node.start()])
         answer = node.put("early", "{}")
-        assert answer.code == "writes_stopped" and "1 of the 3 voters" in answer.json()["detail"], answer
+        assert answer.code == "writes_stopped" and "1 of the 3 initial" in answer.json()["detail"], answer
         assert node.stop() == 0
     cluster.start().wait_formed()
     put_until_accepted(cluster.nodes, "late", "{}")

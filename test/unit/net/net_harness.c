@@ -155,9 +155,9 @@ void server_read_log(struct server *server) {
 static bool read_http_address(struct server *server) {
   char text[ADDRESS_TEXT_MAX];
   server_read_log(server);
-  const char *at = strstr((const char *)server->log.data, ": http ");
+  const char *at = strstr((const char *)server->log.data, ": HTTP address ");
   if (at == NULL) return false;
-  assert_int_equal(sscanf(at, ": http %55[^,]", text), 1);
+  assert_int_equal(sscanf(at, ": HTTP address %55[^,]", text), 1);
   assert_int_equal(address_parse(text, &server->http), 0);
   return true;
 }

@@ -111,7 +111,7 @@ static void test_default_name_and_directory(void **state) {
   unsetenv("XDG_DATA_HOME");
   assert_return_code(gethostname(host, sizeof host - 1), errno);
   snprintf(path, sizeof path, "%s/coracle/%.50s-%u", base, host, a.http.port);
-  snprintf(line, sizeof line, " INFO  %.50s-%u: data directory %s, not used: ", host, a.http.port, path);
+  snprintf(line, sizeof line, " INFO  %.50s-%u: data directory %s is not used: ", host, a.http.port, path);
   expect_log(&a, line);
   /* Memory storage leaves nothing there but the lock. */
   snprintf(line, sizeof line, "%s/lock", path);
