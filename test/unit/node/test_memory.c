@@ -91,7 +91,7 @@ static void documents_may_not_grow(void **state) {
   assert_answer(w, leader, "PUT", COLLECTION "/old", "{}", 201, NULL);
   set_left_of_all(w, SOME_LEFT);
   WORLD_CHECK(w, world_has_logged(w, leader, "memory is low"));
-  assert_may_not_grow(w, leader, "memory of a, ");
+  assert_may_not_grow(w, leader, "low on a, ");
   assert_answer(w, leader, "PUT", TARGET, "{\"n\":2}", 200, NULL);
   assert_answer(w, leader, "DELETE", COLLECTION "/old", NULL, 204, NULL);
   for (int i = 0; i < 3; i++) assert_answer(w, i, "GET", TARGET, NULL, 200, "\"n\":2}");
