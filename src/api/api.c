@@ -184,9 +184,8 @@ struct large_body {
   struct json_checker *checker; /* owned */
 };
 
-static void large_body_release(struct replica *replica, struct job *job) {
+static void large_body_release(struct job *job) {
   struct large_body *large = CONTAINER_OF(job, struct large_body, job);
-  (void)replica;
   json_checker_free(large->checker);
   free(large->request);
   free(large);
@@ -210,7 +209,7 @@ static enum api_action large_body_step(struct exchange *x, struct job *job, size
     respond_not_leader(&x->response);
   else if (leader_accepts_write(x))
     action = x->route->run(x);
-  large_body_release(x->replica, &large->job);
+  large_body_release(&large->job);
   return action;
 }
 

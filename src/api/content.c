@@ -170,8 +170,7 @@ bool accept_choose(struct exchange *x) {
   problem_open(&body, PROBLEM_NOT_ACCEPTABLE,
                "The Accept header allows none of the media types of this resource, which are: %s.",
                bytes_text(&names));
-  field_name(&body, "available");
-  bytes_append_string(&body, "[");
+  field_open(&body, "available", "[");
   append_types(&body, produced, "\"");
   bytes_append_string(&body, "]");
   respond_problem_body(&x->response, PROBLEM_NOT_ACCEPTABLE, &body);

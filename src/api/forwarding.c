@@ -73,7 +73,7 @@ enum api_action respond_outcome_unknown(const struct response *r) {
   problem_open(&body, PROBLEM_OUTCOME_UNKNOWN,
                "Contact with the leader was lost before it confirmed the write. The write may or may not "
                "take effect. Read the document before you try again.");
-  field_string(&body, "outcome", slice_of("unknown"));
+  field_text(&body, "outcome", "unknown");
   return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
 }
 

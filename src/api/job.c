@@ -61,16 +61,19 @@ bool job_try_propose(struct exchange *x, struct job *job, const struct command *
 
 /* The replica frees one view at a time, a little in each turn, but many short lists can finish in one turn.
  * Most of their views share all records with the store, and are freed here at once. */
-void job_release_view(struct replica *replica, struct store_view *view) {
+void job_release_view(const struct job *job, struct store_view *view) {
   enum { RECORDS_AT_ONCE = 64 };
-  if (replica == NULL)
+  if (job->replica == NULL)
     store_view_free(view);
   else if (!store_view_free_some(view, RECORDS_AT_ONCE))
-    replica_retire_view(replica, view);
+    replica_retire_view(job->replica, view);
 }
 
 void job_close(struct replica *replica, struct api_call *call) {
-  if (call->job != NULL) call->job->type->release(replica, call->job);
+  if (call->job != NULL) {
+    call->job->replica = replica;
+    call->job->type->release(call->job);
+  }
   call->job = NULL;
   slot_release(call);
 }

@@ -27,13 +27,14 @@ struct job_type {
   enum api_action (*step)(struct exchange *, struct job *, size_t *budget);
   /* Handles a result from the replica, unless the client has disconnected. NULL if the job never waits. */
   enum api_action (*result)(struct exchange *, struct job *, struct replica_result *result);
-  /* Frees the job. `replica` can free large views in the background; it is NULL when the node shuts down. */
-  void (*release)(struct replica *replica, struct job *);
+  /* Frees the job. */
+  void (*release)(struct job *);
 };
 
 struct job {
   size_t bytes; /* size of the job's buffers, which counts against the clients' memory; set by the job */
   const struct job_type *type;
+  struct replica *replica; /* set for release(); NULL if the node is shutting down */
   bool is_reading;      /* the job waits for a read, and has no pending proposals */
   unsigned proposals_n; /* number of proposals that have no result yet */
   bool abandoned;       /* the client has disconnected */
@@ -55,8 +56,8 @@ enum api_action job_propose(struct exchange *, struct job *, const struct comman
 /* Like job_propose(), but returns false and writes no response if memory runs out. */
 bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes,
                      struct error *);
-/* Frees a store view without blocking the event loop. `replica` is the argument of release(). */
-void job_release_view(struct replica *replica, struct store_view *);
+/* Frees a store view without blocking the event loop. Call this only from release(). */
+void job_release_view(const struct job *, struct store_view *);
 
 /* The framework passes the results for a job to job_complete(), and ends a job with job_close(). */
 enum api_action job_complete(struct exchange *, struct replica_result *);

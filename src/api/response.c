@@ -23,6 +23,22 @@ void field_string(struct bytes *out, const char *name, struct slice value) {
   json_append_string(out, value);
 }
 
+void field_text(struct bytes *out, const char *name, const char *value) {
+  if (value != NULL)
+    field_string(out, name, slice_of(value));
+  else
+    field_null(out, name);
+}
+
+void field_open(struct bytes *out, const char *name, const char *bracket) {
+  field_name(out, name);
+  bytes_append_string(out, bracket);
+}
+
+void element_open(struct bytes *out) {
+  bytes_append_string(out, out->n == 0 || out->data[out->n - 1] == '[' ? "{" : ",{");
+}
+
 void field_u64(struct bytes *out, const char *name, uint64_t value) {
   field_name(out, name);
   bytes_append_u64(out, value);
@@ -91,10 +107,9 @@ void field_leader(struct bytes *out, const struct api_view *view) {
     field_null(out, "leader");
     return;
   }
-  field_name(out, "leader");
-  bytes_append_string(out, "{");
+  field_open(out, "leader", "{");
   field_node_id(out, "id", leader->id);
-  field_string(out, "name", slice_of(leader->name));
+  field_text(out, "name", leader->name);
   field_url(out, "http", leader);
   bytes_append_string(out, "}");
 }
@@ -243,11 +258,11 @@ const char *problem_code(enum problem problem) {
 static void open_object(struct bytes *out, int status, const char *code, const char *title,
                         const char *detail) {
   bytes_append_string(out, "{");
-  field_string(out, "type", slice_of("about:blank"));
-  field_string(out, "title", slice_of(title));
+  field_text(out, "type", "about:blank");
+  field_text(out, "title", title);
   field_u64(out, "status", (uint64_t)status);
-  field_string(out, "detail", slice_of(detail));
-  field_string(out, "code", slice_of(code));
+  field_text(out, "detail", detail);
+  field_text(out, "code", code);
 }
 
 __attribute__((format(printf, 3, 0))) static void open_problem(struct bytes *out, enum problem problem,

@@ -78,7 +78,7 @@ uint64_t expiry_left_s(const struct store_record *, uint64_t clock_ms);
 /* ---- JSON fields ----
  *
  *     bytes_append_string(out, "{");
- *     field_string(out, "name", slice_of("coracle"));
+ *     field_text(out, "name", "coracle");
  *     field_u64(out, "term", 7);
  *     bytes_append_string(out, "}");
  *
@@ -87,6 +87,13 @@ uint64_t expiry_left_s(const struct store_record *, uint64_t clock_ms);
 /* Writes the name and the colon. The caller appends the value. */
 void field_name(struct bytes *, const char *name);
 void field_string(struct bytes *, const char *name, struct slice value);
+/* Writes a C string, or null if `value` is NULL. */
+void field_text(struct bytes *, const char *name, const char *value);
+/* Writes the name and `bracket`, which is "{" or "[". The caller writes the content and the closing bracket.
+ */
+void field_open(struct bytes *, const char *name, const char *bracket);
+/* Opens an object as the next element of an array. */
+void element_open(struct bytes *);
 void field_u64(struct bytes *, const char *name, uint64_t value);
 void field_bool(struct bytes *, const char *name, bool value);
 void field_null(struct bytes *, const char *name);

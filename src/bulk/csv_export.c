@@ -302,10 +302,10 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   return API_RESPONDED;
 }
 
-static void release(struct replica *replica, struct job *job) {
+static void release(struct job *job) {
   struct csv_export *e = CONTAINER_OF(job, struct csv_export, job);
-  job_release_view(replica, scan_close(&e->scans[0]));
-  job_release_view(replica, scan_close(&e->scans[1]));
+  job_release_view(job, scan_close(&e->scans[0]));
+  job_release_view(job, scan_close(&e->scans[1]));
   best_close(&e->best);
   free(e->sorted);
   for (size_t i = 0; i < e->columns_n; i++) bytes_close(&e->columns[i].name);

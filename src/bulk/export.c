@@ -12,7 +12,6 @@
 
 #include "api/access.h"
 #include "api/content.h"
-#include "api/job.h"
 #include "api/parameters.h"
 #include "base/memory.h"
 #include "bulk/backup.h"
@@ -165,7 +164,7 @@ static void append_head(struct export *e, struct bytes *out) {
   field_u64(out, "documents", e->documents);
   if (e->grant->collections.n > 0) {
     field_bool(out, "partial", true);
-    field_string(out, "rights_of", slice_of(e->grant->name));
+    field_text(out, "rights_of", e->grant->name);
   }
   bytes_append_string(out, "}\n");
   bytes_append_slice(out, slice_of_bytes(&e->indexes));
@@ -195,12 +194,9 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   return response_end_stream(&x->response);
 }
 
-static void release(struct replica *replica, struct job *job) {
+static void release(struct job *job) {
   struct export *e = CONTAINER_OF(job, struct export, job);
-  if (replica != NULL)
-    replica_retire_view(replica, e->view);
-  else
-    store_view_free(e->view);
+  job_release_view(job, e->view);
   grant_unref(e->grant);
   bytes_close(&e->indexes);
   free(e);
@@ -335,9 +331,9 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
   return response_end_stream(&x->response);
 }
 
-static void selected_release(struct replica *replica, struct job *job) {
+static void selected_release(struct job *job) {
   struct selected_export *e = CONTAINER_OF(job, struct selected_export, job);
-  job_release_view(replica, scan_close(&e->scan));
+  job_release_view(job, scan_close(&e->scan));
   bytes_close(&e->line);
   free(e);
 }

@@ -174,8 +174,8 @@ static void open_result(struct bytes *out, uint64_t number, int status, struct s
 
 static void append_failure(struct bytes *out, uint64_t number, struct slice id, const struct error *error) {
   open_result(out, number, problem_status(error->problem), id);
-  field_string(out, "code", slice_of(problem_code(error->problem)));
-  field_string(out, "detail", slice_of(error->detail));
+  field_text(out, "code", problem_code(error->problem));
+  field_text(out, "detail", error->detail);
   if (error->has_offset) field_u64(out, "offset", error->offset);
   bytes_append_string(out, "}\n");
 }
@@ -543,9 +543,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   return action;
 }
 
-static void release(struct replica *replica, struct job *job) {
+static void release(struct job *job) {
   struct import *i = CONTAINER_OF(job, struct import, job);
-  (void)replica;
   end_merging(i);
   import_table_free(i->table);
   json_checker_free(i->checker);

@@ -149,27 +149,25 @@ static void append_choice(const struct csv *csv, const struct csv_answer *answer
   if (answer->kind == CSV_ADDS && list != NULL) bytes_printf(&value, "%s,", list);
   bytes_append_slice(&value, slice_of_bytes(&answer->value));
   field_string(out, "label", slice_of_bytes(&answer->effect));
-  field_string(out, "parameter", slice_of(answer->option));
+  field_text(out, "parameter", answer->option);
   if (answer->kind != CSV_ASKS) field_string(out, "value", slice_of_bytes(&value));
   bytes_close(&value);
 }
 
 static void field_questions(struct bytes *out, const struct csv *csv) {
-  field_name(out, "questions");
-  bytes_append_string(out, "[");
+  field_open(out, "questions", "[");
   for (size_t q = 0; q < csv->questions_n; q++) {
     const struct csv_question *question = &csv->questions[q];
     struct bytes detail = {0};
     bytes_append_slice(&detail, slice_of_bytes(&question->sentence));
     bytes_append_string(&detail, ".");
     if (detail.data[0] >= 'a' && detail.data[0] <= 'z') detail.data[0] -= 'a' - 'A';
-    bytes_append_string(out, q == 0 ? "{" : ",{");
+    element_open(out);
     if (question->line > 0) field_u64(out, "line", question->line);
     field_string(out, "detail", slice_of_bytes(&detail));
-    field_name(out, "choices");
-    bytes_append_string(out, "[");
+    field_open(out, "choices", "[");
     for (size_t a = 0; a < question->answers_n; a++) {
-      bytes_append_string(out, a == 0 ? "{" : ",{");
+      element_open(out);
       append_choice(csv, &question->answers[a], out);
       bytes_append_string(out, "}");
     }
@@ -204,8 +202,8 @@ static void append_report(const struct csv *csv, struct bytes *out) {
   field_u64(out, "rows", csv->documents);
   if (csv->encoding.n > 0) field_string(out, "encoding", slice_of_bytes(&csv->encoding));
   if (csv->columns.n > 0) {
-    field_string(out, "separator", slice_of(csv_separator_name(csv)));
-    field_string(out, "decimal", slice_of(csv->columns.decimal == CSV_DECIMAL_COMMA ? "comma" : "point"));
+    field_text(out, "separator", csv_separator_name(csv));
+    field_text(out, "decimal", csv->columns.decimal == CSV_DECIMAL_COMMA ? "comma" : "point");
     field_u64(out, "header", csv->columns.line);
     if (csv->has_apostrophes) field_bool(out, "looks_exported", true);
     field_cells(out, csv, csv_append_names);
@@ -214,7 +212,7 @@ static void append_report(const struct csv *csv, struct bytes *out) {
       const struct csv_column *column = &csv->columns.all[i];
       bytes_append_string(out, i == 0 ? "[{" : ",{");
       field_string(out, "name", slice_of_bytes(&column->name));
-      field_string(out, "type", slice_of(types[column->kind]));
+      field_text(out, "type", types[column->kind]);
       if (column->has_signs) field_bool(out, "has_signs", true);
       bytes_append_string(out, "}");
     }

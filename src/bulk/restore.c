@@ -326,8 +326,7 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
   field_u64(&body, "replaced", r->replaced);
   if (r->tokens_n > 0) {
     field_u64(&body, "tokens", r->tokens_n);
-    field_name(&body, "token_outcomes");
-    bytes_append_string(&body, "{");
+    field_open(&body, "token_outcomes", "{");
     for (size_t i = 0; i < r->tokens_n; i++) {
       if (i > 0) bytes_append_string(&body, ",");
       json_append_string(&body, slice_of_bytes(&r->tokens[i].name));
@@ -752,9 +751,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   return action;
 }
 
-static void release(struct replica *replica, struct job *job) {
+static void release(struct job *job) {
   struct restore *r = CONTAINER_OF(job, struct restore, job);
-  (void)replica;
   bytes_close(&r->document.collection);
   bytes_close(&r->document.text);
   json_checker_free(r->document.checker);

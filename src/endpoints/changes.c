@@ -419,9 +419,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   return API_SLEEPING;
 }
 
-static void release(struct replica *replica, struct job *job) {
+static void release(struct job *job) {
   struct feed *f = CONTAINER_OF(job, struct feed, job);
-  (void)replica;
   if (watcher_is_in(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher);
   watchers_leave(f->api->watchers, &f->watcher);
   if (f->reads) tail_close(&f->tail);
@@ -518,6 +517,6 @@ enum api_action changes_get(struct exchange *x) {
   if (f->is_stream) x->call->keep_alive = x->response.keep_alive = false; /* the answer has no end */
   if (f->is_stream || x->response.head_only) begin_response(x, f);
   if (!x->response.head_only) return job_begin(x, &f->job, &type);
-  release(NULL, &f->job);
+  release(&f->job);
   return API_RESPONDED;
 }

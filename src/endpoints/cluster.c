@@ -23,20 +23,16 @@ enum api_action root_get(struct exchange *x) {
   struct bytes body = {0};
   if (x->media == MEDIA_PAGE) return page_get(x);
   bytes_append_string(&body, "{");
-  field_string(&body, "name", slice_of("coracle"));
-  field_string(&body, "version", slice_of(CORACLE_VERSION));
-  if (CORACLE_COMMIT[0] != '\0')
-    field_string(&body, "commit", slice_of(CORACLE_COMMIT));
-  else
-    field_null(&body, "commit");
+  field_text(&body, "name", "coracle");
+  field_text(&body, "version", CORACLE_VERSION);
+  field_text(&body, "commit", CORACLE_COMMIT[0] != '\0' ? CORACLE_COMMIT : NULL);
   field_u64(&body, "protocol_version", x->api->level);
-  field_string(&body, "node", slice_of(x->api->name));
+  field_text(&body, "node", x->api->name);
   field_node_id(&body, "id", x->view->id);
   field_role(&body, x->view);
   field_u64(&body, "term", x->view->term);
   field_leader(&body, x->view);
-  field_name(&body, "links");
-  bytes_append_string(&body, "{");
+  field_open(&body, "links", "{");
   for (size_t i = 0; i < sizeof links / sizeof *links; i++) {
     struct bytes path = {0};
     bytes_append_slice(&path, x->response.prefix);
@@ -57,41 +53,37 @@ static void field_u64_if(struct bytes *out, const char *name, bool is_known, uin
     field_null(out, name);
 }
 
+static void field_bool_if(struct bytes *out, const char *name, bool is_known, bool value) {
+  field_name(out, name);
+  bytes_append_string(out, !is_known ? "null" : value ? "true" : "false");
+}
+
 static void field_storage(struct bytes *out, enum storage_condition storage) {
   static const char *const texts[] = {
       [STORAGE_FINE] = "ok",         [STORAGE_FULL] = "full",      [STORAGE_HANGS] = "hangs",
       [STORAGE_MEMORY_SHORT] = "ok", [STORAGE_MEMORY_FULL] = "ok", [STORAGE_MEMORY_OUT] = "ok",
       [STORAGE_IN_MEMORY] = "memory"};
-  if (storage == STORAGE_UNKNOWN)
-    field_null(out, "storage");
-  else
-    field_string(out, "storage", slice_of(texts[storage]));
+  field_text(out, "storage", storage != STORAGE_UNKNOWN ? texts[storage] : NULL);
 }
 
 /* ---- GET /v1/cluster ---- */
 
 static void append_member(struct bytes *out, const struct api_member *member, const char *voteless) {
   const enum api_voter_state state = member->voter_state;
-  bytes_append_string(out, "{");
+  element_open(out);
   field_node_id(out, "id", member->id);
-  field_string(out, "name", slice_of(member->name));
+  field_text(out, "name", member->name);
   field_url(out, "http", member);
-  field_string(out, "role", slice_of(member->voter ? "voter" : "learner"));
-  if (!member->voter && voteless != NULL) field_string(out, "waits_for", slice_of(voteless));
+  field_text(out, "role", member->voter ? "voter" : "learner");
+  if (!member->voter && voteless != NULL) field_text(out, "waits_for", voteless);
   if (member->level != 0) field_u64(out, "protocol_version", member->level);
   field_u64_if(out, "match", member->match_known, member->match);
   field_u64_if(out, "last_contact_ms", member->contact_known, member->last_contact_ms);
-  if (member->up_known)
-    field_bool(out, "up", member->up);
-  else
-    field_null(out, "up");
+  field_bool_if(out, "up", member->up_known, member->up);
   field_storage(out, member->storage);
-  if (state == API_VOTER_UNKNOWN)
-    field_null(out, "counts");
-  else
-    field_bool(out, "counts", state == API_VOTER_COUNTS);
+  field_bool_if(out, "counts", state != API_VOTER_UNKNOWN, state == API_VOTER_COUNTS);
   if (state != API_VOTER_UNKNOWN && state != API_VOTER_COUNTS)
-    field_string(out, "why_not", slice_of(health_problem_code(state)));
+    field_text(out, "why_not", health_problem_code(state));
   bytes_append_string(out, "}");
 }
 
@@ -108,8 +100,7 @@ static const char *why_writes_fail(const struct exchange *x, struct error *error
 static void field_options(struct bytes *out, const struct exchange *x) {
   const struct origins *origins = &x->api->origins;
   const char *origin = (const char *)origins->text.data, *end = origin + origins->text.n;
-  field_name(out, "options");
-  bytes_append_string(out, "{");
+  field_open(out, "options", "{");
   field_u64(out, "heartbeat_ms", x->view->heartbeat_ms);
   field_u64(out, "election_timeout_ms", x->view->election_timeout_ms);
   field_u64(out, "max_document_bytes", x->api->document_bytes_max);
@@ -149,10 +140,7 @@ enum api_action cluster_get(struct exchange *x) {
                                      .anyone = x->api->grants.anyone->may,
                                      .is_reachable = !x->api->loopback};
   bytes_append_string(&body, "{");
-  if (view->has_cluster)
-    field_string(&body, "cluster_id", slice_of(cluster_id_text(view->cluster, cluster)));
-  else
-    field_null(&body, "cluster_id");
+  field_text(&body, "cluster_id", view->has_cluster ? cluster_id_text(view->cluster, cluster) : NULL);
   field_u64(&body, "term", view->term);
   field_leader(&body, view);
   field_u64(&body, "commit", view->commit);
@@ -160,12 +148,9 @@ enum api_action cluster_get(struct exchange *x) {
   field_node_id(&body, "self", view->id);
   field_u64_if(&body, "size", view->has_cluster, view->report.size);
   field_u64_if(&body, "protocol_version", view->has_cluster, replica_protocol(x->replica));
-  field_name(&body, "members");
-  bytes_append_string(&body, "[");
-  for (size_t i = 0; i < view->members_n; i++) {
-    if (i > 0) bytes_append_string(&body, ",");
+  field_open(&body, "members", "[");
+  for (size_t i = 0; i < view->members_n; i++)
     append_member(&body, &view->members[i], view->report.no_vote_reason);
-  }
   bytes_append_string(&body, "]");
   field_u64_if(&body, "may_fail", view->report.may_fail_known, view->report.may_fail);
   field_u64_if(&body, "data_bytes", sees_all, facts.data_bytes);
@@ -177,17 +162,13 @@ enum api_action cluster_get(struct exchange *x) {
     field_null(&body, "founded");
   field_options(&body, x);
   field_u64(&body, "datagrams_unopened", view->report.undecrypted_n);
-  field_string(&body, "anyone", slice_of(right_name(facts.anyone)));
+  field_text(&body, "anyone", right_name(facts.anyone));
   field_bool(&body, "reachable", facts.is_reachable);
   field_u64_if(&body, "tokens_expire_in", facts.token_expiry_s > 0, facts.token_expiry_s);
   health_append(&body, view, &facts);
-  if (leads)
-    field_bool(&body, "writes_taken", facts.writes_refused == NULL);
-  else
-    field_null(&body, "writes_taken");
-  if (facts.writes_refused != NULL) field_string(&body, "writes_refused", slice_of(facts.writes_refused));
-  if (view->report.handover_failure != NULL)
-    field_string(&body, "stays", slice_of(view->report.handover_failure));
+  field_bool_if(&body, "writes_taken", leads, facts.writes_refused == NULL);
+  if (facts.writes_refused != NULL) field_text(&body, "writes_refused", facts.writes_refused);
+  if (view->report.handover_failure != NULL) field_text(&body, "stays", view->report.handover_failure);
   bytes_append_string(&body, "}");
   return respond_json(&x->response, 200, &body);
 }
@@ -217,26 +198,19 @@ enum api_action events_get(struct exchange *x) {
   struct bytes body = {0};
   const uint64_t after = parameter_number(x, "after", 0);
   bytes_append_string(&body, "{");
-  field_string(&body, "node", slice_of(x->api->name));
-  field_name(&body, "events");
-  bytes_append_string(&body, "[");
-  const char *separator = "";
+  field_text(&body, "node", x->api->name);
+  field_open(&body, "events", "[");
   for (uint64_t i = n > API_EVENTS_MAX ? n - API_EVENTS_MAX : 0; i < n; i++) {
     const struct api_event *event = &events->ring[i % API_EVENTS_MAX];
     if (event->number <= after) continue;
-    bytes_append_string(&body, separator);
-    bytes_append_string(&body, "{");
+    element_open(&body);
     field_u64(&body, "number", event->number);
     field_time(&body, "time", event->wall_ms);
-    field_string(&body, "name", slice_of(event->name));
+    field_text(&body, "name", event->name);
     field_u64_if(&body, "term", event->term != 0, event->term);
-    if (event->peer != NULL)
-      field_string(&body, "peer", slice_of(event->peer));
-    else
-      field_null(&body, "peer");
-    field_string(&body, "text", slice_of(event->text));
+    field_text(&body, "peer", event->peer);
+    field_text(&body, "text", event->text);
     bytes_append_string(&body, "}");
-    separator = ",";
   }
   bytes_append_string(&body, "]}");
   return respond_json(&x->response, 200, &body);

@@ -90,11 +90,11 @@ __attribute__((format(printf, 5, 6))) static void add_finding(struct bytes *out,
   va_start(arguments, format);
   vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
-  bytes_append_string(out, out->data[out->n - 1] == '[' ? "{" : ",{");
-  field_string(out, "code", slice_of(code));
-  field_string(out, "severity", slice_of(severity));
-  if (node != NULL) field_string(out, "node", slice_of(node));
-  field_string(out, "text", slice_of(text));
+  element_open(out);
+  field_text(out, "code", code);
+  field_text(out, "severity", severity);
+  if (node != NULL) field_text(out, "node", node);
+  field_text(out, "text", text);
   bytes_append_string(out, "}");
 }
 
@@ -160,13 +160,11 @@ void health_append(struct bytes *out, const struct api_view *view, const struct 
   uint32_t voters = 0;
   for (size_t i = 0; i < view->members_n; i++) voters += view->members[i].voter;
   append_summary(&summary, view, voters);
-  field_name(out, "health");
-  bytes_append_string(out, "{");
+  field_open(out, "health", "{");
   field_string(out, "summary", slice_of_bytes(&summary));
   bytes_close(&summary);
 
-  field_name(out, "findings");
-  bytes_append_string(out, "[");
+  field_open(out, "findings", "[");
   if (facts->writes_refused != NULL)
     add_finding(out, "writes_refused", CRITICAL, NULL, "%s", facts->writes_refused);
   else if (view->leader == NULL)

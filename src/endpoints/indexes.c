@@ -35,11 +35,11 @@ bool index_path_check(struct exchange *x) {
 /* ---- Showing indexes ---- */
 
 static void append_index(struct bytes *out, const struct store_index *index) {
-  bytes_append_string(out, "{");
+  element_open(out);
   field_string(out, "collection", index->collection);
   field_string(out, "member", index->member);
   const char *state = index->is_ready ? "ready" : index->lacks_memory ? "memory_short" : "building";
-  field_string(out, "state", slice_of(state));
+  field_text(out, "state", state);
   field_u64(out, "documents", index->documents);
   bytes_append_string(out, "}");
 }
@@ -67,11 +67,8 @@ enum api_action indexes_get(struct exchange *x) {
   struct store_index index;
   struct bytes body = {0};
   bytes_append_string(&body, "[");
-  for (size_t i = 0; store_index_at(store, i, &index); i++) {
-    if (!access_sees(x, index.collection)) continue;
-    if (body.n > 1) bytes_append_string(&body, ",");
-    append_index(&body, &index);
-  }
+  for (size_t i = 0; store_index_at(store, i, &index); i++)
+    if (access_sees(x, index.collection)) append_index(&body, &index);
   bytes_append_string(&body, "]");
   return respond_json(&x->response, 200, &body);
 }
@@ -138,9 +135,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   }
 }
 
-static void release(struct replica *replica, struct job *job) {
+static void release(struct job *job) {
   struct index_change *c = CONTAINER_OF(job, struct index_change, job);
-  (void)replica;
   bytes_close(&c->names);
   free(c);
 }

@@ -30,8 +30,7 @@ static void write_link(const struct response *a, struct bytes *next) {
   struct bytes link = {0};
   bytes_append_string(&link, "<");
   bytes_append_slice(&link, a->prefix);
-  bytes_append_slice(&link, slice_of_bytes(next));
-  bytes_append_string(&link, ">; rel=\"next\"");
+  bytes_printf(&link, "%s>; rel=\"next\"", bytes_text(next));
   http_response_header(a->out, "Link", slice_of_bytes(&link));
   bytes_close(&link);
   bytes_close(next);
@@ -94,8 +93,7 @@ enum api_action collections_get(struct exchange *x) {
                                     &name, &count);
   bytes_append_string(&body, "[");
   for (uint64_t n = 0; more && n < limit; n++) {
-    if (n > 0) bytes_append_string(&body, ",");
-    bytes_append_string(&body, "{");
+    element_open(&body);
     field_string(&body, "name", name);
     field_u64(&body, "count", count);
     bytes_append_string(&body, "}");
@@ -227,9 +225,9 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   return API_RESPONDED;
 }
 
-static void release(struct replica *replica, struct job *job) {
+static void release(struct job *job) {
   struct page *p = CONTAINER_OF(job, struct page, job);
-  job_release_view(replica, scan_close(&p->scan));
+  job_release_view(job, scan_close(&p->scan));
   best_close(&p->best);
   free(p->rows);
   bytes_close(&p->head);

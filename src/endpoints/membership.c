@@ -74,8 +74,7 @@ static enum api_action transfer_step(struct exchange *x, struct job *job, size_t
   return respond_not_leader(&x->response);
 }
 
-static void transfer_release(struct replica *replica, struct job *job) {
-  (void)replica;
+static void transfer_release(struct job *job) {
   free(CONTAINER_OF(job, struct transfer, job));
 }
 
@@ -182,9 +181,9 @@ static enum api_action order_step(struct exchange *x, struct job *job, size_t *b
       "The outcome of the membership change is not known yet; check GET /v1/cluster, and try again.");
 }
 
-static void order_release(struct replica *replica, struct job *job) {
+static void order_release(struct job *job) {
   struct members_change *c = CONTAINER_OF(job, struct members_change, job);
-  if (replica != NULL) replica_take_order_back(replica, &c->order);
+  if (job->replica != NULL) replica_take_order_back(job->replica, &c->order);
   free(c);
 }
 

@@ -28,15 +28,7 @@ static const struct slice no_labels;
 
 /* Appends HELP and TYPE. */
 static void begin_metric(struct bytes *out, const char *name, const char *type, const char *help) {
-  bytes_append_string(out, "# HELP ");
-  bytes_append_string(out, name);
-  bytes_append_string(out, " ");
-  bytes_append_string(out, help);
-  bytes_append_string(out, "\n# TYPE ");
-  bytes_append_string(out, name);
-  bytes_append_string(out, " ");
-  bytes_append_string(out, type);
-  bytes_append_string(out, "\n");
+    bytes_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
 /* Appends name="value" to the text between the braces. Quotes, backslashes and all that is no UTF-8 are

@@ -62,8 +62,8 @@ static void append_grant(struct bytes *out, const struct grant *grant, const str
   const uint64_t expires_in = record != NULL ? expiry_left_s(record, clock_ms) : 0;
   struct slice rest = slice_of_bytes(&grant->collections), pattern;
   bytes_append_string(out, "{");
-  field_string(out, "name", slice_of(grant->name));
-  field_string(out, "may", slice_of(right_name(grant->may)));
+  field_text(out, "name", grant->name);
+  field_text(out, "may", right_name(grant->may));
   if (rest.n > 0) {
     field_name(out, "collections");
     for (const char *separator = "["; names_next(&rest, &pattern); separator = ",") {
@@ -222,7 +222,7 @@ static enum api_action respond_change(struct exchange *x, struct token_change *c
   append_grant(&body, &grant, record, x->response.clock_ms);
   bytes_close(&grant.collections);
   (void)is_known; /* it was just made */
-  if (c->token[0] != '\0') field_string(&body, "token", slice_of(c->token));
+  if (c->token[0] != '\0') field_text(&body, "token", c->token);
   bytes_append_string(&body, "}");
   response_begin(&x->response, c->kind == TOKEN_ADDED || c->kind == TOKEN_RENEWED ? 201 : 200,
                  CACHE_NO_STORE);
@@ -370,9 +370,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
                          "Another request is changing the same token; try again.");
 }
 
-static void release(struct replica *replica, struct job *job) {
+static void release(struct job *job) {
   struct token_change *c = CONTAINER_OF(job, struct token_change, job);
-  (void)replica;
   if (list_is_linked(&c->proposed)) list_remove(&c->proposed);
   bytes_close(&c->wanted.collections);
   sodium_memzero(c, sizeof *c);
@@ -418,7 +417,7 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
   if (is_fine && c->lasts_ms != 0 && strcmp(c->wanted.name, GRANT_ANYONE) == 0)
     is_fine = reject(&error, "The rights of \"anyone\" cannot expire; leave \"expires_in\" out.");
   if (!is_fine) {
-    release(x->replica, &c->job);
+    release(&c->job);
     return respond_error(&x->response, &error);
   }
   if ((kind == TOKEN_ADDED || kind == TOKEN_RENEWED) && c->wanted.tokens_n == 0) make_token(x->api, c);

@@ -328,7 +328,7 @@ static void append_operation_result(struct bytes *body, const struct command *co
   percent_encode(&path, command->collection);
   bytes_append_string(&path, "/");
   percent_encode(&path, command->id);
-  bytes_append_string(body, "{");
+  element_open(body);
   field_u64(body, "status", (uint64_t)outcome_status(done->outcome));
   field_string(body, "path", slice_of_bytes(&path));
   if (done->record != NULL) {
@@ -357,10 +357,8 @@ static enum api_action respond_success(struct exchange *x, const struct change *
     return API_RESPONDED;
   }
   bytes_append_string(&body, "{\"results\":[");
-  for (size_t i = 0; i < result->operations_n; i++) {
-    if (i > 0) bytes_append_string(&body, ",");
+  for (size_t i = 0; i < result->operations_n; i++)
     append_operation_result(&body, &c->operations[i].command, &result->operations[i]);
-  }
   bytes_append_string(&body, "]}");
   response_begin(a, 200, CACHE_NO_STORE);
   response_etag(a, result->revision);
@@ -629,9 +627,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   return fail_operation(x, c, stored->failed, &error);
 }
 
-static void release(struct replica *replica, struct job *job) {
+static void release(struct job *job) {
   struct change *c = CONTAINER_OF(job, struct change, job);
-  (void)replica;
   forget_proposed(c);
   end_round(c);
   for (size_t i = 0; i < c->operations_n; i++) {
@@ -724,7 +721,7 @@ enum api_action transaction_post(struct exchange *x) {
   struct change *c = change_new(x, COMMAND_TRANSACTION_MAX);
   c->is_transaction = true;
   if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_begin(x, NULL)) {
-    release(x->replica, &c->job);
+    release(&c->job);
     return API_RESPONDED;
   }
   c->left = json_open(operations);
