@@ -23,6 +23,8 @@
 #include "endpoints/routes.h"
 #include "fake_replica.h"
 
+#define ITEMS "/v1/collections/items"
+#define FORWARDED "Coracle-Forwarded-By: b\r\n"
 #define JSON "Content-Type: application/json\r\n"
 /* The write tokens of the node under test and of the leader. */
 #define TOKEN "0101010101010101010101010101010101010101010101010101010101010101"

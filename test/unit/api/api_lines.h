@@ -6,7 +6,6 @@
 
 #include <stdio.h>
 
-#define ITEMS "/v1/collections/items"
 #define NDJSON "Content-Type: application/x-ndjson\r\n"
 
 static inline void import(struct client *c, const char *query, const char *headers, const char *lines) {

@@ -4,7 +4,6 @@
 
 #include "api_client.h"
 
-#define ITEMS "/v1/collections/items"
 #define A ITEMS "/a"
 #define MERGE "Content-Type: application/merge-patch+json\r\n"
 #define PATCH "Content-Type: application/json-patch+json\r\n"

@@ -4,9 +4,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
-#define FORWARDED "Coracle-Forwarded-By: b\r\n"
-
 static const struct {
   const char *method, *target, *body;
 } writes[] = {

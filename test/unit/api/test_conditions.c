@@ -5,8 +5,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
-
 static void open_with_document(struct client *c) {
   client_open(c, LEADER, API_REDIRECT);
   ask(c, "PUT", ITEMS "/a", JSON, "{\"x\":1}");

@@ -7,8 +7,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
-
 static const char *const paths[] = {ITEMS "/a", ITEMS, "/v1/collections", ITEMS "/none"};
 enum { PATHS_N = sizeof paths / sizeof *paths };
 

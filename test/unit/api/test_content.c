@@ -8,7 +8,6 @@
 #include "coracle/version.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
 #define POSTED "application/json, application/x-ndjson, text/csv"
 #define PATCHES "application/merge-patch+json, application/json-patch+json, application/json"
 #define FORM "Content-Type: application/x-www-form-urlencoded\r\n"

@@ -6,7 +6,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
 #define CSV "Accept: text/csv\r\n"
 #define MARK "\xEF\xBB\xBF"
 

@@ -6,8 +6,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
-
 static void open_leader(struct client *c) {
   client_open(c, LEADER, API_REDIRECT);
 }

@@ -2,8 +2,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
-
 static void put(struct client *c, const char *target) {
   ask(c, "PUT", target, JSON, "{}");
   assert_int_equal(c->status, 201);

@@ -8,7 +8,6 @@
 #include "store/view.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
 #define NDJSON "Accept: application/x-ndjson\r\n"
 
 /* As other clients do it: not through the client under test. */

@@ -10,8 +10,6 @@
 #include "http/request.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
-
 /* ---- Texts ---- */
 
 static void a_token_is_whole_or_not(void **state) {

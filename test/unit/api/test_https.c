@@ -3,12 +3,10 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
 #define BROWSER "Accept: text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8\r\n"
 #define JAVA "Accept: text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2\r\n"
 #define BEARER(token) "Authorization: Bearer " token "\r\n"
 #define UPGRADE "Connection: Upgrade\r\nUpgrade: coracle-replication/1\r\n"
-#define FORWARDED "Coracle-Forwarded-By: b\r\n"
 
 static void open_with_tls(struct client *c, enum client_view which, enum api_follower_writes writes) {
   client_open_with(c, which,

@@ -2,18 +2,11 @@
  */
 #include "query/id_prefix.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include <cmocka.h>
-
 #include "api_client.h"
 #include "unit.h"
-
-#define ITEMS "/v1/collections/items"
 
 enum { LENGTH_MAX = 3, LETTERS_N = 5, ALL_N = 1 + LETTERS_N * (1 + LETTERS_N * (1 + LETTERS_N)) };
 

@@ -6,7 +6,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
 enum { KEY_BYTES_MAX = 255 };
 #define KEY(text) "Idempotency-Key: " text "\r\n"
 

@@ -8,7 +8,6 @@
 #include "base/random.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
 #define NDJSON "application/x-ndjson"
 
 /* ---- Requests ---- */

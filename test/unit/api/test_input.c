@@ -7,8 +7,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
-
 /* ---- Bodies ---- */
 
 struct row {

@@ -7,8 +7,6 @@
 #include "base/ulid.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
-
 enum { SECOND_MS = 1000, HOUR_MS = 3600 * SECOND_MS };
 
 struct id {

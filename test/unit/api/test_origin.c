@@ -2,7 +2,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
 #define ALLOWED "https://app.example"
 #define FROM(origin) "Origin: " origin "\r\n"
 #define EXPOSED                                                                                              \

@@ -3,7 +3,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
 #define AT(path) "X-Forwarded-Prefix: " path "\r\n"
 
 static void paths_begin_with_it(void **state) {

@@ -6,7 +6,6 @@
 #include "api_client.h"
 #include "unit.h"
 
-#define ITEMS "/v1/collections/items"
 #define NDJSON "Accept: application/x-ndjson\r\n"
 
 static void put(struct client *c, const char *id, const char *body) {

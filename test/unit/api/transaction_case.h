@@ -4,7 +4,6 @@
 
 #include "api_client.h"
 
-#define ITEMS "/v1/collections/items"
 #define TRANSACTIONS "/v1/transactions"
 #define PUT_NEW "{\"method\":\"put\",\"path\":\"items/new\",\"body\":{}}"
 
