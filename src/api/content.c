@@ -260,7 +260,7 @@ static void append_advice(const struct exchange *x, struct bytes *out) {
     bytes_append_string(out, "Send the fields to change with Content-Type: application/merge-patch+json (or "
                              "application/json), or a list of operations with application/json-patch+json.");
   } else if (can_import && content_is(request, table_types)) {
-    bytes_append_string(out, "This spreadsheet format is not supported. Save the table as CSV, and run: ");
+    bytes_append_string(out, "This spreadsheet format is not supported. Save the table as CSV, and send: ");
     request_append_upload_command(x, API_TABLE_TYPE, out);
   } else if (can_import && content_is(request, line_types)) {
     bytes_append_string(out, "To import many documents, one per line, run: ");
