@@ -53,24 +53,27 @@ enum api_action job_propose(struct exchange *x, struct job *job, const struct co
 }
 
 bool job_try_propose(struct exchange *x, struct job *job, const struct command *command,
-                     uint64_t growth_bytes) {
-  if (!writes_try_propose(x, command, growth_bytes)) return false;
+                     uint64_t growth_bytes, struct error *error) {
+  if (!writes_try_propose(x, command, growth_bytes, error)) return false;
   job->proposals_n++;
   return true;
 }
 
 /* The replica frees one view at a time, a little in each turn, but many short lists can finish in one turn.
  * Most of their views share all records with the store, and are freed here at once. */
-void job_release_view(struct replica *replica, struct store_view *view) {
+void job_release_view(const struct job *job, struct store_view *view) {
   enum { RECORDS_AT_ONCE = 64 };
-  if (replica == NULL)
+  if (job->replica == NULL)
     store_view_free(view);
   else if (!store_view_free_some(view, RECORDS_AT_ONCE))
-    replica_retire_view(replica, view);
+    replica_retire_view(job->replica, view);
 }
 
 void job_close(struct replica *replica, struct api_call *call) {
-  if (call->job != NULL) call->job->type->release(replica, call->job);
+  if (call->job != NULL) {
+    call->job->replica = replica;
+    call->job->type->release(call->job);
+  }
   call->job = NULL;
   slot_release(call);
 }
@@ -94,7 +97,7 @@ static enum api_action reject_job(struct exchange *x, struct job *job) {
 
 enum api_action api_work(struct api *api, const struct api_view *view, struct replica *replica,
                          struct api_call *call, void *waiter, size_t *budget, struct bytes *out) {
-  struct exchange x = exchange_resume(api, view, replica, call, waiter, out);
+  struct exchange x = exchange_new(api, view, replica, call, waiter, out);
   struct job *job = call->job;
   if (job->is_denied || !access_is_still_valid(&x)) return end_when_responded(&x, reject_job(&x, job));
   return end_when_responded(&x, job->type->step(&x, job, budget));

@@ -4,7 +4,7 @@
  * All requests together may take NODE_TURN_UNITS of a turn. The others wait for the next turn, which comes
  * at once, and between two turns the shell reads its sockets. Probes come first, and where tokens are needed,
  * requests without one get a part of the turn only. A request that takes longer than a turn
- * (api/internal.h) is worked at in slices. These requests take turns, with the units that short ones leave,
+ * (api/job.h) is worked at in slices. These requests take turns, with the units that short ones leave,
  * but get one slice in any case. Only the first call of a connection is worked at, and only while the
  * connection's output has room. So an answer that streams takes no more memory than its client has left
  * unread.
@@ -69,22 +69,22 @@ static void timing_end(struct clients *c, struct call *call) {
   c->slow_told++;
 
   const uint64_t waited_us = call->begun_us - call->read_us;
-  const struct api_progress *progress = c->view->progress;
+  const struct api_progress *progress = c->view->report.progress;
   struct bytes why = {0};
   if (waited_us > took_us / 2) {
     bytes_printf(&why, ": it waited %" PRIu64 " ms for %s", waited_us / 1000,
-                 call->was_leaderless ? "a leader" : "those before it");
+                 call->was_leaderless ? "a leader" : "earlier requests");
   } else if (call->is_forwarded) {
     bytes_append_string(&why, ": it waited for the leader's answer");
   } else if (call->due_us != 0) {
-    bytes_append_string(&why, ": it waited until the leader had confirmed what is committed");
+    bytes_append_string(&why, ": it waited for the leader to confirm the commit index");
   } else if (call->is_write && call->status < 300 && progress != NULL && progress->commit_us >= took_us / 2) {
     /* The last commit took as long as this write, so the write was part of it. */
-    bytes_printf(&why, ": a majority had it after %" PRIu64 " ms, ", progress->commit_us / 1000);
+    bytes_printf(&why, ": a majority had stored it after %" PRIu64 " ms, ", progress->commit_us / 1000);
     if (progress->commit_stored_us > 0)
       bytes_printf(&why, "this node's own disk after %" PRIu64 " ms", progress->commit_stored_us / 1000);
     else
-      bytes_append_string(&why, "this node's own disk has yet to write it");
+      bytes_append_string(&why, "this node's own disk has not written it yet");
   }
   api_call_route(&call->api, &method, &pattern);
   outbox_log(c->outbox, NODE_LOG_WARN, "%s %s took %" PRIu64 " ms, with status %d%.*s", method, pattern,
@@ -316,7 +316,7 @@ static void complete_due(struct clients *c, struct call *call) {
 static bool take_back(struct clients *c, struct call *call, const struct replica_result *result) {
   struct client *client = call->client;
   const bool is_refused =
-      result->verdict == REPLICA_NOT_LEADER || (result->verdict == REPLICA_BUSY && c->view->hands_on);
+      result->verdict == REPLICA_NOT_LEADER || (result->verdict == REPLICA_BUSY && c->view->is_transferring);
   if (client == NULL || !call->is_write || !is_refused || call->body_streams || call->begun) return false;
   if (call->request != NULL) return resend_later(c, call);
   if (!client->has_request || client->taken_back || list_last(&client->calls) != &call->link) return false;
@@ -503,7 +503,7 @@ static void abandon(struct clients *c, struct client *client) {
     if (call->state == CALL_IS_DUE && !call->is_write) call->api.result.verdict = REPLICA_NOT_LEADER;
     if (call->state == CALL_IS_DUE) complete_due(c, call);
     const bool can_go_on = call->state == CALL_WORKS || call->state == CALL_SLEEPS;
-    if (can_go_on && call->api.is_watching && c->view->stops) { /* it gets a proper end */
+    if (can_go_on && call->api.is_watching && c->view->is_stopping) { /* it gets a proper end */
       size_t left = SLICE_UNITS;
       call->api.must_finish = true;
       call_went_on(call, api_work(c->api, c->view, c->replica, &call->api, call, &left, &call->answer));

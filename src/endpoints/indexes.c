@@ -28,12 +28,12 @@ bool index_path_check(struct exchange *x) {
   if (error == NULL) error = member.n > MEMBER_BYTES_MAX ? "is too long" : "has control characters";
   return reject_request(
       x, PROBLEM_INVALID_MEMBER,
-      "\"%.*s\" is no member that can have an index: it %s. Examples: price, address.city, tags.0; "
-      "or, for a name with a dot, a JSON pointer whose slashes are %%2F, as %%2Fa.b.",
+      "Cannot index the field \"%.*s\": the path %s. Valid paths are price, address.city or tags.0. For a "
+      "name with a dot, use a JSON pointer with %%2F for each slash, such as %%2Fa.b.",
       (int)member.n, member.at, error);
 }
 
-/* ---- Showing ---- */
+/* ---- Showing indexes ---- */
 
 static void append_fields(struct bytes *out, struct slice name) {
   struct slice fields[INDEX_FIELDS_MAX];
@@ -47,11 +47,11 @@ static void append_fields(struct bytes *out, struct slice name) {
 }
 
 static void append_index(struct bytes *out, const struct store_index *index) {
-  bytes_append_string(out, "{");
+  element_open(out);
   field_string(out, "collection", index->collection);
   field_string(out, "member", index->member);
   const char *state = index->is_ready ? "ready" : index->lacks_memory ? "memory_short" : "building";
-  field_string(out, "state", slice_of(state));
+  field_text(out, "state", state);
   field_u64(out, "documents", index->documents);
   append_fields(out, index->member);
   field_u64(out, "memory_bytes", index->memory_bytes);
@@ -66,7 +66,7 @@ static enum api_action respond_index(const struct exchange *x, int status, const
 
 static enum api_action respond_not_found(const struct exchange *x) {
   return respond_problem(&x->response, PROBLEM_INDEX_NOT_FOUND,
-                         "There is no index on this member of this collection; GET /v1/indexes shows all.");
+                         "This collection has no index on this field; GET /v1/indexes lists all indexes.");
 }
 
 enum api_action index_get(struct exchange *x) {
@@ -81,39 +81,37 @@ enum api_action indexes_get(struct exchange *x) {
   struct store_index index;
   struct bytes body = {0};
   bytes_append_string(&body, "[");
-  for (size_t i = 0; store_index_at(store, i, &index); i++) {
-    if (!access_sees(x, index.collection)) continue;
-    if (body.n > 1) bytes_append_string(&body, ",");
-    append_index(&body, &index);
-  }
+  for (size_t i = 0; store_index_at(store, i, &index); i++)
+    if (access_sees(x, index.collection)) append_index(&body, &index);
   bytes_append_string(&body, "]");
   return respond_json(&x->response, 200, &body);
 }
 
-/* ---- Declaring and removing ----
+/* ---- Declaring and removing indexes ----
  *
- * The store is read first. If the index is there already, or is not there to be removed, the request is
- * answered without an entry in the log, which old nodes could not read. */
+ * The job reads the store first. If there is nothing to change, it responds without writing a log entry,
+ * which old nodes could not read. */
 
 struct index_change {
   struct job job;
-  struct command command; /* its slices point into `names` */
-  struct bytes names;     /* owned */
+  struct command command; /* points into `names` */
+  struct bytes names;     /* the collection name followed by the field path; owned */
 };
 
-/* This node's estimate decides. A node that has less memory gives the index up by itself. */
+/* The leader decides by its own memory. A node with less memory stops building the index by itself. */
 static bool has_memory_for(const struct exchange *x, const struct command *command, struct error *error) {
   enum { MIB = 1024 * 1024 };
   uint64_t bytes;
   if (x->view->memory_short != NULL) return error_set(error, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
   return store_index_fits(replica_store(x->replica), command->collection, command->id, &bytes) ||
-         error_set(error, PROBLEM_STORE_FULL,
-                   "There is no room in memory for this index, which needs about %" PRIu64
-                   " MiB; delete another index or documents, or add memory. Lists work without it.",
-                   bytes / MIB + 1);
+         error_set(
+             error, PROBLEM_STORE_FULL,
+             "There is not enough memory for this index, which needs about %" PRIu64
+             " MiB; delete another index or documents, or add memory. Queries also work without an index.",
+             bytes / MIB + 1);
 }
 
-/* The store may be read. */
+/* Proposes the change once the store is readable, unless there is nothing to change. */
 static enum api_action propose(struct exchange *x, struct index_change *c) {
   struct store_index index;
   struct error error;
@@ -151,9 +149,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   }
 }
 
-static void release(struct replica *replica, struct job *job) {
+static void release(struct job *job) {
   struct index_change *c = CONTAINER_OF(job, struct index_change, job);
-  (void)replica;
   bytes_close(&c->names);
   free(c);
 }

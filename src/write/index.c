@@ -4,6 +4,7 @@
 
 #include "api/access.h"
 #include "api/job.h"
+#include "api/writes.h"
 
 enum { INDEXES_RESERVED = 4 }; /* kept free for tokens that have all collections */
 
@@ -18,11 +19,10 @@ static bool is_within_share(const struct exchange *x, struct error *error) {
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++, all_n++)
     own_n += access_sees(x, index.collection);
   if (all_n + own_n >= STORE_INDEXES_MAX || all_n + INDEXES_RESERVED >= STORE_INDEXES_MAX)
-    return error_set(
-        error, PROBLEM_TOO_MANY_INDEXES,
-        "A token for some collections can have half of the indexes that others leave, and this one "
-        "has %zu. DELETE one that no list needs, or declare it with a token for all collections.",
-        own_n);
+    return error_set(error, PROBLEM_TOO_MANY_INDEXES,
+                     "This token has used up its share of the cluster's indexes: it has %zu. Delete an index "
+                     "that you do not need, or use a token that is not limited to some collections.",
+                     own_n);
   if (x->call->slot == NULL) slot_add(x, &pending_indexes);
   return true;
 }
@@ -30,7 +30,6 @@ static bool is_within_share(const struct exchange *x, struct error *error) {
 bool index_may_be_declared(const struct exchange *x, struct slice collection, struct slice field,
                            struct error *error) {
   struct store_index index;
-  if (store_find_index(replica_store(x->replica), collection, field, &index)) return true;
-  if (x->view->older_members == NULL) return is_within_share(x, error);
-  return error_set(error, PROBLEM_CLUSTER_TOO_OLD, "Indexes %s", x->view->older_members);
+  return store_find_index(replica_store(x->replica), collection, field, &index) ||
+         (protocol_check(x, PROTOCOL_INDEXES, error) && is_within_share(x, error));
 }

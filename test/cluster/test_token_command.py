@@ -83,7 +83,7 @@ def test_a_token_of_the_environment(shell, shop):
     file.chmod(0o644)
     assert "is readable by all users of this host" in shell.refused("status", CORACLE_TOKEN_FILE="token")
 
-    assert "this needs the right to manage" in shell.refused("token", "list", CORACLE_TOKEN=shop)
+    assert "needs the right to manage" in shell.refused("token", "list", CORACLE_TOKEN=shop)
     for token, why in (
         (shop[:-3], "is not whole"),
         ("x" * 40, "is not known here"),
@@ -125,7 +125,7 @@ def test_without_the_secret(shell, shop):
 
 
 def test_changes(shell, shop):
-    assert "There is a token of that name" in shell.refused("token", "add", "shop", "--may", "read")
+    assert "A token with this name already exists" in shell.refused("token", "add", "shop", "--may", "read")
     ready = "m" * 40
     assert shell.done("token", "add", "bot", "--may", "watch", "--from", "-", stdin=ready) == ""
     assert "3 voters" in shell.done("members", CORACLE_TOKEN=ready)

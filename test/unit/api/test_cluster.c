@@ -63,18 +63,18 @@ static void cluster_shows_the_members(void **state) {
   (void)state;
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
-  c.view.founded_wall_ms = UINT64_C(1700000000123);
+  c.view.report.founded_wall_ms = UINT64_C(1700000000123);
   c.members[0].match_known = true, c.members[0].match = 17;
   c.members[1].match_known = true, c.members[1].match = 16;
   c.members[1].contact_known = true, c.members[1].last_contact_ms = 12;
   c.members[1].up_known = c.members[1].up = true;
   c.members[2].up_known = true;
-  c.view.size = 3, c.view.voteless = "another node";
+  c.view.report.size = 3, c.view.report.no_vote_reason = "another node";
   c.members[0].storage = STORAGE_FULL, c.members[1].storage = STORAGE_HANGS;
   c.members[2].storage = STORAGE_UNKNOWN;
   c.members[0].voter_state = API_VOTER_DISK_FULL, c.members[1].voter_state = API_VOTER_COUNTS;
-  c.view.may_fail_known = true, c.view.may_fail = 2;
-  c.view.heartbeat_ms = 50, c.view.election_timeout_ms = 500, c.view.unopened = 3;
+  c.view.report.may_fail_known = true, c.view.report.may_fail = 2;
+  c.view.heartbeat_ms = 50, c.view.election_timeout_ms = 500, c.view.report.undecrypted_n = 3;
   ask(&c, "GET", "/v1/cluster", NULL, NULL);
   assert_int_equal(c.status, 200);
   assert_header(&c, "Cache-Control", "no-store");
@@ -82,7 +82,8 @@ static void cluster_shows_the_members(void **state) {
       &c,
       "{\"cluster_id\":\"ab000000000000000000000000000001\",\"term\":7,"
       "\"leader\":{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\"},"
-      "\"commit\":17,\"applied\":16,\"self\":\"000000000000000a\",\"size\":3,\"members\":["
+      "\"commit\":17,\"applied\":16,\"self\":\"000000000000000a\",\"size\":3,\"protocol_version\":10,"
+      "\"members\":["
       "{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\",\"role\":\"voter\","
       "\"match\":17,\"last_contact_ms\":null,\"up\":null,\"storage\":\"full\","
       "\"counts\":false,\"why_not\":\"disk_full\"},"
@@ -109,7 +110,8 @@ static void cluster_of_a_fresh_node(void **state) {
   ask(&c, "GET", "/v1/cluster", NULL, NULL);
   assert_body_without_health(
       &c, "{\"cluster_id\":null,\"term\":0,\"leader\":null,\"commit\":17,\"applied\":16,"
-          "\"self\":\"000000000000000a\",\"size\":null,\"members\":[],\"may_fail\":null,"
+          "\"self\":\"000000000000000a\",\"size\":null,\"protocol_version\":null,\"members\":[],\"may_fail\":"
+          "null,"
           "\"data_bytes\":0,\"data_bytes_max\":null,\"uptime_ms\":42,\"founded\":null,"
           "\"options\":{\"heartbeat_ms\":0,\"election_timeout_ms\":0,\"max_document_bytes\":65536,"
           "\"cors_origin\":[]},\"datagrams_unopened\":0,\"anyone\":\"manage\",\"reachable\":true,"
@@ -146,7 +148,7 @@ static void the_leader_says_whether_it_takes_writes(void **state) {
   client_open_limited(&c, 1000);
   ask(&c, "GET", "/v1/cluster", NULL, NULL);
   assert_non_null(strstr(c.body, "\"writes_taken\":true}"));
-  c.view.writes_in_vain = "b stands still.";
+  c.view.report.writes_stalled = "b stands still.";
   ask(&c, "GET", "/v1/cluster", NULL, NULL);
   assert_non_null(strstr(c.body, "\"writes_taken\":false,\"writes_refused\":\"b stands still.\"}"));
   c.view.disk_full = "There is no room for writes on the disk of a.";
