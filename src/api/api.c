@@ -436,6 +436,7 @@ void api_call_close(struct api_call *call) {
   free(call->member_origin);
   call->member_origin = NULL;
   bytes_close(&call->prefix);
+  bytes_close(&call->advice);
   grant_unref(call->grant);
   call->grant = NULL;
 }

@@ -105,6 +105,7 @@ struct api_call {
   bool lacks_token;                /* the request was allowed without a token, although tokens exist */
   const char *notice;  /* an audit line for the node's log, or NULL; valid until the next request */
   const char *warning; /* a warning for the node's log, or NULL; valid until the next request */
+  struct bytes advice; /* why a list was costly, for the log if it was also slow; owned */
   bool is_shared;      /* the request came over a follower's shared connection, which must stay open */
   bool keep_alive;
   bool head_only;

@@ -304,11 +304,12 @@ void cors_headers(const struct origins *origins, const char *granted, struct byt
   if (origins->text.n > 0 || names_member) http_response_header(out, "Vary", slice_of("Origin"));
   if (granted == NULL) return;
   http_response_header(out, "Access-Control-Allow-Origin", slice_of(granted));
-  http_response_header(out, "Access-Control-Expose-Headers",
-                       slice_of("Accept-Patch, Accept-Post, Allow, Coracle-Expires-In, Coracle-Node, "
-                                "Coracle-Revision, Coracle-Role, "
-                                "Coracle-Staleness-Ms, Coracle-Term, Date, ETag, Idempotency-Replayed, Link, "
-                                "Location, Preference-Applied, Retry-After, Server, X-Total-Count"));
+  http_response_header(
+      out, "Access-Control-Expose-Headers",
+      slice_of("Accept-Patch, Accept-Post, Allow, Coracle-Expires-In, Coracle-Node, "
+               "Coracle-Revision, Coracle-Role, "
+               "Coracle-Staleness-Ms, Coracle-Term, Date, ETag, Idempotency-Replayed, Link, "
+               "Location, Preference-Applied, Retry-After, Server, Server-Timing, X-Total-Count"));
 }
 
 /* Allows the headers that the API knows, and every other header that the page asks for, because libraries add

@@ -31,13 +31,12 @@ struct csv_export {
   struct job job;
   const struct selection *selection; /* the call's */
   struct bytes head;                 /* of the response, as of the view; owned */
-  enum { CSV_RANKS, CSV_SORTS, CSV_COLLECTS, CSV_WRITES, CSV_IS_OVER } stage;
+  enum { CSV_SORTS, CSV_COLLECTS, CSV_WRITES, CSV_IS_OVER } stage;
   const char *error; /* why there is no export; static */
 
   /* The documents. Both scans begin at the same moment, so they find the same ones. */
   struct scan scans[2];               /* for the first pass, and for the rows */
-  struct best best;                   /* of a sorted export */
-  const struct store_record **sorted; /* the same in their order; owned; NULL: the order is by id */
+  const struct store_record **sorted; /* of a sorted export; owned; NULL: the order is by id */
   size_t sorted_n;
   uint64_t passed;                   /* documents in this pass, with those before the offset */
   const struct store_record *record; /* the current one; the view's; NULL: the next one is due */
@@ -205,31 +204,19 @@ static bool find_values(struct csv_export *e, size_t *budget) {
 static void sort_some(struct csv_export *e, size_t *budget) {
   const struct selection *s = e->selection;
   struct scan *scan = &e->scans[0];
-  if (e->stage == CSV_SORTS && e->best.n > 0) {
-    const size_t position = e->best.n - 1;
-    e->sorted[position] = best_take_last(&e->best, budget).document;
-    return;
-  }
-  if (e->stage == CSV_SORTS) {
-    best_close(&e->best);
-    e->stage = s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
-    return;
-  }
   const enum scan_result matching = scan_next(scan, budget);
-  if (matching == SCAN_MATCH) {
-    struct ranked row = {.place.id = store_record_id(scan->record), .document = scan->record};
-    judge_place(&scan->judge, &row.place);
-    if (s->after.n == 0 || order_compare(&s->query, &row.place, &s->after_place) > 0)
-      best_add(&e->best, &row, budget);
-    if (e->best.n > SELECTION_SORTED_MAX)
-      e->error =
-          "A sorted export can have 100000 documents, with those before its offset. Leave out sort, or "
-          "add filters or a limit.";
-  } else if (matching == SCAN_END) {
-    e->sorted_n = e->best.n;
-    e->sorted = memory_alloc((e->sorted_n + 1) * sizeof(struct store_record *));
-    e->stage = CSV_SORTS;
+  if (scan->best.n > SELECTION_SORTED_MAX || scan->sorted_n > SELECTION_SORTED_MAX) {
+    e->error = "A sorted export can have 100000 documents, with those before its offset. Leave out sort, or "
+               "add filters or a limit.";
+    return;
   }
+  if (matching == SCAN_MORE) return;
+  /* A scan with an order has found all its matches before it gives the first. */
+  if (e->sorted == NULL) e->sorted = memory_alloc((scan->sorted_n + 1) * sizeof(struct store_record *));
+  if (matching == SCAN_MATCH)
+    e->sorted[e->sorted_n++] = scan->record;
+  else
+    e->stage = s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
 }
 
 /* Looks for the next document of this pass, or ends the pass. */
@@ -293,7 +280,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     }
   }
   response_chunk(&x->response, &text);
-  job->bytes = sizeof *e + e->names_bytes + e->best.capacity * sizeof(struct ranked) +
+  job->bytes = sizeof *e + e->names_bytes + scan_bytes(&e->scans[0]) + scan_bytes(&e->scans[1]) +
                e->sorted_n * sizeof(struct store_record *);
   if (e->error != NULL)
     respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", e->error);
@@ -308,7 +295,6 @@ static void release(struct replica *replica, struct job *job) {
   struct csv_export *e = CONTAINER_OF(job, struct csv_export, job);
   job_release_view(replica, scan_close(&e->scans[0]));
   job_release_view(replica, scan_close(&e->scans[1]));
-  best_close(&e->best);
   free(e->sorted);
   for (size_t i = 0; i < e->columns_n; i++) bytes_close(&e->columns[i].name);
   bytes_close(&e->head);
@@ -317,7 +303,7 @@ static void release(struct replica *replica, struct job *job) {
 
 enum api_action csv_export(struct exchange *x, const struct selection *s) {
   static const struct job_type type = {.step = step, .release = release};
-  const bool is_sorted = s->query.keys_n > 0, selects = query_selects(&s->query);
+  const bool is_sorted = s->query.keys_n > 0;
   if (s->with_revision)
     return respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,
@@ -330,15 +316,12 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
   struct csv_export *e = memory_zalloc(sizeof *e);
   write_head(x, s, &e->head);
   e->selection = s;
-  e->stage = is_sorted ? CSV_RANKS : s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
+  e->stage = is_sorted ? CSV_SORTS : s->query.fields.n > 0 ? CSV_WRITES : CSV_COLLECTS;
   for (size_t i = 0; i < s->query.fields.n; i++) add_field(e, &s->query.fields.paths[i]);
 
   const uint64_t wanted = s->limit < UINT64_MAX - s->offset ? s->offset + s->limit : UINT64_MAX;
-  e->best = (struct best){.query = &s->query,
-                          .max = wanted <= SELECTION_SORTED_MAX ? (size_t)wanted : SELECTION_SORTED_MAX + 1};
-  const struct scan_goal by_id = {.after = slice_of_bytes(&s->after), .first = wanted, .by_id = true},
-                         ranked = {.first = selects ? UINT64_MAX : e->best.max};
-  for (size_t i = 0; i < 2; i++)
-    scan_open(&e->scans[i], replica_store(x->replica), x->collection, s, is_sorted ? &ranked : &by_id);
+  const struct scan_goal goal = {
+      .first = is_sorted && wanted > SELECTION_SORTED_MAX ? SELECTION_SORTED_MAX + 1 : wanted};
+  for (size_t i = 0; i < 2; i++) scan_open(&e->scans[i], replica_store(x->replica), x->collection, s, &goal);
   return job_begin(x, &e->job, &type);
 }

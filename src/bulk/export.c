@@ -4,7 +4,7 @@
  *
  * An export has a whole collection; a backup has all collections, in lines of its own (backup.h). Both copy
  * the documents as they are. A selected export has the documents that meet conditions, or some of their
- * members, and looks at each document. */
+ * fields, and takes them from a scan (query/scan.h). */
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -330,7 +330,7 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
     e->is_written = false;
   }
   response_chunk(&x->response, &text);
-  job->bytes = e->line.capacity;
+  job->bytes = e->line.capacity + scan_bytes(&e->scan);
   if (!e->is_over) return API_WORKING;
   return response_end_stream(&x->response);
 }
@@ -353,9 +353,7 @@ enum api_action selection_export(struct exchange *x, const struct selection *s) 
   if (a->head_only) return API_RESPONDED;
   struct selected_export *e = memory_zalloc(sizeof *e);
   const uint64_t room = UINT64_MAX - s->offset;
-  const struct scan_goal goal = {.after = slice_of_bytes(&s->after),
-                                 .first = s->limit < room ? s->offset + s->limit : UINT64_MAX,
-                                 .by_id = true};
+  const struct scan_goal goal = {.first = s->limit < room ? s->offset + s->limit : UINT64_MAX};
   e->skipped = s->offset;
   e->left = s->limit;
   scan_open(&e->scan, replica_store(x->replica), x->collection, s, &goal);

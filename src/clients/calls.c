@@ -54,7 +54,8 @@ static void log_slow_rest(struct clients *c) {
 static void timing_end(struct clients *c, struct call *call) {
   if (call->is_counted) return;
   call->is_counted = true;
-  const uint64_t end_us = call->due_us != 0 ? call->due_us : timing_now_us(c);
+  const bool has_scanned = call->api.advice.n > 0; /* a long list does its work after the read's result */
+  const uint64_t end_us = call->due_us != 0 && !has_scanned ? call->due_us : timing_now_us(c);
   const uint64_t took_us = call->read_us != 0 ? end_us - call->read_us : 0; /* 0: it was malformed */
   const char *method, *pattern;
   api_requests_count(c->numbers.requests, &call->api, call->status, took_us);
@@ -76,6 +77,9 @@ static void timing_end(struct clients *c, struct call *call) {
                  call->was_leaderless ? "a leader" : "those before it");
   } else if (call->is_forwarded) {
     bytes_append_string(&why, ": it waited for the leader's answer");
+  } else if (has_scanned && (call->due_us == 0 || end_us - call->due_us > took_us / 2)) {
+    bytes_append_string(&why, ": ");
+    bytes_append_slice(&why, slice_of_bytes(&call->api.advice));
   } else if (call->due_us != 0) {
     bytes_append_string(&why, ": it waited until the leader had confirmed what is committed");
   } else if (call->is_write && call->status < 300 && progress != NULL && progress->commit_us >= took_us / 2) {

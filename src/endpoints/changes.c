@@ -19,6 +19,7 @@
 #include "base/codec.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
+#include "query/shortlist.h"
 #include "watch/tail.h"
 #include "watch/watchers.h"
 
@@ -56,6 +57,7 @@ struct position {
 struct choice {
   struct judge judge;
   struct selected_row row;
+  struct shortlist shortlist; /* lets the tail skip documents while it tells all of them */
 };
 
 struct feed {
@@ -71,6 +73,7 @@ struct feed {
 
   struct store_record *record; /* the document that is being sent; a reference; NULL: there is none */
   bool is_first;               /* as in struct change */
+  bool may_skip;               /* the tail may skip the documents behind it that do not match */
   bool is_begun;               /* its event is; before, the conditions are judged */
   size_t offset;               /* number of its bytes that were written */
   struct choice *choice;       /* owned; NULL: none is needed */
@@ -247,6 +250,32 @@ static void write_document(struct feed *f, const struct selection *s, struct byt
   end_document(f);
 }
 
+static void close_shortlist(struct replica *replica, struct feed *f) {
+  struct store_view *view = f->choice != NULL ? shortlist_close(&f->choice->shortlist) : NULL;
+  if (view != NULL) job_release_view(replica, view);
+}
+
+static void close_choice(struct replica *replica, struct feed *f) {
+  close_shortlist(replica, f);
+  if (f->choice != NULL) judge_close(&f->choice->judge);
+  free(f->choice);
+  f->choice = NULL;
+}
+
+/* Moves the tail from f->record to just before the next match, where an index knows it. */
+static void skip_to_match(struct exchange *x, struct feed *f, size_t *budget) {
+  struct store_view *retired;
+  struct slice id;
+  const enum shortlist_result result =
+      shortlist_next(&f->choice->shortlist, replica_store(x->replica), f->selection,
+                     store_record_collection(f->record), store_record_id(f->record), budget, &id, &retired);
+  if (retired != NULL) job_release_view(x->replica, retired);
+  f->may_skip = result == SHORTLIST_MORE;
+  if (f->tail.walk == NULL) return; /* the tail was reset meanwhile */
+  if (result == SHORTLIST_NEXT) tail_skip(&f->tail, id);
+  if (result == SHORTLIST_END) tail_skip(&f->tail, (struct slice){0});
+}
+
 /* Writes changes until all that are applied were told (END), there is no room or budget left (MORE), or the
  * next ones have to come from the disk (WAITS). */
 static enum tail_result write_changes(struct exchange *x, struct feed *f, struct bytes *out, size_t *budget) {
@@ -254,6 +283,10 @@ static enum tail_result write_changes(struct exchange *x, struct feed *f, struct
   const size_t before = x->response.out->n;
   struct change change;
   while (*budget > 0 && before + out->n < API_STREAM_BYTES) {
+    if (f->may_skip) {
+      skip_to_match(x, f, budget);
+      continue;
+    }
     if (f->record != NULL) {
       write_document(f, s, out, API_STREAM_BYTES - before - out->n, budget);
       continue;
@@ -268,8 +301,10 @@ static enum tail_result write_changes(struct exchange *x, struct feed *f, struct
       if (f->choice == NULL) f->choice = memory_zalloc(sizeof *f->choice);
       f->choice->judge.query = &s->query;
       if (query_selects(&s->query)) judge_begin(&f->choice->judge, store_record_body(change.record));
+      f->may_skip = change.is_first && query_selects(&s->query);
       break;
     case CHANGE_RESET:
+      close_shortlist(x->replica, f); /* it is older than the moment from which the log will continue */
       /* The client discards all that it knows. If its connection ends before the next position, its old one
        * would lack the rest; so it gets the position 0 here, from which everything is told again. */
       if (f->media == MEDIA_EVENTS) bytes_append_string(out, "id: 0\n");
@@ -392,9 +427,7 @@ static enum api_action wait_for_changes(struct exchange *x, struct feed *f, stru
     until_ms = f->told_ms + QUIET_MS;
   } else if (f->has_news || f->since.type == POSITION_NOW || x->call->must_finish || now_ms >= until_ms)
     return end_poll(x, f, scoped_id(x->view, f->scope, id), f->tail.index, text);
-  if (f->choice != NULL) judge_close(&f->choice->judge);
-  free(f->choice);
-  f->choice = NULL;
+  close_choice(x->replica, f);
   f->watcher.owner = x->waiter;
   watchers_add(f->api->watchers, &f->watcher, f->tail.collections, f->tail.index, until_ms);
   return API_SLEEPING;
@@ -409,6 +442,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   follow_grant(x, f);
   const enum tail_result result = write_changes(x, f, &text, budget);
   tail_rest(&f->tail);
+  job->bytes = f->choice != NULL && result != TAIL_END ? shortlist_bytes(&f->choice->shortlist) : 0;
   if (result == TAIL_END) return wait_for_changes(x, f, &text);
   send_text(x, f, &text);
   if (result == TAIL_MORE) return API_WORKING;
@@ -421,13 +455,11 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 
 static void release(struct replica *replica, struct job *job) {
   struct feed *f = CONTAINER_OF(job, struct feed, job);
-  (void)replica;
   if (watcher_is_in(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher);
   watchers_leave(f->api->watchers, &f->watcher);
   if (f->reads) tail_close(&f->tail);
   end_document(f);
-  if (f->choice != NULL) judge_close(&f->choice->judge);
-  free(f->choice);
+  close_choice(replica, f);
   bytes_close(&f->followed);
   --*streams_counter(f->api);
   free(f);

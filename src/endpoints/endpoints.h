@@ -55,6 +55,7 @@ struct listing {
   struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
   struct bytes link_after;   /* the `after` parameter as it was sent; owned */
   bool has_json_server_page; /* the page is given by _start, _end, _page or _limit */
+  bool explains;             /* the response has the plan in place of the documents */
 };
 
 /* Checks that the parameters fit together, and completes the request's listing. */

@@ -85,6 +85,16 @@ static void unwrap_where(struct slice *name, struct slice *value) {
   *value = (struct slice){equals + 1, value->n - name->n - 1};
 }
 
+/* This parameter is in no table, because it is a filter like any other name in the style of json-server. */
+static bool read_explain(struct exchange *x, struct slice name, struct slice value) {
+  if (slice_is(value, "false")) return true;
+  if (!slice_is(value, "true")) return parameter_reject_value(x, name, value, "true or false");
+  if (x->media & MEDIA_EXPORTS)
+    return reject(x, "The parameter explain is for pages, not for exports. Send Accept: application/json.");
+  listing_ensure(x)->explains = true;
+  return true;
+}
+
 /* Reads a parameter that is in no table. It is a filter if it has an operator, as in price:lt=5, or is "id".
  * In a request in the style of json-server, any field name is a filter. */
 static bool read_filter(struct exchange *x, struct slice name, struct slice value) {
@@ -97,6 +107,7 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
       (name.n > 0 && name.at[0] != '_' && (has_json_server_page(x) || parameter_is_given(x, "_sort"))))
     return reject_unless(x, query_add_plain(&listing_ensure(x)->selection.query, name, value, &message),
                          &message);
+  if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
   if (slice_is(name, "where"))
     return reject(x, "The parameter where takes one filter, as in where=left:lt=5.");
   if (x->collection.at == NULL)

@@ -1,8 +1,7 @@
 /* Lists, a page at a time: the collections, and the documents of one.
  *
- * A plain page is answered at once. A page with conditions, an order, an offset or the like is a work: all
- * documents that may be on it go by in slices, as of one revision (query/scan.h). Of a sorted list no more
- * documents are kept than there are up to the end of the page. */
+ * A plain page is answered at once. A page with filters, an order, an offset or the like is a job, which
+ * takes its documents from a scan (query/scan.h). */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -11,7 +10,7 @@
 #include "base/memory.h"
 #include "bulk/bulk.h"
 #include "endpoints/endpoints.h"
-#include "query/scan.h"
+#include "endpoints/explain.h"
 
 enum {
   PAGE_BYTES_MAX = 2 * 1024 * 1024,                  /* a page ends early when it reaches this size */
@@ -68,8 +67,9 @@ enum api_action collection_get(struct exchange *x) {
   const struct store_record *record = store_after(store, x->collection, parameter_text(x, "after"));
   struct bytes body = {0};
   struct slice last = {0};
+  uint64_t n = 0;
   bytes_append_string(&body, "[");
-  for (uint64_t n = 0; record != NULL && n < limit && body.n < PAGE_BYTES_MAX; n++) {
+  for (; record != NULL && n < limit && body.n < PAGE_BYTES_MAX; n++) {
     if (n > 0) bytes_append_string(&body, ",");
     bytes_append_slice(&body, store_record_body(record));
     last = store_record_id(record);
@@ -79,6 +79,7 @@ enum api_action collection_get(struct exchange *x) {
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_header_u64(x->response.out, "X-Total-Count", store_count(store, x->collection));
+  explain_plain_timing(x->response.out, n);
   if (record != NULL) link_plain_page(x, last);
   response_end_json(&x->response, &body);
   return API_RESPONDED;
@@ -115,52 +116,23 @@ enum api_action collections_get(struct exchange *x) {
 struct page {
   struct job job;
   struct bytes head; /* of the answer, as of the view */
-  enum { PAGE_LOOKS, PAGE_SORTS, PAGE_WRITES } stage;
-  bool goes_through; /* it looks at all documents, to count the matches */
-  bool is_ranked;    /* the documents do not come in the order of the list */
-  uint64_t total;  /* matches, as far as they are known */
-  uint64_t behind; /* matches behind `after` */
   struct scan scan;
-  struct best best;    /* if it is ranked: the first matches behind `after` */
+  bool has_rows;       /* the scan has ended */
   struct ranked *rows; /* the documents of the page, up to `limit`; owned */
   size_t rows_n, written_n;
   struct selected_row row;
   struct bytes body;
 };
 
-/* False: the budget is used up. True: nothing further can be on the page, or has to be known. */
-static bool look(struct page *p, size_t *budget) {
+/* Returns false if the budget ran out. */
+static bool find_rows(struct page *p, size_t *budget) {
   const struct selection *s = p->scan.selection;
   for (;;) {
     const enum scan_result matching = scan_next(&p->scan, budget);
-    if (matching == SCAN_MORE) return false;
-    if (matching == SCAN_END) return true;
-    struct ranked row = {.place.id = store_record_id(p->scan.record), .document = p->scan.record};
-    judge_place(&p->scan.judge, &row.place);
-    if (p->goes_through) p->total++;
-    if (s->after.n > 0 && order_compare(&s->query, &row.place, &s->after_place) <= 0) continue;
-    p->behind++;
-    if (p->is_ranked)
-      best_add(&p->best, &row, budget);
-    else if (p->behind > s->offset && p->rows_n < s->limit)
-      p->rows[p->rows_n++] = row;
-    /* One match behind the page is looked for: it shows that there is a next page. */
-    if (!p->goes_through && !p->is_ranked && p->behind > s->offset && p->behind - s->offset > s->limit)
-      return true;
+    if (matching != SCAN_MATCH) return matching == SCAN_END;
+    if (p->scan.given > s->offset && p->rows_n < s->limit)
+      p->rows[p->rows_n++] = (struct ranked){p->scan.place, p->scan.record};
   }
-}
-
-/* The page consists of the last documents that were kept. They come out from its end on. */
-static bool sort(struct page *p, size_t *budget) {
-  const uint64_t offset = p->scan.selection->offset;
-  if (p->best.n <= offset) return true;
-  if (p->rows_n == 0) p->rows_n = p->best.n - (size_t)offset;
-  while (p->best.n > offset) {
-    if (*budget == 0) return false;
-    const size_t place = p->best.n - (size_t)offset - 1;
-    p->rows[place] = best_take_last(&p->best, budget);
-  }
-  return true;
 }
 
 static bool write_rows(struct page *p, size_t *budget) {
@@ -208,20 +180,17 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct page *p = CONTAINER_OF(job, struct page, job);
   const struct selection *s = p->scan.selection;
   struct bytes *out = x->response.out;
-  job->bytes = (p->best.capacity + (size_t)s->limit) * sizeof *p->rows + p->body.capacity;
-  if (p->stage == PAGE_LOOKS) {
-    if (!look(p, budget)) return API_WORKING;
-    p->stage = PAGE_SORTS;
-  }
-  if (p->stage == PAGE_SORTS) {
-    if (!sort(p, budget)) return API_WORKING;
-    p->stage = PAGE_WRITES;
-  }
-  if (!write_rows(p, budget)) return API_WORKING;
+  const struct listing *listing = listing_of(x);
+  job->bytes = scan_bytes(&p->scan) + (size_t)s->limit * sizeof *p->rows + p->body.capacity;
+  if (!p->has_rows && !find_rows(p, budget)) return API_WORKING;
+  p->has_rows = true;
+  if (!listing->explains && !write_rows(p, budget)) return API_WORKING;
   bytes_append_slice(out, slice_of_bytes(&p->head));
-  if (!s->is_uncounted) http_response_header_u64(out, "X-Total-Count", p->total);
-  if (p->written_n > 0 && p->behind > s->offset + p->written_n)
-    link_next_page(p, listing_of(x), &x->response);
+  if (!s->is_uncounted) http_response_header_u64(out, "X-Total-Count", p->scan.total);
+  explain_timing(out, &p->scan);
+  explain_for_log(x, &p->scan);
+  if (listing->explains) explain_plan(x, &p->scan, p->rows_n, &p->body);
+  if (p->written_n > 0 && p->scan.given > s->offset + p->written_n) link_next_page(p, listing, &x->response);
   response_end_json(&x->response, &p->body);
   return API_RESPONDED;
 }
@@ -229,7 +198,6 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 static void release(struct replica *replica, struct job *job) {
   struct page *p = CONTAINER_OF(job, struct page, job);
   job_release_view(replica, scan_close(&p->scan));
-  best_close(&p->best);
   free(p->rows);
   bytes_close(&p->head);
   bytes_close(&p->body);
@@ -238,7 +206,7 @@ static void release(struct replica *replica, struct job *job) {
 
 static enum api_action selection_page(struct exchange *x, const struct selection *s) {
   static const struct job_type type = {.step = step, .release = release};
-  const bool is_sorted = s->query.keys_n > 0, selects = query_selects(&s->query);
+  const bool is_sorted = s->query.keys_n > 0;
   const uint64_t total = store_count(replica_store(x->replica), x->collection);
   /* Documents up to the end of the page; beyond the end of the collection there is nothing to keep. */
   const uint64_t kept = s->offset < total ? s->offset + s->limit : 1;
@@ -249,17 +217,10 @@ static enum api_action selection_page(struct exchange *x, const struct selection
         "at %" PRIu64 ". Follow Link from page to page, which has no end; or add conditions.",
         SELECTION_SORTED_MAX, kept);
   struct page *p = memory_zalloc(sizeof *p);
-  p->goes_through = selects && !s->is_uncounted;
-  p->total = p->goes_through ? 0 : total;
-  p->best = (struct best){.query = &s->query, .max = (size_t)kept};
   p->rows = memory_alloc((size_t)s->limit * sizeof *p->rows);
-  const bool needs_all = p->goes_through || (selects && is_sorted);
-  const bool begins_behind = !p->goes_through && !is_sorted;
-  const struct scan_goal goal = {.after = begins_behind ? slice_of_bytes(&s->after) : (struct slice){0},
-                                 .first = needs_all ? UINT64_MAX : kept + 1, /* is there a next page? */
-                                 .by_id = !is_sorted && kept > SELECTION_SORTED_MAX};
+  /* One match behind the page shows that there is a next page. */
+  const struct scan_goal goal = {.first = kept + 1, .counts = !s->is_uncounted};
   scan_open(&p->scan, replica_store(x->replica), x->collection, s, &goal);
-  p->is_ranked = is_sorted || !scan_is_by_id(&p->scan);
   struct response head = x->response;
   head.out = &p->head;
   response_begin(&head, 200, CACHE_NO_STORE);

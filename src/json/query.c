@@ -181,7 +181,7 @@ bool query_add_plain(struct query *q, struct slice name, struct slice value, str
 const struct condition *query_ids(const struct query *q) {
   for (size_t i = 0; i < q->conditions_n; i++) {
     const struct condition *c = &q->conditions[i];
-    if ((c->op != OPERATOR_EQ && c->op != OPERATOR_IN) || !is_about(q, c, slice_of("id"))) continue;
+    if ((c->op != OPERATOR_EQ && c->op != OPERATOR_IN) || !query_is_about_id(q, c->path)) continue;
     /* An operand names one id, unless it is a number: its other spellings are equal too, so it has to be an
      * integer as an id spells it. */
     size_t n = 0;
@@ -196,13 +196,8 @@ const struct condition *query_ids(const struct query *q) {
   return NULL;
 }
 
-struct slice query_id_beginning(const struct query *q) {
-  for (size_t i = 0; i < q->conditions_n; i++) {
-    const struct condition *c = &q->conditions[i];
-    if (c->op == OPERATOR_STARTS_WITH && is_about(q, c, slice_of("id")))
-      return slice_of_bytes(&c->operands[0].folded);
-  }
-  return (struct slice){0};
+bool query_is_about_id(const struct query *q, size_t path) {
+  return q->paths.paths[path].n == 1 && slice_is(q->paths.paths[path].steps[0].name, "id");
 }
 
 /* ---- Order and fields ---- */

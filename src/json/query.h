@@ -107,9 +107,8 @@ bool query_set_search(struct query *, struct slice text, struct bytes *fault);
 /* Returns a condition that names the ids of all documents that can meet it; NULL: there is none, and any
  * document may meet the conditions. */
 const struct condition *query_ids(const struct query *);
-/* Returns the beginning of the ids of all these documents, in lower case; the ids may differ in the case of
- * ASCII letters. Empty: it is not known. */
-struct slice query_id_beginning(const struct query *);
+/* Returns true if the query's path of that number leads to the document's id. */
+bool query_is_about_id(const struct query *, size_t path);
 
 /* ---- Searching a string ----
  *

@@ -14,10 +14,6 @@ static size_t common_bytes(struct slice prefix, struct slice id) {
   return n;
 }
 
-bool id_prefix_matches(struct slice prefix, struct slice id) {
-  return common_bytes(prefix, id) == prefix.n;
-}
-
 bool id_prefix_next(struct slice prefix, struct slice from, struct bytes *next) {
   size_t n = common_bytes(prefix, from);
   uint8_t c;

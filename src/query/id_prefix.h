@@ -7,9 +7,8 @@
 
 #include "base/bytes.h"
 
-/* `prefix` is in lower case. */
-bool id_prefix_matches(struct slice prefix, struct slice id);
-/* Sets *next to the first such id that could be at `from` or behind it. False: there is none. */
+/* Sets *next to the first such id that could be at `from` or behind it. False: there is none. `prefix` is in
+ * lower case. */
 bool id_prefix_next(struct slice prefix, struct slice from, struct bytes *next);
 
 #endif

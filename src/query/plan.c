@@ -1,220 +1,113 @@
-/* Turns filters and sort keys into index ranges, and compares their cost with that of a full scan. */
+/* Collects the sources of a query, and compares their costs. */
 #include "query/plan.h"
 
 #include <stdlib.h>
 
 #include "base/memory.h"
 
+/* Costs are measured in documents of a scan over the collection. */
 enum {
-  SCANNED_PER_LOOKUP = 8, /* a full scan reads this many documents in the time of one lookup by index */
-  RANGES_MAX = 256,       /* a filter with more ranges takes too long to plan */
+  INDEX_WEIGHT = 3, /* of a document from an index, which may lie anywhere in memory */
+  RANGE_WEIGHT = 4, /* of beginning with a range */
+  CONTAINS_MAX = 4, /* number of `contains` filters that are considered for one index */
 };
 
-/* `n` consecutive index entries, starting at rank `at`. */
-struct index_range {
-  uint64_t at, n;
-};
-
-static uint64_t rank_before(const struct index *entries, struct slice key) {
-  return index_rank(entries, &(struct index_key){.collection = key});
+bool source_streams(const struct source *source, const struct query *query) {
+  return query->keys_n == 0 &&
+         (source->type != SOURCE_INDEX || (source->ranges_n <= 1 && source->ordered == source->candidates));
 }
 
-static uint64_t rank_after(const struct index *entries, struct slice key) {
-  return index_rank(entries, &(struct index_key){.collection = key, .past_collection = true});
+static double weight_of(const struct source *source) {
+  return source->type == SOURCE_INDEX ? INDEX_WEIGHT : 1;
 }
 
-/* Returns the key of the index entry at `rank`, which must exist. */
-static struct slice key_at(const struct index *entries, uint64_t rank) {
-  struct store_record *const *records;
-  return index_run_at(entries, rank, &records) > 0 ? store_record_collection(records[0]) : (struct slice){0};
+/* Returns the cost of a source if this share of its ordered candidates is read. */
+static double cost_of(const struct source *source, const struct query *query, const struct scan_goal *goal,
+                      double share) {
+  const uint64_t kept = goal->first < source->candidates ? goal->first : source->candidates;
+  const uint64_t passes = query->keys_n > 0 || source_streams(source, query) ? 1 : 1 + kept / PLAN_PASS_MAX;
+  const double each_pass = weight_of(source) * (double)(source->candidates - source->ordered) +
+                           RANGE_WEIGHT * (double)source->ranges_n;
+  return (double)passes * each_pass + weight_of(source) * share * (double)source->ordered;
 }
 
-static void add_range(struct plan *plan, uint64_t at, uint64_t end) {
-  if (at < end) plan->ranges[plan->ranges_n++] = (struct index_range){at, end - at};
+static struct source *new_source(struct plan *plan) {
+  plan->sources = memory_realloc(plan->sources, (plan->sources_n + 1) * sizeof *plan->sources);
+  return &plan->sources[plan->sources_n++];
 }
 
-static int compare_ranges(const void *a, const void *b) {
-  const struct index_range *x = a, *y = b;
-  return x->at < y->at ? -1 : x->at > y->at;
+/* Adds a source without ranges, whose candidates come in the order of ids. */
+static void add_by_id(struct plan *plan, const struct query *query, struct source source) {
+  if (query->keys_n == 0) source.ordered = source.candidates;
+  *new_source(plan) = source;
 }
 
-/* Sorts the ranges, merges those that overlap, and counts their documents. */
-static void merge_ranges(struct plan *plan) {
-  size_t n = 0;
-  qsort(plan->ranges, plan->ranges_n, sizeof *plan->ranges, compare_ranges);
-  for (size_t i = 0; i < plan->ranges_n; i++) {
-    const struct index_range next = plan->ranges[i];
-    struct index_range *last = n > 0 ? &plan->ranges[n - 1] : NULL;
-    if (last == NULL || last->at + last->n < next.at)
-      plan->ranges[n++] = next;
-    else if (last->at + last->n < next.at + next.n)
-      last->n = next.at + next.n - last->at;
+/* An index can only help if its first field is in a filter or in the order. */
+static void add_index(struct plan *plan, const struct field_index *index, const struct query *query) {
+  bool helps =
+      query->keys_n > 0 && json_path_equal(&index->fields[0], &query->paths.paths[query->keys[0].path]);
+  for (size_t i = 0, contains_n = 0; i < query->conditions_n; i++) {
+    const struct condition *c = &query->conditions[i];
+    if (!json_path_equal(&index->fields[0], &query->paths.paths[c->path])) continue;
+    if (c->op != OPERATOR_CONTAINS)
+      helps = true;
+    else if (contains_n++ < CONTAINS_MAX)
+      source_of_index(new_source(plan), index, query, c);
   }
-  plan->ranges_n = n;
-  plan->documents = 0;
-  for (size_t i = 0; i < n; i++) plan->documents += plan->ranges[i].n;
-  plan->is_by_id = plan->documents == 0 ||
-                   (n == 1 && slice_equal(key_at(plan->entries, plan->ranges[0].at),
-                                          key_at(plan->entries, plan->ranges[0].at + plan->documents - 1)));
+  if (helps) source_of_index(new_source(plan), index, query, NULL);
 }
 
-/* Finds the index ranges for a filter. Returns false if the filter has none, or too many. */
-static bool plan_filter(struct plan *plan, const struct condition *condition) {
-  const size_t n = ranges_of_condition(condition);
-  struct value_key unknown;
-  if (n == 0 || n > RANGES_MAX) return false;
-  plan->ranges = memory_alloc((n + 1) * sizeof *plan->ranges);
-  value_key_first(&unknown, KEY_UNKNOWN); /* a value that is not yet indexed may match any filter */
-  add_range(plan, rank_before(plan->entries, value_key_slice(&unknown)),
-            rank_after(plan->entries, value_key_slice(&unknown)));
-  for (size_t i = 0; i < n; i++) {
-    struct key_range range;
-    range_of_condition(condition, i, &range);
-    add_range(plan, rank_before(plan->entries, value_key_slice(&range.from)),
-              rank_after(plan->entries, value_key_slice(&range.to)));
+void plan_open(struct plan *plan, const struct store_view *view, struct slice collection,
+               const struct query *query, const struct scan_goal *goal, uint64_t listed,
+               uint64_t with_words) {
+  *plan = (struct plan){0};
+  if (listed != UINT64_MAX) {
+    add_by_id(plan, query, (struct source){.type = SOURCE_ID_LIST, .candidates = listed});
+  } else {
+    struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
+    const size_t n = store_view_field_indexes(view, collection, indexes);
+    source_of_collection(new_source(plan), view, collection, query);
+    for (size_t i = 0; i < n; i++) add_index(plan, &indexes[i], query);
+    if (with_words != UINT64_MAX)
+      add_by_id(plan, query,
+                (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = with_words});
   }
-  merge_ranges(plan);
-  return true;
-}
 
-/* Finds the index ranges that hold the first `need` documents of a sort order, by its first sort key.
- *
- * Entries with equal keys are in id order, which is also the order of the result. That does not hold if there
- * are further sort keys, or if the index key is a truncated value. Then all entries with the key are
- * included. */
-static void plan_order(struct plan *plan, const struct selection *s, uint64_t need) {
-  enum { ORDER_RANGES_MAX = 5 };
-  const struct index *entries = plan->entries;
-  const bool is_single = s->query.keys_n == 1, continues = s->after.n > 0;
-  struct value_key key;
-  plan->ranges = memory_alloc(ORDER_RANGES_MAX * sizeof *plan->ranges);
-  value_key_first(&key, KEY_UNKNOWN);
-  const uint64_t known = rank_after(entries, value_key_slice(&key));
-  value_key_first(&key, KEY_MISSING); /* documents without the field sort last in both directions */
-  const uint64_t missing = rank_before(entries, value_key_slice(&key));
-  add_range(plan, 0, known);
+  uint64_t matches = UINT64_MAX; /* at most */
+  for (size_t i = 0; i < plan->sources_n; i++)
+    if (plan->sources[i].candidates < matches) matches = plan->sources[i].candidates;
+  const double share = goal->first < matches ? (double)goal->first / (double)matches : 1;
 
-  if (continues) value_key_of(&key, s->after_place.values[0]);
-  const bool descends = s->query.keys[0].descends && !(continues && key.bytes[0] == KEY_MISSING);
-  uint64_t from = descends ? missing : known;
-  if (continues) { /* include the remaining documents that have the cursor's key */
-    const struct slice last = value_key_slice(&key);
-    const uint64_t begin = rank_before(entries, last), end = rank_after(entries, last);
-    uint64_t rest = begin;
-    if (is_single && value_key_is_exact(last)) {
-      rest = index_rank(entries, &(struct index_key){.collection = last, .id = s->after_place.id});
-      need -= end - rest < need ? end - rest : need;
+  double page_cost = 0, whole_cost = 0, count_cost = 0;
+  for (size_t i = 0; i < plan->sources_n; i++) {
+    const struct source *source = &plan->sources[i];
+    const double page = cost_of(source, query, goal, share), whole = cost_of(source, query, goal, 1),
+                 count = weight_of(source) * (double)(source->candidates - source->sure);
+    if (i == 0 || page < page_cost) {
+      plan->page = source;
+      page_cost = page;
     }
-    add_range(plan, rest, end);
-    from = descends ? begin : end;
-  }
-
-  if (descends && need > 0 && need < from - known) { /* keys descend, but ids within one key ascend */
-    const struct slice last = key_at(entries, from - need);
-    const uint64_t begin = rank_before(entries, last);
-    uint64_t end = rank_after(entries, last);
-    if (end > from) end = from;
-    add_range(plan, end, from);
-    add_range(plan, begin, is_single && value_key_is_exact(last) ? begin + need - (from - end) : end);
-    need = 0;
-  } else if (descends && need > 0) {
-    add_range(plan, known, from);
-    need -= from - known;
-    from = missing;
-  }
-  if (need > 0) {
-    uint64_t to = index_records(entries);
-    if (need < to - from) {
-      const struct slice last = key_at(entries, from + need - 1);
-      to = is_single && value_key_is_exact(last) ? from + need : rank_after(entries, last);
+    if (i == 0 || whole < whole_cost) {
+      plan->fallback = source;
+      whole_cost = whole;
     }
-    add_range(plan, from, to);
-  }
-  merge_ranges(plan);
-}
-
-/* Returns the filter whose index yields the fewest documents, or NULL if no filter has a usable index. */
-static const struct condition *best_filter(const struct plan *empty, const struct query *query) {
-  const struct condition *best = NULL;
-  uint64_t fewest = 0;
-  for (size_t i = 0; i < query->conditions_n; i++) {
-    const struct condition *condition = &query->conditions[i];
-    struct plan candidate = *empty;
-    candidate.entries =
-        store_view_index(empty->view, empty->collection, &query->paths.paths[condition->path]);
-    if (candidate.entries == NULL || !plan_filter(&candidate, condition)) continue;
-    if (best == NULL || candidate.documents < fewest) {
-      best = condition;
-      fewest = candidate.documents;
+    if (goal->counts && (i == 0 || count < count_cost)) {
+      plan->count = source;
+      count_cost = count;
     }
-    free(candidate.ranges);
   }
-  return best;
-}
-
-/* Returns true if the plan costs less than scanning all `total` documents of the collection. */
-static bool beats_full_scan(const struct plan *plan, const struct selection *s, const struct scan_goal *goal,
-                            uint64_t total) {
-  const struct query *query = &s->query;
-  uint64_t looked_up = plan->documents, scanned = total;
-  if (goal->by_id && !plan->is_by_id) return false;
-  if (query->keys_n == 0 && goal->first < plan->documents) {
-    /* A full scan can stop early here. Estimate its length by assuming that the matches are spread evenly. */
-    scanned = goal->first * (total / plan->documents);
-    if (plan->is_by_id && query->conditions_n == 1 && query->words_n == 0) looked_up = goal->first;
+  if (goal->counts && whole_cost < count_cost + page_cost) {
+    plan->page = plan->count = plan->fallback;
+    plan->counts_with_page = true;
   }
-  return looked_up <= scanned / SCANNED_PER_LOOKUP;
+  plan->patience = (uint64_t)(whole_cost / weight_of(plan->page));
+  /* Changing over gains nothing if the rest of the first choice costs no more than the fallback. */
+  if (plan->page == plan->fallback || cost_of(plan->page, query, goal, 1) <= 2 * whole_cost)
+    plan->fallback = NULL;
 }
 
 void plan_close(struct plan *plan) {
-  free(plan->ranges);
+  for (size_t i = 0; i < plan->sources_n; i++) source_close(&plan->sources[i]);
+  free(plan->sources);
   *plan = (struct plan){0};
-}
-
-bool plan_open(struct plan *plan, const struct store_view *view, struct slice collection,
-               const struct selection *s, const struct scan_goal *goal) {
-  const struct store_record *any = store_view_after(view, collection, (struct slice){0});
-  const struct query *query = &s->query;
-  *plan = (struct plan){0};
-  if (any == NULL) return false;
-  plan->view = view;
-  plan->collection = store_record_collection(any);
-  const struct condition *condition = best_filter(plan, query);
-  if (condition != NULL) {
-    plan->entries = store_view_index(view, plan->collection, &query->paths.paths[condition->path]);
-    if (!plan_filter(plan, condition)) plan->entries = NULL;
-  } else if (!query_selects(query) && query->keys_n > 0) {
-    plan->entries = store_view_index(view, plan->collection, &query->paths.paths[query->keys[0].path]);
-    if (plan->entries != NULL) plan_order(plan, s, goal->first);
-  }
-  if (plan->entries == NULL || !beats_full_scan(plan, s, goal, store_view_count(view, collection))) {
-    plan_close(plan);
-    return false;
-  }
-  if (goal->after.n > 0 && plan->is_by_id && plan->ranges_n > 0) {
-    /* All entries have the same key, so one lookup skips the ids up to `after`. */
-    struct index_range *only = &plan->ranges[0];
-    const struct index_key last = {.collection = key_at(plan->entries, only->at), .id = goal->after};
-    const uint64_t passed = index_rank(plan->entries, &last) - only->at;
-    only->at += passed;
-    only->n -= passed;
-  }
-  return true;
-}
-
-const struct store_record *plan_next(struct plan *plan) {
-  while (plan->run_n == 0) {
-    if (plan->next == plan->ranges_n) return NULL;
-    struct index_range *range = &plan->ranges[plan->next];
-    if (range->n == 0) {
-      plan->next++;
-      continue;
-    }
-    plan->run_n = index_run_at(plan->entries, range->at, &plan->run);
-    if (plan->run_n > range->n) plan->run_n = (size_t)range->n;
-    range->at += plan->run_n;
-    range->n -= plan->run_n;
-  }
-  plan->run_n--;
-  return store_view_get(plan->view, plan->collection, store_record_id(*plan->run++));
 }

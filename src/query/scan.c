@@ -1,15 +1,15 @@
-/* Produces the candidates of a scan, and filters them. */
+/* Carries out a plan: reads the candidates, judges them, and puts the matches in order. */
 #include "query/scan.h"
 
 #include <stdlib.h>
 
 #include "base/memory.h"
-#include "query/id_prefix.h"
 
-/* The cost of reaching a candidate, in units of the budget. Evaluating its filters costs extra. */
+/* The cost of reaching a candidate, in units of the budget. Judging it costs extra. */
 enum {
-  WALK_UNITS = 24,    /* by stepping to the next document */
-  LOOKUP_UNITS = 256, /* by a lookup */
+  WALK_UNITS = 24,    /* by stepping to the next document of the collection */
+  ENTRY_UNITS = 64,   /* by stepping to the next entry of an index */
+  SEARCH_UNITS = 128, /* for each search in a tree */
 };
 
 static int compare_ids(const void *a, const void *b) {
@@ -17,90 +17,223 @@ static int compare_ids(const void *a, const void *b) {
   return slice_compare(store_record_id(*x), store_record_id(*y));
 }
 
-/* Makes `record` the next candidate. NULL ends the scan. */
-static void continue_at(struct scan *scan, struct store_record *record) {
-  scan->first = record;
-  scan->run = &scan->first;
-  scan->run_n = record != NULL;
-  scan->before = record;
+/* Looks up the ids that a filter lists, and returns the number of documents. The view was just taken, and
+ * keeps these records alive. */
+static size_t find_listed(struct scan *scan, const struct store *store, struct slice collection,
+                          const struct condition *ids) {
+  size_t found = 0, n = 0;
+  scan->listed = memory_alloc((ids->operands_n + 1) * sizeof(struct store_record *));
+  for (size_t i = 0; i < ids->operands_n; i++) {
+    struct store_record *record = store_get(store, collection, slice_of_bytes(&ids->operands[i].text));
+    if (record != NULL) scan->listed[found++] = record;
+  }
+  qsort(scan->listed, found, sizeof(struct store_record *), compare_ids);
+  for (size_t i = 0; i < found; i++)
+    if (n == 0 || scan->listed[i] != scan->listed[n - 1]) scan->listed[n++] = scan->listed[i];
+  return n;
+}
+
+/* ---- Passes ---- */
+
+static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
+  const struct query *query = &scan->selection->query;
+  const uint64_t left = scan->first - scan->given;
+  scan->stage = stage;
+  scan->source = source;
+  scan->is_counting = counts;
+  scan->streams = source_streams(source, query);
+  scan->next = 0;
+  scan->is_reading = false;
+  scan->best.n = 0;
+  scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
 }
 
 void scan_open(struct scan *scan, const struct store *store, struct slice collection,
                const struct selection *selection, const struct scan_goal *goal) {
-  const struct condition *ids = query_ids(&selection->query);
+  const struct query *query = &selection->query;
+  const struct condition *ids = query_ids(query);
+  const struct plan *plan = &scan->plan;
   *scan = (struct scan){.selection = selection,
                         .view = store_view_take_documents(store),
-                        .judge = {.query = &selection->query}};
-  if (ids == NULL) {
-    if (plan_open(&scan->plan, scan->view, collection, selection, goal)) return;
-    continue_at(scan, store_view_after(scan->view, collection, goal->after));
-    scan->prefix = query_id_beginning(&selection->query);
+                        .place = selection->after_place,
+                        .first = goal->first,
+                        .judge = {.query = query},
+                        .best = {.query = query}};
+  if (goal->after.n > 0) scan->place.id = goal->after;
+  scan->has_place = selection->after.n > 0 || goal->after.n > 0;
+  const struct store_record *any = store_view_after(scan->view, collection, (struct slice){0});
+  if (any != NULL) scan->collection = store_record_collection(any);
+  const uint64_t listed = ids != NULL ? find_listed(scan, store, collection, ids) : UINT64_MAX;
+  plan_open(&scan->plan, scan->view, collection, query, goal, listed, UINT64_MAX);
+  for (size_t i = 0; i < plan->sources_n; i++) scan->units += plan->sources[i].searches * SEARCH_UNITS;
+  scan->patience = plan->fallback != NULL ? plan->patience : UINT64_MAX;
+  if (plan->count != NULL && !plan->counts_with_page) {
+    scan->total = plan->count->sure;
+    begin_pass(scan, SCAN_COUNTS, plan->count, true);
+  } else {
+    begin_pass(scan, SCAN_LOOKS, plan->page, plan->counts_with_page);
+  }
+}
+
+/* Returns the next candidate of the pass, or NULL at its end. */
+static const struct store_record *next_candidate(struct scan *scan, size_t *budget) {
+  const struct source *source = scan->source;
+  const struct query *query = &scan->selection->query;
+  struct range_reader *reader = &scan->reader;
+  if (source->type == SOURCE_ID_LIST) {
+    budget_spend(budget, WALK_UNITS);
+    return scan->next < source->candidates ? scan->listed[scan->next++] : NULL;
+  }
+  for (;;) {
+    const struct store_record *record = scan->is_reading ? reader_next(reader) : NULL;
+    if (record != NULL) {
+      budget_spend(budget, (source->type == SOURCE_INDEX ? ENTRY_UNITS : WALK_UNITS) +
+                               reader->searches * SEARCH_UNITS);
+      reader->searches = 0;
+      return record;
+    }
+    if (scan->next == source->ranges_n) return NULL;
+    const struct range *range = &source->ranges[scan->next++];
+    scan->is_reading = scan->stage != SCAN_COUNTS || !range->is_sure;
+    if (scan->is_counting)
+      reader_open_all(reader, scan->view, range, query);
+    else
+      reader_open_ordered(reader, scan->view, scan->collection, range, query,
+                          scan->has_place ? &scan->place : NULL);
+  }
+}
+
+static void end_pass(struct scan *scan) {
+  if (scan->stage == SCAN_COUNTS && scan->total > 0) {
+    begin_pass(scan, SCAN_LOOKS, scan->plan.page, false);
     return;
   }
-  /* A filter lists the ids, so look them up. The view was just taken, and keeps these records alive. */
-  size_t n = 0;
-  scan->chosen = memory_alloc((ids->operands_n + 1) * sizeof(struct store_record *));
-  for (size_t i = 0; i < ids->operands_n; i++) {
-    struct store_record *record = store_get(store, collection, slice_of_bytes(&ids->operands[i].text));
-    if (record != NULL && slice_compare(store_record_id(record), goal->after) > 0) scan->chosen[n++] = record;
-  }
-  qsort(scan->chosen, n, sizeof(struct store_record *), compare_ids);
-  for (size_t i = 0; i < n; i++)
-    if (i == 0 || scan->chosen[i] != scan->chosen[i - 1]) scan->chosen[scan->run_n++] = scan->chosen[i];
-  scan->run = scan->chosen;
+  scan->stage = scan->best.n > 0 ? SCAN_SORTS : SCAN_IS_OVER;
+  scan->sorted_n = scan->best.n;
+  scan->sorted_at = 0;
 }
 
-/* Returns the next candidate, or NULL at the end. */
-static const struct store_record *next_record(struct scan *scan) {
-  if (scan->plan.entries != NULL) return plan_next(&scan->plan);
-  if (scan->run_n == 0) {
-    if (scan->before == NULL) return NULL;
-    scan->run_n = store_view_records(scan->view, scan->before, &scan->run);
-    if (scan->run_n == 0) return NULL;
-    /* The run may extend into the next collection, so cut it off there. */
-    const struct slice collection = store_record_collection(scan->before);
-    if (!slice_equal(store_record_collection(scan->run[scan->run_n - 1]), collection)) {
-      scan->run_n = 0;
-      while (slice_equal(store_record_collection(scan->run[scan->run_n]), collection)) scan->run_n++;
-      if (scan->run_n == 0) return NULL;
-    }
-  }
-  const struct store_record *record = *scan->run++;
-  scan->run_n--;
-  if (scan->before != NULL) scan->before = record;
-  scan->has_jumped = scan->prefix.n > 0 && !id_prefix_matches(scan->prefix, store_record_id(record));
-  if (scan->has_jumped) { /* the id lacks the prefix, so seek to the next id that could have it */
-    const struct slice collection = store_record_collection(record);
-    struct store_record *next = NULL;
-    if (id_prefix_next(scan->prefix, store_record_id(record), &scan->target)) {
-      const struct slice target = slice_of_bytes(&scan->target);
-      next = store_view_get(scan->view, collection, target);
-      if (next == NULL) next = store_view_after(scan->view, collection, target);
-    }
-    continue_at(scan, next);
-  }
-  return record;
+/* ---- Matches ---- */
+
+static enum scan_result give(struct scan *scan, const struct ranked *match) {
+  scan->record = match->document;
+  scan->place = match->place;
+  scan->has_place = true;
+  scan->given++;
+  return SCAN_MATCH;
 }
 
-enum scan_result scan_next(struct scan *scan, size_t *budget) {
-  while (*budget > 0) {
-    if (!scan->is_evaluating) {
-      scan->record = next_record(scan);
-      if (scan->record == NULL) return SCAN_END;
-      judge_begin(&scan->judge, store_record_body(scan->record));
-      budget_spend(budget, scan->plan.entries == NULL && !scan->has_jumped ? WALK_UNITS : LOOKUP_UNITS);
-    }
-    const enum judgement judgement = judge_go_on(&scan->judge, budget);
-    scan->is_evaluating = judgement == JUDGEMENT_MORE;
-    if (judgement == JUDGEMENT_HOLDS) return SCAN_MATCH;
+/* Returns true if the count shows that this many matches are all there are. */
+static bool are_all(const struct scan *scan, uint64_t matches) {
+  return scan->plan.count != NULL && !scan->is_counting && matches == scan->total;
+}
+
+/* Counts, gives or keeps scan->record, which matches. */
+static enum scan_result take_match(struct scan *scan, size_t *budget) {
+  const struct query *query = &scan->selection->query;
+  struct best *best = &scan->best;
+  if (scan->is_reading && scan->reader.range->yields_to != NULL &&
+      range_yields(scan->reader.range, &scan->judge))
+    return SCAN_MORE;
+  if (scan->is_counting) scan->total++;
+  if (scan->stage == SCAN_COUNTS || scan->given == scan->first) return SCAN_MORE;
+  struct ranked match = {.place.id = store_record_id(scan->record), .document = scan->record};
+  judge_place(&scan->judge, &match.place);
+  if (scan->has_place && order_compare(query, &match.place, &scan->place) <= 0) return SCAN_MORE;
+  if (scan->streams) {
+    if (!scan->is_counting && (scan->given + 1 == scan->first || are_all(scan, scan->given + 1)))
+      scan->stage = SCAN_IS_OVER;
+    return give(scan, &match);
+  }
+  best_add(best, &match, budget);
+  if (are_all(scan, scan->given + best->n) && best->n < best->max) {
+    end_pass(scan);
+  } else if (best->n == best->max && scan->is_reading && !scan->is_counting &&
+             range_is_ordered(scan->reader.range) &&
+             order_compare(query, &match.place, &best->ranked[0].place) >= 0) {
+    reader_finish(&scan->reader); /* no later document of this range can be among the first */
   }
   return SCAN_MORE;
 }
 
+/* Notes which `contains` filters the first match has met with a string, for query/advice.h. */
+static void note_strings(struct scan *scan) {
+  const struct query *query = &scan->selection->query;
+  for (size_t i = 0; i < query->conditions_n; i++) {
+    const struct condition *c = &query->conditions[i];
+    if (c->op == OPERATOR_CONTAINS && json_type(scan->judge.finder.found[c->path]) == JSON_STRING)
+      scan->string_paths |= UINT64_C(1) << c->path;
+  }
+  scan->has_matched = true;
+}
+
+/* Continues the pass with one candidate. */
+static enum scan_result look(struct scan *scan, size_t *budget) {
+  if (!scan->is_judging) {
+    if (scan->stage == SCAN_LOOKS && scan->patience-- == 0) {
+      scan->abandoned = scan->source;
+      begin_pass(scan, SCAN_LOOKS, scan->plan.fallback, false);
+    }
+    scan->record = next_candidate(scan, budget);
+    if (scan->record == NULL) {
+      end_pass(scan);
+      return SCAN_MORE;
+    }
+    scan->examined++;
+    /* The judge also finds the sort values, so only a list by id can do without it. */
+    if (scan->is_reading && scan->reader.range->is_sure && scan->selection->query.keys_n == 0)
+      return take_match(scan, budget);
+    judge_begin(&scan->judge, store_record_body(scan->record));
+  }
+  const enum judgement judgement = judge_go_on(&scan->judge, budget);
+  scan->is_judging = judgement == JUDGEMENT_MORE;
+  if (judgement != JUDGEMENT_HOLDS) return SCAN_MORE;
+  if (!scan->has_matched) note_strings(scan);
+  return take_match(scan, budget);
+}
+
+enum scan_result scan_next(struct scan *scan, size_t *budget) {
+  struct best *best = &scan->best;
+  budget_spend(budget, scan->units);
+  scan->units = 0;
+  while (*budget > 0) {
+    switch (scan->stage) {
+    case SCAN_COUNTS:
+    case SCAN_LOOKS:
+      if (look(scan, budget) == SCAN_MATCH) return SCAN_MATCH;
+      break;
+    case SCAN_SORTS: { /* the last match goes to the place that the heap has just given up */
+      const struct ranked last = best_take_last(best, budget);
+      best->ranked[best->n] = last;
+      if (best->n == 0) scan->stage = SCAN_GIVES;
+      break;
+    }
+    case SCAN_GIVES:
+      budget_spend(budget, 1);
+      if (scan->sorted_at < scan->sorted_n) return give(scan, &best->ranked[scan->sorted_at++]);
+      if (scan->sorted_n == best->max && scan->given < scan->first)
+        begin_pass(scan, SCAN_LOOKS, scan->source, false);
+      else
+        scan->stage = SCAN_IS_OVER;
+      break;
+    case SCAN_IS_OVER:
+      return SCAN_END;
+    }
+  }
+  return SCAN_MORE;
+}
+
+size_t scan_bytes(const struct scan *scan) {
+  size_t bytes = scan->best.capacity * sizeof(struct ranked);
+  for (size_t i = 0; i < scan->plan.sources_n; i++)
+    bytes += sizeof(struct source) + 2 * scan->plan.sources[i].ranges_n * sizeof(struct range);
+  return bytes;
+}
+
 struct store_view *scan_close(struct scan *scan) {
-  free(scan->chosen);
-  bytes_close(&scan->target);
+  free(scan->listed);
   plan_close(&scan->plan);
+  best_close(&scan->best);
   judge_close(&scan->judge);
   return scan->view;
 }

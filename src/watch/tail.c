@@ -42,7 +42,7 @@ struct walk {
   size_t run_n;                    /* number of them */
   uint8_t collection_bytes; /* length of the collection in `names`, after which it continues; 0: none yet */
   uint16_t id_bytes;        /* length of the id behind it; 0: none of its documents was looked at */
-  char names[COLLECTION_BYTES_MAX + DOCUMENT_ID_BYTES_MAX];
+  char names[COLLECTION_BYTES_MAX + DOCUMENT_ID_BYTES_MAX + 1];
 };
 
 void tail_close(struct tail *t) {
@@ -80,6 +80,20 @@ static void note_place(struct walk *walk, struct slice collection, struct slice 
   walk->id_bytes = (uint16_t)id.n;
   memcpy(walk->names, collection.at, collection.n);
   memcpy(walk->names + collection.n, id.at, id.n);
+}
+
+/* The walk continues behind a place, so this makes one just before the id. Ids are UTF-8 without control
+ * characters, so none has a byte 0 or 0xff. */
+void tail_skip(struct tail *t, struct slice id) {
+  struct walk *walk = t->walk;
+  uint8_t *place = (uint8_t *)walk->names + walk->collection_bytes;
+  if (id.n > 0) {
+    memcpy(place, id.at, id.n);
+    place[id.n - 1]--;
+  }
+  place[id.n] = UINT8_MAX;
+  walk->id_bytes = (uint16_t)(id.n + 1);
+  walk->run_n = 0;
 }
 
 /* Tells the next document with a revision after walk->since. It looks at one document at least, so any budget

@@ -60,6 +60,10 @@ void tail_open(struct tail *, struct slice collections, uint64_t index, bool res
 void tail_close(struct tail *);
 /* Continues with a reset and all documents. */
 void tail_reset(struct tail *);
+/* After a change with `is_first`: passes over the documents of its collection that lie before `id`, or over
+ * all the rest if `id` is empty. The reader must not want these as they are now. If one is written later, the
+ * log still tells it. */
+void tail_skip(struct tail *, struct slice id);
 
 enum tail_result {
   TAIL_CHANGE, /* *change is the next one */

@@ -9,7 +9,7 @@
   "Accept-Patch, Accept-Post, Allow, Coracle-Expires-In, Coracle-Node, Coracle-Revision, Coracle-Role, "     \
   "Coracle-Staleness-Ms, "                                                                                   \
   "Coracle-Term, Date, ETag, Idempotency-Replayed, Link, Location, Preference-Applied, Retry-After, "        \
-  "Server, "                                                                                                 \
+  "Server, Server-Timing, "                                                                                  \
   "X-Total-Count"
 
 /* Everything that a page could want to do, and the answer when it may. */

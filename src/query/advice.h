@@ -1,0 +1,11 @@
+/* Says which index would make a list cheaper. */
+#ifndef CORACLE_QUERY_ADVICE_H
+#define CORACLE_QUERY_ADVICE_H
+
+#include "query/scan.h"
+
+/* Appends the name of an index that would have saved a finished scan much of its work, such as
+ * "status,created". Returns false if there is none, or the store has it already. */
+bool advise_index(const struct scan *, const struct store *, struct bytes *name);
+
+#endif

@@ -1,0 +1,209 @@
+/* Reads a range group by group, with a stack that has one level for each sort key. */
+#include "query/reader.h"
+
+enum { PREFETCHED_MAX = 8 }; /* documents ahead of the current one */
+
+/* ---- Groups ---- */
+
+static bool begins_with(struct range_reader *r, uint64_t rank, const struct field_key *prefix) {
+  struct field_key key;
+  field_cursor_key(&r->cursor, rank, &key);
+  return key.n >= prefix->n && memcmp(key.bytes, prefix->bytes, prefix->n) == 0;
+}
+
+static uint64_t clamp(uint64_t rank, uint64_t least, uint64_t most) {
+  return rank < least ? least : rank > most ? most : rank;
+}
+
+/* Returns the first part of the key from number `field` on. The key must have it. */
+static struct value_key part_of(const struct field_key *key, size_t field) {
+  struct slice rest = field_key_slice(key);
+  struct value_key part = {0};
+  for (size_t i = 0; i <= field; i++) field_key_next(&rest, &part);
+  return part;
+}
+
+/* Continues with entries that are equal in the fields of all open levels. They open the next level, or are
+ * the next group. */
+static void enter(struct range_reader *r, uint64_t at, uint64_t end, bool is_exact) {
+  if (!is_exact || r->depth == r->levels_n || at == end) {
+    r->at = at;
+    r->end = end;
+    r->is_in_order = is_exact && r->decides_order;
+    return;
+  }
+  const size_t field = r->range->fixed + r->depth;
+  struct reader_level *level = &r->levels[r->depth];
+  *level = (struct reader_level){at, end, end, end};
+  if (!r->descends[r->depth++]) return;
+  struct field_key key;
+  field_cursor_key(&r->cursor, end - 1, &key);
+  if (part_of(&key, field).bytes[0] != KEY_MISSING) return;
+  field_key_cut(&key, field + 1);
+  level->end = level->missing_at = clamp(field_tree_begin(r->cursor.tree, field_key_slice(&key)), at, end);
+  r->searches++;
+}
+
+/* Takes the entries with the next value off the deepest level, and enters them. */
+static void take_value(struct range_reader *r) {
+  struct reader_level *level = &r->levels[r->depth - 1];
+  const bool descends = r->descends[r->depth - 1];
+  if (level->at == level->end) {
+    const uint64_t at = level->missing_at;
+    level->missing_at = level->missing_end;
+    if (at < level->missing_end)
+      enter(r, at, level->missing_end, true);
+    else
+      r->depth--;
+    return;
+  }
+  uint64_t at = descends ? level->end - 1 : level->at, end = at + 1;
+  struct field_key key;
+  field_cursor_key(&r->cursor, at, &key);
+  field_key_cut(&key, r->range->fixed + r->depth);
+  /* Many values occur once. A look at the neighbour saves the search for them. */
+  if (level->end - level->at > 1 && begins_with(r, descends ? at - 1 : end, &key)) {
+    if (descends)
+      at = clamp(field_tree_begin(r->cursor.tree, field_key_slice(&key)), level->at, at);
+    else
+      end = clamp(field_tree_end(r->cursor.tree, field_key_slice(&key)), end, level->end);
+    r->searches++;
+  }
+  if (descends)
+    level->end = at;
+  else
+    level->at = end;
+  enter(r, at, end, key.is_exact);
+}
+
+/* ---- Opening ---- */
+
+static void open_range(struct range_reader *r, const struct store_view *view, const struct range *range,
+                       const struct query *query) {
+  r->range = range;
+  r->documents = store_view_documents(view);
+  r->cursor = (struct field_cursor){.tree = range->tree};
+  r->levels_n = r->depth = r->batch_at = r->batch_n = 0;
+  r->at = r->end = 0;
+  r->decides_order = false;
+  /* Ids and values often grow together. Once the first documents are kept, the others are cheap to reject. */
+  r->is_backwards = query->keys_n > 0 && query->keys[0].descends;
+}
+
+void reader_open_all(struct range_reader *r, const struct store_view *view, const struct range *range,
+                     const struct query *query) {
+  open_range(r, view, range, query);
+  enter(r, range->at, range->end, true);
+}
+
+/* Follows the place's sort values down the levels, and removes from each level what lies before the value. */
+static void skip_to(struct range_reader *r, const struct query *query, const struct place *after) {
+  const struct range *range = r->range;
+  struct field_key key; /* the fixed fields, then the place's values for the open levels */
+  field_cursor_key(&r->cursor, range->at, &key);
+  field_key_cut(&key, range->fixed);
+  uint64_t at = range->at, end = range->end; /* the entries that are equal to the place so far */
+  for (size_t i = 0; i < range->keys_n && at < end && key.is_exact; i++) {
+    struct value_key value;
+    value_key_of(&value, after->values[i]);
+    const bool is_missing = value.bytes[0] == KEY_MISSING;
+    if (range->fields[i] < range->fixed + r->depth) { /* all these entries have the same value here */
+      const struct value_key own = part_of(&key, range->fields[i]);
+      const int difference = slice_compare(value_key_slice(&own), value_key_slice(&value));
+      if (difference == 0) continue;
+      const bool is_reversed = query->keys[i].descends && !is_missing && own.bytes[0] != KEY_MISSING;
+      if ((difference > 0) != is_reversed) enter(r, at, end, true);
+      return;
+    }
+    enter(r, at, end, true);
+    struct reader_level *level = &r->levels[r->depth - 1];
+    field_key_append(&key, &value);
+    const uint64_t least = at, most = end;
+    at = clamp(field_tree_begin(range->tree, field_key_slice(&key)), least, most);
+    end = clamp(field_tree_end(range->tree, field_key_slice(&key)), least, most);
+    r->searches += 2;
+    if (is_missing)
+      *level = (struct reader_level){0};
+    else if (query->keys[i].descends)
+      level->end = at;
+    else
+      level->at = end;
+  }
+  if (key.is_exact && r->decides_order && at < end)
+    at = clamp(field_tree_rank(range->tree, field_key_slice(&key), after->id), at, end);
+  enter(r, at, end, key.is_exact);
+}
+
+void reader_open_ordered(struct range_reader *r, const struct store_view *view, struct slice collection,
+                         const struct range *range, const struct query *query, const struct place *after) {
+  open_range(r, view, range, query);
+  r->decides_order = range->decides_order;
+  for (size_t i = 0; i < range->keys_n; i++)
+    if (range->fields[i] == range->fixed + r->levels_n) r->descends[r->levels_n++] = query->keys[i].descends;
+  if (after == NULL || !range_is_ordered(range)) {
+    enter(r, range->at, range->end, true);
+  } else if (range->tree != NULL) {
+    skip_to(r, query, after);
+  } else {
+    const uint64_t rank =
+        index_rank(r->documents, &(struct index_key){.collection = collection, .id = after->id});
+    enter(r, clamp(rank, range->at, range->end), range->end, true);
+  }
+}
+
+/* ---- Documents ---- */
+
+static void prefetch(const struct store_record *record) {
+  enum { LINE_BYTES = 64, LINES = 3 };
+  for (size_t i = 0; i < LINES; i++) __builtin_prefetch((const char *)record + i * LINE_BYTES);
+}
+
+/* Moves the next entries of the group into the batch. */
+static void fill_batch(struct range_reader *r) {
+  const size_t n = r->end - r->at < READER_BATCH_MAX ? (size_t)(r->end - r->at) : READER_BATCH_MAX;
+  const bool is_backwards = r->is_backwards && !r->is_in_order;
+  const uint64_t first = is_backwards ? r->end - n : r->at;
+  struct store_record *const *run = NULL;
+  size_t run_n = 0;
+  for (size_t i = 0; i < n; i++) {
+    const struct store_record **slot = &r->batch[is_backwards ? n - 1 - i : i];
+    if (r->range->tree != NULL) {
+      *slot = field_cursor_document(&r->cursor, first + i);
+      continue;
+    }
+    if (run_n == 0) run_n = index_run_at(r->documents, first + i, &run);
+    *slot = *run++;
+    run_n--;
+  }
+  if (is_backwards)
+    r->end -= n;
+  else
+    r->at += n;
+  r->batch_at = 0;
+  r->batch_n = n;
+  for (size_t i = 0; i < n && i < PREFETCHED_MAX; i++) prefetch(r->batch[i]);
+  if (r->depth == 0) return;
+  /* Groups are often single documents, so the next ones are in later groups. */
+  const struct reader_level *level = &r->levels[r->depth - 1];
+  const uint64_t ahead = r->descends[r->depth - 1] ? level->end - PREFETCHED_MAX : level->at + PREFETCHED_MAX;
+  if (ahead - r->cursor.first < r->cursor.n) prefetch(r->cursor.documents[ahead - r->cursor.first]);
+}
+
+const struct store_record *reader_next(struct range_reader *r) {
+  if (r->batch_at == r->batch_n) {
+    while (r->at == r->end) {
+      if (r->depth == 0) return NULL;
+      take_value(r);
+    }
+    fill_batch(r);
+  }
+  if (r->batch_at + PREFETCHED_MAX < r->batch_n) prefetch(r->batch[r->batch_at + PREFETCHED_MAX]);
+  return r->batch[r->batch_at++];
+}
+
+void reader_finish(struct range_reader *r) {
+  r->depth = 0;
+  if (!r->is_in_order) return;
+  r->at = r->end;
+  r->batch_at = r->batch_n;
+}

@@ -1,0 +1,75 @@
+/* Fills a shortlist from a scan, and answers from it until it is used up. */
+#include "query/shortlist.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+
+enum { IDS_MAX = 4096, IDS_BYTES_MAX = 128 * 1024 }; /* of one filling */
+
+static struct store_view *end_scan(struct shortlist *list) {
+  struct store_view *view = list->scan != NULL ? scan_close(list->scan) : NULL;
+  free(list->scan);
+  list->scan = NULL;
+  return view;
+}
+
+/* Sets *id to the first id on the list behind `after`. False: there is none. */
+static bool find(struct shortlist *list, struct slice after, struct slice *id) {
+  for (; list->at < list->ids.n; list->at += id->n + 1) {
+    *id = slice_of((const char *)list->ids.data + list->at);
+    if (slice_compare(*id, after) > 0) return true;
+  }
+  return false;
+}
+
+static void begin_scan(struct shortlist *list, const struct store *store, const struct selection *selection,
+                       struct slice collection, struct slice after) {
+  list->collection.n = list->after.n = list->ids.n = list->at = 0;
+  bytes_append_slice(&list->collection, collection);
+  bytes_append_slice(&list->after, after);
+  list->scan = memory_alloc(sizeof *list->scan);
+  scan_open(list->scan, store, collection, selection,
+            &(struct scan_goal){.first = IDS_MAX, .after = slice_of_bytes(&list->after)});
+  const struct plan *plan = &list->scan->plan;
+  list->is_useless = plan->page->type == SOURCE_COLLECTION && plan->fallback == NULL;
+}
+
+enum shortlist_result shortlist_next(struct shortlist *list, const struct store *store,
+                                     const struct selection *selection, struct slice collection,
+                                     struct slice after, size_t *budget, struct slice *id,
+                                     struct store_view **retired) {
+  *retired = NULL;
+  if (list->scan == NULL) {
+    if (slice_equal(slice_of_bytes(&list->collection), collection)) {
+      if (list->is_useless) return SHORTLIST_USELESS;
+      if (find(list, after, id)) return SHORTLIST_NEXT;
+      if (list->is_complete) return SHORTLIST_END;
+    }
+    begin_scan(list, store, selection, collection, after);
+  }
+  enum scan_result result = SCAN_MATCH;
+  while (!list->is_useless && result == SCAN_MATCH && list->ids.n < IDS_BYTES_MAX) {
+    result = scan_next(list->scan, budget);
+    if (result == SCAN_MORE) return SHORTLIST_MORE;
+    if (result == SCAN_END) break;
+    bytes_append_slice(&list->ids, store_record_id(list->scan->record));
+    bytes_append(&list->ids, "", 1);
+  }
+  list->is_complete = result == SCAN_END && list->scan->given < IDS_MAX;
+  *retired = end_scan(list);
+  return list->is_useless ? SHORTLIST_USELESS : find(list, after, id) ? SHORTLIST_NEXT : SHORTLIST_END;
+}
+
+size_t shortlist_bytes(const struct shortlist *list) {
+  return list->ids.capacity + (list->scan != NULL ? sizeof *list->scan + scan_bytes(list->scan) : 0);
+}
+
+struct store_view *shortlist_close(struct shortlist *list) {
+  struct store_view *view = end_scan(list);
+  bytes_close(&list->collection);
+  bytes_close(&list->after);
+  bytes_close(&list->ids);
+  *list = (struct shortlist){0};
+  return view;
+}

@@ -1,0 +1,412 @@
+/* Turns filters into ranges of ranks. Each filter gives a set of spans, and the filters on one field are
+ * combined by intersecting their sets. */
+#include "query/source.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "query/id_prefix.h"
+
+/* Planning is not sliced, so it is bounded. Filters beyond the bounds are left to the judge. */
+enum {
+  KEY_RANGES_MAX = 512, /* that are looked up in one index */
+  SPELLINGS_MAX = 128,  /* of an id prefix that are looked up */
+};
+
+/* ---- Sets of ranks ---- */
+
+struct span {
+  uint64_t at, end;
+  bool is_sure; /* the filters hold for all its entries; otherwise they may hold */
+};
+
+/* Spans that are not empty, in order and without overlap. */
+struct spans {
+  struct span *all; /* owned */
+  size_t n, capacity;
+};
+
+static void spans_add(struct spans *spans, uint64_t at, uint64_t end, bool is_sure) {
+  if (at >= end) return;
+  if (spans->n == spans->capacity) {
+    spans->capacity = 2 * spans->capacity + 4;
+    spans->all = memory_realloc(spans->all, spans->capacity * sizeof *spans->all);
+  }
+  spans->all[spans->n++] = (struct span){at, end, is_sure};
+}
+
+static int compare_spans(const void *a, const void *b) {
+  const struct span *x = a, *y = b;
+  return x->at < y->at ? -1 : x->at > y->at;
+}
+
+/* Sorts the spans of one filter, and removes repeated ones. They overlap in no other way. */
+static void spans_sort(struct spans *spans) {
+  size_t n = 0;
+  if (spans->n > 1) qsort(spans->all, spans->n, sizeof *spans->all, compare_spans);
+  for (size_t i = 0; i < spans->n; i++)
+    if (n == 0 || spans->all[n - 1].at != spans->all[i].at) spans->all[n++] = spans->all[i];
+  spans->n = n;
+}
+
+/* Negates the filter, for the entries in `whole`. Doubtful spans stay doubtful. */
+static void spans_negate(struct spans *spans, struct span whole) {
+  struct spans rest = {0};
+  for (size_t i = 0; i < spans->n; i++) {
+    const struct span span = spans->all[i];
+    spans_add(&rest, whole.at, span.at, true);
+    if (!span.is_sure) spans_add(&rest, span.at, span.end, false);
+    whole.at = span.end;
+  }
+  spans_add(&rest, whole.at, whole.end, true);
+  free(spans->all);
+  *spans = rest;
+}
+
+/* Keeps the ranks that `other` has too, and releases `other`. */
+static void spans_intersect(struct spans *spans, struct spans *other) {
+  struct spans both = {0};
+  for (size_t i = 0, j = 0; i < spans->n && j < other->n;) {
+    const struct span a = spans->all[i], b = other->all[j];
+    spans_add(&both, a.at > b.at ? a.at : b.at, a.end < b.end ? a.end : b.end, a.is_sure && b.is_sure);
+    if (a.end < b.end)
+      i++;
+    else
+      j++;
+  }
+  free(spans->all);
+  free(other->all);
+  *spans = both;
+}
+
+/* ---- Sources ---- */
+
+static void add_range(struct source *source, struct range range) {
+  const uint64_t n = range.end - range.at;
+  if (n == 0) return;
+  if ((source->ranges_n & (source->ranges_n - 1)) == 0) /* it doubles at each power of two */
+    source->ranges = memory_realloc(source->ranges, (2 * source->ranges_n + 1) * sizeof range);
+  source->ranges[source->ranges_n++] = range;
+  source->candidates += n;
+  if (range.is_sure) source->sure += n;
+  if (range_is_ordered(&range)) source->ordered += n;
+}
+
+void source_close(struct source *source) {
+  free(source->ranges);
+  *source = (struct source){0};
+}
+
+/* `answered` has a bit for each filter. */
+static bool answers_all(const struct query *query, uint64_t answered) {
+  return query->words_n == 0 && (size_t)__builtin_popcountll(answered) == query->conditions_n;
+}
+
+static bool is_comparison(const struct condition *c) {
+  return c->op == OPERATOR_LT || c->op == OPERATOR_LTE || c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
+}
+
+/* ---- The tree of documents ---- */
+
+struct id_search {
+  struct source *source;
+  const struct index *documents;
+  struct slice collection;
+  struct span whole; /* the collection */
+  struct bytes id;   /* scratch space; owned */
+};
+
+/* Returns the rank of the first document whose id is greater than `id`. */
+static uint64_t rank_after_id(struct id_search *s, struct slice id) {
+  s->source->searches++;
+  return index_rank(s->documents, &(struct index_key){.collection = s->collection, .id = id});
+}
+
+static struct slice id_at(const struct id_search *s, uint64_t rank) {
+  struct store_record *const *records;
+  return index_run_at(s->documents, rank, &records) > 0 ? store_record_id(records[0]) : (struct slice){0};
+}
+
+/* Returns the rank of the first document whose id is not less than `id`. */
+static uint64_t rank_of_id(struct id_search *s, struct slice id) {
+  const uint64_t rank = rank_after_id(s, id);
+  return rank > s->whole.at && slice_equal(id_at(s, rank - 1), id) ? rank - 1 : rank;
+}
+
+/* Returns the rank behind all ids that begin with `prefix`. Ids are UTF-8, which has no byte 0xff. */
+static uint64_t rank_after_prefix(struct id_search *s, struct slice prefix) {
+  s->id.n = 0;
+  bytes_append_slice(&s->id, prefix);
+  bytes_append_string(&s->id, "\xff");
+  return rank_after_id(s, slice_of_bytes(&s->id));
+}
+
+/* The tree orders all ids as text. But an id that begins with a minus or a digit may be a number in its
+ * document. It then compares by value with a number, and not at all with other text. */
+static void spans_of_id_comparison(struct id_search *s, const struct condition *c, struct spans *spans) {
+  const struct operand *operand = &c->operands[0];
+  const struct slice text = slice_of_bytes(&operand->text);
+  const bool is_least = c->op == OPERATOR_GT || c->op == OPERATOR_GTE;
+  const uint64_t bound =
+      c->op == OPERATOR_GT || c->op == OPERATOR_LTE ? rank_after_id(s, text) : rank_of_id(s, text);
+  const uint64_t borders[] = {s->whole.at,
+                              rank_of_id(s, slice_of("-")),
+                              rank_after_prefix(s, slice_of("-")),
+                              rank_of_id(s, slice_of("0")),
+                              rank_after_prefix(s, slice_of("9")),
+                              s->whole.end};
+  for (size_t i = 0; i + 1 < sizeof borders / sizeof *borders; i++) {
+    const bool has_numbers = i % 2 == 1;
+    uint64_t at = borders[i], end = borders[i + 1];
+    if (!has_numbers || operand->type != JSON_NUMBER) {
+      if (is_least && at < bound) at = bound;
+      if (!is_least && end > bound) end = bound;
+    }
+    spans_add(spans, at, end, !has_numbers);
+  }
+}
+
+/* Each spelling of the prefix, in upper and lower case, has its own span. */
+static void spans_of_id_prefix(struct id_search *s, struct slice prefix, struct spans *spans) {
+  struct bytes target = {0};
+  bool may_be_number = true; /* which has no beginning */
+  for (size_t i = 0; i < prefix.n; i++)
+    if (prefix.at[i] != '-' && (prefix.at[i] < '0' || prefix.at[i] > '9')) may_be_number = false;
+  uint64_t at = s->whole.at;
+  for (size_t i = 0; at < s->whole.end && id_prefix_next(prefix, id_at(s, at), &target); i++) {
+    if (i == SPELLINGS_MAX) { /* the spelling in lower case is the last one */
+      spans_add(spans, at, rank_after_prefix(s, prefix), false);
+      break;
+    }
+    const struct slice spelling = {(const char *)target.data, prefix.n};
+    const uint64_t begin = rank_of_id(s, spelling);
+    at = rank_after_prefix(s, spelling);
+    spans_add(spans, begin, at, !may_be_number);
+  }
+  bytes_close(&target);
+}
+
+void source_of_collection(struct source *source, const struct store_view *view, struct slice collection,
+                          const struct query *query) {
+  struct id_search s = {.source = source, .documents = store_view_documents(view), .collection = collection};
+  struct spans spans = {0};
+  uint64_t answered = 0;
+  *source = (struct source){.type = SOURCE_COLLECTION};
+  s.whole.at = rank_after_id(&s, (struct slice){0});
+  s.whole.end =
+      index_rank(s.documents, &(struct index_key){.collection = collection, .past_collection = true});
+  spans_add(&spans, s.whole.at, s.whole.end, true);
+  for (size_t i = 0; i < query->conditions_n && source->searches < KEY_RANGES_MAX; i++) {
+    const struct condition *c = &query->conditions[i];
+    struct spans own = {0};
+    if (!query_is_about_id(query, c->path)) continue;
+    if (is_comparison(c))
+      spans_of_id_comparison(&s, c, &own);
+    else if (c->op == OPERATOR_STARTS_WITH && c->operands[0].folded.n > 0)
+      spans_of_id_prefix(&s, slice_of_bytes(&c->operands[0].folded), &own);
+    else
+      continue;
+    spans_intersect(&spans, &own);
+    answered |= UINT64_C(1) << i;
+    source->type = SOURCE_ID_RANGES;
+  }
+  for (size_t i = 0; i < spans.n; i++)
+    add_range(source, (struct range){.at = spans.all[i].at,
+                                     .end = spans.all[i].end,
+                                     .is_sure = spans.all[i].is_sure && answers_all(query, answered),
+                                     .decides_order = query->keys_n == 0});
+  free(spans.all);
+  bytes_close(&s.id);
+}
+
+/* ---- Indexes on fields ---- */
+
+struct index_search {
+  struct source *source;
+  const struct field_index *index;
+  const struct query *query;
+  struct field_cursor cursor;        /* in the tree that is searched */
+  size_t key_ranges_left;            /* that may still be looked up */
+  const struct condition *yields_to; /* for the ranges that are added */
+};
+
+/* Returns the number of the index's first field with that path, or fields_n. */
+static size_t field_of(const struct index_search *s, size_t path) {
+  size_t i = 0;
+  while (i < s->index->fields_n && !json_path_equal(&s->index->fields[i], &s->query->paths.paths[path])) i++;
+  return i;
+}
+
+/* Returns the rank before, or after, all entries that have the value behind the prefix. */
+static uint64_t rank_of_value(struct index_search *s, const struct field_key *prefix,
+                              const struct value_key *value, bool is_after) {
+  struct field_key key;
+  key.n = prefix->n;
+  key.is_exact = true;
+  memcpy(key.bytes, prefix->bytes, prefix->n);
+  field_key_append(&key, value);
+  s->source->searches++;
+  return is_after ? field_tree_end(s->cursor.tree, field_key_slice(&key))
+                  : field_tree_begin(s->cursor.tree, field_key_slice(&key));
+}
+
+/* Returns the entries behind the prefix that lie in the i-th key range of a filter. */
+static struct span span_of_key_range(struct index_search *s, const struct field_key *prefix,
+                                     const struct condition *c, size_t i) {
+  struct key_range range;
+  range_of_condition(c, i, &range);
+  const bool has_upper_bound = c->op == OPERATOR_LT || c->op == OPERATOR_LTE;
+  bool is_sure = value_key_is_exact(value_key_slice(has_upper_bound ? &range.to : &range.from));
+  /* The ranges of a long beginning are those of its first letters. */
+  if (c->op == OPERATOR_STARTS_WITH && range.from.n != 1 + c->operands[0].folded.n) is_sure = false;
+  return (struct span){.at = rank_of_value(s, prefix, &range.from, is_sure && c->op == OPERATOR_GT),
+                       .end = rank_of_value(s, prefix, &range.to, !is_sure || c->op != OPERATOR_LT),
+                       .is_sure = is_sure};
+}
+
+/* Finds the spans of a filter on the field behind the prefix. False: the index cannot answer it. */
+static bool spans_of_filter(struct index_search *s, const struct field_key *prefix, struct span whole,
+                            const struct condition *filter, struct spans *spans) {
+  struct condition c = *filter;
+  if (c.op == OPERATOR_NE) c.op = OPERATOR_EQ;
+  const size_t n = ranges_of_condition(&c);
+  if (n == 0 || n > s->key_ranges_left) return false;
+  s->key_ranges_left -= n;
+  for (size_t i = 0; i < n; i++) {
+    /* An operand has a second key range for its meaning as a number or word, if it has one. */
+    if (i % 2 == 1 && c.op != OPERATOR_STARTS_WITH && c.operands[i / 2].type == JSON_STRING) continue;
+    const struct span span = span_of_key_range(s, prefix, &c, i);
+    spans_add(spans, span.at, span.end, span.is_sure);
+  }
+  spans_sort(spans);
+  if (filter->op == OPERATOR_NE) spans_negate(spans, whole);
+  return true;
+}
+
+/* Adds a span in which the first `fixed` fields have one exact value, and works out its order. */
+static void add_span(struct index_search *s, struct span span, size_t fixed, uint64_t answered) {
+  const struct query *query = s->query;
+  struct range range = {.tree = s->cursor.tree,
+                        .at = span.at,
+                        .end = span.end,
+                        .is_sure = span.is_sure && answers_all(query, answered),
+                        .yields_to = s->yields_to,
+                        .fixed = (uint8_t)fixed};
+  for (; range.keys_n < query->keys_n; range.keys_n++) {
+    const size_t field = field_of(s, query->keys[range.keys_n].path);
+    if (field == s->index->fields_n || field > fixed + range.levels) break;
+    if (field == 0 && range.tree == s->index->elements) break; /* the entry has an element, not the array */
+    range.fields[range.keys_n] = (uint8_t)field;
+    if (field == fixed + range.levels) range.levels++;
+  }
+  range.decides_order = range.keys_n == query->keys_n && fixed + range.levels == s->index->fields_n;
+  add_range(s->source, range);
+}
+
+/* Adds a span whose documents have all to be judged and sorted. */
+static void add_doubtful(struct index_search *s, const struct field_tree *tree, uint64_t at, uint64_t end) {
+  add_range(s->source, (struct range){.tree = tree, .at = at, .end = end, .yields_to = s->yields_to});
+}
+
+/* Sets *key to the first `parts` parts of the span's keys. False: they differ, or are not exact. */
+static bool has_one_value(struct index_search *s, struct span span, size_t parts, struct field_key *key) {
+  struct field_key last;
+  field_cursor_key(&s->cursor, span.at, key);
+  field_key_cut(key, parts);
+  if (!key->is_exact || span.end - span.at == 1) return key->is_exact;
+  field_cursor_key(&s->cursor, span.end - 1, &last);
+  return last.n >= key->n && memcmp(last.bytes, key->bytes, key->n) == 0;
+}
+
+/* Adds the entries of `whole` that the filters on this field and the later ones leave. All of them begin with
+ * the prefix, which has the fields before. Only a single value of a field lets the next field narrow it. */
+/* NOLINTNEXTLINE(misc-no-recursion): once for each field of the index */
+static void narrow(struct index_search *s, const struct field_key *prefix, size_t field, struct span whole,
+                   uint64_t answered) {
+  struct spans spans = {0};
+  if (field == s->index->fields_n) {
+    add_span(s, whole, field, answered);
+    return;
+  }
+  spans_add(&spans, whole.at, whole.end, whole.is_sure);
+  for (size_t i = 0; i < s->query->conditions_n && spans.n > 0; i++) {
+    const struct condition *c = &s->query->conditions[i];
+    struct spans own = {0};
+    if (field_of(s, c->path) != field || !spans_of_filter(s, prefix, whole, c, &own)) continue;
+    spans_intersect(&spans, &own);
+    answered |= UINT64_C(1) << i;
+  }
+  for (size_t i = 0; i < spans.n; i++) {
+    struct field_key key;
+    if (has_one_value(s, spans.all[i], field + 1, &key))
+      narrow(s, &key, field + 1, spans.all[i], answered);
+    else
+      add_span(s, spans.all[i], field, answered);
+  }
+  free(spans.all);
+}
+
+/* `contains` finds an equal element of an array, or a part of a string. */
+static void narrow_by_element(struct index_search *s, const struct field_key *empty,
+                              const struct condition *contains) {
+  struct condition equals = *contains, any_string = {.op = OPERATOR_GTE, .operands_n = 1};
+  struct operand no_text = {.type = JSON_STRING};
+  equals.op = OPERATOR_EQ;
+  any_string.operands = &no_text;
+  const struct span strings = span_of_key_range(s, empty, &any_string, 0);
+  add_doubtful(s, s->index->values, strings.at, strings.end);
+
+  s->cursor = (struct field_cursor){.tree = s->index->elements};
+  add_doubtful(s, s->cursor.tree, 0, field_tree_unknown(s->cursor.tree));
+  for (size_t i = 0; i < (contains->operands[0].type == JSON_STRING ? 1U : 2U); i++) {
+    struct span span = span_of_key_range(s, empty, &equals, i);
+    struct field_key key;
+    if (span.at == span.end) continue;
+    if (s->yields_to != NULL) span.is_sure = false;
+    if (has_one_value(s, span, 1, &key))
+      narrow(s, &key, 1, span, UINT64_C(1) << (contains - s->query->conditions));
+    else
+      add_doubtful(s, s->cursor.tree, span.at, span.end);
+    s->yields_to = contains;
+  }
+}
+
+void source_of_index(struct source *source, const struct field_index *index, const struct query *query,
+                     const struct condition *contains) {
+  struct index_search s = {.source = source,
+                           .index = index,
+                           .query = query,
+                           .cursor = {.tree = index->values},
+                           .key_ranges_left = KEY_RANGES_MAX};
+  struct field_key empty;
+  field_key_clear(&empty);
+  *source = (struct source){.type = SOURCE_INDEX, .index = index->name};
+  if (contains != NULL) {
+    narrow_by_element(&s, &empty, contains);
+    return;
+  }
+  const uint64_t unknown = field_tree_unknown(index->values);
+  narrow(&s, &empty, 0, (struct span){unknown, field_tree_entries(index->values), true}, 0);
+  add_doubtful(&s, index->values, 0, unknown);
+}
+
+bool range_yields(const struct range *range, const struct judge *judge) {
+  struct condition equals = *range->yields_to;
+  struct key_range text;
+  struct slice element;
+  equals.op = OPERATOR_EQ;
+  range_of_condition(&equals, 0, &text);
+  struct json_cursor elements = json_open(judge->finder.found[equals.path]);
+  while (json_next_element(&elements, &element)) { /* they are few, or the index would not have them */
+    struct value_key key;
+    value_key_of(&key, element);
+    if (slice_equal(value_key_slice(&key), value_key_slice(&text.from))) return true;
+  }
+  return false;
+}
+
+void field_key_cut(struct field_key *key, size_t parts) {
+  const size_t n = field_key_prefix_bytes(field_key_slice(key), parts);
+  if (n < key->n) key->is_exact = true; /* only the last part can be inexact */
+  key->n = (uint16_t)n;
+}

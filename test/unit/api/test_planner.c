@@ -1,0 +1,306 @@
+/* Goal: a list with indexes costs about what its page costs, also with its count and on later pages; and it
+ * says what it did. Method: two nodes get the same orders, and one has indexes. Their answers must be equal,
+ * and Server-Timing of the one with indexes says how many documents it has examined. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api_client.h"
+#include "unit.h"
+
+#define ORDERS "/v1/collections/orders"
+#define NDJSON "application/x-ndjson"
+
+enum { ORDERS_N = 7000, PAGE = 21 /* documents, with the one that shows that there is a next page */ };
+
+struct pair {
+  struct client plain, indexed;
+};
+
+static void import(struct pair *p, struct bytes *lines) {
+  struct client *both[] = {&p->plain, &p->indexed};
+  for (size_t i = 0; i < 2; i++) {
+    ask_bytes(both[i], "POST", ORDERS, "Content-Type: " NDJSON "\r\n", slice_of_bytes(lines));
+    if (both[i]->status != 200) fail_msg("%s", both[i]->body);
+  }
+  bytes_close(lines);
+}
+
+static void declare(struct pair *p, const char *name) {
+  char target[128];
+  snprintf(target, sizeof target, ORDERS "/indexes/%s", name);
+  ask(&p->indexed, "PUT", target, NULL, NULL);
+  assert_int_equal(p->indexed.status, 201);
+}
+
+/* A seventh of the orders is open, and the oldest tenth is archived. */
+static struct pair *open_orders(int n) {
+  static const char *const statuses[] = {"open", "paid", "sent", "done", "lost", "late", "void"};
+  struct pair *p = calloc(1, sizeof *p);
+  struct bytes lines = {0};
+  client_open(&p->plain, LEADER, API_REDIRECT);
+  client_open(&p->indexed, LEADER, API_REDIRECT);
+  for (int i = 0; i < n; i++)
+    bytes_printf(&lines,
+                 "{\"id\":\"o%05d\",\"user\":\"u%d\",\"status\":\"%s\",\"total\":%d,\"created\":%d,"
+                 "\"archived\":%s,\"tags\":[\"t%d\",\"all\"]}\n",
+                 i, i % 200, statuses[i % 7], i * 37 % 1000, 100000 + i, i < n / 10 ? "true" : "false",
+                 i % 100);
+  import(p, &lines);
+  return p;
+}
+
+static void close_orders(struct pair *p) {
+  client_close(&p->plain);
+  client_close(&p->indexed);
+  free(p);
+}
+
+static void assert_same_header(struct pair *p, const char *name) {
+  const char *value = header(&p->plain, name);
+  char *expected = value != NULL ? strdup(value) : NULL;
+  assert_header(&p->indexed, name, expected);
+  free(expected);
+}
+
+static void ask_both(struct pair *p, const char *target, const char *headers) {
+  ask(&p->plain, "GET", target, headers, NULL);
+  ask(&p->indexed, "GET", target, headers, NULL);
+  if (p->plain.status != 200 || strcmp(p->plain.body, p->indexed.body) != 0)
+    fail_msg("%s:\n%.500s\nwith indexes:\n%.500s", target, p->plain.body, p->indexed.body);
+  assert_same_header(p, "X-Total-Count");
+  assert_same_header(p, "Link");
+}
+
+/* Checks the first three pages of a list. */
+static void assert_examines(struct pair *p, const char *query, unsigned long most) {
+  char target[512];
+  snprintf(target, sizeof target, ORDERS "?limit=20&%s", query);
+  for (int page = 0; page < 3; page++) {
+    ask_both(p, target, NULL);
+    const char *timing = header(&p->indexed, "Server-Timing");
+    if (strtoul(timing + strlen("examined;desc="), NULL, 10) > most) fail_msg("%s: %s", target, timing);
+    const char *link = header(&p->indexed, "Link");
+    if (link == NULL) break;
+    assert_int_equal(sscanf(link, "<%511[^>]>", target), 1);
+  }
+}
+
+static void single_fields_serve_the_common_lists(void **state) {
+  (void)state;
+  static const char *const fields[] = {"user", "status", "created", "tags", "total"};
+  struct pair *p = open_orders(ORDERS_N);
+  for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) declare(p, fields[i]);
+  assert_examines(p, "user:eq=u77&sort=-created", ORDERS_N / 200);
+  assert_examines(p, "status:eq=open&sort=-created", 7 * PAGE);
+  assert_header(&p->indexed, "Server-Timing",
+                "examined;desc=147, index;desc=\"created\", count;desc=\"status\"");
+  assert_examines(p, "status:in=open,paid&sort=-created", 4 * PAGE);
+  assert_examines(p, "status:ne=open&sort=-created", 2 * PAGE);
+  assert_examines(p, "created:gte=103000&sort=created", PAGE);
+  assert_examines(p, "created:gt=103000&created:lt=105000&sort=-created", PAGE);
+  assert_examines(p, "tags:contains=t77", PAGE);
+  assert_examines(p, "tags:contains=all&sort=-total", 2 * PAGE);
+  assert_examines(p, "status:eq=open", PAGE);
+  assert_examines(p, "status:startsWith=OP", PAGE);
+  assert_examines(p, "total:lt=500", 3 * PAGE);
+  assert_examines(p, "sort=-status", PAGE); /* ids ascend within a large group */
+  assert_examines(p, "status:eq=none&sort=-created", 0);
+  assert_examines(p, "status:eq=open&total:gte=500&sort=-created", ORDERS_N / 7);
+  assert_examines(p, "status:eq=open&total:gte=500&sort=-created&count=false", 20 * PAGE);
+  close_orders(p);
+}
+
+static void compound_indexes_serve_equal_values_and_then_an_order(void **state) {
+  (void)state;
+  struct pair *p = open_orders(ORDERS_N);
+  declare(p, "status,created");
+  declare(p, "tags,total");
+  declare(p, "archived,user,total");
+  assert_examines(p, "status:eq=open&sort=-created", PAGE);
+  assert_examines(p, "status:eq=open&sort=created", PAGE);
+  assert_examines(p, "status:in=open,paid&sort=-created", 2 * PAGE);
+  assert_examines(p, "status:in=open,paid&sort=-status,created", 2 * PAGE);
+  assert_examines(p, "status:eq=open&created:lt=104000&sort=-created", PAGE);
+  assert_examines(p, "sort=status,-created", PAGE);
+  assert_examines(p, "tags:contains=t7&sort=-total", PAGE);
+  assert_examines(p, "archived:eq=false&sort=-user,total", PAGE);
+  close_orders(p);
+}
+
+static void a_walk_that_finds_too_little_changes_over(void **state) {
+  (void)state;
+  struct pair *p = open_orders(ORDERS_N);
+  declare(p, "archived");
+  declare(p, "created");
+  assert_examines(p, "archived:eq=true&sort=created", PAGE);
+  assert_examines(p, "archived:eq=true&sort=-created", 2 * ORDERS_N / 10 + PAGE);
+  ask(&p->indexed, "GET", ORDERS "?archived:eq=true&sort=-created&limit=20&explain=true", NULL, NULL);
+  assert_string_equal(p->indexed.body,
+                      "{\"page\":{\"method\":\"index\",\"index\":\"archived\",\"candidates\":700},"
+                      "\"abandoned\":{\"method\":\"walk\",\"index\":\"created\",\"candidates\":7000},"
+                      "\"count\":{\"method\":\"ranks\",\"index\":\"archived\",\"candidates\":700},"
+                      "\"examined\":1401,\"returned\":20,"
+                      "\"advice\":\"PUT /v1/collections/orders/indexes/archived,created\"}");
+  /* In the order of ids the scan has given matches already, and must not repeat them. */
+  struct bytes early = {0};
+  bytes_append_string(&early, "{\"id\":\"a\",\"created\":200000}\n");
+  import(p, &early);
+  assert_examines(p, "created:gte=106500", 5 * 500);
+  close_orders(p);
+}
+
+static void ranges_of_ids_need_no_index(void **state) {
+  (void)state;
+  struct pair *p = open_orders(ORDERS_N);
+  struct bytes lines = {0};
+  assert_examines(p, "id:gte=o03000&id:lt=o05000", PAGE);
+  assert_header(&p->indexed, "X-Total-Count", "2000");
+  assert_examines(p, "id:startsWith=O06", PAGE);
+  assert_header(&p->indexed, "X-Total-Count", "1000");
+  bytes_append_string(&lines, "{\"id\":10}\n{\"id\":\"11\"}\n{\"id\":-3}\n{\"id\":\"95\"}\n{\"id\":8}\n");
+  import(p, &lines);
+  static const char *const cases[][2] = {
+      {"id:gte=9&id:lt=o&fields=id", "[{\"id\":\"95\"}]"},
+      {"id:gte=9&limit=2&fields=id", "[{\"id\":10},{\"id\":\"95\"}]"},
+      {"id:lte=9&fields=id", "[{\"id\":-3},{\"id\":\"11\"},{\"id\":8}]"},
+      {"id:startsWith=1&fields=id", "[{\"id\":\"11\"}]"},
+      {"id:gt=o06998&fields=id", "[{\"id\":\"o06999\"}]"},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    char target[128];
+    snprintf(target, sizeof target, ORDERS "?%s", cases[i][0]);
+    ask(&p->plain, "GET", target, NULL, NULL);
+    assert_string_equal(p->plain.body, cases[i][1]);
+  }
+  close_orders(p);
+}
+
+static void an_array_with_both_meanings_of_the_operand_comes_once(void **state) {
+  (void)state;
+  struct pair *p = open_orders(100);
+  struct bytes lines = {0};
+  declare(p, "tags");
+  bytes_append_string(&lines, "{\"id\":\"a\",\"tags\":[5,\"5\"]}\n{\"id\":\"b\",\"tags\":[5.0]}\n"
+                              "{\"id\":\"c\",\"tags\":[\"5\"]}\n{\"id\":\"d\",\"tags\":\"a5\"}\n");
+  import(p, &lines);
+  assert_examines(p, "tags:contains=5", 10);
+  assert_header(&p->indexed, "X-Total-Count", "4");
+  close_orders(p);
+}
+
+/* Asks both nodes in small slices, and compares their work. */
+static void assert_saves_work(struct pair *p, const char *target, const char *headers) {
+  p->plain.budget = p->indexed.budget = 2000;
+  ask_both(p, target, headers);
+  if (p->indexed.slices * 4 > p->plain.slices)
+    fail_msg("%s: %zu slices, %zu without indexes", target, p->indexed.slices, p->plain.slices);
+}
+
+static void exports_and_changes_use_indexes(void **state) {
+  (void)state;
+  struct pair *p = open_orders(ORDERS_N);
+  declare(p, "user");
+  declare(p, "created");
+  assert_saves_work(p, ORDERS "?user:in=u7,u8", "Accept: " NDJSON "\r\n");
+  assert_saves_work(p, ORDERS "?created:gte=106950&offset=3", "Accept: " NDJSON "\r\n");
+  assert_saves_work(p, ORDERS "?status:eq=open&sort=-created&limit=20", "Accept: text/csv\r\n");
+  /* The position at the end differs, since declaring an index is a write. */
+  static const char *const feeds[] = {"/v1/changes?since=0&user:in=u7,u8", "/v1/changes?since=0&user:eq=no"};
+  for (size_t i = 0; i < sizeof feeds / sizeof *feeds; i++) {
+    ask(&p->plain, "GET", feeds[i], "Accept: application/json\r\n", NULL);
+    ask(&p->indexed, "GET", feeds[i], "Accept: application/json\r\n", NULL);
+    *strstr(p->plain.body, "\"position\"") = *strstr(p->indexed.body, "\"position\"") = '\0';
+    assert_string_equal(p->indexed.body, p->plain.body);
+    assert_true(p->indexed.slices * 4 < p->plain.slices);
+  }
+  close_orders(p);
+}
+
+static void more_matches_than_one_pass_keeps_come_in_several(void **state) {
+  (void)state;
+  struct pair *p = open_orders(65000); /* two sevenths are more than PLAN_PASS_MAX */
+  declare(p, "status");
+  ask_both(p, ORDERS "?status:in=open,paid&fields=id", "Accept: " NDJSON "\r\n");
+  ask_both(p, ORDERS "?status:in=open,paid&offset=17000", NULL);
+  assert_non_null(strstr(header(&p->indexed, "Server-Timing"), "index;desc=\"status\""));
+  ask(&p->plain, "GET", "/v1/changes?since=0&status:eq=open&fields=id", "Accept: application/json\r\n", NULL);
+  ask(&p->indexed, "GET", "/v1/changes?since=0&status:eq=open&fields=id", "Accept: application/json\r\n",
+      NULL);
+  *strstr(p->plain.body, "\"position\"") = *strstr(p->indexed.body, "\"position\"") = '\0';
+  assert_int_equal(strcmp(p->indexed.body, p->plain.body), 0);
+  close_orders(p);
+}
+
+/* `index` is NULL if there must be no advice. */
+static void assert_advice(struct client *c, const char *query, const char *index) {
+  char target[256], expected[256];
+  snprintf(target, sizeof target, ORDERS "?limit=5&explain=true&%s", query);
+  snprintf(expected, sizeof expected, "\"advice\":\"PUT " ORDERS "/indexes/%s\"}",
+           index != NULL ? index : "");
+  ask(c, "GET", target, NULL, NULL);
+  if (strstr(c->body, index != NULL ? expected : "\"advice\":null}") == NULL)
+    fail_msg("%s: %s", query, c->body);
+}
+
+static void explain_names_the_index_that_would_help(void **state) {
+  (void)state;
+  struct pair *p = open_orders(1400);
+  struct client *c = &p->indexed;
+  assert_advice(c, "sort=-created&status:eq=open", "status,created");
+  ask_begin(c, "GET", ORDERS "?sort=-created&status:eq=open&limit=5", NULL, (struct slice){0});
+  while (ask_on(c)) continue;
+  assert_string_equal(bytes_text(&c->call.advice),
+                      "it examined 1400 documents without an index; this index would "
+                      "help: PUT /v1/collections/orders/indexes/status,created");
+  ask_end(c);
+  assert_advice(c, "total:gt=5&status:in=open,paid&sort=created", "status,total");
+  assert_advice(c, "total:gt=5&status:in=open,paid&sort=created&count=false", "status,created");
+  assert_advice(c, "user:eq=u1&tags:contains=t1", "tags,user");
+  assert_advice(c, "q=u17", "*");
+  assert_advice(c, "/a.b/c~1:eq=1", "%2Fa.b%2Fc~1");
+  assert_advice(c, "a%22%20b:eq=1", "a%22%20b");
+  assert_advice(c, "a%0Ab:eq=1", NULL);
+  assert_advice(c, "a,b:eq=1", NULL);
+  assert_advice(c, "status:contains=pen", NULL);
+  assert_advice(c, "status:endsWith=pen", NULL);
+  assert_advice(c, "id:in=o00001,o00002", NULL);
+  declare(p, "status,created");
+  assert_advice(c, "sort=-created&status:eq=open", NULL);
+  close_orders(p);
+}
+
+static void explain_stays_a_filter_in_the_style_of_json_server(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  ask(&c, "PUT", ORDERS "/a", JSON, "{\"explain\":true}");
+  ask(&c, "PUT", ORDERS "/b", JSON, "{}");
+  ask(&c, "GET", ORDERS "?explain=true&_limit=5", NULL, NULL);
+  assert_string_equal(c.body, "[{\"id\":\"a\",\"explain\":true}]");
+  ask(&c, "GET", ORDERS "?explain=false", NULL, NULL);
+  assert_header(&c, "Server-Timing", "examined;desc=2");
+  ask(&c, "GET", ORDERS "?explain=yes", NULL, NULL);
+  assert_problem(&c, 400, "invalid_parameter");
+  ask(&c, "GET", ORDERS "?explain=true", "Accept: text/csv\r\n", NULL);
+  assert_problem(&c, 400, "invalid_parameter");
+  ask(&c, "GET", "/v1/changes?explain=true", NULL, NULL);
+  assert_problem(&c, 400, "invalid_parameter");
+  ask(&c, "GET", "/v1/collections/none?explain=true&id:eq=1", NULL, NULL);
+  assert_int_equal(c.status, 200);
+  client_close(&c);
+}
+
+UNIT(planner) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(single_fields_serve_the_common_lists),
+      cmocka_unit_test(compound_indexes_serve_equal_values_and_then_an_order),
+      cmocka_unit_test(a_walk_that_finds_too_little_changes_over),
+      cmocka_unit_test(ranges_of_ids_need_no_index),
+      cmocka_unit_test(an_array_with_both_meanings_of_the_operand_comes_once),
+      cmocka_unit_test(exports_and_changes_use_indexes),
+      cmocka_unit_test(more_matches_than_one_pass_keeps_come_in_several),
+      cmocka_unit_test(explain_names_the_index_that_would_help),
+      cmocka_unit_test(explain_stays_a_filter_in_the_style_of_json_server),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
