@@ -56,8 +56,8 @@ enum api_action job_propose(struct exchange *, struct job *, const struct comman
 /* Like job_propose(), but returns false and writes no response if memory runs out. */
 bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes,
                      struct error *);
-/* Frees a store view without blocking the event loop. Call this only from release(). */
-void job_release_view(const struct job *, struct store_view *);
+/* Frees a store view without blocking the event loop. Without a replica it is freed at once. */
+void job_release_view(struct replica *, struct store_view *);
 
 /* The framework passes the results for a job to job_complete(), and ends a job with job_close(). */
 enum api_action job_complete(struct exchange *, struct replica_result *);

@@ -1,8 +1,7 @@
 /* Paged lists of the collections, and of the documents in one collection.
  *
- * A plain page is written at once. A page with filters, a sort order or an offset is a job, which scans the
- * documents as of one revision (query/scan.h). A sorted list keeps only offset + limit documents in
- * memory. */
+ * A plain page is answered at once. A page with filters, an order, an offset or the like is a job, which
+ * takes its documents from a scan (query/scan.h). */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -11,7 +10,7 @@
 #include "base/memory.h"
 #include "bulk/bulk.h"
 #include "endpoints/endpoints.h"
-#include "query/scan.h"
+#include "endpoints/explain.h"
 
 enum {
   PAGE_BYTES_MAX = 2 * 1024 * 1024,                  /* a page ends early when it reaches this size */
@@ -67,8 +66,9 @@ enum api_action collection_get(struct exchange *x) {
   const struct store_record *record = store_after(store, x->collection, parameter_text(x, "after"));
   struct bytes body = {0};
   struct slice last = {0};
+  uint64_t n = 0;
   bytes_append_string(&body, "[");
-  for (uint64_t n = 0; record != NULL && n < limit && body.n < PAGE_BYTES_MAX; n++) {
+  for (; record != NULL && n < limit && body.n < PAGE_BYTES_MAX; n++) {
     if (n > 0) bytes_append_string(&body, ",");
     bytes_append_slice(&body, store_record_body(record));
     last = store_record_id(record);
@@ -78,6 +78,7 @@ enum api_action collection_get(struct exchange *x) {
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_header_u64(x->response.out, "X-Total-Count", store_count(store, x->collection));
+  explain_plain_timing(x->response.out, n);
   if (record != NULL) link_plain_page(x, last);
   response_end_json(&x->response, &body);
   return API_RESPONDED;
@@ -112,55 +113,24 @@ enum api_action collections_get(struct exchange *x) {
 
 struct page {
   struct job job;
-  struct bytes head; /* the response headers, written when the view was taken */
-  enum { PAGE_SCANS, PAGE_SORTS, PAGE_WRITES } stage;
-  bool counts_matches;     /* the scan must reach the end, to count the matches */
-  bool is_ranked;          /* the scan's order differs from the list's, so matches are sorted */
-  uint64_t total;          /* number of matches, as far as known */
-  uint64_t after_cursor_n; /* number of matches after the cursor */
+  struct bytes head; /* of the answer, as of the view */
   struct scan scan;
-  struct best best;    /* the first matches after the cursor, if `is_ranked` */
-  struct ranked *rows; /* the documents of the page; owned */
+  bool has_rows;       /* the scan has ended */
+  struct ranked *rows; /* the documents of the page, up to `limit`; owned */
   size_t rows_n, written_n;
   struct selected_row row;
   struct bytes body;
 };
 
-/* Scans until the page and the count are determined. Returns false if the budget runs out first. */
-static bool find_matches(struct page *p, size_t *budget) {
+/* Returns false if the budget ran out. */
+static bool find_rows(struct page *p, size_t *budget) {
   const struct selection *s = p->scan.selection;
   for (;;) {
-    const enum scan_result found = scan_next(&p->scan, budget);
-    if (found == SCAN_MORE) return false;
-    if (found == SCAN_END) return true;
-    struct ranked row = {.place.id = store_record_id(p->scan.record), .document = p->scan.record};
-    judge_place(&p->scan.judge, &row.place);
-    if (p->counts_matches) p->total++;
-    if (s->after.n > 0 && order_compare(&s->query, &row.place, &s->after_place) <= 0) continue;
-    p->after_cursor_n++;
-    if (p->is_ranked)
-      best_add(&p->best, &row, budget);
-    else if (p->after_cursor_n > s->offset && p->rows_n < s->limit)
-      p->rows[p->rows_n++] = row;
-    /* One match beyond the page is needed to know that there is a next page. */
-    if (!p->counts_matches && !p->is_ranked && p->after_cursor_n > s->offset &&
-        p->after_cursor_n - s->offset > s->limit)
-      return true;
+    const enum scan_result matching = scan_next(&p->scan, budget);
+    if (matching != SCAN_MATCH) return matching == SCAN_END;
+    if (p->scan.given > s->offset && p->rows_n < s->limit)
+      p->rows[p->rows_n++] = (struct ranked){p->scan.place, p->scan.record};
   }
-}
-
-/* Moves the page out of the heap, which yields the last document first. Returns false if the budget runs
- * out. */
-static bool sort_rows(struct page *p, size_t *budget) {
-  const uint64_t offset = p->scan.selection->offset;
-  if (p->best.n <= offset) return true;
-  if (p->rows_n == 0) p->rows_n = p->best.n - (size_t)offset;
-  while (p->best.n > offset) {
-    if (*budget == 0) return false;
-    const size_t place = p->best.n - (size_t)offset - 1;
-    p->rows[place] = best_take_last(&p->best, budget);
-  }
-  return true;
 }
 
 static bool write_rows(struct page *p, size_t *budget) {
@@ -207,28 +177,24 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct page *p = CONTAINER_OF(job, struct page, job);
   const struct selection *s = p->scan.selection;
   struct bytes *out = x->response.out;
-  job->bytes = (p->best.capacity + (size_t)s->limit) * sizeof *p->rows + p->body.capacity;
-  if (p->stage == PAGE_SCANS) {
-    if (!find_matches(p, budget)) return API_WORKING;
-    p->stage = PAGE_SORTS;
-  }
-  if (p->stage == PAGE_SORTS) {
-    if (!sort_rows(p, budget)) return API_WORKING;
-    p->stage = PAGE_WRITES;
-  }
-  if (!write_rows(p, budget)) return API_WORKING;
+  const struct listing *listing = listing_of(x);
+  job->bytes = scan_bytes(&p->scan) + (size_t)s->limit * sizeof *p->rows + p->body.capacity;
+  if (!p->has_rows && !find_rows(p, budget)) return API_WORKING;
+  p->has_rows = true;
+  if (!listing->explains && !write_rows(p, budget)) return API_WORKING;
   bytes_append_slice(out, slice_of_bytes(&p->head));
-  if (!s->is_uncounted) http_response_header_u64(out, "X-Total-Count", p->total);
-  if (p->written_n > 0 && p->after_cursor_n > s->offset + p->written_n)
-    link_next_page(p, listing_of(x), &x->response);
+  if (!s->is_uncounted) http_response_header_u64(out, "X-Total-Count", p->scan.total);
+  explain_timing(out, &p->scan);
+  explain_for_log(x, &p->scan);
+  if (listing->explains) explain_plan(x, &p->scan, p->rows_n, &p->body);
+  if (p->written_n > 0 && p->scan.given > s->offset + p->written_n) link_next_page(p, listing, &x->response);
   response_end_json(&x->response, &p->body);
   return API_RESPONDED;
 }
 
 static void release(struct job *job) {
   struct page *p = CONTAINER_OF(job, struct page, job);
-  job_release_view(job, scan_close(&p->scan));
-  best_close(&p->best);
+  job_release_view(job->replica, scan_close(&p->scan));
   free(p->rows);
   bytes_close(&p->head);
   bytes_close(&p->body);
@@ -237,7 +203,7 @@ static void release(struct job *job) {
 
 static enum api_action selection_page(struct exchange *x, const struct selection *s) {
   static const struct job_type type = {.step = step, .release = release};
-  const bool is_sorted = s->query.keys_n > 0, selects = query_selects(&s->query);
+  const bool is_sorted = s->query.keys_n > 0;
   const uint64_t total = store_count(replica_store(x->replica), x->collection);
   /* A sorted list keeps all documents up to the end of the page, unless the page is beyond the collection. */
   const uint64_t kept = s->offset < total ? s->offset + s->limit : 1;
@@ -248,17 +214,10 @@ static enum api_action selection_page(struct exchange *x, const struct selection
         "%" PRIu64 ". Follow the Link header from page to page, which has no such limit, or add filters.",
         SELECTION_SORTED_MAX, kept);
   struct page *p = memory_zalloc(sizeof *p);
-  p->counts_matches = selects && !s->is_uncounted;
-  p->total = p->counts_matches ? 0 : total;
-  p->best = (struct best){.query = &s->query, .max = (size_t)kept};
   p->rows = memory_alloc((size_t)s->limit * sizeof *p->rows);
-  const bool needs_all = p->counts_matches || (selects && is_sorted);
-  const bool starts_at_cursor = !p->counts_matches && !is_sorted;
-  const struct scan_goal goal = {.after = starts_at_cursor ? slice_of_bytes(&s->after) : (struct slice){0},
-                                 .first = needs_all ? UINT64_MAX : kept + 1, /* one more shows a next page */
-                                 .by_id = !is_sorted && kept > SELECTION_SORTED_MAX};
+  /* One match behind the page shows that there is a next page. */
+  const struct scan_goal goal = {.first = kept + 1, .counts = !s->is_uncounted};
   scan_open(&p->scan, replica_store(x->replica), x->collection, s, &goal);
-  p->is_ranked = is_sorted || !scan_is_by_id(&p->scan);
   struct response head = x->response;
   head.out = &p->head;
   response_begin(&head, 200, CACHE_NO_STORE);

@@ -42,7 +42,7 @@ struct walk {
   size_t run_n;                    /* number of documents in `run` */
   uint8_t collection_bytes;        /* length of the saved collection name in `names`; 0 at the start */
   uint16_t id_bytes;               /* length of the saved id after it; 0 at the start of a collection */
-  char names[COLLECTION_BYTES_MAX + DOCUMENT_ID_BYTES_MAX];
+  char names[COLLECTION_BYTES_MAX + DOCUMENT_ID_BYTES_MAX + 1];
 };
 
 void tail_close(struct tail *t) {
@@ -79,6 +79,20 @@ static void save_position(struct walk *walk, struct slice collection, struct sli
   walk->id_bytes = (uint16_t)id.n;
   memcpy(walk->names, collection.at, collection.n);
   memcpy(walk->names + collection.n, id.at, id.n);
+}
+
+/* The walk continues behind a place, so this makes one just before the id. Ids are UTF-8 without control
+ * characters, so none has a byte 0 or 0xff. */
+void tail_skip(struct tail *t, struct slice id) {
+  struct walk *walk = t->walk;
+  uint8_t *place = (uint8_t *)walk->names + walk->collection_bytes;
+  if (id.n > 0) {
+    memcpy(place, id.at, id.n);
+    place[id.n - 1]--;
+  }
+  place[id.n] = UINT8_MAX;
+  walk->id_bytes = (uint16_t)(id.n + 1);
+  walk->run_n = 0;
 }
 
 /* Reports the next document with a revision after walk->since. It visits at least one document, so it makes
