@@ -1,0 +1,69 @@
+/* Finds the grams of documents and of search words. */
+#include "json/signature.h"
+
+#include "json/internal.h"
+
+/* A window holds the last four bytes of a text, the newest one lowest. */
+static uint32_t slide(uint32_t window, uint8_t byte) {
+  return window << 8 | byte;
+}
+
+static uint32_t last_three(uint32_t window) {
+  return window & 0xffffff;
+}
+
+static void set_bit(uint64_t *signature, uint32_t bit) {
+  signature[bit / 64] |= UINT64_C(1) << bit % 64;
+}
+
+/* The text is folded, except that ASCII letters may be upper case. */
+static void add_text(uint64_t *signature, uint32_t bits_n, struct slice text) {
+  uint32_t window = 0;
+  for (size_t i = 0; i < text.n; i++) {
+    const uint8_t byte = (uint8_t)text.at[i];
+    window = slide(window, byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte | 0x20) : byte);
+    if (i >= 2) set_bit(signature, signature_bit(last_three(window), bits_n));
+    if (i >= 3) set_bit(signature, signature_bit(window, bits_n));
+  }
+}
+
+size_t signature_add(uint64_t *signature, uint32_t bits_n, struct slice document) {
+  enum { OTHER_UNITS = 12 }; /* for a character that is not ASCII */
+  size_t units = document.n;
+  struct bytes folded = {0};
+  const char *end = document.at + document.n;
+  for (const char *at = document.at; at < end; at++) {
+    if (*at != '"') continue;
+    const char *begin = at, *plain_end = scan_plain(at + 1, end);
+    at = *plain_end == '"' ? plain_end : scan_value(begin, end) - 1;
+    const char *next = scan_white(at + 1, end);
+    if (next < end && *next == ':') continue; /* a search does not look at the names of fields */
+    struct slice text = {begin + 1, (size_t)(at - begin - 1)};
+    if (at != plain_end) {
+      folded.n = 0;
+      json_decode((struct slice){begin, text.n + 2}, &folded);
+      units += OTHER_UNITS * search_fold(&folded, 0);
+      text = slice_of_bytes(&folded);
+    }
+    add_text(signature, bits_n, text);
+  }
+  bytes_close(&folded);
+  return units;
+}
+
+size_t signature_grams(const struct query *query, uint32_t grams[SIGNATURE_GRAMS_MAX]) {
+  size_t places = 0, n = 0;
+  for (size_t w = 0; w < query->words_n; w++) places += query->words[w].n > 2 ? query->words[w].n - 2 : 0;
+  /* A place has up to two grams. Of a long search, places are taken at even distances. */
+  const size_t distance = (2 * places + SIGNATURE_GRAMS_MAX - 1) / SIGNATURE_GRAMS_MAX;
+  for (size_t w = 0, place = 0; w < query->words_n; w++) {
+    uint32_t window = 0;
+    for (size_t i = 0; i < query->words[w].n; i++) {
+      window = slide(window, (uint8_t)query->words[w].at[i]);
+      if (i < 2 || place++ % distance != 0) continue;
+      if (i >= 3) grams[n++] = window;
+      grams[n++] = last_three(window);
+    }
+  }
+  return n;
+}

@@ -1,0 +1,414 @@
+/* The blocks of the index of words: how views share them, how writes change them, and how searches read them.
+ */
+#include "store/word_index.h"
+
+#include "base/memory.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum {
+  LINE_BYTES = 64,            /* of the processor's cache */
+  BLOCK_BITS_MAX = 384 * 512, /* of all rows */
+  SLOTS_MAX = 512,            /* of a block; a row is then one cache line */
+  BITS_PER_BYTE = 3,          /* of a signature, for the smallest document of its class */
+  CHILDREN = 256,             /* of a node */
+  LEVELS = 3,                 /* of nodes above the blocks */
+  UNITS_PER_OPERATION = 256,
+};
+
+/* ---- Classes ---- */
+
+/* The layout of the blocks of a class. */
+struct shape {
+  uint32_t rows;  /* the bits of a signature; 0 in the class of the largest documents */
+  uint32_t slots; /* a power of two */
+};
+
+/* Classes begin at 16, 24, 32, 48, 64 bytes and so on. The first one also has the smaller documents. */
+static size_t class_of(const struct store_record *record) {
+  const uint32_t bytes = record->body_bytes;
+  if (bytes > WORD_DOCUMENT_BYTES_MAX) return WORD_CLASSES - 1;
+  if (bytes < 16) return 0;
+  const unsigned power = 31 - (unsigned)__builtin_clz(bytes);
+  return 2 * (power - 4) + (bytes >> (power - 1) & 1);
+}
+
+static struct shape shape_of(size_t class) {
+  if (class == WORD_CLASSES - 1) return (struct shape){0, SLOTS_MAX};
+  struct shape shape = {BITS_PER_BYTE * ((class % 2 == 0 ? 16U : 24U) << class / 2), SLOTS_MAX};
+  while (shape.rows * shape.slots > BLOCK_BITS_MAX) shape.slots /= 2;
+  return shape;
+}
+
+/* ---- Blocks and their tree ---- */
+
+/* A write must find the slot of a record. So the slots of a class are also a hash table with chains, which has
+ * one bucket for each document and grows by linear hashing (Litwin, VLDB 1980). Views never read the links, so
+ * these may change in a block that is shared. A link is the number of a slot plus one, or 0 for none. */
+struct word_slot {
+  const struct store_record *record;
+  uint32_t bucket; /* link to the first slot in the bucket of this number */
+  uint32_t next;   /* link to the next slot in the record's bucket */
+};
+
+/* A node of the tree, or a block at its bottom. Only one that has a single reference may change. */
+struct word_node {
+  uint32_t references;
+  uint32_t children_n; /* 0 in a block */
+  uint32_t bytes;
+  /* A node has CHILDREN references here. A block has its rows, and then its slots. */
+  _Alignas(LINE_BYTES) unsigned char data[];
+};
+
+static struct word_node **children_of(struct word_node *node) {
+  return (struct word_node **)(void *)node->data;
+}
+
+static uint64_t *bits_of(struct word_node *block) {
+  return (uint64_t *)(void *)block->data;
+}
+
+static size_t words_for(size_t bits) {
+  return (bits + 63) / 64;
+}
+
+static struct word_slot *slots_of(struct word_node *block, struct shape shape) {
+  return (struct word_slot *)(void *)(bits_of(block) + words_for((size_t)shape.rows * shape.slots));
+}
+
+static size_t block_bytes(struct shape shape) {
+  return words_for((size_t)shape.rows * shape.slots) * sizeof(uint64_t) +
+         shape.slots * sizeof(struct word_slot);
+}
+
+static struct word_node *node_new(size_t data_bytes) {
+  const size_t bytes = sizeof(struct word_node) + (data_bytes + LINE_BYTES - 1) / LINE_BYTES * LINE_BYTES;
+  struct word_node *node = aligned_alloc(LINE_BYTES, bytes);
+  if (node == NULL) memory_exhausted();
+  *node = (struct word_node){.references = 1, .bytes = (uint32_t)bytes};
+  return node;
+}
+
+/* Makes a node safe to change. If a view can see it, the reference gets a copy. */
+static struct word_node *own(struct word_node **reference, size_t *units) {
+  struct word_node *node = *reference;
+  if (node->references == 1) return node;
+  struct word_node *copy = node_new(node->bytes - sizeof *node);
+  memcpy(copy->data, node->data, node->bytes - sizeof *node);
+  copy->children_n = node->children_n;
+  for (size_t i = 0; i < node->children_n; i++) children_of(node)[i]->references++;
+  node->references--;
+  *units += node->bytes / 32 + 4 * node->children_n;
+  return *reference = copy;
+}
+
+/* Returns the child that leads to a block from a node at that level. Blocks are at level 0. */
+static uint32_t child_for(uint32_t block, unsigned level) {
+  return block >> 8 * (level - 1) & (CHILDREN - 1);
+}
+
+static struct word_node *block_at(const struct word_class *class, uint32_t block) {
+  struct word_node *node = class->root;
+  for (unsigned level = LEVELS; level > 0; level--) node = children_of(node)[child_for(block, level)];
+  return node;
+}
+
+struct word_index word_index_share(const struct word_index *index) {
+  for (size_t i = 0; i < WORD_CLASSES; i++)
+    if (index->classes[i].root != NULL) index->classes[i].root->references++;
+  return *index;
+}
+
+/* Drops a reference, from the last child on. Returns false if the budget ran out before that was done. */
+static bool unref_some(struct word_node *node, size_t *records) {
+  enum { RECORDS_PER_NODE = 16 }; /* that take as long to release */
+  if (node->references > 1) {
+    node->references--;
+    budget_spend(records, 1);
+    return true;
+  }
+  for (; node->children_n > 0; node->children_n--)
+    if (*records == 0 || !unref_some(children_of(node)[node->children_n - 1], records)) return false;
+  free(node);
+  budget_spend(records, RECORDS_PER_NODE);
+  return true;
+}
+
+bool word_index_free_some(struct word_index *index, size_t records) {
+  if (records == 0) records = 1;
+  for (size_t i = 0; i < WORD_CLASSES; i++) {
+    if (index->classes[i].root != NULL && !unref_some(index->classes[i].root, &records)) return false;
+    index->classes[i] = (struct word_class){0};
+  }
+  index->bytes = 0;
+  return true;
+}
+
+/* ---- Writes ---- */
+
+/* A change to one class. */
+struct change {
+  struct word_index *index;
+  struct word_class *class;
+  struct shape shape;
+  size_t units; /* of work so far */
+};
+
+static struct change change_for(struct word_index *index, const struct store_record *record) {
+  const size_t class = class_of(record);
+  return (struct change){index, &index->classes[class], shape_of(class), 0};
+}
+
+/* Returns the block of a slot, safe to change. A block behind the last one is added. */
+static struct word_node *own_block(struct change *c, uint32_t slot) {
+  const uint32_t block = slot / c->shape.slots;
+  struct word_node **reference = &c->class->root;
+  assert(block < CHILDREN * CHILDREN * CHILDREN);
+  for (unsigned level = LEVELS;; level--) {
+    if (*reference == NULL) {
+      *reference = node_new(level > 0 ? CHILDREN * sizeof(struct word_node *) : block_bytes(c->shape));
+      memset((*reference)->data, 0, (*reference)->bytes - sizeof **reference);
+      c->index->bytes += (*reference)->bytes;
+    }
+    struct word_node *node = own(reference, &c->units);
+    if (level == 0) return node;
+    if (child_for(block, level) == node->children_n) node->children_n++;
+    reference = &children_of(node)[child_for(block, level)];
+  }
+}
+
+/* Frees the last block below a node, and the nodes that this leaves empty. They are all safe to change. */
+static void free_last_block(struct word_index *index, struct word_node **reference) {
+  struct word_node *node = *reference;
+  if (node->children_n > 0) {
+    struct word_node **last = &children_of(node)[node->children_n - 1];
+    free_last_block(index, last);
+    if (*last != NULL || --node->children_n > 0) return;
+  }
+  index->bytes -= node->bytes;
+  free(node);
+  *reference = NULL;
+}
+
+/* The result is valid until own_block() is called. */
+static struct word_slot *slot_at(const struct change *c, uint32_t slot) {
+  const uint32_t block = slot >> __builtin_ctz(c->shape.slots);
+  return &slots_of(block_at(c->class, block), c->shape)[slot & (c->shape.slots - 1)];
+}
+
+/* Returns the highest power of two in a number that is not 0. */
+static uint32_t top_bit(uint32_t n) {
+  return UINT32_C(1) << (31 - __builtin_clz(n));
+}
+
+static uint32_t *bucket_of(const struct change *c, const struct store_record *record) {
+  const uint32_t n = c->class->documents, top = top_bit(n);
+  const uint64_t hash = (uint64_t)(uintptr_t)record * UINT64_C(0x9e3779b97f4a7c15);
+  const uint32_t bucket = (uint32_t)(hash >> 32) & (2 * top - 1);
+  return &slot_at(c, bucket < n ? bucket : bucket - top)->bucket;
+}
+
+static void link_slot(const struct change *c, uint32_t number) {
+  struct word_slot *slot = slot_at(c, number);
+  uint32_t *bucket = bucket_of(c, slot->record);
+  slot->next = *bucket;
+  *bucket = number + 1;
+}
+
+/* Takes a record out of the hash table, and returns its slot. */
+static uint32_t unlink_record(const struct change *c, const struct store_record *record) {
+  for (uint32_t *link = bucket_of(c, record);;) {
+    assert(*link != 0);
+    const uint32_t number = *link - 1;
+    struct word_slot *slot = slot_at(c, number);
+    if (slot->record == record) {
+      *link = slot->next;
+      return number;
+    }
+    link = &slot->next;
+  }
+}
+
+/* Empties a bucket, and links its slots again, after the number of buckets has changed. */
+static void rehash(const struct change *c, uint32_t bucket) {
+  uint32_t link = slot_at(c, bucket)->bucket;
+  slot_at(c, bucket)->bucket = 0;
+  while (link != 0) {
+    const uint32_t number = link - 1;
+    link = slot_at(c, number)->next;
+    link_slot(c, number);
+  }
+}
+
+/* Puts a record in a slot, in place of the one that is there. Either may be NULL. Only the bits in which their
+ * signatures differ are written, since each lies in another cache line. */
+static void fill_slot(struct change *c, uint32_t number, const struct store_record *record) {
+  struct word_node *block = own_block(c, number);
+  const struct shape shape = c->shape;
+  const size_t column = number % shape.slots, words_n = words_for(shape.rows);
+  struct word_slot *slot = &slots_of(block, shape)[column];
+  const struct store_record *old = slot->record;
+  slot->record = record;
+  if (shape.rows == 0) return;
+
+  uint64_t before[BLOCK_BITS_MAX / 64], after[BLOCK_BITS_MAX / 64];
+  memset(before, 0, words_n * sizeof before[0]);
+  memset(after, 0, words_n * sizeof after[0]);
+  if (old != NULL) c->units += signature_add(before, shape.rows, store_record_body(old));
+  if (record != NULL) c->units += signature_add(after, shape.rows, store_record_body(record));
+  for (size_t i = 0; i < words_n; i++) {
+    for (uint64_t changed = before[i] ^ after[i]; changed != 0; changed &= changed - 1) {
+      const size_t bit = (64 * i + (size_t)__builtin_ctzll(changed)) * shape.slots + column;
+      bits_of(block)[bit / 64] ^= UINT64_C(1) << bit % 64;
+    }
+  }
+}
+
+static size_t add_document(struct change c, const struct store_record *record) {
+  const uint32_t number = c.class->documents++;
+  fill_slot(&c, number, record);
+  if (number > 0) rehash(&c, number - top_bit(number));
+  link_slot(&c, number);
+  return c.units;
+}
+
+static size_t replace_document(struct change c, const struct store_record *old,
+                               const struct store_record *record) {
+  const uint32_t number = unlink_record(&c, old);
+  fill_slot(&c, number, record);
+  link_slot(&c, number);
+  return c.units;
+}
+
+/* The last document moves to the free slot, so that the index shrinks with its collection. */
+static size_t remove_document(struct change c, const struct store_record *old) {
+  const uint32_t number = unlink_record(&c, old), last = c.class->documents - 1;
+  if (number != last) {
+    const struct store_record *moved = slot_at(&c, last)->record;
+    unlink_record(&c, moved);
+    fill_slot(&c, number, moved);
+    link_slot(&c, number);
+  }
+  fill_slot(&c, last, NULL);
+  c.class->documents--;
+  rehash(&c, last);
+  if (last % c.shape.slots == 0) free_last_block(c.index, &c.class->root);
+  return c.units;
+}
+
+size_t word_index_change(struct word_index *index, const struct store_record *old,
+                         const struct store_record *record) {
+  size_t units = 0;
+  if (old != NULL && record != NULL && class_of(old) == class_of(record)) {
+    units = replace_document(change_for(index, old), old, record);
+  } else {
+    if (old != NULL) units += remove_document(change_for(index, old), old);
+    if (record != NULL) units += add_document(change_for(index, record), record);
+  }
+  return 1 + units / UNITS_PER_OPERATION;
+}
+
+uint64_t word_index_estimate(const struct store_record *record) {
+  const struct shape shape = shape_of(class_of(record));
+  return (block_bytes(shape) + 2 * sizeof(struct word_node)) / shape.slots + 1;
+}
+
+/* ---- Searching ---- */
+
+/* Continues with the first class from that one on that has documents. */
+static void enter_class(struct word_reader *r, size_t class) {
+  while (class < WORD_CLASSES && r->index->classes[class].documents == 0) class += 1;
+  r->class = class;
+  r->next = 0;
+  if (class == WORD_CLASSES) return;
+  const uint32_t rows = shape_of(class).rows;
+  for (size_t i = 0; i < r->grams_n; i++) r->rows[i] = signature_bit(r->grams[i], rows);
+}
+
+bool word_reader_open(struct word_reader *r, const struct word_index *index, const struct query *query) {
+  *r = (struct word_reader){.index = index};
+  r->grams_n = signature_grams(query, r->grams);
+  enter_class(r, 0);
+  return r->grams_n > 0;
+}
+
+/* Returns the candidates among up to 64 slots of a block, as bits. `slot` is the first of them. */
+static uint64_t test_slots(const struct word_reader *r, struct shape shape, struct word_node *block,
+                           uint32_t slot) {
+  const uint32_t left = r->index->classes[r->class].documents - slot, column = slot & (shape.slots - 1);
+  const uint32_t n = left < shape.slots ? left : shape.slots;
+  uint64_t candidates = n < 64 ? (UINT64_C(1) << n) - 1 : UINT64_MAX;
+  if (shape.rows == 0) return candidates;
+  /* A test for the end after each row would be mispredicted too often. */
+  for (size_t i = 0; i < r->grams_n && (i % 8 != 0 || candidates != 0); i++) {
+    const uint32_t bit = r->rows[i] * shape.slots + column;
+    candidates &= bits_of(block)[bit / 64] >> bit % 64;
+  }
+  return candidates;
+}
+
+uint64_t word_reader_estimate(const struct word_reader *reader) {
+  enum { SAMPLES = 16 }; /* of 64 slots each, in each class */
+  struct word_reader r = *reader;
+  uint64_t estimate = 0;
+  for (enter_class(&r, 0); !word_reader_is_at_end(&r); enter_class(&r, r.class + 1)) {
+    const struct word_class *class = &r.index->classes[r.class];
+    const struct shape shape = shape_of(r.class);
+    const uint32_t step = shape.slots < 64 ? shape.slots : 64, steps = (class->documents - 1) / step + 1;
+    const uint64_t samples = steps < SAMPLES ? steps : SAMPLES;
+    uint64_t found = 0;
+    for (uint64_t i = 0; i < samples; i++) {
+      const uint32_t slot = (uint32_t)(i * steps / samples) * step;
+      found += (uint64_t)__builtin_popcountll(test_slots(&r, shape, block_at(class, slot / shape.slots), slot));
+    }
+    estimate += found * steps / samples + class->documents / shape.slots;
+  }
+  return estimate;
+}
+
+static void prefetch_rows(const struct word_reader *r, struct shape shape, uint32_t slot) {
+  enum { ROWS_MAX = 12 }; /* few slots pass so many rows */
+  const struct word_class *class = &r->index->classes[r->class];
+  if (slot >= class->documents) return;
+  const uint64_t *bits = bits_of(block_at(class, slot / shape.slots));
+  for (size_t i = 0; i < r->grams_n && i < ROWS_MAX; i++)
+    __builtin_prefetch(&bits[r->rows[i] * shape.slots / 64]);
+}
+
+/* Tests the slots of the current block until it finds candidates. */
+static void test_block(struct word_reader *r, size_t *budget) {
+  enum { BLOCK_UNITS = 16, TEST_UNITS = 4, BLOCKS_AHEAD = 2 };
+  const struct word_class *class = &r->index->classes[r->class];
+  const struct shape shape = shape_of(r->class);
+  const uint32_t first = r->next & ~(shape.slots - 1);
+  struct word_node *block = block_at(class, first / shape.slots);
+  if (r->next == first) {
+    prefetch_rows(r, shape, first + BLOCKS_AHEAD * shape.slots);
+    budget_spend(budget, BLOCK_UNITS);
+  }
+  while (r->candidates == 0 && r->next < first + shape.slots && r->next < class->documents) {
+    r->candidates = test_slots(r, shape, block, r->next);
+    r->slots = slots_of(block, shape) + (r->next - first);
+    r->next += shape.slots < 64 ? shape.slots : 64;
+    budget_spend(budget, TEST_UNITS);
+  }
+  for (uint64_t left = r->candidates; left != 0; left &= left - 1) {
+    const char *record = (const char *)r->slots[__builtin_ctzll(left)].record;
+    __builtin_prefetch(record);
+    __builtin_prefetch(record + LINE_BYTES);
+  }
+}
+
+const struct store_record *word_reader_next(struct word_reader *r, size_t *budget) {
+  while (r->candidates == 0) {
+    if (word_reader_is_at_end(r) || *budget == 0) return NULL;
+    if (r->next < r->index->classes[r->class].documents)
+      test_block(r, budget);
+    else
+      enter_class(r, r->class + 1);
+  }
+  const struct store_record *record = r->slots[__builtin_ctzll(r->candidates)].record;
+  r->candidates &= r->candidates - 1;
+  return record;
+}
