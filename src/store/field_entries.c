@@ -93,10 +93,21 @@ static bool have_same_keys(const struct field_values *a, const struct field_valu
 /* The parts of all keys of a document in one index. */
 struct key_parts {
   struct value_key fields[INDEX_FIELDS_MAX];
-  size_t fields_n;
+  size_t fields_n;                               /* 0: there is no document */
   struct value_key elements[INDEX_ELEMENTS_MAX]; /* each takes the place of the first field in one key */
   size_t elements_n;
 };
+
+static bool parts_equal(const struct value_key *a, const struct value_key *b) {
+  return a == b || slice_equal(value_key_slice(a), value_key_slice(b));
+}
+
+/* Returns the place of a part among others, or their number. */
+static size_t find_part(const struct value_key *parts, size_t n, const struct value_key *part) {
+  size_t i = 0;
+  while (i < n && !parts_equal(&parts[i], part)) i++;
+  return i;
+}
 
 static void set_elements_unknown(struct key_parts *parts) {
   value_key_first(&parts->elements[0], KEY_UNKNOWN);
@@ -113,15 +124,14 @@ static void find_elements(struct key_parts *parts, struct slice array) {
     }
     struct value_key *key = &parts->elements[parts->elements_n];
     value_key_of(key, element);
-    size_t same = 0;
-    while (same < parts->elements_n &&
-           !slice_equal(value_key_slice(&parts->elements[same]), value_key_slice(key)))
-      same++;
-    if (same == parts->elements_n && key->bytes[0] != KEY_CONTAINER) parts->elements_n++;
+    const bool is_new = find_part(parts->elements, parts->elements_n, key) == parts->elements_n;
+    if (is_new && key->bytes[0] != KEY_CONTAINER) parts->elements_n++;
   }
 }
 
 static void find_parts(struct key_parts *parts, struct field_span fields, const struct field_values *values) {
+  parts->fields_n = parts->elements_n = 0;
+  if (values->record == NULL) return;
   if (!is_known(values, fields)) {
     value_key_first(&parts->fields[0], KEY_UNKNOWN);
     parts->fields_n = 1;
@@ -131,47 +141,71 @@ static void find_parts(struct key_parts *parts, struct field_span fields, const 
   const struct slice *found = values->found + fields.first;
   for (size_t i = 0; i < fields.n; i++) value_key_of(&parts->fields[i], found[i]);
   parts->fields_n = fields.n;
-  parts->elements_n = 0;
   if (found->at != NULL && json_type(*found) == JSON_ARRAY) find_elements(parts, *found);
 }
 
-/* Makes the key of the i-th entry. Entry 0 is the one in `values`, and the others are those of the elements.
- */
-static struct slice make_key(const struct key_parts *parts, size_t i, struct field_key *key) {
+static struct slice make_key(const struct value_key *first, const struct key_parts *parts,
+                             struct field_key *key) {
   field_key_clear(key);
-  field_key_append(key, i == 0 ? &parts->fields[0] : &parts->elements[i - 1]);
+  field_key_append(key, first);
   for (size_t field = 1; field < parts->fields_n; field++) field_key_append(key, &parts->fields[field]);
   return field_key_slice(key);
 }
 
 /* ---- Entries ---- */
 
-/* Calls field_tree_change() for each key of a document, and returns their number. */
-static size_t change_each(struct field_entries *entries, struct field_span fields,
-                          const struct field_values *values, const struct store_record *old,
-                          const struct store_record *record) {
-  struct key_parts parts;
+/* The entries of one document in one tree. Their keys differ in the first part only. */
+struct entry_set {
+  const struct store_record *record;
+  const struct key_parts *parts;
+  const struct value_key *firsts;
+  size_t n;
+};
+
+/* An entry whose key stays only gets the new record, which costs far less than removing and adding it.
+ * Returns the number of changes. */
+static size_t change_tree(struct field_tree *tree, struct entry_set old, struct entry_set now) {
   struct field_key key;
-  if (values->record == NULL) return 0;
-  find_parts(&parts, fields, values);
-  for (size_t i = 0; i <= parts.elements_n; i++)
-    field_tree_change(i == 0 ? &entries->values : &entries->elements, make_key(&parts, i, &key), old, record);
-  return 1 + parts.elements_n;
+  bool is_rest_equal = old.parts->fields_n == now.parts->fields_n;
+  for (size_t i = 1; is_rest_equal && i < old.parts->fields_n; i++)
+    is_rest_equal = parts_equal(&old.parts->fields[i], &now.parts->fields[i]);
+  uint64_t kept = 0; /* bits: the new entries that were there before */
+  size_t changes = old.n;
+  for (size_t i = 0; i < old.n; i++) {
+    const size_t same = is_rest_equal ? find_part(now.firsts, now.n, &old.firsts[i]) : now.n;
+    kept |= UINT64_C(1) << same;
+    field_tree_change(tree, make_key(&old.firsts[i], old.parts, &key), old.record,
+                      same < now.n ? now.record : NULL);
+  }
+  for (size_t i = 0; i < now.n; i++) {
+    if (kept >> i & 1) continue;
+    field_tree_change(tree, make_key(&now.firsts[i], now.parts, &key), NULL, now.record);
+    changes++;
+  }
+  return changes;
 }
 
 size_t field_entries_change(struct field_entries *entries, struct field_span fields,
                             const struct field_values *before, const struct field_values *after) {
-  if (have_same_keys(before, after, fields))
-    return change_each(entries, fields, after, before->record, after->record);
-  const size_t removed = change_each(entries, fields, before, before->record, NULL);
-  return removed + change_each(entries, fields, after, NULL, after->record);
+  struct key_parts other, now;
+  const struct key_parts *old = have_same_keys(before, after, fields) ? &now : &other;
+  find_parts(&now, fields, after);
+  if (old == &other) find_parts(&other, fields, before);
+  const size_t changes = change_tree(
+      &entries->values, (struct entry_set){before->record, old, old->fields, before->record != NULL},
+      (struct entry_set){after->record, &now, now.fields, after->record != NULL});
+  if (old->elements_n == 0 && now.elements_n == 0) return changes;
+  return changes + change_tree(&entries->elements,
+                               (struct entry_set){before->record, old, old->elements, old->elements_n},
+                               (struct entry_set){after->record, &now, now.elements, now.elements_n});
 }
 
 uint64_t field_entries_estimate(struct field_span fields, const struct field_values *values) {
   struct key_parts parts;
   struct field_key key;
-  uint64_t bytes = 0;
   find_parts(&parts, fields, values);
-  for (size_t i = 0; i <= parts.elements_n; i++) bytes += field_tree_entry_bytes(make_key(&parts, i, &key));
+  uint64_t bytes = field_tree_entry_bytes(make_key(&parts.fields[0], &parts, &key));
+  for (size_t i = 0; i < parts.elements_n; i++)
+    bytes += field_tree_entry_bytes(make_key(&parts.elements[i], &parts, &key));
   return bytes;
 }

@@ -114,25 +114,38 @@ static int compare_key(struct slice key, struct slice wanted, bool is_past) {
   return n == key.n ? -1 : (uint8_t)key.at[n] - (uint8_t)wanted.at[n];
 }
 
-static bool branch_is_after(const struct branch *branch, const struct probe *probe) {
-  if (branch->head.high != probe->head.high) return branch->head.high > probe->head.high;
-  if (branch->head.low != probe->head.low) return branch->head.low > probe->head.low;
-  const struct separator *s = branch->separator;
+static bool separator_is_after(const struct separator *s, const struct probe *probe) {
   const int order = compare_key((struct slice){s->data, s->key_bytes}, probe->key, probe->is_past);
   if (order != 0) return order > 0;
   return slice_compare((struct slice){s->data + s->key_bytes, s->id_bytes}, probe->id) > 0;
+}
+
+static inline bool branch_is_after(const struct branch *branch, const struct probe *probe) {
+  if (branch->head.high != probe->head.high) return branch->head.high > probe->head.high;
+  if (branch->head.low != probe->head.low) return branch->head.low > probe->head.low;
+  return separator_is_after(branch->separator, probe);
+}
+
+/* A leaf is seldom in the cache. Its lines come sooner together than one for each step of its search. Reading
+ * its size would be such a step, so this fetches as much as its entries take at least. */
+static void prefetch_leaf(const struct branch *branch) {
+  const char *at = (const char *)branch->node;
+  for (const char *end = at + branch->entries * sizeof(struct store_record *); at < end;
+       at += CACHE_LINE_BYTES)
+    __builtin_prefetch(at);
 }
 
 /* Returns the branch that has the place of the probe. */
 static size_t branch_for(const struct inner *inner, const struct probe *probe) {
   size_t low = 1, high = inner->node.n;
   while (low < high) {
-    const size_t middle = low + (high - low) / 2;
+    const size_t middle = (low + high) / 2;
     if (branch_is_after(&inner->branches[middle], probe))
       high = middle;
     else
       low = middle + 1;
   }
+  if (inner->node.height == 1) prefetch_leaf(&inner->branches[low - 1]);
   return low - 1;
 }
 
@@ -204,9 +217,8 @@ struct spot {
 
 static struct spot find_group(struct field_leaf *leaf, const struct probe *probe) {
   const struct slice prefix = {prefix_of(leaf), leaf->prefix_bytes};
-  /* Leaves are seldom in the cache. Their lines come sooner together than one for each step of the search. */
-  for (size_t at = CACHE_LINE_BYTES; at < leaf->bytes; at += CACHE_LINE_BYTES)
-    __builtin_prefetch((const char *)leaf + at);
+  for (size_t at = leaf->node.n * sizeof(struct store_record *); at < leaf->bytes; at += CACHE_LINE_BYTES)
+    __builtin_prefetch((const char *)leaf + at); /* the rest, after prefetch_leaf() */
   if (common_bytes(prefix, probe->key) < prefix.n)
     return (struct spot){.group = compare_key(prefix, probe->key, probe->is_past) > 0 ? 0 : leaf->groups_n};
 
@@ -232,9 +244,12 @@ static size_t entries_until(struct field_leaf *leaf, struct spot spot, const str
   size_t high = leaf->groups[spot.group].entries_end;
   /* Ids are often made in ascending order, and a build has them so. The last entry is therefore tried first.
    */
-  for (size_t middle = high - 1; low < high; middle = low + (high - low) / 2) {
-    __builtin_prefetch(documents[low + (middle - low) / 2]->data);
-    __builtin_prefetch(documents[middle + (high - middle) / 2]->data);
+  if (slice_compare(store_record_id(documents[--high]), probe->id) <= 0) return high + 1;
+  for (size_t step = 0; low < high; step++) {
+    const size_t middle = low + (high - low) / 2;
+    /* Documents are seldom in the cache. All that the next three steps may read are fetched together. */
+    for (size_t eighth = 1; step % 3 == 0 && eighth < 8; eighth++)
+      __builtin_prefetch(documents[low + (high - low) * eighth / 8]->data);
     if (slice_compare(store_record_id(documents[middle]), probe->id) > 0)
       high = middle;
     else
@@ -431,11 +446,19 @@ static void close_group(struct field_leaf *leaf, size_t g, size_t suffix_n) {
   leaf->groups_n--;
 }
 
+static void shift_group(struct group *group, struct group by) {
+  group->entries_end = (uint16_t)(group->entries_end + by.entries_end);
+  group->suffix_end = (uint16_t)(group->suffix_end + by.suffix_end);
+}
+
 /* Moves the ends of all groups from the g-th on. */
 static void shift_groups(struct field_leaf *leaf, size_t g, int entries, int suffix_n) {
-  for (const size_t n = leaf->groups_n; g < n; g++)
-    leaf->groups[g] = (struct group){(uint16_t)(leaf->groups[g].entries_end + entries),
-                                     (uint16_t)(leaf->groups[g].suffix_end + suffix_n)};
+  enum { BLOCK = 4 }; /* compilers use vector instructions for blocks of a fixed size */
+  struct group *group = leaf->groups + g, *end = leaf->groups + leaf->groups_n;
+  const struct group by = {(uint16_t)entries, (uint16_t)suffix_n}; /* negative numbers wrap around */
+  for (; end - group >= BLOCK; group += BLOCK)
+    for (size_t i = 0; i < BLOCK; i++) shift_group(group + i, by);
+  for (; group < end; group++) shift_group(group, by);
 }
 
 /* The leaf has fewer than LEAF_ENTRIES_MAX entries. */

@@ -84,9 +84,3 @@ const struct store_numbers *store_view_numbers(const struct store_view *view) {
 const struct index *store_view_documents(const struct store_view *view) {
   return &view->index;
 }
-
-const struct index *store_view_index(const struct store_view *view, struct slice collection,
-                                     const struct json_path *field) {
-  (void)view, (void)collection, (void)field;
-  return NULL;
-}

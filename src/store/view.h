@@ -65,10 +65,6 @@ struct index;
 /* The tree of all documents. It lives as long as the view. */
 const struct index *store_view_documents(const struct store_view *);
 
-/* Always NULL. It goes with its last caller, query/plan.c. */
-struct json_path;
-const struct index *store_view_index(const struct store_view *, struct slice, const struct json_path *);
-
 /* A point in the order, which need not be that of a record. */
 struct index_key {
   struct slice collection; /* not owned */
