@@ -22,9 +22,10 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import TypeVar
 
-from measure import DEADLINE_S, DOCUMENT_BYTES, ClusterMaker, Failure, parser_of, receive_until, run_benchmark, wait
+from measure import (
+    DEADLINE_S, DOCUMENT_BYTES, ClusterMaker, Failure, in_turns, parser_of, receive_until, run_benchmark, wait,
+)  # fmt: skip
 
 import report
 from client import NETWORK_ERRORS
@@ -39,13 +40,6 @@ REST_SECONDS = 2  # times --seconds: before memory is read, and of writes after 
 AFTERMATH_S = 0.25  # counts as part of a snapshot: the node removes the old log then
 REFILL_SHARE = 0.75  # of the documents are imported again, which brings the next snapshot near
 CEILING_MIB_A_SECOND = 64  # reserved for each second of writes; far more than the ceiling writes
-
-Item = TypeVar("Item")
-
-
-def in_turns(items: list[Item], rounds: int) -> Iterator[Item]:
-    for number in range(rounds):
-        yield from reversed(items) if number % 2 else items
 
 
 class Run:

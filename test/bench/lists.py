@@ -1,210 +1,338 @@
 #!/usr/bin/env python3
-"""How long a list with a condition, an order or a search takes, beside SQLite and json-server on the same documents,
-and what indexes change about it, and about writes.
+"""What lists of orders cost with and without indexes, beside SQLite and, where it is installed, MongoDB.
 
-    python3 test/bench/lists.py BUILD/coracle [--documents 100000 1000000] [--runs 5]
+    python3 test/bench/lists.py BUILD/coracle [--documents 1000000] [--beside old=BINARY] [--only scans,writes]
 
-One node on this machine, and a table (id, body) of SQLite in memory. Each is asked for the first 10 documents and for
-the number of matches, without indexes and with some: the node with three, SQLite with two on what json_extract finds.
-Shown is the median of so many runs, over HTTP for the node, and the longest turn of its loop meanwhile: other
-requests wait for the end of one. Up to 100,000 documents json-server is asked too, if `make test-clients` has
-installed it. Writes are an import, and PUTs over one connection that change all three members. The exit status is 1
-if node and SQLite answer with other documents."""
+Coracle is three nodes on this machine, MongoDB is one, and SQLite runs in this process. This program is the client of
+all three. A list asks for 20 documents. Coracle also counts all matches, and the others do not. Contestants take turns
+within a round, and a figure is the median of the rounds. A program that is given with --beside takes part without
+indexes. The exit status is 1 if an index changes an answer, or if two databases return different documents.
 
-import http.client
-import json
+orders.py has the documents, the lists and the databases. This file has the parts of a run."""
+
+import argparse
 import math
-import re
-import socket
-import sqlite3
+import os
 import statistics
+import sys
 import threading
 import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 
-from measure import Failure, ask, import_documents, parser_of, put_request, run_benchmark, wait
+from measure import DEADLINE_S, ClusterMaker, Failure, in_turns, parser_of, run_benchmark, wait
 
-from client import request
-from process import Process, free_port
+import orders
+from client import Connection
+from load_clients import wrk
+from orders import FIRST_PAGE, ORDERS, WORDS, Coracle, MongoDB, Query, SQLite
 
-CITIES = ["Oslo", "Lima", "Turin", "Quito", "Porto", "Accra", "Hanoi"]
-PAGE = "select body from d where {} order by id limit 10"
-COUNT = "select count(*) from d where {}"
-ORDER = "select body from d order by json_extract(body, '$.price') desc, id limit 10"
-LEFT = "json_extract(body, '$.left') < 5"
-LIKE = "body like '%77777%'"
-SEARCHED = "77777"  # one word: several are looked for one by one, unlike in SQLite
-BEGIN = "id like 'd0077%'"
-EQUAL = "json_extract(body, '$.price') = 7.77"
-QUERIES = [  # for the node, for SQLite, and for json-server 0.17
-    ("a condition", "left:lt=5&limit=10", [PAGE.format(LEFT), COUNT.format(LEFT)], "left_lte=4&_limit=10"),
-    ("without the count", "left:lt=5&limit=10&count=false", [PAGE.format(LEFT)], None),
-    ("one value", "price:eq=7.77&limit=10", [PAGE.format(EQUAL), COUNT.format(EQUAL)], "price=7.77&_limit=10"),
-    ("ids that begin so", "id:startsWith=d0077&limit=10", [PAGE.format(BEGIN), COUNT.format(BEGIN)], None),
-    ("an order", "sort=-price&limit=10", [ORDER], "_sort=price&_order=desc&_limit=10"),
-    ("a search", f"q={SEARCHED}&limit=10", [PAGE.format(LIKE), COUNT.format(LIKE)], f"q={SEARCHED}&_limit=10"),
-]
-INDEXES = ["price", "left", "address.city"]
-SQLITE_INDEXES = ["price", "left"]
-JSON_SERVER = Path(__file__).resolve().parents[1] / "clients/node_modules/json-server/lib/cli/bin.js"
-JSON_SERVER_DOCUMENTS_MAX = 100_000
-PUTS = 20_000
+FIELDS = ["user", "status", "created", "tags", "total"]
+COMPOUNDS = ["status,created", "user,created"]
+NO_MATCH = orders.equal("status", "none")
+SKEWS = {"5% match, all old": "past", "0.1% match, all old": "held", "none match": "none", "95% match": "live"}
+NODES = 3
+SCANNERS = 4
+CONNECTIONS = 64
+TURN_S = 0.03  # a contestant repeats a list for so long in each round
+SLOW_MS = 500  # a list that takes longer gets three rounds at most
+IDLE_SHARE = 0.1  # of a processor; a server that uses less has finished its background work
+
+Row = Sequence[str | float]
+Calls = dict[str, Callable[[], object]]
 
 
-def make_documents(number):
-    """Of 140 bytes, more or less."""
-    for n in range(number):
-        mixed = n * 2654435761 % 2**32
-        yield (
-            f'{{"id":"d{n:07d}","name":"Oar number {n} of some length","price":{mixed % 100000 / 100},'
-            f'"left":{mixed % 1000},"tags":["a","sale"],"address":{{"city":"{CITIES[n % 7]}"}}}}'
-        )
+def print_table(title: str, head: list[str], rows: list[Row]) -> None:
+    """Prints a Markdown table. NaN stands for a contestant that is left out."""
+
+    def cell(value: str | float) -> str:
+        if isinstance(value, str):
+            return value
+        if math.isnan(value):
+            return "-"
+        return f"{value:,.0f}" if isinstance(value, int) or value >= 100 else f"{value:.3g}"
+
+    lines = [head, *([cell(value) for value in row] for row in rows)]
+    widths = [max(map(len, cells)) for cells in zip(*lines)]
+    lines.insert(1, ["-" * width for width in widths])
+    print(f"\n{title}\n")
+    for line in lines:
+        print("| " + " | ".join(text.ljust(width) for text, width in zip(line, widths)) + " |", flush=True)
 
 
-def median_ms(runs, call):
-    times = []
-    for _ in range(runs):
-        begin = time.perf_counter()
-        answer = call()
+def repeat_ms(call: Callable[[], object], seconds: float) -> list[float]:
+    """Returns the time of each call. There is at least one."""
+    times: list[float] = []
+    end = time.perf_counter() + seconds
+    while (begin := time.perf_counter()) < end or not times:
+        call()
         times.append((time.perf_counter() - begin) * 1000)
-    return statistics.median(times), answer
+    return times
 
 
-def import_lines(leader, collection, lines):
-    """Seconds."""
-    begin = time.perf_counter()
-    import_documents(leader, lines, collection)
-    return time.perf_counter() - begin
+@contextmanager
+def scanning(coracle: Coracle) -> Iterator[None]:
+    """Other clients scan the orders meanwhile, each one list after the other."""
+    is_over = threading.Event()
+
+    def scan() -> None:
+        with Connection(coracle.leader.port, DEADLINE_S) as connection:
+            while not is_over.is_set():
+                if (answer := connection.request("GET", NO_MATCH.target)).status != 200:
+                    raise Failure(f"a scan was refused: {answer}")
+
+    with ThreadPoolExecutor(SCANNERS) as pool:
+        scanners = [pool.submit(scan) for _ in range(SCANNERS)]
+        try:
+            time.sleep(TURN_S)  # until the scans have begun
+            yield
+        finally:
+            is_over.set()
+        for scanner in scanners:
+            scanner.result()
 
 
-def put_rate(leader, collection, number):
-    """PUTs a second, of documents that are there, all sent at once."""
-    requests = []
-    for n, body in enumerate(make_documents(PUTS)):
-        path = f"{collection}/d{(n * 7919 + 1) % number:07d}"
-        requests.append(put_request(path, body.replace(f'"id":"d{n:07d}",', "")))
-    everything = "".join(requests).encode()
-    with socket.create_connection(("127.0.0.1", leader.port), timeout=60) as connection:
-        begin, done = time.perf_counter(), 0
-        sender = threading.Thread(target=connection.sendall, args=(everything,))
-        sender.start()
-        answers = b""
-        while done < PUTS:
-            answers += connection.recv(1 << 20)
-            done += answers.count(b"HTTP/1.1 204")
-            if b"HTTP/1.1 4" in answers or b"HTTP/1.1 5" in answers:
-                raise Failure(f"a PUT is refused: {answers[:500]}")
-            begun = max(answers.rfind(b"HTTP/1.1 204") + 1, len(answers) - 11)  # what may be the beginning of one
-            answers = answers[begun:]
-        sender.join()
-        return PUTS / (time.perf_counter() - begin)
+class Run:
+    """The servers of a run. Each part is a method that prints its table."""
+
+    def __init__(self, maker: ClusterMaker, options: argparse.Namespace, stack: ExitStack) -> None:
+        self.maker, self.options, self.documents = maker, options, options.documents
+        self.lines = orders.write_orders(maker.folder / "orders", self.documents)
+        self.coracles: list[Coracle] = []
+        self.plain = self.start()  # never gets an index
+        self.unindexed = {"Coracle": self.plain} | {name: self.start(binary) for name, binary in options.beside}
+        self.indexed = self.start()
+        self.peers: dict[str, MongoDB | SQLite] = {}
+        if set(options.only) & set(PARTS_WITH_PEERS):
+            if MongoDB.is_installed():
+                self.peers["MongoDB"] = mongodb = MongoDB(maker.folder / "mongodb")
+                stack.callback(mongodb.end)
+                mongodb.load(self.lines)
+            self.peers["SQLite"] = SQLite(self.lines)
+        self.declared: set[tuple[object, str]] = set()
+        size = self.lines.stat().st_size // self.documents - 1
+        print("; ".join([f"{self.documents:,} orders of {size} bytes", *(p.version for p in self.peers.values())]))
+
+    def start(self, binary: str = "", nodes: int = NODES, lines: Path | None = None) -> Coracle:
+        self.coracles.append(Coracle(self.maker, binary or self.options.binary, nodes, lines or self.lines))
+        return self.coracles[-1]
+
+    def end(self, coracle: Coracle) -> None:
+        self.coracles.remove(coracle)
+        coracle.end()
+
+    def declare(self, names: list[str], *databases: Coracle | MongoDB | SQLite) -> None:
+        """Makes those indexes that no earlier part has made."""
+
+        def declare_missing(database: Coracle | MongoDB | SQLite) -> None:
+            if missing := [name for name in names if (database, name) not in self.declared]:
+                database.declare(missing)
+                self.declared.update((database, name) for name in missing)
+
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(declare_missing, databases))
+
+    def keep_only(self, names: list[str]) -> None:
+        """Gives the indexed cluster exactly these indexes."""
+        others = {(owner, name) for owner, name in self.declared if owner is self.indexed and name not in names}
+        self.indexed.remove([name for _, name in others])
+        self.declared -= others
+        self.declare(names, self.indexed)
+
+    def settle(self) -> None:
+        """Waits until no node is busy, such as with a snapshot."""
+        nodes = [node for coracle in self.coracles for node in coracle.cluster.nodes]
+
+        def is_idle() -> bool:
+            before = [node.processor_s() for node in nodes]
+            time.sleep(0.1)
+            return all(node.processor_s() - start < 0.1 * IDLE_SHARE for node, start in zip(nodes, before))
+
+        wait("the nodes are idle", is_idle)
+        for coracle in self.coracles:
+            coracle.reconnect()
+
+    def medians_ms(self, calls: Calls) -> dict[str, float]:
+        rounds: dict[str, list[float]] = {name: [] for name in calls}
+        for name in in_turns(list(calls), self.options.rounds):
+            if len(rounds[name]) < 3 or min(rounds[name]) < SLOW_MS:
+                rounds[name].append(statistics.median(repeat_ms(calls[name], TURN_S)))
+        return {"MongoDB": math.nan} | {name: statistics.median(times) for name, times in rounds.items()}
+
+    def checked(self, query: Query, databases: dict[str, Coracle | MongoDB | SQLite]) -> Calls:
+        """Compares their answers with that of a scan, and returns the calls that ask them."""
+        self.plain.reconnect()
+        expected = self.plain.request("GET", query.target)
+        for name, database in databases.items():
+            if isinstance(database, Coracle):
+                database.reconnect()
+                answer = database.request("GET", query.target)
+                is_same = answer.body == expected.body
+                is_same &= answer.header("X-Total-Count") == expected.header("X-Total-Count")
+            else:
+                page = database.page(query)
+                is_same = (page if query.sort else sorted(page, key=lambda order: order["id"])) == expected.json()
+            if not is_same:
+                raise Failure(f"{query.name}: {name} answers differently from a scan")
+        return {name: partial(database.page, query) for name, database in databases.items()}
+
+    # ---- the parts
+
+    def scans(self) -> None:
+        self.settle()
+        others = [name for name, _ in self.options.beside]
+        rows: list[Row] = []
+        late = orders.recent(self.documents)
+        for query in (NO_MATCH, orders.OPEN, late, orders.TAGGED, orders.indexed_lists(self.documents)[-1]):
+            # The peers answer `contains` and `q` from indexes only.
+            peers = self.peers if query is NO_MATCH else {}
+            ms = self.medians_ms(self.checked(query, self.unindexed | peers))
+            beside = [figure for name in others for figure in (ms[name], ms["Coracle"] / ms[name])]
+            rows.append([query.name, ms["Coracle"], *beside, ms["MongoDB"], ms.get("SQLite", math.nan)])
+        head = [text for name in others for text in (name, f"Coracle / {name}")]
+        print_table("Without indexes, in ms:", ["list", "Coracle", *head, "MongoDB", "SQLite"], rows)
+
+    def neighbours(self) -> None:
+        self.settle()
+        requests = {"GET": (f"{ORDERS}/o0000000", None), "PUT": ("/v1/collections/others/a", '{"total":1}')}
+        cases = [(name, is_busy) for name in self.unindexed for is_busy in (False, True)]
+        figures: dict[tuple[str, str, str, bool], list[float]] = {}
+        for name, is_busy in in_turns(cases, self.options.rounds):
+            coracle = self.unindexed[name]
+            with scanning(coracle) if is_busy else ExitStack():
+                for method, (target, body) in requests.items():
+                    times = repeat_ms(partial(coracle.request, method, target, body), self.options.seconds / 4)
+                    figures.setdefault((name, method, "median", is_busy), []).append(statistics.median(times))
+                    figures.setdefault((name, method, "mean", is_busy), []).append(statistics.mean(times))
+        rows: list[Row] = []
+        for row in dict.fromkeys(key[:3] for key in figures):
+            idle, busy = (statistics.median(figures[(*row, is_busy)]) for is_busy in (False, True))
+            rows.append([row[0], f"{row[1]}, {row[2]}", idle, busy, busy / idle])
+        head = ["program", "request", "idle", "beside scans", "beside scans / idle"]
+        print_table(f"One client beside {SCANNERS} clients that scan, in ms:", head, rows)
+
+    def memory(self) -> None:
+        """One node builds one index after the other. The resident memory checks the node's own count."""
+        coracle = self.start(nodes=1)
+        text_bytes = self.lines.stat().st_size - self.documents
+        rows: list[Row] = []
+        for name in (*FIELDS, *COMPOUNDS, WORDS):
+            self.settle()
+            resident, begin = coracle.leader.memory_bytes(), time.perf_counter()
+            coracle.declare([name])
+            took_s, grown = time.perf_counter() - begin, coracle.leader.memory_bytes() - resident
+            indexes = coracle.request("GET", "/v1/indexes").json()
+            counted = next(index["memory_bytes"] for index in indexes if index["member"] == name)
+            rows.append([name, counted / self.documents, grown / self.documents, counted / text_bytes, took_s])
+        self.end(coracle)
+        head = ["index", "bytes per document", "by resident memory", "index / documents' JSON", "build, s"]
+        print_table("Memory of indexes:", head, rows)
+
+    def compare_lists(self, names: list[str], lists: Callable[[int], list[Query]]) -> None:
+        few = self.documents // 10
+        small = self.start(lines=orders.write_orders(self.maker.folder / "few", few))
+        self.declare(names, small, self.indexed, *self.peers.values())
+        self.settle()
+        rows: list[Row] = []
+        for query, small_query in zip([FIRST_PAGE, *lists(self.documents)], [FIRST_PAGE, *lists(few)]):
+            calls = self.checked(query, {"Coracle": self.indexed} | self.peers)
+            calls |= {"few": partial(small.page, small_query), "first": partial(self.indexed.page, FIRST_PAGE)}
+            ms = self.medians_ms(calls)
+            matches = int(self.indexed.request("GET", query.target).header("X-Total-Count"))
+            times = [ms[name] for name in ("Coracle", "MongoDB", "SQLite")]
+            ratios = [ms["Coracle"] / ms[name] for name in ("MongoDB", "first", "few")]
+            rows.append([query.name or "no filter", matches, self.indexed.plan(query)["examined"], *times, *ratios])
+        self.end(small)
+        head = ["list", "matches", "examined", "Coracle", "MongoDB", "SQLite"]
+        head += ["Coracle / MongoDB", "/ no filter", f"/ {few:,} orders"]
+        print_table(f"After adding the indexes {' '.join(names)}, in ms:", head, rows)
+
+    def indexes(self) -> None:
+        self.compare_lists([*FIELDS, WORDS], orders.indexed_lists)
+
+    def skewed(self) -> None:
+        """A node that has only one of the two indexes cannot choose. Without the count, a walk can stop early."""
+        choices = {"both": ["stage", "created"], "filter": ["stage"], "order": ["created"]}
+        coracles = {name: self.start(nodes=1) for name in choices}
+        for name, coracle in coracles.items():
+            coracle.declare(choices[name])
+        self.declare(choices["both"], *self.peers.values())
+        self.settle()
+        rows: list[Row] = []
+        for skew, stage in SKEWS.items():
+            query = orders.equal("stage", stage, "-created", has_count=False)
+            ms = self.medians_ms(self.checked(query, coracles | self.peers))
+            plans = {name: coracle.plan(query)["page"]["method"] for name, coracle in coracles.items()}
+            ours = [cell for name in choices for cell in (ms[name], plans[name])]
+            rows.append([skew, *ours, ms["both"] / min(ms["filter"], ms["order"]), ms["MongoDB"], ms["SQLite"]])
+        for coracle in coracles.values():
+            self.end(coracle)
+        head = ["data", "both indexes", "plan", "only stage", "plan", "only created", "plan", "both / the better"]
+        print_table("Skewed data, stage:eq=…&sort=-created&count=false, in ms:", [*head, "MongoDB", "SQLite"], rows)
+
+    def compound(self) -> None:
+        self.compare_lists(COMPOUNDS, orders.compound_lists)
+
+    def writes(self) -> None:
+        """This part is the last, because it changes the orders."""
+        rows: list[Row] = []
+        turns = dict.fromkeys(self.coracles, 0)
+        for label, names in (("five indexes and words", [*FIELDS, WORDS]), ("five indexes", FIELDS)):
+            self.keep_only(names)
+            coracles = {label: self.indexed} | ({"Coracle": self.plain} if WORDS in names else self.unindexed)
+            rates: dict[str, list[float]] = {name: [] for name in coracles}
+            for name in in_turns(list(coracles), self.options.rounds):
+                coracle = coracles[name]
+                turns[coracle] += 1
+                self.settle()
+                request = orders.overwrite(self.documents, turns[coracle])
+                port, seconds = coracle.leader.port, self.options.seconds
+                load = wrk(self.maker.folder, port, request, self.documents, CONNECTIONS, seconds)
+                rates[name].append(load.requests / load.seconds)
+            for name in (name for name in coracles if name != "Coracle"):
+                first, second = (name, "Coracle") if name == label else ("Coracle", name)
+                ratios = [a / (b or math.nan) for a, b in zip(rates[first], rates[second])]
+                what = f"{label} / no index" if name == label else f"no index: Coracle / {name}"
+                medians = map(statistics.median, (rates[first], rates[second], ratios))
+                rows.append([what, *medians, f"{min(ratios):.2f} to {max(ratios):.2f}"])
+        head = ["comparison", "first", "second", "ratio", "ratios of the rounds"]
+        print_table(f"PUTs a second that replace orders, at {CONNECTIONS} connections:", head, rows)
 
 
-def turns(leader):
-    """How many turns of the loop took no longer than so many milliseconds, by that number."""
-    text = leader.get("/metrics").body.decode()
-    found = re.findall(r'^coracle_loop_turn_duration_seconds_bucket\{le="([^"]+)"\} (\d+)$', text, re.M)
-    return {float(bound) * 1000: int(count) for bound, count in found}
+# In this order, because the peers keep the indexes that a part has made.
+PARTS = ("scans", "neighbours", "memory", "indexes", "skewed", "compound", "writes")
+PARTS_WITH_PEERS = ("scans", "indexes", "skewed", "compound")
 
 
-def longest_turn_ms(before, after):
-    """No turn between the two took longer than this."""
-    total = after[math.inf] - before[math.inf]
-    return min(bound for bound in after if after[bound] - before[bound] == total)
+def measure(maker: ClusterMaker, options: argparse.Namespace) -> None:
+    with ExitStack() as stack:
+        begin = time.perf_counter()
+        run = Run(maker, options, stack)
+        for part in (part for part in PARTS if part in options.only):
+            getattr(run, part)()
+            print(f"{part} ended after {time.perf_counter() - begin:.0f} s", file=sys.stderr, flush=True)
 
 
-def ask_json_server(folder, documents, runs):
-    """{query: milliseconds}; empty where there is none, or where it would take minutes to begin."""
-    if len(documents) > JSON_SERVER_DOCUMENTS_MAX or not JSON_SERVER.exists():
-        return {}
-    database = folder / "db.json"
-    database.write_text('{"d":[' + ",".join(documents) + "]}")
-    port = free_port()
-    command = ["node", str(JSON_SERVER), "--quiet", "--host", "127.0.0.1", "--port", str(port), str(database)]
-    server = Process(folder / "json-server", "json-server", port, command).start()
-    try:
-        wait("json-server answers", lambda: request(port, "GET", "/d?_limit=1"), every_s=0.1)
-        queries = [query for *_, query in QUERIES if query]
-        return {query: median_ms(runs, lambda: request(port, "GET", f"/d?{query}"))[0] for query in queries}
-    finally:
-        server.kill()
-
-
-def declare_indexes(leader, collection):
-    """Seconds until all are ready."""
-    begin = time.perf_counter()
-    for member in INDEXES:
-        ask(leader, "PUT", f"/v1/collections/{collection}/indexes/{member}")
-    while any(index["state"] != "ready" for index in ask(leader, "GET", "/v1/indexes")):
-        time.sleep(0.05)
-    return time.perf_counter() - begin
-
-
-def measure_writes(leader, number, import_s, lines):
-    collection = f"written{number}"
-    declare_indexes(leader, collection)
-    indexed_s = import_lines(leader, collection, lines)
-    indexed = put_rate(leader, collection, number)
-    for member in INDEXES:
-        ask(leader, "DELETE", f"/v1/collections/{collection}/indexes/{member}")
-    print(f"  imported a second: {number / import_s:8.0f}   with indexes {number / indexed_s:8.0f}")
-    print(f"  PUTs a second:     {put_rate(leader, collection, number):8.0f}   with indexes {indexed:8.0f}", flush=True)
-
-
-def measure_size(folder, leader, number, runs):
-    documents = list(make_documents(number))
-    collection = f"d{number}"
-    lines = folder / "lines"
-    lines.write_text("\n".join(documents))
-    import_s = import_lines(leader, collection, lines)
-    table = sqlite3.connect(":memory:")
-    table.execute("create table d (id text primary key, body text) without rowid")
-    table.executemany("insert into d values (?, ?)", ((f"d{n:07d}", body) for n, body in enumerate(documents)))
-    print(f"{number} documents, {sum(map(len, documents)) // number} bytes each", flush=True)
-    others_ms = ask_json_server(folder, documents, runs)
-    del documents
-    connection = http.client.HTTPConnection("127.0.0.1", leader.port, timeout=60)
-
-    def ask_node(query):
-        connection.request("GET", f"/v1/collections/{collection}?{query}")
-        return connection.getresponse().read()
-
-    def ask_table(statements):
-        return [table.execute(statement).fetchall() for statement in statements]
-
-    before = turns(leader)
-    plain_ms = {query: median_ms(runs, lambda q=query: ask_node(q)) for _, query, *_ in QUERIES}
-    print(f"  longest turn meanwhile: below {longest_turn_ms(before, turns(leader)):.0f} ms", flush=True)
-    tables_ms = {query: median_ms(runs, lambda s=statements: ask_table(s)) for _, query, statements, _ in QUERIES}
-    for member in SQLITE_INDEXES:
-        table.execute(f"create index by_{member} on d (json_extract(body, '$.{member}'))")
-    mib, built_s = leader.memory_bytes() >> 20, declare_indexes(leader, collection)
-    more_mib = (leader.memory_bytes() >> 20) - mib
-    print(f"  indexes on {', '.join(INDEXES)}: built in {built_s:.1f} s, {more_mib} MiB more than {mib}", flush=True)
-    print(f"  {'milliseconds':20}{'node':>10}{'indexed':>10}{'SQLite':>10}{'indexed':>10}{'json-server':>13}")
-    before = turns(leader)
-    for what, query, statements, other in QUERIES:
-        ours_ms, page = median_ms(runs, lambda q=query: ask_node(q))
-        if page != plain_ms[query][1]:
-            raise Failure(f"{what}: with indexes {page[:500]}, without {plain_ms[query][1][:500]}")
-        its_ms, rows = median_ms(runs, lambda s=statements: ask_table(s))
-        if json.loads(page) != [json.loads(body) for (body,) in rows[0]]:
-            raise Failure(f"{what}: {page[:500]} is not {rows[0]}")
-        times = [plain_ms[query][0], ours_ms, tables_ms[query][0], its_ms]
-        others = f"{others_ms[other]:13.1f}" if other in others_ms else f"{'-':>13}"
-        print(f"  {what:20}" + "".join(f"{ms:10.1f}" for ms in times) + others, flush=True)
-    print(f"  longest turn with indexes: below {longest_turn_ms(before, turns(leader)):.0f} ms", flush=True)
-    measure_writes(leader, number, import_s, lines)
-
-
-def measure(make_cluster, options):
-    leader = make_cluster(1).start().wait_leader()
-    print(f"SQLite {sqlite3.sqlite_version}")
-    for number in options.documents:
-        measure_size(make_cluster.folder, leader, number, options.runs)
+def read_options() -> argparse.Namespace:
+    parser = parser_of(__doc__, documents=1_000_000, rounds=5, seconds=1.0)
+    parser.add_argument("--only", default=",".join(PARTS), metavar="PART,...", help=f"of {', '.join(PARTS)}")
+    parser.add_argument("--beside", action="append", default=[], metavar="NAME=BINARY", help="a further Coracle")
+    options = parser.parse_args()
+    options.only = options.only.split(",")
+    if unknown := [part for part in options.only if part not in PARTS]:
+        parser.error(f"'{unknown[0]}' is none of {', '.join(PARTS)}")
+    if not (1000 <= options.documents <= 2_000_000 and options.rounds >= 1 and options.seconds > 0):
+        parser.error("--documents takes 1000 to 2000000; --rounds and --seconds must be positive")
+    pairs = [text.partition("=") for text in options.beside]
+    for name, _, binary in pairs:
+        if name in ("", "Coracle", "MongoDB", "SQLite") or not os.access(binary, os.X_OK):
+            parser.error("--beside takes NAME=BINARY: a name that no other contestant has, and a program")
+    options.beside = [(name, os.path.abspath(binary)) for name, _, binary in pairs]
+    return options
 
 
 if __name__ == "__main__":
-    parser = parser_of(__doc__, runs=5)
-    parser.add_argument("--documents", type=int, nargs="+", default=[100_000, 1_000_000])
-    run_benchmark(measure, parser.parse_args())
+    run_benchmark(measure, read_options())

@@ -13,7 +13,9 @@ import socket
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
+from typing import TypeVar
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
 
@@ -23,6 +25,8 @@ from lines import import_file  # noqa: E402
 
 DOCUMENT_BYTES = 140
 DEADLINE_S = 120.0
+
+Item = TypeVar("Item")
 
 wait = functools.partial(wait_until, deadline_s=DEADLINE_S, every_s=0.001)  # often enough to time what is awaited
 
@@ -141,6 +145,12 @@ class ClusterMaker(Maker):
         for node in cluster.nodes:
             node.binary, node.environment = self.binary, dict(os.environ)
         return super().adopt(cluster)
+
+
+def in_turns(items: list[Item], rounds: int) -> Iterator[Item]:
+    """Every other round reverses the order, so a machine that changes its speed affects all items."""
+    for number in range(rounds):
+        yield from reversed(items) if number % 2 else items
 
 
 def logs_of(processes):
