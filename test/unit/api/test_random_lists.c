@@ -14,7 +14,7 @@
 #define PICK(w, from) (from)[below(w, sizeof(from) / sizeof *(from))]
 
 enum {
-  SEEDS = 12,
+  SEEDS = 8,
   LISTS = 250, /* of each seed */
   PAGES_MAX = 4,
   DECLARED = 6, /* indexes at a time, beside the index of words */
