@@ -85,8 +85,9 @@ static const char *pick_number(struct world *w) {
 
 /* Long strings end around the lengths at which an index and an order stop comparing. */
 static void add_string(struct world *w, struct bytes *out, bool is_in_document) {
-  static const size_t stems[] = {123, 123, 125, 126, 127, 1022};
-  for (size_t n = one_in(w, 8) ? PICK(w, stems) : 0; n > 0; n--) bytes_append_string(out, "l");
+  static const size_t stems[] = {123, 125, 126, 127, 130, 130, 1022};
+  const bool is_long = one_in(w, w->seed % 4 == 3 ? 2 : 8);
+  for (size_t n = is_long ? PICK(w, stems) : 0; n > 0; n--) bytes_append_string(out, "l");
   for (size_t n = one_in(w, 4) ? below(w, 4) : 1; n > 0; n--) {
     const size_t word = pick_varied(w, sizeof words / sizeof *words);
     bytes_append_string(out, words[word][is_in_document && one_in(w, 4)]);
@@ -283,7 +284,10 @@ static void add_fitting(struct world *w, struct bytes *target) {
     bytes_append(&field, rest, strcspn(rest, ","));
     rest += field.n;
     if (sorts || one_in(w, 3)) {
-      if (!sorts && one_in(w, 2)) add_filter(w, target, text_of(&field));
+      if (!sorts && one_in(w, 3))
+        add_filter(w, target, text_of(&field));
+      else if (!sorts && one_in(w, 2))
+        bytes_printf(target, "&%s:in=true,false,0,1,oar,Oar", text_of(&field));
       bytes_printf(target, "%s%s%s", sorts ? "," : "&sort=", one_in(w, 2) ? "-" : "", text_of(&field));
       sorts = true;
     } else if (one_in(w, 3) || strcmp(text_of(&field), "tags") == 0) {
@@ -355,9 +359,9 @@ static void compare_answers(struct world *w, const char *target, const char *hea
 static void compare_pages(struct world *w, struct bytes *target) {
   bytes_printf(target, ITEMS "?limit=%zu", 1 + below(w, one_in(w, 4) ? 150 : 10));
   if (one_in(w, 2)) bytes_append_string(target, "&count=false");
-  if (one_in(w, 5)) bytes_printf(target, "&offset=%zu", below(w, one_in(w, 4) ? w->ids_n : 20));
+  if (one_in(w, 3)) bytes_printf(target, "&offset=%zu", below(w, one_in(w, 2) ? w->ids_n * 3 / 4 : 20));
   if (one_in(w, 10)) bytes_append_string(target, "&with=revision");
-  if (one_in(w, 3)) {
+  if (one_in(w, 2)) {
     if (one_in(w, 4)) add_filters(w, target);
     add_fitting(w, target);
   } else {
