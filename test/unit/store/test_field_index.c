@@ -284,7 +284,7 @@ static void a_compound_orders_field_after_field(void **state) {
   struct store_view *view = view_of("s,n", bodies, sizeof bodies / sizeof *bodies, &index);
   assert_ids(index.values, "kjihgfedcba");
   struct field_key key;
-  struct value_key part, wanted;
+  struct value_key part = {0}, wanted;
   value_key_of(&wanted, slice_of("\"a\""));
   field_key_clear(&key);
   field_key_append(&key, &wanted);
