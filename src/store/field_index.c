@@ -30,26 +30,28 @@ static struct field_span add_fields(struct json_paths *paths, const struct decla
 /* Replaces one document with another. Returns the work, in operations. */
 static size_t contents_change(struct index_contents *c, struct field_span fields,
                               const struct field_values *before, const struct field_values *after) {
-  return fields.n > 0 ? field_entries_change(&c->entries, fields, before, after) : 0;
+  if (fields.n == 0) return word_index_change(&c->words, before->record, after->record);
+  return field_entries_change(&c->entries, fields, before, after);
 }
 
 /* Estimates the memory that a document adds. */
 static uint64_t contents_estimate(struct field_span fields, const struct field_values *values) {
-  return fields.n > 0 ? field_entries_estimate(fields, values) : 0;
+  return fields.n > 0 ? field_entries_estimate(fields, values) : word_index_estimate(values->record);
 }
 
 static uint64_t contents_bytes(const struct index_contents *c) {
-  return c->entries.values.bytes + c->entries.elements.bytes;
+  return c->entries.values.bytes + c->entries.elements.bytes + c->words.bytes;
 }
 
 static struct index_contents contents_share(const struct index_contents *c) {
   return (struct index_contents){
-      .entries = {field_tree_share(&c->entries.values), field_tree_share(&c->entries.elements)}};
+      .entries = {field_tree_share(&c->entries.values), field_tree_share(&c->entries.elements)},
+      .words = word_index_share(&c->words)};
 }
 
 static bool contents_free_some(struct index_contents *c, size_t records) {
   return field_tree_free_some(&c->entries.values, records) &&
-         field_tree_free_some(&c->entries.elements, records);
+         field_tree_free_some(&c->entries.elements, records) && word_index_free_some(&c->words, records);
 }
 
 /* The mean memory of a document in the index, from some documents all over the collection. Never 0. */
@@ -404,6 +406,13 @@ size_t store_view_field_indexes(const struct store_view *view, struct slice coll
                                         .elements = &index->contents.entries.elements};
   }
   return n;
+}
+
+const struct word_index *store_view_word_index(const struct store_view *view, struct slice collection) {
+  const struct declared_indexes *m = &view->indexes;
+  for (size_t i = place_of(m, collection, (struct slice){0}); is_on(m, i, collection); i++)
+    if (m->all[i].is_ready && m->all[i].declaration->fields_n == 0) return &m->all[i].contents.words;
+  return NULL;
 }
 
 bool declared_indexes_free_some(struct declared_indexes *m, size_t records) {

@@ -11,6 +11,7 @@
  *   field_entries.c the entries of a document in such an index
  *   field_key.c     their keys
  *   field_tree.c    the tree in which they lie
+ *   word_index.c    the contents of the index of words
  *   expiring.c      the clock, and such a tree in the order of time
  *   view.c          the whole store as of one revision
  *   image.c         the whole store as bytes, and back */
@@ -20,6 +21,7 @@
 #include "store/field_entries.h"
 #include "store/store.h"
 #include "store/view.h"
+#include "store/word_index.h"
 #include "json/paths.h"
 
 /* ---- Records (store.c) ---- */
@@ -173,6 +175,7 @@ void declaration_write(const struct declaration *, struct bytes *out);
 /* All zero: empty. */
 struct index_contents {
   struct field_entries entries;
+  struct word_index words; /* of the index without fields */
 };
 
 struct declared_index {

@@ -1,0 +1,153 @@
+/* Goal: the index of words gives every match of a search exactly once, and few other documents, whatever was
+ * written; a view keeps its own; and its memory follows the documents. */
+#include <stdio.h>
+
+#include "store/word_index.h"
+#include "store_images.h"
+#include "unit.h"
+
+enum { IDS = 20000 };
+
+static struct store *store_with_index(void) {
+  const struct command command = {
+      .type = COMMAND_DECLARE_INDEX, .collection = slice_of("c"), .id = slice_of("*")};
+  struct store *store = store_new(test_hash_key);
+  assert_int_equal(outcome(store, 1, &command), STORE_CREATED);
+  return store;
+}
+
+/* Deletes the document if `body` is NULL. */
+static void write_document(struct store *store, unsigned number, const char *body) {
+  char id[16];
+  snprintf(id, sizeof id, "%u", number);
+  const struct command command = body != NULL ? put_command("c", id, body) : delete_command("c", id);
+  outcome(store, store_revision(store) + 1, &command);
+}
+
+static uint64_t memory_of(const struct store *store) {
+  struct store_index index;
+  assert_true(store_find_index(store, slice_of("c"), slice_of("*"), &index));
+  return index.memory_bytes;
+}
+
+static unsigned number_of(const struct store_record *record) {
+  const struct slice id = store_record_id(record);
+  unsigned number = 0;
+  for (size_t i = 0; i < id.n; i++) number = number * 10 + (unsigned)(id.at[i] - '0');
+  return number;
+}
+
+/* Compares the candidates with a scan, and returns their number. */
+static size_t check_search(const struct store_view *view, const char *words) {
+  const struct slice collection = slice_of("c");
+  struct query query = {0};
+  struct judge judge = {.query = &query};
+  struct bytes fault = {0};
+  struct word_reader reader;
+  bool is_given[IDS] = {0};
+  size_t n = 0;
+  assert_true(query_set_search(&query, slice_of(words), &fault));
+  assert_true(word_reader_open(&reader, store_view_word_index(view, collection), &query));
+  while (!word_reader_is_at_end(&reader)) {
+    size_t budget = 1;
+    const struct store_record *record = word_reader_next(&reader, &budget);
+    if (record == NULL) continue;
+    assert_ptr_equal(record, store_view_get(view, collection, store_record_id(record)));
+    assert_false(is_given[number_of(record)]);
+    is_given[number_of(record)] = true;
+    n++;
+  }
+  for (const struct store_record *record = store_view_after(view, collection, (struct slice){0});
+       record != NULL; record = store_view_after(view, collection, store_record_id(record))) {
+    size_t budget = SIZE_MAX;
+    judge_begin(&judge, store_record_body(record));
+    if (judge_go_on(&judge, &budget) == JUDGEMENT_HOLDS) assert_true(is_given[number_of(record)]);
+  }
+  judge_close(&judge);
+  query_close(&query);
+  return n;
+}
+
+static unsigned below(uint64_t *seed, unsigned n) {
+  *seed = *seed * UINT64_C(6364136223846793005) + 1442695040888963407;
+  return (unsigned)(*seed >> 33) % n;
+}
+
+/* Most documents have one of a few sizes, so that their classes have several blocks. */
+static void write_random_document(struct store *store, uint64_t *seed, unsigned number) {
+  static const char *const parts[] = {"Lamp", "\xc3\x96l", "O\\u0308L", "stra\xc3\x9f\x65", " ",    "\\\"",
+                                      "\\n",  "77",        "x",         "\\u004cAMP",       "\",\""};
+  struct bytes body = {0};
+  const int padding = below(seed, 40) == 0 ? 1 << below(seed, 18) : 20;
+  bytes_printf(&body, "{\"name\" :%*s[\"", padding, "");
+  for (unsigned n = below(seed, 6); n > 0; n--)
+    bytes_append_string(&body, parts[below(seed, sizeof parts / sizeof parts[0])]);
+  bytes_append(&body, "\"]}", sizeof "\"]}");
+  write_document(store, number, (const char *)body.data);
+  bytes_close(&body);
+}
+
+static void check_searches(const struct store_view *view) {
+  static const char *const searches[] = {"lamp", "ollamp", "STRASSE 77", "\"l x\"", "p\"x", "7\nl"};
+  for (size_t i = 0; i < sizeof searches / sizeof searches[0]; i++) check_search(view, searches[i]);
+}
+
+static void views_find_all_matches_while_writes_go_on(void **state) {
+  (void)state;
+  enum { DOCUMENTS = 3000, ROUNDS = 8 };
+  struct store *store = store_with_index();
+  struct store_view *view = NULL;
+  uint64_t seed = 1;
+  for (unsigned round = 0; round < ROUNDS; round++) {
+    for (unsigned i = 0; i < DOCUMENTS; i++) {
+      if (below(&seed, 8) < (round % 4 == 3 ? 7U : 1U))
+        write_document(store, below(&seed, DOCUMENTS), NULL);
+      else
+        write_random_document(store, &seed, below(&seed, DOCUMENTS));
+      if (round == 1) store_build(store, 1);
+    }
+    if (round == 0) continue;
+    while (!store_is_built(store)) store_build(store, 100);
+    if (view != NULL) check_searches(view);
+    while (view != NULL && !store_view_free_some(view, 1)) continue;
+    view = store_view_take_documents(store);
+    check_searches(view);
+  }
+  for (unsigned i = 0; i < DOCUMENTS; i++) write_document(store, i, NULL);
+  assert_int_equal(memory_of(store), 0);
+  store_free(store);
+  check_searches(view);
+  store_view_free(view);
+}
+
+static void a_rare_word_has_few_candidates_in_little_memory(void **state) {
+  (void)state;
+  struct store *store = store_with_index();
+  char body[256];
+  for (unsigned i = 0; i < IDS; i++) {
+    snprintf(body, sizeof body,
+             "{\"id\":\"o%07u\",\"user\":\"u%u\",\"status\":\"open\",\"total\":12.5,\"created\":1700000000,"
+             "\"note\":\"leave it at the door x%u\",\"tags\":[\"t%u\",\"gift\"]}",
+             i, i % 977, 100000 + i, i % 101);
+    write_document(store, i, body);
+  }
+  uint64_t estimate;
+  assert_true(store_index_fits(store, slice_of("c"), slice_of("*"), &estimate));
+  while (!store_is_built(store)) store_build(store, 100);
+  assert_true(memory_of(store) < store_bytes(store) / 2);
+  assert_true(memory_of(store) < estimate + estimate / 20);
+  struct store_view *view = store_view_take_documents(store);
+  assert_in_range(check_search(view, "x100077"), 1, IDS / 200);
+  assert_in_range(check_search(view, "status"), 0, IDS / 200);
+  assert_int_equal(check_search(view, "door"), IDS);
+  store_view_free(view);
+  store_free(store);
+}
+
+UNIT(word_index) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(views_find_all_matches_while_writes_go_on),
+      cmocka_unit_test(a_rare_word_has_few_candidates_in_little_memory),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
