@@ -265,9 +265,119 @@ static bool has_operand(const struct condition *c, struct slice value) {
   return false;
 }
 
-/* ---- Judging ---- */
-
 enum { CONDITION_UNITS = 8, BYTES_PER_UNIT = 4 };
+
+static bool searches(const struct condition *c) {
+  return c->op == OPERATOR_CONTAINS || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH;
+}
+
+/* Returns true if a value meets a condition that does not search. */
+static bool meets(const struct condition *c, struct slice value, size_t *budget) {
+  budget_spend(budget, CONDITION_UNITS * c->operands_n);
+  if (c->op == OPERATOR_EXISTS) return c->exists;
+  if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN) return has_operand(c, value);
+  if (c->op == OPERATOR_NE) return !has_operand(c, value);
+  int difference;
+  if (!compare(&c->operands[0], value, &difference)) return false;
+  switch (c->op) {
+  case OPERATOR_LT:
+    return difference < 0;
+  case OPERATOR_LTE:
+    return difference <= 0;
+  case OPERATOR_GT:
+    return difference > 0;
+  default:
+    return difference >= 0;
+  }
+}
+
+static bool holds_without_value(const struct condition *c) {
+  return c->op == OPERATOR_NE || (c->op == OPERATOR_EXISTS && !c->exists);
+}
+
+/* ---- Sifting ----
+ *
+ * Most documents of a scan fail, and their bytes often show that in a fraction of the time of a walk. These
+ * functions return true only if they are sure. */
+
+enum {
+  SIFTED_BYTES_MAX = 4096,      /* of a document */
+  SIFTED_FIELD_BYTES_MAX = 512, /* the same for a field: in a longer document, a walk may stop much earlier */
+  SIFTED_WANTED_BYTES_MAX = 64,
+  SIFTED_TESTS_MAX = 4, /* words, and conditions */
+  SIFTED_TRIES_MAX = 16,
+  SIFTED_BYTES_PER_UNIT = 16,
+};
+
+static bool can_sift(struct slice document, struct slice wanted) {
+  return wanted.n > 0 && wanted.n <= SIFTED_WANTED_BYTES_MAX && wanted.n + SIEVE_BYTES_MIN <= document.n;
+}
+
+/* Escapes and other scripts can spell a folded text in many ways, but plain ASCII only in two cases. */
+static bool lacks_text(struct slice document, struct slice folded, size_t *budget) {
+  size_t tries = SIFTED_TRIES_MAX;
+  if (!can_sift(document, folded)) return false;
+  budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
+  return sieve_find(document, document.at, folded, &tries) == NULL && sieve_is_literal(document, true);
+}
+
+/* A name that begins so cannot be the text between two strings, as `:` or `,` can. */
+static bool begins_plainly(struct slice name) {
+  const uint8_t first = (uint8_t)name.at[0];
+  return first >= 0x80 || first == '_' || (uint8_t)((first | 0x20) - 'a') < 26;
+}
+
+/* Tests the value of every field that has the last name of the path, at any depth. A name that begins plainly
+ * is no index of an array. */
+static bool lacks_value(struct slice document, const struct json_path *path, const struct condition *c,
+                        size_t *budget) {
+  if (document.n > SIFTED_FIELD_BYTES_MAX || path->n == 0 || c->operands_n > SIFTED_TESTS_MAX) return false;
+  const struct slice name = path->steps[path->n - 1].name;
+  if (holds_without_value(c) || !can_sift(document, name) || !begins_plainly(name)) return false;
+  budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
+  if (!sieve_is_literal(document, false)) return false;
+  const char *end = document.at + document.n;
+  size_t tries = SIFTED_TRIES_MAX;
+  for (const char *at = document.at; (at = sieve_find(document, at + 1, name, &tries)) != NULL;) {
+    if (tries == 0) return false;
+    if (at[-1] != '"' || at + name.n == end || at[name.n] != '"') continue;
+    if (scan_unescaped(at, at + name.n) != at + name.n) continue; /* it spans several strings */
+    const char *colon = scan_white(at + name.n + 1, end);
+    if (*colon != ':') continue;
+    const char *value = scan_white(colon + 1, end);
+    if (meets(c, (struct slice){value, (size_t)(scan_value(value, end) - value)}, budget)) return false;
+  }
+  return true;
+}
+
+static bool fails_by_bytes(const struct query *q, struct slice document, size_t *budget) {
+  if (document.n > SIFTED_BYTES_MAX) return false;
+  for (size_t i = 0; i < q->words_n && i < SIFTED_TESTS_MAX; i++)
+    if (lacks_text(document, q->words[i], budget)) return true;
+  for (size_t i = 0; i < q->conditions_n && i < SIFTED_TESTS_MAX; i++) {
+    const struct condition *c = &q->conditions[i];
+    if (!searches(c)) {
+      if (lacks_value(document, &q->paths.paths[c->path], c, budget)) return true;
+    } else if (c->op != OPERATOR_CONTAINS || c->operands[0].type == JSON_STRING) { /* [1e1] contains 10 */
+      if (lacks_text(document, slice_of_bytes(&c->operands[0].folded), budget)) return true;
+    }
+  }
+  return false;
+}
+
+/* Returns false if the document fails. Sifting is wasted on documents that pass, so it pauses after some. */
+static bool sift(struct judge *j, size_t *budget) {
+  enum { PASSED_MAX = 8, PAUSE = 56 };
+  j->is_sifted = true;
+  if (j->passed < PASSED_MAX && fails_by_bytes(j->query, j->document, budget)) {
+    j->passed = 0;
+    return false;
+  }
+  j->passed = (j->passed + 1) % (PASSED_MAX + PAUSE);
+  return true;
+}
+
+/* ---- Judging ---- */
 
 static enum judgement judgement_of(bool holds) {
   return holds ? JUDGEMENT_HOLDS : JUDGEMENT_FAILS;
@@ -303,30 +413,12 @@ static enum judgement judge_array(struct judge *j, const struct condition *c, st
 
 static enum judgement judge_condition(struct judge *j, const struct condition *c, size_t *budget) {
   const struct slice value = j->finder.found[c->path];
-  if (value.at == NULL) return judgement_of(c->op == OPERATOR_NE || (c->op == OPERATOR_EXISTS && !c->exists));
-  if (c->op == OPERATOR_CONTAINS || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH) {
-    const enum json_type type = json_type(value);
-    if (type == JSON_STRING) return judge_string(j, c, value, budget);
-    if (type == JSON_ARRAY && c->op == OPERATOR_CONTAINS) return judge_array(j, c, value, budget);
-    return JUDGEMENT_FAILS;
-  }
-
-  budget_spend(budget, CONDITION_UNITS * c->operands_n);
-  if (c->op == OPERATOR_EXISTS) return judgement_of(c->exists);
-  if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN) return judgement_of(has_operand(c, value));
-  if (c->op == OPERATOR_NE) return judgement_of(!has_operand(c, value));
-  int difference;
-  if (!compare(&c->operands[0], value, &difference)) return JUDGEMENT_FAILS;
-  switch (c->op) {
-  case OPERATOR_LT:
-    return judgement_of(difference < 0);
-  case OPERATOR_LTE:
-    return judgement_of(difference <= 0);
-  case OPERATOR_GT:
-    return judgement_of(difference > 0);
-  default:
-    return judgement_of(difference >= 0);
-  }
+  if (value.at == NULL) return judgement_of(holds_without_value(c));
+  if (!searches(c)) return judgement_of(meets(c, value, budget));
+  const enum json_type type = json_type(value);
+  if (type == JSON_STRING) return judge_string(j, c, value, budget);
+  if (type == JSON_ARRAY && c->op == OPERATOR_CONTAINS) return judge_array(j, c, value, budget);
+  return JUDGEMENT_FAILS;
 }
 
 /* Is the current word of the query in a string of the document? */
@@ -365,11 +457,13 @@ void judge_begin(struct judge *j, struct slice document) {
   j->next = j->word = 0;
   j->is_within = false;
   j->is_likely = false;
+  j->is_sifted = false;
   json_finder_begin(&j->finder, &j->query->paths, document, NULL);
 }
 
 enum judgement judge_go_on(struct judge *j, size_t *budget) {
   const struct query *q = j->query;
+  if (!j->is_sifted && !sift(j, budget)) return JUDGEMENT_FAILS;
   if (!json_finder_go_on(&j->finder, budget)) return JUDGEMENT_MORE;
   for (; j->next < q->conditions_n; j->next++) {
     const enum judgement judgement = judge_condition(j, &q->conditions[j->next], budget);

@@ -155,10 +155,12 @@ struct judge {
   size_t word;       /* the current word of the query */
   bool is_likely;    /* the word is somewhere in the document, ... */
   struct slice rest; /* ... and a string from here on may have it */
+  bool is_sifted;    /* the document has passed the look at its bytes */
+  uint32_t passed;   /* number of documents in a row that have passed it */
 };
 
 void judge_begin(struct judge *, struct slice document);
-/* Any budget but 0 makes progress. */
+/* Any budget but 0 makes progress. The finder has the fields only after JUDGEMENT_HOLDS. */
 enum judgement judge_go_on(struct judge *, size_t *budget);
 void judge_close(struct judge *);
 

@@ -1,0 +1,57 @@
+/* Looks at the bytes of a document, 16 at a time, without a walk over its structure. */
+#include "json/internal.h"
+
+/* Compilers translate operations on these to vector instructions, where the processor has any. */
+typedef uint8_t byte_vector __attribute__((vector_size(SIEVE_BYTES_MIN)));
+
+enum { CASE_BIT = 0x20 };
+
+static byte_vector load(const char *at) {
+  byte_vector bytes;
+  memcpy(&bytes, at, sizeof bytes);
+  return bytes;
+}
+
+bool sieve_is_literal(struct slice text, bool is_ascii) {
+  byte_vector all = load(text.at + text.n - sizeof all), escapes = (byte_vector)(all == '\\');
+  for (size_t i = 0; i + sizeof all < text.n; i += sizeof all) {
+    const byte_vector bytes = load(text.at + i);
+    all |= bytes;
+    escapes |= (byte_vector)(bytes == '\\');
+  }
+  if (is_ascii) escapes |= all;
+  uint64_t halves[2];
+  memcpy(halves, &escapes, sizeof halves);
+  return ((halves[0] | halves[1]) & SCAN_HIGHS) == 0;
+}
+
+static bool resembles(const char *at, struct slice wanted) {
+  size_t i = 0;
+  while (i < wanted.n && (at[i] | CASE_BIT) == (wanted.at[i] | CASE_BIT)) i++;
+  return i == wanted.n;
+}
+
+const char *sieve_find(struct slice text, const char *from, struct slice wanted, size_t *tries) {
+  const size_t last = wanted.n - 1;
+  const uint8_t first_byte = (uint8_t)(wanted.at[0] | CASE_BIT),
+                last_byte = (uint8_t)(wanted.at[last] | CASE_BIT);
+  /* The last step overlaps the one before, so that nothing behind the text is read. */
+  const char *last_step = text.at + text.n - last - sizeof(byte_vector);
+  for (const char *at = from;; at += sizeof(byte_vector)) {
+    if (at > last_step) at = last_step;
+    const byte_vector hits = (byte_vector)((load(at) | CASE_BIT) == first_byte) &
+                             (byte_vector)((load(at + last) | CASE_BIT) == last_byte);
+    uint64_t halves[2];
+    memcpy(halves, &hits, sizeof halves);
+    for (size_t half = 0; (halves[0] | halves[1]) != 0 && half < 2; half++) {
+      for (uint64_t left = le64toh(halves[half]) & SCAN_HIGHS; left != 0; left &= left - 1) {
+        const char *place = at + 8 * half + __builtin_ctzll(left) / 8;
+        if (place < from) continue;
+        if (*tries == 0) return place;
+        --*tries;
+        if (resembles(place, wanted)) return place;
+      }
+    }
+    if (at == last_step) return NULL;
+  }
+}
