@@ -9,6 +9,9 @@
  * connection's output has room. So an answer that streams takes no more memory than its client has left
  * unread.
  *
+ * A short request needs several turns, and would wait for the long ones in each. So long requests give way
+ * for a while after each short one: a turn then has one slice for them, about as large as its other work.
+ *
  * Requests that follow changes sleep most of the time, thousands of them. Each is woken only when api/ says
  * that something concerns it. */
 #include "base/memory.h"
@@ -54,6 +57,7 @@ static void log_slow_rest(struct clients *c) {
 static void timing_end(struct clients *c, struct call *call) {
   if (call->is_counted) return;
   call->is_counted = true;
+  if (!call->was_long) c->yielding_units = YIELDING_UNITS;
   const bool has_scanned = call->api.advice.n > 0; /* a long list does its work after the read's result */
   const uint64_t end_us = call->due_us != 0 && !has_scanned ? call->due_us : timing_now_us(c);
   const uint64_t took_us = call->read_us != 0 ? end_us - call->read_us : 0; /* 0: it was malformed */
@@ -443,7 +447,7 @@ static void continue_put_off(struct clients *c, enum rank rank, size_t units_max
 void clients_begin_turn(struct clients *c, const struct api_view *view) {
   c->view = view;
   c->numbers.turn_units = 0;
-  c->turn_worked = false;
+  c->turn_worked = c->turn_worked_long = false;
   log_slow_rest(c);
   log_tokenless(c);
   api_poll_leader(c->api, view);
@@ -454,6 +458,25 @@ void clients_begin_turn(struct clients *c, const struct api_view *view) {
   continue_put_off(c, RANK_USUAL, NODE_TURN_UNITS);
   waiting_try(c);
   accounts_enforce(c);
+}
+
+/* Returns the budget for the next slice of a call, or 0 if the call must wait for the next turn. */
+static size_t slice_units(const struct clients *c, const struct call *call) {
+  const size_t others = c->numbers.turn_units;
+  if (call->worked_units < SLICE_UNITS || c->yielding_units == 0) return SLICE_UNITS;
+  if (c->turn_worked_long) return 0;
+  return others < YIELDING_SLICE_UNITS ? YIELDING_SLICE_UNITS : others < SLICE_UNITS ? others : SLICE_UNITS;
+}
+
+static void count_slice(struct clients *c, struct call *call, size_t units) {
+  c->turn_worked = true;
+  if (call->worked_units < SLICE_UNITS) {
+    call->worked_units += units;
+  } else {
+    c->turn_worked_long = call->was_long = true;
+    budget_spend(&c->yielding_units, units);
+  }
+  if (call->state != CALL_WORKS) call->worked_units = 0;
 }
 
 bool clients_work(struct clients *c, const struct api_view *view) {
@@ -471,14 +494,15 @@ bool clients_work(struct clients *c, const struct api_view *view) {
   while ((c->numbers.turn_units < NODE_TURN_UNITS || !c->turn_worked) && !list_is_empty(&c->runnable)) {
     struct call *call = CONTAINER_OF(list_first(&c->runnable), struct call, runnable);
     struct client *client = call->client;
-    size_t left = SLICE_UNITS;
-    const size_t before = call->answer.n;
+    const size_t units = slice_units(c, call), before = call->answer.n;
+    size_t left = units;
+    if (units == 0) break;
     list_remove(&call->runnable);
     if (!is_runnable(call) || lacks_memory(c, call)) continue;
     call_went_on(call, api_work(c->api, view, c->replica, &call->api, call, &left, &call->answer));
     call_tell(c, call);
-    turn_spend(c, call, CALL_UNITS + SLICE_UNITS - left, call->answer.n - before);
-    c->turn_worked = true;
+    turn_spend(c, call, CALL_UNITS + units - left, call->answer.n - before);
+    count_slice(c, call, CALL_UNITS + units - left);
     if (call->state == CALL_SLEEPS) {
       if (call->due_us == 0) call->due_us = timing_now_us(c);
       if (client->ended || c->draining) call_hurry(c, client);

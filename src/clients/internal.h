@@ -30,6 +30,8 @@ struct call {
   struct api_call api;
   enum call_state state;
   struct list_link runnable; /* in clients->runnable, while it can be worked at */
+  size_t worked_units;       /* of api_work() since it last had to wait, up to SLICE_UNITS: then it is long */
+  bool was_long;             /* at any time */
   struct account *account;   /* a reference; NULL: the request was not begun */
   size_t bytes;              /* that are counted there */
   size_t stream_bytes;       /* the part of them that it keeps as long as it follows changes */
@@ -213,6 +215,8 @@ struct clients {
 
   /* The turn. */
   bool turn_worked;             /* some of the turn's units were taken by api_work() */
+  bool turn_worked_long;        /* some were taken for a long request */
+  size_t yielding_units;        /* long requests give way until they have done so much more work */
   struct list runnable;         /* of struct call, in the order in which they are worked at */
   struct list put_off[RANKS_N]; /* of struct client: the next request or answer waits for a turn with room */
   struct list upgraded;         /* of struct client: replication streams, to be taken over */
