@@ -13,12 +13,12 @@ enum {
 };
 
 bool source_streams(const struct source *source, const struct query *query) {
-  return query->keys_n == 0 &&
+  return query->keys_n == 0 && source->type != SOURCE_WORDS &&
          (source->type != SOURCE_INDEX || (source->ranges_n <= 1 && source->ordered == source->candidates));
 }
 
 static double weight_of(const struct source *source) {
-  return source->type == SOURCE_INDEX ? INDEX_WEIGHT : 1;
+  return source->type == SOURCE_INDEX || source->type == SOURCE_WORDS ? INDEX_WEIGHT : 1;
 }
 
 /* Returns the cost of a source if this share of its ordered candidates is read. */
@@ -34,12 +34,6 @@ static double cost_of(const struct source *source, const struct query *query, co
 static struct source *new_source(struct plan *plan) {
   plan->sources = memory_realloc(plan->sources, (plan->sources_n + 1) * sizeof *plan->sources);
   return &plan->sources[plan->sources_n++];
-}
-
-/* Adds a source without ranges, whose candidates come in the order of ids. */
-static void add_by_id(struct plan *plan, const struct query *query, struct source source) {
-  if (query->keys_n == 0) source.ordered = source.candidates;
-  *new_source(plan) = source;
 }
 
 /* An index can only help if its first field is in a filter or in the order. */
@@ -62,15 +56,16 @@ void plan_open(struct plan *plan, const struct store_view *view, struct slice co
                uint64_t with_words) {
   *plan = (struct plan){0};
   if (listed != UINT64_MAX) {
-    add_by_id(plan, query, (struct source){.type = SOURCE_ID_LIST, .candidates = listed});
+    *new_source(plan) = (struct source){
+        .type = SOURCE_ID_LIST, .candidates = listed, .ordered = query->keys_n == 0 ? listed : 0};
   } else {
     struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
     const size_t n = store_view_field_indexes(view, collection, indexes);
     source_of_collection(new_source(plan), view, collection, query);
     for (size_t i = 0; i < n; i++) add_index(plan, &indexes[i], query);
     if (with_words != UINT64_MAX)
-      add_by_id(plan, query,
-                (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = with_words});
+      *new_source(plan) =
+          (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = with_words};
   }
 
   uint64_t matches = UINT64_MAX; /* at most */

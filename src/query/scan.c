@@ -33,6 +33,13 @@ static size_t find_listed(struct scan *scan, const struct store *store, struct s
   return n;
 }
 
+/* Opens scan->words. Returns false if no index of words serves the query. */
+static bool open_words(struct scan *scan) {
+  const struct query *query = &scan->selection->query;
+  const struct word_index *index = store_view_word_index(scan->view, scan->collection);
+  return index != NULL && word_reader_open(&scan->words, index, query);
+}
+
 /* ---- Passes ---- */
 
 static void begin_pass(struct scan *scan, enum scan_stage stage, const struct source *source, bool counts) {
@@ -44,6 +51,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->streams = source_streams(source, query);
   scan->next = 0;
   scan->is_reading = false;
+  if (source->type == SOURCE_WORDS) open_words(scan);
   scan->best.n = 0;
   scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
 }
@@ -64,7 +72,9 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
   const struct store_record *any = store_view_after(scan->view, collection, (struct slice){0});
   if (any != NULL) scan->collection = store_record_collection(any);
   const uint64_t listed = ids != NULL ? find_listed(scan, store, collection, ids) : UINT64_MAX;
-  plan_open(&scan->plan, scan->view, collection, query, goal, listed, UINT64_MAX);
+  const uint64_t with_words =
+      open_words(scan) ? word_reader_estimate(&scan->words, &scan->units) : UINT64_MAX;
+  plan_open(&scan->plan, scan->view, collection, query, goal, listed, with_words);
   for (size_t i = 0; i < plan->sources_n; i++) scan->units += plan->sources[i].searches * SEARCH_UNITS;
   scan->patience = plan->fallback != NULL ? plan->patience : UINT64_MAX;
   if (plan->count != NULL && !plan->counts_with_page) {
@@ -75,7 +85,8 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
   }
 }
 
-/* Returns the next candidate of the pass, or NULL at its end. */
+/* Returns the next candidate of the pass, or NULL at its end. The index of words may also run out of budget.
+ */
 static const struct store_record *next_candidate(struct scan *scan, size_t *budget) {
   const struct source *source = scan->source;
   const struct query *query = &scan->selection->query;
@@ -83,6 +94,11 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
   if (source->type == SOURCE_ID_LIST) {
     budget_spend(budget, WALK_UNITS);
     return scan->next < source->candidates ? scan->listed[scan->next++] : NULL;
+  }
+  if (source->type == SOURCE_WORDS) {
+    const struct store_record *record = word_reader_next(&scan->words, budget);
+    if (record != NULL) budget_spend(budget, ENTRY_UNITS);
+    return record;
   }
   for (;;) {
     const struct store_record *record = scan->is_reading ? reader_next(reader) : NULL;
@@ -176,7 +192,7 @@ static enum scan_result look(struct scan *scan, size_t *budget) {
     }
     scan->record = next_candidate(scan, budget);
     if (scan->record == NULL) {
-      end_pass(scan);
+      if (scan->source->type != SOURCE_WORDS || word_reader_is_at_end(&scan->words)) end_pass(scan);
       return SCAN_MORE;
     }
     scan->examined++;

@@ -12,6 +12,7 @@
 #include "query/plan.h"
 #include "query/reader.h"
 #include "query/selection.h"
+#include "store/word_index.h"
 
 enum scan_stage {
   SCAN_COUNTS, /* it judges the doubtful candidates of the plan's `count` */
@@ -48,6 +49,7 @@ struct scan {
   uint64_t patience; /* number of candidates until the scan changes over */
   size_t units;      /* work of planning that is not charged yet */
   struct range_reader reader;
+  struct word_reader words;
   struct store_record **listed; /* the documents whose ids a filter lists, in order; owned, or NULL */
 
   struct judge judge;

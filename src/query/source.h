@@ -34,7 +34,7 @@ enum source_type {
   SOURCE_ID_RANGES,  /* parts of the collection, by filters on the id */
   SOURCE_ID_LIST,    /* the documents whose ids a filter lists; it has no ranges */
   SOURCE_INDEX,      /* ranges of an index on fields */
-  SOURCE_WORDS,      /* the index of words; it has no ranges */
+  SOURCE_WORDS,      /* the index of words; it has no ranges, and no order */
 };
 
 struct source {

@@ -348,8 +348,8 @@ static uint64_t test_slots(const struct word_reader *r, struct shape shape, stru
   return candidates;
 }
 
-uint64_t word_reader_estimate(const struct word_reader *reader) {
-  enum { SAMPLES = 16 }; /* of 64 slots each, in each class */
+uint64_t word_reader_estimate(const struct word_reader *reader, size_t *units) {
+  enum { SAMPLES = 16 /* of 64 slots each, in each class */, SAMPLE_UNITS = 32 };
   struct word_reader r = *reader;
   uint64_t estimate = 0;
   for (enter_class(&r, 0); !word_reader_is_at_end(&r); enter_class(&r, r.class + 1)) {
@@ -362,6 +362,7 @@ uint64_t word_reader_estimate(const struct word_reader *reader) {
       const uint32_t slot = (uint32_t)(i * steps / samples) * step;
       found += (uint64_t)__builtin_popcountll(test_slots(&r, shape, block_at(class, slot / shape.slots), slot));
     }
+    *units += samples * SAMPLE_UNITS;
     estimate += found * steps / samples + class->documents / shape.slots;
   }
   return estimate;

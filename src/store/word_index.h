@@ -62,9 +62,9 @@ struct word_reader {
 
 /* Returns false if the index cannot help, because the query has no word of three bytes or more. */
 bool word_reader_open(struct word_reader *, const struct word_index *, const struct query *);
-/* Estimates the number of candidates from a sample. Each block counts as one more, since testing it takes about
- * as long as judging a document. */
-uint64_t word_reader_estimate(const struct word_reader *);
+/* Estimates the number of candidates from a sample. Each block counts as one more, since testing it takes
+ * about as long as judging a document. Adds its work to *units. */
+uint64_t word_reader_estimate(const struct word_reader *, size_t *units);
 /* Returns the next candidate. NULL means that the budget ran out, or that the reader is at its end. */
 const struct store_record *word_reader_next(struct word_reader *, size_t *budget);
 static inline bool word_reader_is_at_end(const struct word_reader *reader) {
