@@ -290,11 +290,25 @@ static void explain_stays_a_filter_in_the_style_of_json_server(void **state) {
   client_close(&c);
 }
 
+static void the_index_of_words_serves_searches(void **state) {
+  (void)state;
+  struct pair *p = open_orders(ORDERS_N);
+  declare(p, "*");
+  assert_examines(p, "q=O0123", ORDERS_N / 50);
+  assert_examines(p, "q=u177&sort=-created", ORDERS_N / 20);
+  assert_examines(p, "q=u177+open", ORDERS_N / 50);
+  assert_examines(p, "q=all&count=false", PAGE);
+  assert_examines(p, "q=77", ORDERS_N); /* too short for the index */
+  ask_both(p, ORDERS "?q=late", "Accept: " NDJSON "\r\n");
+  close_orders(p);
+}
+
 UNIT(planner) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(single_fields_serve_the_common_lists),
       cmocka_unit_test(compound_indexes_serve_equal_values_and_then_an_order),
       cmocka_unit_test(a_walk_that_finds_too_little_changes_over),
+      cmocka_unit_test(the_index_of_words_serves_searches),
       cmocka_unit_test(ranges_of_ids_need_no_index),
       cmocka_unit_test(an_array_with_both_meanings_of_the_operand_comes_once),
       cmocka_unit_test(exports_and_changes_use_indexes),
