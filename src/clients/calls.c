@@ -460,11 +460,25 @@ void clients_begin_turn(struct clients *c, const struct api_view *view) {
   accounts_enforce(c);
 }
 
-/* Returns the budget for the next slice of a call, or 0 if the call must wait for the next turn. */
+static bool gives_way(const struct clients *c, const struct call *call) {
+  return c->yielding_units > 0 && call->worked_units >= SLICE_UNITS;
+}
+
+/* Returns the call to work at next in this turn, or NULL. Calls that are passed over keep their place. */
+static struct call *next_runnable(const struct clients *c) {
+  enum { PASSED_MAX = 128 }; /* more than the lists, exports and imports that may be under way */
+  if (c->numbers.turn_units >= NODE_TURN_UNITS && c->turn_worked) return NULL;
+  struct list_link *at = list_first(&c->runnable);
+  for (size_t i = 0; at != NULL && i < PASSED_MAX; i++, at = list_next(&c->runnable, at)) {
+    struct call *call = CONTAINER_OF(at, struct call, runnable);
+    if (!c->turn_worked_long || !gives_way(c, call)) return call;
+  }
+  return NULL;
+}
+
 static size_t slice_units(const struct clients *c, const struct call *call) {
   const size_t others = c->numbers.turn_units;
-  if (call->worked_units < SLICE_UNITS || c->yielding_units == 0) return SLICE_UNITS;
-  if (c->turn_worked_long) return 0;
+  if (!gives_way(c, call)) return SLICE_UNITS;
   return others < YIELDING_SLICE_UNITS ? YIELDING_SLICE_UNITS : others < SLICE_UNITS ? others : SLICE_UNITS;
 }
 
@@ -491,12 +505,10 @@ bool clients_work(struct clients *c, const struct api_view *view) {
       call_wake(c, call);
     }
   }
-  while ((c->numbers.turn_units < NODE_TURN_UNITS || !c->turn_worked) && !list_is_empty(&c->runnable)) {
-    struct call *call = CONTAINER_OF(list_first(&c->runnable), struct call, runnable);
+  for (struct call *call; (call = next_runnable(c)) != NULL;) {
     struct client *client = call->client;
     const size_t units = slice_units(c, call), before = call->answer.n;
     size_t left = units;
-    if (units == 0) break;
     list_remove(&call->runnable);
     if (!is_runnable(call) || lacks_memory(c, call)) continue;
     call_went_on(call, api_work(c->api, view, c->replica, &call->api, call, &left, &call->answer));

@@ -322,6 +322,22 @@ static void a_node_that_starts_afresh_ends_them(void **state) {
   world_free(w);
 }
 
+/* The scan uses whole turns again when no more short requests come. */
+static void a_scan_gives_way_after_a_short_request(void **state) {
+  (void)state;
+  struct world *w = formed(1, 1);
+  struct talk t;
+  import(w, 3000, 2000);
+  talk_open(&t, w, 0);
+  assert_int_equal(world_status(w, 0, "GET", "/v1/collections/c/d000001", NULL), 200);
+  say(&t, "GET /v1/collections/c?y:exists=true HTTP/1.1\r\nHost: x\r\n\r\n");
+  assert_in_range(answer_all(w, &t, 1, 1), SLICE_UNITS, 3 * SLICE_UNITS);
+  talk_open(&t, w, 0);
+  say(&t, "GET /v1/collections/c?y:exists=true HTTP/1.1\r\nHost: x\r\n\r\n");
+  assert_true(answer_all(w, &t, 1, 1) >= NODE_TURN_UNITS);
+  world_free(w);
+}
+
 UNIT(work) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_export_costs_little_memory),
@@ -332,6 +348,7 @@ UNIT(work) {
       cmocka_unit_test(exports_share_and_leave_room_for_others),
       cmocka_unit_test(many_small_requests_take_several_turns),
       cmocka_unit_test(large_requests_and_answers_take_several_turns),
+      cmocka_unit_test(a_scan_gives_way_after_a_short_request),
       cmocka_unit_test(a_node_that_stops_ends_them),
       cmocka_unit_test(a_node_that_ends_at_once_keeps_nothing),
       cmocka_unit_test(a_node_that_starts_afresh_ends_them),
