@@ -126,7 +126,7 @@ size_t index_name_fields(struct slice name, struct slice fields[INDEX_FIELDS_MAX
 
 static struct declaration *declaration_new(struct slice collection, struct slice member) {
   struct declaration *d = memory_alloc(sizeof *d + collection.n + member.n);
-  struct slice fields[INDEX_FIELDS_MAX];
+  struct slice fields[INDEX_FIELDS_MAX] = {0};
   struct json_paths paths = {0};
   assert(collection.n <= COLLECTION_BYTES_MAX && member.n <= MEMBER_BYTES_MAX);
   *d = (struct declaration){.references = 1,
