@@ -346,8 +346,16 @@ static bool lacks_value(struct slice document, const struct json_path *path, con
     if (*colon != ':') continue;
     const char *value = scan_white(colon + 1, end);
     if (meets(c, (struct slice){value, (size_t)(scan_value(value, end) - value)}, budget)) return false;
+    at = value - 1;
   }
   return true;
+}
+
+/* Returns true if every match has the text of the first operand. A number does not count: 10 equals 1e1. */
+static bool needs_text(const struct condition *c) {
+  if (c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH) return true;
+  return (c->op == OPERATOR_EQ || c->op == OPERATOR_IN || c->op == OPERATOR_CONTAINS) && c->operands_n == 1 &&
+         c->operands[0].type == JSON_STRING;
 }
 
 static bool fails_by_bytes(const struct query *q, struct slice document, size_t *budget) {
@@ -356,11 +364,8 @@ static bool fails_by_bytes(const struct query *q, struct slice document, size_t 
     if (lacks_text(document, q->words[i], budget)) return true;
   for (size_t i = 0; i < q->conditions_n && i < SIFTED_TESTS_MAX; i++) {
     const struct condition *c = &q->conditions[i];
-    if (!searches(c)) {
-      if (lacks_value(document, &q->paths.paths[c->path], c, budget)) return true;
-    } else if (c->op != OPERATOR_CONTAINS || c->operands[0].type == JSON_STRING) { /* [1e1] contains 10 */
-      if (lacks_text(document, slice_of_bytes(&c->operands[0].folded), budget)) return true;
-    }
+    if (needs_text(c) && lacks_text(document, slice_of_bytes(&c->operands[0].folded), budget)) return true;
+    if (!searches(c) && lacks_value(document, &q->paths.paths[c->path], c, budget)) return true;
   }
   return false;
 }
@@ -368,7 +373,6 @@ static bool fails_by_bytes(const struct query *q, struct slice document, size_t 
 /* Returns false if the document fails. Sifting is wasted on documents that pass, so it pauses after some. */
 static bool sift(struct judge *j, size_t *budget) {
   enum { PASSED_MAX = 8, PAUSE = 56 };
-  j->is_sifted = true;
   if (j->passed < PASSED_MAX && fails_by_bytes(j->query, j->document, budget)) {
     j->passed = 0;
     return false;
@@ -458,12 +462,15 @@ void judge_begin(struct judge *j, struct slice document) {
   j->is_within = false;
   j->is_likely = false;
   j->is_sifted = false;
-  json_finder_begin(&j->finder, &j->query->paths, document, NULL);
 }
 
 enum judgement judge_go_on(struct judge *j, size_t *budget) {
   const struct query *q = j->query;
-  if (!j->is_sifted && !sift(j, budget)) return JUDGEMENT_FAILS;
+  if (!j->is_sifted) {
+    if (!sift(j, budget)) return JUDGEMENT_FAILS;
+    j->is_sifted = true;
+    json_finder_begin(&j->finder, &q->paths, j->document, NULL);
+  }
   if (!json_finder_go_on(&j->finder, budget)) return JUDGEMENT_MORE;
   for (; j->next < q->conditions_n; j->next++) {
     const enum judgement judgement = judge_condition(j, &q->conditions[j->next], budget);

@@ -31,19 +31,34 @@ static bool resembles(const char *at, struct slice wanted) {
   return i == wanted.n;
 }
 
+/* The first and the last byte of the wanted text, in each place of a vector. */
+struct ends {
+  byte_vector first, last;
+  size_t distance;
+};
+
+/* Marks the places from `at` on that have both ends, with the high bit of their byte. Returns true if any do.
+ */
+static inline bool find_ends(const struct ends *ends, const char *at, uint64_t halves[2]) {
+  const byte_vector hits = (byte_vector)((load(at) | CASE_BIT) == ends->first) &
+                           (byte_vector)((load(at + ends->distance) | CASE_BIT) == ends->last);
+  memcpy(halves, &hits, sizeof hits);
+  return (halves[0] | halves[1]) != 0;
+}
+
 const char *sieve_find(struct slice text, const char *from, struct slice wanted, size_t *tries) {
-  const size_t last = wanted.n - 1;
-  const uint8_t first_byte = (uint8_t)(wanted.at[0] | CASE_BIT),
-                last_byte = (uint8_t)(wanted.at[last] | CASE_BIT);
-  /* The last step overlaps the one before, so that nothing behind the text is read. */
-  const char *last_step = text.at + text.n - last - sizeof(byte_vector);
+  const byte_vector case_bits = (byte_vector){0} | CASE_BIT;
+  const struct ends ends = {case_bits | (uint8_t)wanted.at[0], case_bits | (uint8_t)wanted.at[wanted.n - 1],
+                            wanted.n - 1};
+  const char *last_step = text.at + text.n - ends.distance - sizeof(byte_vector);
   for (const char *at = from;; at += sizeof(byte_vector)) {
-    if (at > last_step) at = last_step;
-    const byte_vector hits = (byte_vector)((load(at) | CASE_BIT) == first_byte) &
-                             (byte_vector)((load(at + last) | CASE_BIT) == last_byte);
     uint64_t halves[2];
-    memcpy(halves, &hits, sizeof halves);
-    for (size_t half = 0; (halves[0] | halves[1]) != 0 && half < 2; half++) {
+    while (at < last_step && !find_ends(&ends, at, halves)) at += sizeof(byte_vector);
+    if (at >= last_step) { /* this step overlaps the one before, so that nothing behind the text is read */
+      at = last_step;
+      if (!find_ends(&ends, at, halves)) return NULL;
+    }
+    for (size_t half = 0; half < 2; half++) {
       for (uint64_t left = le64toh(halves[half]) & SCAN_HIGHS; left != 0; left &= left - 1) {
         const char *place = at + 8 * half + __builtin_ctzll(left) / 8;
         if (place < from) continue;
