@@ -10,7 +10,6 @@
 enum {
   LINE_BYTES = 64,            /* of the processor's cache */
   BLOCK_BITS_MAX = 384 * 512, /* of all rows */
-  SLOTS_MAX = 512,            /* of a block; a row is then one cache line */
   BITS_PER_BYTE = 3,          /* of a signature, for the smallest document of its class */
   CHILDREN = 256,             /* of a node */
   LEVELS = 3,                 /* of nodes above the blocks */
@@ -35,8 +34,8 @@ static size_t class_of(const struct store_record *record) {
 }
 
 static struct shape shape_of(size_t class) {
-  if (class == WORD_CLASSES - 1) return (struct shape){0, SLOTS_MAX};
-  struct shape shape = {BITS_PER_BYTE * ((class % 2 == 0 ? 16U : 24U) << class / 2), SLOTS_MAX};
+  if (class == WORD_CLASSES - 1) return (struct shape){0, WORD_SLOTS_MAX};
+  struct shape shape = {BITS_PER_BYTE * ((class % 2 == 0 ? 16U : 24U) << class / 2), WORD_SLOTS_MAX};
   while (shape.rows * shape.slots > BLOCK_BITS_MAX) shape.slots /= 2;
   return shape;
 }
@@ -333,83 +332,88 @@ bool word_reader_open(struct word_reader *r, const struct word_index *index, con
   return r->grams_n > 0;
 }
 
-/* Returns the candidates among up to 64 slots of a block, as bits. `slot` is the first of them. */
-static uint64_t test_slots(const struct word_reader *r, struct shape shape, struct word_node *block,
-                           uint32_t slot) {
-  const uint32_t left = r->index->classes[r->class].documents - slot, column = slot & (shape.slots - 1);
-  const uint32_t n = left < shape.slots ? left : shape.slots;
-  uint64_t candidates = n < 64 ? (UINT64_C(1) << n) - 1 : UINT64_MAX;
-  if (shape.rows == 0) return candidates;
-  /* A test for the end after each row would be mispredicted too often. */
-  for (size_t i = 0; i < r->grams_n && (i % 8 != 0 || candidates != 0); i++) {
-    const uint32_t bit = r->rows[i] * shape.slots + column;
-    candidates &= bits_of(block)[bit / 64] >> bit % 64;
+static void skip_empty_words(struct word_reader *r) {
+  while (r->words_n > 0 && r->candidates[r->words_n - 1] == 0) r->words_n--;
+}
+
+/* Finds the candidates of the block that begins at that slot. */
+static void test_block(struct word_reader *r, struct shape shape, uint32_t first) {
+  enum { WORDS = WORD_SLOTS_MAX / 64 };
+  const struct word_class *class = &r->index->classes[r->class];
+  struct word_node *block = block_at(class, first / shape.slots);
+  const uint32_t n = class->documents - first < shape.slots ? class->documents - first : shape.slots;
+  const size_t words_n = words_for(n);
+  uint64_t found[WORDS];
+  memset(found, 0xff, sizeof found);
+  for (size_t i = 0; i < r->grams_n && shape.rows > 0; i++) {
+    const uint32_t bit = r->rows[i] * shape.slots;
+    const uint64_t *row = bits_of(block) + bit / 64;
+    if (words_n == WORDS) { /* compilers use vector instructions for a fixed size */
+      for (size_t w = 0; w < WORDS; w++) found[w] &= row[w];
+    } else {
+      for (size_t w = 0; w < words_n; w++) found[w] &= row[w] >> bit % 64;
+    }
   }
-  return candidates;
+  if (n % 64 != 0) found[n / 64] &= (UINT64_C(1) << n % 64) - 1;
+  memcpy(r->candidates, found, sizeof found);
+  r->slots = slots_of(block, shape);
+  r->words_n = words_n;
+  skip_empty_words(r);
+}
+
+static size_t block_units(const struct word_reader *r) {
+  return 16 + 4 * r->grams_n;
 }
 
 uint64_t word_reader_estimate(const struct word_reader *reader, size_t *units) {
-  enum { SAMPLES = 16 /* of 64 slots each, in each class */, SAMPLE_UNITS = 32 };
+  enum { SAMPLES = 8 }; /* blocks of each class */
   struct word_reader r = *reader;
   uint64_t estimate = 0;
   for (enter_class(&r, 0); !word_reader_is_at_end(&r); enter_class(&r, r.class + 1)) {
-    const struct word_class *class = &r.index->classes[r.class];
+    const uint32_t documents = r.index->classes[r.class].documents;
     const struct shape shape = shape_of(r.class);
-    const uint32_t step = shape.slots < 64 ? shape.slots : 64, steps = (class->documents - 1) / step + 1;
-    const uint64_t samples = steps < SAMPLES ? steps : SAMPLES;
+    const uint64_t blocks = (documents - 1) / shape.slots + 1, samples = blocks < SAMPLES ? blocks : SAMPLES;
     uint64_t found = 0;
     for (uint64_t i = 0; i < samples; i++) {
-      const uint32_t slot = (uint32_t)(i * steps / samples) * step;
-      found += (uint64_t)__builtin_popcountll(test_slots(&r, shape, block_at(class, slot / shape.slots), slot));
+      test_block(&r, shape, (uint32_t)(i * blocks / samples) * shape.slots);
+      for (size_t w = 0; w < r.words_n; w++) found += (uint64_t)__builtin_popcountll(r.candidates[w]);
     }
-    *units += samples * SAMPLE_UNITS;
-    estimate += found * steps / samples + class->documents / shape.slots;
+    *units += samples * block_units(&r);
+    estimate += found * blocks / samples + documents / shape.slots;
   }
   return estimate;
 }
 
-static void prefetch_rows(const struct word_reader *r, struct shape shape, uint32_t slot) {
-  enum { ROWS_MAX = 12 }; /* few slots pass so many rows */
-  const struct word_class *class = &r->index->classes[r->class];
-  if (slot >= class->documents) return;
-  const uint64_t *bits = bits_of(block_at(class, slot / shape.slots));
-  for (size_t i = 0; i < r->grams_n && i < ROWS_MAX; i++)
-    __builtin_prefetch(&bits[r->rows[i] * shape.slots / 64]);
-}
-
-/* Tests the slots of the current block until it finds candidates. */
-static void test_block(struct word_reader *r, size_t *budget) {
-  enum { BLOCK_UNITS = 16, TEST_UNITS = 4, BLOCKS_AHEAD = 2 };
+static void read_block(struct word_reader *r) {
+  enum { BLOCKS_AHEAD = 2 };
   const struct word_class *class = &r->index->classes[r->class];
   const struct shape shape = shape_of(r->class);
-  const uint32_t first = r->next & ~(shape.slots - 1);
-  struct word_node *block = block_at(class, first / shape.slots);
-  if (r->next == first) {
-    prefetch_rows(r, shape, first + BLOCKS_AHEAD * shape.slots);
-    budget_spend(budget, BLOCK_UNITS);
+  const uint32_t ahead = r->next + BLOCKS_AHEAD * shape.slots;
+  if (ahead < class->documents) {
+    const uint64_t *bits = bits_of(block_at(class, ahead / shape.slots));
+    for (size_t i = 0; i < r->grams_n; i++) __builtin_prefetch(&bits[r->rows[i] * shape.slots / 64]);
   }
-  while (r->candidates == 0 && r->next < first + shape.slots && r->next < class->documents) {
-    r->candidates = test_slots(r, shape, block, r->next);
-    r->slots = slots_of(block, shape) + (r->next - first);
-    r->next += shape.slots < 64 ? shape.slots : 64;
-    budget_spend(budget, TEST_UNITS);
-  }
-  for (uint64_t left = r->candidates; left != 0; left &= left - 1) {
-    const char *record = (const char *)r->slots[__builtin_ctzll(left)].record;
-    __builtin_prefetch(record);
-    __builtin_prefetch(record + LINE_BYTES);
-  }
+  test_block(r, shape, r->next);
+  r->next += shape.slots;
+}
+
+/* Returns a candidate of the current block, which has one. */
+static const struct store_record *peek(const struct word_reader *r) {
+  return r->slots[64 * (r->words_n - 1) + (size_t)__builtin_ctzll(r->candidates[r->words_n - 1])].record;
 }
 
 const struct store_record *word_reader_next(struct word_reader *r, size_t *budget) {
-  while (r->candidates == 0) {
+  while (r->words_n == 0) {
     if (word_reader_is_at_end(r) || *budget == 0) return NULL;
+    budget_spend(budget, block_units(r));
     if (r->next < r->index->classes[r->class].documents)
-      test_block(r, budget);
+      read_block(r);
     else
       enter_class(r, r->class + 1);
   }
-  const struct store_record *record = r->slots[__builtin_ctzll(r->candidates)].record;
-  r->candidates &= r->candidates - 1;
+  const struct store_record *record = peek(r);
+  r->candidates[r->words_n - 1] &= r->candidates[r->words_n - 1] - 1;
+  skip_empty_words(r);
+  if (r->words_n > 0) __builtin_prefetch(peek(r));
   return record;
 }

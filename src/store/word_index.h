@@ -18,6 +18,7 @@
 
 enum {
   WORD_CLASSES = 25,
+  WORD_SLOTS_MAX = 512,                    /* of a block; a row is then one cache line */
   WORD_DOCUMENT_BYTES_MAX = 64 * 1024 - 1, /* a larger document is a candidate for every search */
 };
 
@@ -55,9 +56,10 @@ struct word_reader {
   size_t grams_n;
   size_t class;                       /* the current one; WORD_CLASSES at the end */
   uint32_t rows[SIGNATURE_GRAMS_MAX]; /* of the grams in that class */
-  uint32_t next;                      /* the first slot that is not tested yet */
-  const struct word_slot *slots;      /* the slots that were tested last */
-  uint64_t candidates;                /* bits: those of them that are still to be given */
+  uint32_t next;                      /* the first slot of the next block */
+  const struct word_slot *slots;      /* of the current block */
+  uint64_t candidates[WORD_SLOTS_MAX / 64]; /* bits: those of its slots that are still to be given */
+  size_t words_n;                           /* of `candidates`; the last one is not 0 */
 };
 
 /* Returns false if the index cannot help, because the query has no word of three bytes or more. */
