@@ -52,7 +52,7 @@ const char *sieve_find(struct slice text, const char *from, struct slice wanted,
                             wanted.n - 1};
   const char *last_step = text.at + text.n - ends.distance - sizeof(byte_vector);
   for (const char *at = from;; at += sizeof(byte_vector)) {
-    uint64_t halves[2];
+    uint64_t halves[2] = {0};
     while (at < last_step && !find_ends(&ends, at, halves)) at += sizeof(byte_vector);
     if (at >= last_step) { /* this step overlaps the one before, so that nothing behind the text is read */
       at = last_step;

@@ -374,6 +374,7 @@ uint64_t word_reader_estimate(const struct word_reader *reader, size_t *units) {
     const struct shape shape = shape_of(r.class);
     const uint64_t blocks = (documents - 1) / shape.slots + 1, samples = blocks < SAMPLES ? blocks : SAMPLES;
     uint64_t found = 0;
+    assert(samples > 0);
     for (uint64_t i = 0; i < samples; i++) {
       test_block(&r, shape, (uint32_t)(i * blocks / samples) * shape.slots);
       for (size_t w = 0; w < r.words_n; w++) found += (uint64_t)__builtin_popcountll(r.candidates[w]);
