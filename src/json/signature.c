@@ -3,9 +3,10 @@
 
 #include "json/internal.h"
 
-/* A window holds the last four bytes of a text, the newest one lowest. */
+/* A window holds the last four bytes of a text, the newest one lowest. It makes ASCII letters lower case,
+ * so a string of plain ASCII needs no folded copy. */
 static uint32_t slide(uint32_t window, uint8_t byte) {
-  return window << 8 | byte;
+  return window << 8 | (byte >= 'A' && byte <= 'Z' ? byte | 0x20U : byte);
 }
 
 static uint32_t last_three(uint32_t window) {
@@ -16,12 +17,10 @@ static void set_bit(uint64_t *signature, uint32_t bit) {
   signature[bit / 64] |= UINT64_C(1) << bit % 64;
 }
 
-/* The text is folded, except that ASCII letters may be upper case. */
 static void add_text(uint64_t *signature, uint32_t bits_n, struct slice text) {
   uint32_t window = 0;
   for (size_t i = 0; i < text.n; i++) {
-    const uint8_t byte = (uint8_t)text.at[i];
-    window = slide(window, byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte | 0x20) : byte);
+    window = slide(window, (uint8_t)text.at[i]);
     if (i >= 2) set_bit(signature, signature_bit(last_three(window), bits_n));
     if (i >= 3) set_bit(signature, signature_bit(window, bits_n));
   }
