@@ -156,7 +156,7 @@ static bool read_http_address(struct server *server) {
   char text[ADDRESS_TEXT_MAX];
   server_read_log(server);
   const char *at = strstr((const char *)server->log.data, ": HTTP address ");
-  if (at == NULL) return false;
+  if (at == NULL || strstr(at, ", election address ") == NULL) return false;
   assert_int_equal(sscanf(at, ": HTTP address %55[^,]", text), 1);
   assert_int_equal(address_parse(text, &server->http), 0);
   return true;

@@ -277,9 +277,8 @@ static void test_what_was_persisted_is_restored(void **state) {
   net_say(fd, "persist 6\nexit 0"); /* in one turn */
   assert_int_equal(server_wait(&a), 0);
   close(fd);
-  assert_non_null(
-      strstr((const char *)a.log.data,
-             " INFO  a: node 000000000000004d of cluster 6120636c7573746572206f66206f6e65, in term 5\n"));
+  assert_non_null(strstr((const char *)a.log.data, " INFO  a: restarting as node 000000000000004d of cluster "
+                                                   "6120636c7573746572206f66206f6e65, in term 5\n"));
   bytes_close(&a.log);
 
   a.keeps_data = false;
