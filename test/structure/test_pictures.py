@@ -5,6 +5,8 @@ import runpy
 import unittest
 from xml.etree import ElementTree
 
+import structure
+
 FOLDER = pathlib.Path(__file__).resolve().parents[2] / "docs/pictures"
 DRAW = runpy.run_path(str(FOLDER / "draw.py"))
 TABLE = """| module | what it is for | what it may use |
@@ -24,6 +26,12 @@ class Pictures(unittest.TestCase):
             with self.subTest(name):
                 ElementTree.fromstring(svg)
                 self.assertTrue((FOLDER / name).read_text() == svg, f"{name} is out of date: run `make pictures`")
+
+    def test_the_table_agrees_with_the_modules(self):
+        linked = structure.declared_uses(FOLDER.parents[1])
+        expected = {module: used - {"base"} for module, used in linked.items() if module != "base"}
+        self.maxDiff = None
+        self.assertEqual(DRAW["read_modules"](DRAW["ARCHITECTURE"].read_text()), expected, "correct architecture.md")
 
     def test_implied_arrows_are_left_out(self):
         uses = DRAW["without_shortcuts"](DRAW["read_modules"](TABLE))
