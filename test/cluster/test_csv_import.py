@@ -20,7 +20,8 @@ def test_the_refusal_names_the_way(shared_trio, tmp_path):
     (tmp_path / "FILE").write_bytes(TABLE.encode("windows-1252"))
     reply = leader.request("POST", "/v1/collections/tables", TABLE.encode(), {"Content-Type": "application/csv"})
     assert reply.status == 415
-    command = reply.json()["detail"].partition("send: ")[2].replace(str(leader.port), str(followers[0].port))
+    command = "curl " + reply.json()["detail"].partition("curl ")[2]
+    command = command.replace(str(leader.port), str(followers[0].port))
     done = subprocess.run(f"{command}?id=SKU", shell=True, cwd=tmp_path, capture_output=True, text=True, check=True)
     assert done.stdout.count('"status":201') == 2
     assert leader.get("/v1/collections/tables").json() == DOCUMENTS

@@ -83,9 +83,9 @@ CONSTANTS = {
     "Requests under way on a connection": ("PIPELINE_MAX", 1),
     "Seconds without a request": ("IDLE_DEADLINE_MS", 1000),
     "Requests from one address that lack a needed token": ("REFUSED_MAX", 1),
-    "Imports at a time": ("IMPORTS_MAX", 1),
-    "Exports at a time": ("EXPORTS_MAX", 1),
-    "Filtered or sorted lists at a time": ("FILTERED_LISTS_MAX", 1),
+    "Imports at a time": ("import_slots", 1),
+    "Exports at a time": ("export_slots", 1),
+    "Filtered or sorted lists at a time": ("list_slots", 1),
     "Members": ("CORACLE_RAFT_MEMBERS_MAX", 1),
     "Names of tokens": ("GRANTS_MAX", 1),
     "Tokens with the same name": ("GRANT_TOKENS_MAX", 1),
@@ -106,7 +106,7 @@ def number_of(text):
 
 
 def constant(name):
-    (value,) = {match[1] for source in SOURCES if (match := re.search(rf"\b{name} = ([\d *]+)", source))}
+    (value,) = {match[1] for source in SOURCES if (match := re.search(rf"\b{name} = \{{?([\d *]+)", source))}
     return eval(value)  # a product of numbers
 
 

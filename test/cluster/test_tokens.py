@@ -294,10 +294,10 @@ def test_other_collections_are_not_seen(guarded):
         assert manager.ask("PUT", "/v1/collections/hidden-2/c", "{}").status == 201
         assert manager.ask("PUT", hidden + "/b", "{}").status == 201
 
-        # Somebody else's key, in a collection of the token.
+        # Somebody else's idempotency key is unknown to this token.
         key = {"Idempotency-Key": f"key-{id(user)}"}
         assert manager.ask("PUT", hidden + "/b", "{}", key).status == 200
-        assert ask(user, "PUT", "/v1/collections/items/a", "{}", **key).code == "idempotency_key_reused"
+        assert ask(user, "PUT", "/v1/collections/items/a", "{}", **key).status == 200
         assert ask(user, "PUT", hidden + "/b", "{}", **key).code == "not_allowed"
 
         # The same bytes for what is there, and for what is not.
