@@ -237,8 +237,8 @@ static const char *describe_need(enum need need) {
   static const char *const texts[] = {[NEED_NOTHING] = "",
                                       [NEED_STATUS] = "the right to watch",
                                       [NEED_WATCH] = "the right to watch, for all collections",
-                                      [NEED_READ] = "the right to read here",
-                                      [NEED_WRITE] = "the right to write here",
+                                      [NEED_READ] = "to read here",
+                                      [NEED_WRITE] = "to write here",
                                       [NEED_MANAGE] = "the right to manage"};
   return texts[need];
 }
@@ -266,7 +266,8 @@ static void log_denial(const struct exchange *x, struct slice collection, const 
   /* An invalid name may contain any bytes, so it stays out of the log. */
   if (collection.at != NULL && collection_name_is_valid(collection))
     bytes_printf(&line, ", for the collection %.*s", (int)collection.n, collection.at);
-  if (grant->unlogged_n > 0) bytes_printf(&line, " (and %" PRIu64 " more before it)", grant->unlogged_n);
+  if (grant->unlogged_n > 0)
+    bytes_printf(&line, " (and %" PRIu64 " earlier refusals were not logged)", grant->unlogged_n);
   grant->unlogged_n = 0;
   snprintf(x->api->warnings.text, sizeof x->api->warnings.text, "%.*s; the token %s", (int)line.n,
            (const char *)line.data, may);
@@ -326,10 +327,12 @@ static bool deny(const struct exchange *x, enum need need, struct slice collecti
   char may[400];
   describe_rights(grant, may, sizeof may);
   if (is_anyone(grant)) /* 401, because a token may help */
-    return error_set(error, PROBLEM_TOKEN_NEEDED, "A request without a token %s; this request needs %s.", may,
+    return error_set(error, PROBLEM_TOKEN_NEEDED,
+                     "A request without a token %s; this needs %s. Use a token that has this right.", may,
                      describe_need(need));
   log_denial(x, collection, may);
-  return error_set(error, PROBLEM_NOT_ALLOWED, "The token %s %s; this request needs %s.", grant->name, may,
+  return error_set(error, PROBLEM_NOT_ALLOWED,
+                   "The token %s %s; this needs %s. Use a token that has this right.", grant->name, may,
                    describe_need(need));
 }
 

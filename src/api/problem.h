@@ -26,7 +26,7 @@ struct store_record;
   X(INVALID_PRECONDITION, 400, "invalid_precondition", "A precondition is invalid")                          \
   X(INVALID_IDEMPOTENCY_KEY, 400, "invalid_idempotency_key", "The idempotency key is invalid")               \
   X(TOKEN_MISSING, 401, "token_missing", "A write token is needed")                                          \
-  X(TOKEN_WRONG, 403, "token_wrong", "The write token is not this node's")                                   \
+  X(TOKEN_WRONG, 403, "token_wrong", "The write token is not valid for this node")                           \
   X(TOKEN_NEEDED, 401, "token_needed", "A token is needed")                                                  \
   X(NOT_ALLOWED, 403, "not_allowed", "The token may not do this")                                            \
   X(TOKEN_IN_URL, 400, "token_in_url", "There is a token in the URL")                                        \
@@ -55,7 +55,7 @@ struct store_record;
   X(METHOD_NOT_ALLOWED, 405, "method_not_allowed", "The method is not allowed here")                         \
   X(NOT_ACCEPTABLE, 406, "not_acceptable", "No available media type matches Accept")                         \
   X(DOCUMENT_EXISTS, 409, "document_exists", "A document with this id exists")                               \
-  X(NOT_EMPTY, 409, "not_empty", "The cluster has documents")                                                \
+  X(NOT_EMPTY, 409, "not_empty", "The cluster is not empty")                                                 \
   X(CANNOT_LEAD, 409, "cannot_lead", "That node cannot lead now")                                            \
   X(MEMBER_NEEDED, 409, "member_needed", "The cluster still needs this member")                              \
   X(TOO_MANY_INDEXES, 409, "too_many_indexes", "The limit of indexes is reached")                            \
@@ -71,7 +71,7 @@ struct store_record;
   X(UNSUPPORTED_CONTENT_ENCODING, 415, "unsupported_content_encoding",                                       \
     "The Content-Encoding is not supported")                                                                 \
   X(PATCH_TEST_FAILED, 422, "patch_test_failed", "A test of the patch failed")                               \
-  X(PATCH_NOT_APPLICABLE, 422, "patch_not_applicable", "The patch does not fit the document")                \
+  X(PATCH_NOT_APPLICABLE, 422, "patch_not_applicable", "The patch cannot be applied to the document")        \
   X(INCREMENT_OUT_OF_RANGE, 422, "increment_out_of_range", "The number would go beyond its limit")           \
   X(IDEMPOTENCY_KEY_REUSED, 422, "idempotency_key_reused", "The idempotency key was already used")           \
   X(TOO_MANY_REQUESTS, 429, "too_many_requests", "Too many requests without a token come from this address") \

@@ -84,7 +84,7 @@ enum api_action respond_read_failed(const struct exchange *x, enum replica_verdi
   if (wanted->min_revision > x->view->applied)
     return respond_problem(&x->response, PROBLEM_REVISION_NOT_REACHED,
                            "This node has applied revision %" PRIu64 ", not %" PRIu64
-                           ", and did not within %" PRIu64
+                           ", after waiting %" PRIu64
                            " ms; try again, wait longer with wait_ms, or ask the leader.",
                            x->view->applied, wanted->min_revision, wanted->wait_ms);
   return respond_problem(&x->response, PROBLEM_READ_TIMED_OUT,

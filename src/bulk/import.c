@@ -276,8 +276,7 @@ static void fail_not_led(const struct exchange *x, struct import *i) {
               "The line was not stored, because this node is no longer the leader; send it to the leader.");
   else
     error_set(&error, PROBLEM_NO_LEADER,
-              "The line was not stored, because this node is no longer the leader and knows no new leader "
-              "yet; send it again.");
+              "The line was not stored, because the cluster has no leader now; send it again.");
   fail(i, (struct slice){0}, &error);
 }
 

@@ -130,17 +130,17 @@ static bool reject_partial_drop(struct exchange *x, struct slice name, struct sl
   struct bytes path = {0};
   response_document_path(&x->response, x->collection, id.n > 0 ? id : slice_of("ID"), &path);
   if (id.n > 0)
-    respond_problem(
-        &x->response, PROBLEM_INVALID_PARAMETER,
-        "This would delete all documents of %.*s, whatever its parameters say. One is at %.*s: DELETE that.",
-        (int)x->collection.n, x->collection.at, (int)path.n, (const char *)path.data);
+    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                    "This request would ignore its parameters and delete all documents of %.*s. To delete "
+                    "one document, send DELETE to %.*s.",
+                    (int)x->collection.n, x->collection.at, (int)path.n, (const char *)path.data);
   else
-    respond_problem(
-        &x->response, PROBLEM_INVALID_PARAMETER,
-        "This would delete all documents of %.*s, and %.*s chooses none of them. DELETE each at %.*s, or "
-        "several in a transaction; GET /v1/collections/%.*s?MEMBER:eq=VALUE&fields=id lists their ids.",
-        (int)x->collection.n, x->collection.at, (int)name.n, name.at, (int)path.n, (const char *)path.data,
-        (int)x->collection.n, x->collection.at);
+    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
+                    "This request would delete all documents of %.*s, because it ignores %.*s. DELETE each "
+                    "document at %.*s, or several in a transaction; GET "
+                    "/v1/collections/%.*s?FIELD:eq=VALUE&fields=id lists their ids.",
+                    (int)x->collection.n, x->collection.at, (int)name.n, name.at, (int)path.n,
+                    (const char *)path.data, (int)x->collection.n, x->collection.at);
   bytes_close(&path);
   return false;
 }

@@ -356,7 +356,7 @@ enum api_action metrics_get(struct exchange *x) {
   gauge(&text, "coracle_connections", "Number of open client connections.", view->report.connections);
   gauge(&text, "coracle_connections_limit", "Maximum number of client connections (--max-connections).",
         view->connections_max);
-  gauge(&text, "coracle_change_streams", "Requests that follow changes (GET /v1/changes).",
+  gauge(&text, "coracle_change_streams", "Number of open change streams (GET /v1/changes).",
         changes_streams_n(x->api));
   if (view->report.requests != NULL) expose_requests(view->report.requests, &text);
   if (view->measures != NULL) expose_process(view, &text);

@@ -197,7 +197,8 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
     } else {
       is_fine = error_set(error, PROBLEM_INVALID_TOKEN, "The field %.*s is not allowed in this request; %s.",
                           (int)(name.n < 40 ? name.n : 40), name.at,
-                          has_rights ? "use may, collections, expires_in" : "use expires_in and token");
+                          has_rights ? "use the fields may, collections and expires_in"
+                                     : "use expires_in and token");
     }
   }
   if (!is_fine) return false;
@@ -272,11 +273,13 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
     return error_set(error, PROBLEM_TOKEN_EXISTS,
                      "The cluster has reached its limit of %d tokens; remove an unused token first.",
                      GRANTS_MAX);
-  if (c->kind != TOKEN_ADDED && !is_there && (!is_anyone || c->kind != TOKEN_SET))
-    return is_anyone ? reject(error, "\"anyone\" stands for requests without a token, so it cannot be "
-                                     "renewed or removed. You can only set its rights.")
-                     : error_set(error, PROBLEM_TOKEN_NOT_FOUND,
-                                 "There is no token of that name; GET /v1/tokens lists all tokens.");
+  if (is_anyone && c->kind != TOKEN_SET &&
+      (!is_there || c->kind == TOKEN_RENEWED || c->kind == TOKEN_REMOVED))
+    return reject(error, "\"anyone\" stands for requests without a token, so it cannot be renewed or "
+                         "removed. You can only set its rights.");
+  if (c->kind != TOKEN_ADDED && !is_there && !is_anyone)
+    return error_set(error, PROBLEM_TOKEN_NOT_FOUND,
+                     "There is no token of that name; GET /v1/tokens lists all tokens.");
   switch (c->kind) {
   case TOKEN_ADDED:
   case TOKEN_SET:
@@ -284,8 +287,6 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
     if (!set_rights(c, grant, error)) return false;
     break;
   case TOKEN_RENEWED:
-    if (is_anyone)
-      return reject(error, "\"anyone\" stands for requests without a token, so it cannot be renewed.");
     if (grant->tokens_n == GRANT_TOKENS_MAX)
       return error_set(
           error, PROBLEM_TOKEN_EXISTS,
@@ -301,8 +302,7 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
     grant->tokens_n = 1;
     return true;
   case TOKEN_REMOVED:
-    return !is_anyone || reject(error, "\"anyone\" stands for requests without a token, and cannot be "
-                                       "removed. You can only set its rights.");
+    return true;
   }
   if (wanted->tokens_n > 0) {
     if (grants_find(&x->api->grants, wanted->tokens[0]) != NULL || is_proposed(x->api, c))

@@ -63,8 +63,8 @@ enum json_patch_progress patcher_step(struct patcher *p, size_t *budget, struct 
   enum { PATH_BYTES_MAX = 512, NUMBER_BYTES_MAX = 100 };
   char limit[2 * NUMBER_BYTES_MAX + 100] = "";
   if (found.limit.n > 0) {
-    const struct slice value = found.number.n > 0 ? found.number : slice_of("nothing yet");
-    snprintf(limit, sizeof limit, " There is %.*s%s, and the limit is %.*s%s.",
+    const struct slice value = found.number.n > 0 ? found.number : slice_of("not set");
+    snprintf(limit, sizeof limit, " The current value is %.*s%s, and the limit is %.*s%s.",
              (int)(value.n < NUMBER_BYTES_MAX ? value.n : NUMBER_BYTES_MAX), value.at,
              value.n > NUMBER_BYTES_MAX ? "..." : "",
              (int)(found.limit.n < NUMBER_BYTES_MAX ? found.limit.n : NUMBER_BYTES_MAX), found.limit.at,

@@ -261,7 +261,7 @@ static void a_revision_is_waited_for(void **state) {
   c.read_verdict = REPLICA_TOO_LATE;
   get(&c, ITEMS "/a", "consistency=stale&min_revision=18&wait_ms=7");
   assert_problem(&c, 504, "revision_not_reached");
-  assert_non_null(strstr(detail(&c), "has applied revision 17, not 18, and did not within 7 ms"));
+  assert_non_null(strstr(detail(&c), "has applied revision 17, not 18, after waiting 7 ms"));
   assert_header(&c, "Coracle-Revision", "17");
   client_close(&c);
 

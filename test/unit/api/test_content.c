@@ -322,10 +322,10 @@ static const struct {
   const char *words; /* in the detail */
 } mistakes[] = {
     /* The advice, if it is followed, must not drop the collection. */
-    {"DELETE", ITEMS "?id=ada", NULL, NULL, 400, "One is at /v1/collections/items/ada: DELETE that"},
+    {"DELETE", ITEMS "?id=ada", NULL, NULL, 400, "send DELETE to /v1/collections/items/ada"},
     {"DELETE", ITEMS "?id=a/b", NULL, NULL, 400, "/v1/collections/items/a%2Fb"},
     {"DELETE", ITEMS "?name=Ada", NULL, NULL, 400,
-     "would delete all documents of items, and name chooses none"},
+     "would delete all documents of items, because it ignores name"},
     {"DELETE", ITEMS "?name:eq=Ada", NULL, NULL, 400, "would delete all documents of items"},
     {"DELETE", ITEMS "?prefix=a", NULL, NULL, 400, "would delete all documents of items"},
     {"DELETE", ITEMS "?recurse", NULL, NULL, 400, "would delete all documents of items"},

@@ -240,7 +240,7 @@ static void refusals_are_logged_for_each_token(void **state) {
   assert_warned(&c, "the token admin ");
   c.view.now_ms += MINUTE_MS;
   ask(&c, "GET", "/metrics", BEARER(APP), NULL);
-  assert_warned(&c, "(and 3 more before it)");
+  assert_warned(&c, "(and 3 earlier refusals were not logged)");
   client_close(&c);
 }
 
