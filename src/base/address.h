@@ -54,9 +54,9 @@ struct address get_address(struct reader *);
 
 /* ---- Host names where addresses are taken: coracle-0.coracle:8000 ----
  *
- * A name may stand for another address tomorrow, so the pure rooms know it by a key: an address that no host
- * has, made of the name, with the port that was given. Keys are compared, sorted and sent like any address;
- * the texts are in a table beside them. Only net/ looks up the address of a name. */
+ * A name may stand for another address tomorrow, so the pure modules know it by a key: an address that no
+ * host has, made of the name, with the port that was given. Keys are compared, sorted and sent like any
+ * address; the texts are in a table beside them. Only net/ looks up the address of a name. */
 
 enum {
   HOST_NAME_BYTES_MAX = 253, /* RFC 1035, 2.3.4, without the bytes that only DNS has */

@@ -1,4 +1,4 @@
-/* Error codes of every room but the public consensus core, which has its own in coracle/raft.h.
+/* Error codes of every module but the public consensus core, which has its own in coracle/raft.h.
  *
  * Functions that can fail for a reason their caller must handle return 0 or one of these codes, and are
  * marked MUST_CHECK. Running out of memory is not among them: see base/memory.h. */

@@ -1,4 +1,4 @@
-/* The limits, the states and the levels of log lines of a node, for all rooms that name them. */
+/* The limits, the states and the levels of log lines of a node, for all modules that name them. */
 #ifndef CORACLE_BASE_NODE_H
 #define CORACLE_BASE_NODE_H
 

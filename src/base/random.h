@@ -1,4 +1,4 @@
-/* splitmix64: the pure rooms' only randomness, all of it from a seed, so that a run can be repeated. For
+/* splitmix64: the pure modules' only randomness, all of it from a seed, so that a run can be repeated. For
  * time-outs and ids in simulation; never for secrets. */
 #ifndef CORACLE_BASE_RANDOM_H
 #define CORACLE_BASE_RANDOM_H

@@ -1,4 +1,4 @@
-/* The file system: its table over the system's calls, and the operations that the rest of this room uses,
+/* The file system: its table over the system's calls, and the operations that the rest of this module uses,
  * which say what went wrong. */
 #include "disk/internal.h"
 

@@ -1,5 +1,5 @@
 /* The files of a data directory one by one, as docs/internals/disk-format.md lays them out: for `coracle
- * inspect`, which reads each by itself, and for the files of this room. Nothing here changes anything. */
+ * inspect`, which reads each by itself, and for the files of this module. Nothing here changes anything. */
 #ifndef CORACLE_DISK_FORMAT_H
 #define CORACLE_DISK_FORMAT_H
 

@@ -1,4 +1,4 @@
-/* The files of this room share this header.
+/* The files of this module share this header.
  *
  *   disk.c      the writer: batches to files, in order
  *   start.c     what a start finds in the directory, judges, and mends

@@ -8,8 +8,8 @@
 #include "endpoints/endpoints.h"
 
 /* openapi.json, byte for byte, as it was at the build, which makes these two (cmake/CoracleEmbed.cmake).
- * It is written by hand; test/house/docs.py compares it with the code, and test/clients with the answers of
- * nodes. */
+ * It is written by hand; test/structure/docs.py compares it with the code, and test/clients with the answers
+ * of nodes. */
 extern const unsigned char openapi_json[];
 extern const size_t openapi_json_bytes;
 

@@ -1,5 +1,5 @@
 /* Drives replica/ and join/, and carries out their wishes: messages to send, streams to open, addresses to
- * bind. The two rooms do not know each other. This file tells each of them about the changes that the other
+ * bind. The two modules do not know each other. This file tells each of them about the changes that the other
  * makes. */
 #include "base/memory.h"
 #include "base/protocol.h"
@@ -19,7 +19,7 @@ enum {
   CHUNK_BYTES_MAX = 128 * 1024,
 };
 
-/* Tells the other rooms which replica there is, and whether its core was started. */
+/* Tells the other modules which replica there is, and whether its core was started. */
 static void tell_rooms(struct node *node) {
   peers_set_core(node->peers, node->replica, node->member);
   clients_set_replica(node->clients, node->replica);

@@ -1,7 +1,7 @@
 /* The outbox of a node: its effects, the output of its streams, and the data on its way to the disk.
  *
- * The rooms of a node put in what they want done; node/ gives it out, one effect after the other, at the end
- * of the turn. Effects point into one arena, which is emptied when the queue is. */
+ * The modules of a node put in what they want done; node/ gives it out, one effect after the other, at the
+ * end of the turn. Effects point into one arena, which is emptied when the queue is. */
 #ifndef CORACLE_OUTBOX_OUTBOX_H
 #define CORACLE_OUTBOX_OUTBOX_H
 
@@ -51,7 +51,7 @@ struct node_stream {
 /* ---- The outbox ---- */
 
 struct outbox {
-  uint64_t now_ms;     /* of the current step: all rooms go by it */
+  uint64_t now_ms;     /* of the current step: all modules go by it */
   struct list streams; /* of struct node_stream, in the order in which they were made */
   uint64_t streams_made;
   struct list dirty;

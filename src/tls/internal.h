@@ -19,7 +19,7 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
-/* Each function of the library that this room calls, as `openssl->NAME()`. */
+/* Each function of the library that this module calls, as `openssl->NAME()`. */
 #define OPENSSL_FUNCTIONS(X)                                                                                 \
   X(ASN1_STRING_get0_data)                                                                                   \
   X(ASN1_STRING_length)                                                                                      \

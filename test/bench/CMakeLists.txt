@@ -1,4 +1,4 @@
-# Benchmarks in C. These need no network: `make bench-snapshot`, `make bench-turns`, `make bench-units`.
+# Benchmarks in C. These need no network: `make bench NAME=snapshot`, `make bench NAME=turns`, `make bench NAME=units`.
 add_executable(coracle-bench-snapshot EXCLUDE_FROM_ALL host.c snapshot.c)
 target_link_libraries(coracle-bench-snapshot PRIVATE Coracle::node Coracle::base)
 coracle_compile(coracle-bench-snapshot)

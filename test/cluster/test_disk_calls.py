@@ -2,7 +2,7 @@
 it: in a first start, in a recovery, and under load. strace sees to it; the call is then not carried out, and
 what came before it is all there is.
 
-    CORACLE_CALLS=all    every call of a first start and of a recovery, and more rounds (make torture-processes);
+    CORACLE_CALLS=all    every call of a first start and of a recovery, and more rounds (make torture NAME=processes);
                          a part of them if not set"""
 
 import contextlib

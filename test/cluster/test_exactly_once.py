@@ -1,7 +1,7 @@
 """Exactly once: the leader dies in the middle of writes with an Idempotency-Key, and their retries, at any
 node, do what the first time did not, and nothing that it did.
 
-    CORACLE_TORTURE_ROUNDS=200    (8 if not set; make torture-once)
+    CORACLE_TORTURE_ROUNDS=200    (8 if not set; make torture NAME=once)
     CORACLE_TORTURE_SEED=7        (1)"""
 
 import os

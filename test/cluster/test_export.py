@@ -10,7 +10,7 @@ from lines import (
 from process import is_sanitized
 
 MANY = 30_000
-LARGE = 100_000  # documents; `make bench-export` has a million
+LARGE = 100_000  # documents; `make bench NAME=export` has a million
 # The address sanitizer keeps what was freed for a while, so that its use would be seen.
 MEMORY_BYTES_MAX = 512 << 20 if is_sanitized() else 16 << 20
 

@@ -1,6 +1,6 @@
 """A lock by the recipe of docs/locks.md while leaders die, or sleep for longer than anybody waits for them.
 
-    CORACLE_TORTURE_ROUNDS=20     leaders lost (2 if not set; make torture-locks)
+    CORACLE_TORTURE_ROUNDS=20     leaders lost (2 if not set; make torture NAME=locks)
     CORACLE_LOCK_CLIENTS=50       (5)
     CORACLE_TORTURE_SEED=7        (1)"""
 

@@ -1,7 +1,7 @@
 """Power cuts on a real file system: a mounted ext4 is cut off from its disk under write load, so that all
 that was not synced is lost, mounted again and used again.
 
-    CORACLE_POWER_CUTS=50    (3 if not set; make torture-power)
+    CORACLE_POWER_CUTS=50    (3 if not set; make torture NAME=power)
     CORACLE_TORTURE_SEED=7   (1)"""
 
 import contextlib

@@ -1,6 +1,6 @@
 """Nodes with disks killed under write load, some of them or all, at any moment.
 
-    CORACLE_TORTURE_ROUNDS=300    (8 if not set; make torture-processes)
+    CORACLE_TORTURE_ROUNDS=300    (8 if not set; make torture NAME=processes)
     CORACLE_TORTURE_SEED=7        (1)"""
 
 import os

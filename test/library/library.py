@@ -268,7 +268,7 @@ def ledger_syncs():
 
 
 def install():
-    """Goal: what is installed is all there, and none of the rooms. Leaves the stage to the tests after it."""
+    """Goal: what is installed is all there, and none of the modules. Leaves the stage to the tests after it."""
     fresh_folder(STAGE)
     run(CMAKE, "--install", BUILD, "--prefix", STAGE, DESTDIR="")
     run(STAGE / "bin/coracle", "--version")

@@ -96,7 +96,7 @@ class Mutant:
         """Why it does not fit, or None."""
         for name in (look[-1] for look in self.looks if look[0] == "unit"):
             if not re.fullmatch(r"test_[a-z]+_\w+", name):
-                return f"looks in {name}, which is no test_ROOM_GROUP"
+                return f"looks in {name}, which is no test_MODULE_GROUP"
         try:
             self.put_into(sources)
         except LookupError as fault:
@@ -169,7 +169,7 @@ def look_at_scenario(copy, name):
 
 
 def program_of(test):
-    """test_ROOM_GROUP is a group of the program unit_ROOM."""
+    """test_MODULE_GROUP is a group of the program unit_MODULE."""
     _, room, group = test.split("_", 2)
     return f"unit_{room}", group
 

@@ -1,4 +1,4 @@
-/* Runs the groups of tests that it is given by name, or all: unit_ROOM [GROUP...]. GROUPS(X) names them. */
+/* Runs the groups of tests that it is given by name, or all: unit_MODULE [GROUP...]. GROUPS(X) names them. */
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Tests with cmocka: a file of a room's folder is a group, and all groups of a room are one program.
+/* Tests with cmocka: a file of a module's folder is a group, and all groups of a module are one program.
  *
  *     UNIT(accept) {
  *       const struct CMUnitTest tests[] = {...};

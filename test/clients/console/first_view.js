@@ -1,5 +1,5 @@
-// How soon the page is there: `make bench-page`. Somebody who has Chromium open types the address, and has never been
-// there. No debugger looks on while the page loads, as Playwright would, since that takes time of its own.
+// How soon the console appears: `make bench NAME=page`. A user who has Chromium open types the address for the first
+// time. No debugger looks on while the page loads, as Playwright would, since that takes time of its own.
 
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /* Goal: browsers get the page at /, and programs the JSON that they always got. The page comes in every state
  * of the cluster, and may do no more than it needs. /openapi.json is the file in docs/, byte for byte;
- * test/house compares that with the routes and the problems, and test/clients with answers. */
+ * test/structure compares that with the routes and the problems, and test/clients with answers. */
 #include <stdio.h>
 #include <stdlib.h>
 

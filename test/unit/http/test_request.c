@@ -259,7 +259,7 @@ static void headers_are_named_in_any_case(void **state) {
     assert_int_equal(http_header_of((struct slice){name, n}), HTTP_OTHER_HEADER);
   }
   assert_int_equal(http_header_of((struct slice){0}), HTTP_OTHER_HEADER);
-  /* Other rooms send these by names of their own. */
+  /* Other modules send these by names of their own. */
   assert_int_equal(http_header_of(slice_of(PROTOCOL_HEADER)), HTTP_CORACLE_LEVEL);
   assert_int_equal(http_header_of(slice_of(TOKENS_HEADER)), HTTP_CORACLE_HAS_TOKENS);
 }
