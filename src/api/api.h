@@ -88,9 +88,9 @@ struct api_call {
   struct replica_read read;      /* the pending read at the replica */
   struct command_once once;      /* hashes of the Idempotency-Key and of the request */
   uint8_t shared_key[COMMAND_DIGEST_BYTES]; /* hash of the Idempotency-Key without the token's name */
-  struct list_link in_flight;    /* linked while a write with an idempotency key has no response yet */
-  struct bytes location;         /* the Location header for a replay of this write; owned */
-  const char *origin;            /* value of Access-Control-Allow-Origin, or NULL; not owned */
+  struct list_link in_flight; /* linked while a write with an idempotency key has no response yet */
+  struct bytes location;      /* the Location header for a replay of this write; owned */
+  const char *origin;         /* value of Access-Control-Allow-Origin, or NULL; not owned */
   char *member_origin; /* the storage of `origin` if another member served the web page; owned, or NULL */
   struct bytes prefix; /* the path prefix that a reverse proxy adds, such as "/db"; owned */
   bool by_https;       /* the client uses HTTPS, so URLs in the response do too */

@@ -35,10 +35,10 @@ struct job {
   size_t bytes; /* size of the job's buffers, which counts against the clients' memory; set by the job */
   const struct job_type *type;
   struct replica *replica; /* set for release(); NULL if the node is shutting down */
-  bool is_reading;      /* the job waits for a read, and has no pending proposals */
-  unsigned proposals_n; /* number of proposals that have no result yet */
-  bool abandoned;       /* the client has disconnected */
-  bool is_denied;       /* the client has lost its rights; the job ends when all proposals have results */
+  bool is_reading;         /* the job waits for a read, and has no pending proposals */
+  unsigned proposals_n;    /* number of proposals that have no result yet */
+  bool abandoned;          /* the client has disconnected */
+  bool is_denied;          /* the client has lost its rights; the job ends when all proposals have results */
 };
 
 /* Turns the request into a job, which the call then owns. Returns API_WORKING. */

@@ -23,7 +23,7 @@ enum {
 };
 
 void options_hide_tokens(char *text) {
-  enum { RANDOM_BYTES = 36 }; /* of base64url, behind the prefix (api/access.h) */
+  enum { RANDOM_BYTES = 36 }; /* of base64url, behind the prefix (auth/grants.h) */
   for (char *at = text; (at = strstr(at, "cor_")) != NULL;) {
     size_t n = 0;
     at += strlen("cor_");

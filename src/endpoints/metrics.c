@@ -28,7 +28,7 @@ static const struct slice no_labels;
 
 /* Appends HELP and TYPE. */
 static void begin_metric(struct bytes *out, const char *name, const char *type, const char *help) {
-    bytes_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
+  bytes_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
 /* Appends name="value" to the text between the braces. Quotes, backslashes and all that is no UTF-8 are

@@ -8,7 +8,7 @@
  * readers that lost their node together come back at about the same place.
  *
  * Entries that cannot be loaded cost time, and nothing else. A follower gets a snapshot in their place, and a
- * reader walks over the documents (api/changes.h). */
+ * reader walks over the documents (watch/tail.h). */
 #include "replica/internal.h"
 
 #include "base/memory.h"

@@ -251,7 +251,7 @@ uint64_t store_keys(const struct store *);
 /* ---- Deletions ---- */
 
 /* The newest deletions, in log order: a deleted document leaves no trace among the others, so readers that
- * follow changes learn of it here (api/changes.h). Each node remembers them for itself. They are no part of
+ * follow changes learn of it here (watch/tail.h). Each node remembers them for itself. They are no part of
  * the replicated state, of its hash or of an image. A store that was made from an image knows the deletions
  * after it, and those before it that store_recall() was told. */
 struct deletion {

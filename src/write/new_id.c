@@ -15,10 +15,10 @@ enum {
 
 struct new_ids {
   struct ulids ulids;
-  uint64_t term;                        /* the term to which the following fields apply */
-  uint64_t commit;                      /* the commit index when this node first made an id in that term */
-  bool is_done;                         /* all collections have been searched */
-  char searched[COLLECTION_BYTES_MAX];  /* name of the last collection that was searched */
+  uint64_t term;                       /* the term to which the following fields apply */
+  uint64_t commit;                     /* the commit index when this node first made an id in that term */
+  bool is_done;                        /* all collections have been searched */
+  char searched[COLLECTION_BYTES_MAX]; /* name of the last collection that was searched */
   size_t searched_n;
 };
 
