@@ -1,4 +1,5 @@
 /* Processes: their start and end, and their turns, which are as the shell in src/net/ makes them. */
+#include "base/commit.h"
 #include "base/memory.h"
 #include "world_core.h"
 
@@ -150,7 +151,13 @@ static void carry_out(struct world *w, int node, const struct node_effect *effec
 static void hash_effect(struct world *w, int node, const struct node_effect *effect) {
   const uint64_t numbers[] = {w->now_us, (uint64_t)node, effect->type, effect->to.port, effect->at_ms};
   world_hash(w, numbers, sizeof numbers);
-  if (effect->data != NULL) world_hash(w, effect->data, effect->n);
+  if (effect->data == NULL) return;
+  /* The metrics name the commit. Without it, a change that only moves code keeps every seed's hash. */
+  const size_t commit_n = strlen(CORACLE_COMMIT);
+  const char *data = (const char *)effect->data, *commit = memmem(data, effect->n, CORACLE_COMMIT, commit_n);
+  const char *rest = commit != NULL ? commit + commit_n : data;
+  if (commit != NULL) world_hash(w, data, (size_t)(commit - data));
+  world_hash(w, rest, effect->n - (size_t)(rest - data));
 }
 
 static void carry_out_all(struct world *w, int node) {
