@@ -38,6 +38,11 @@ bool writes_fit(const struct exchange *x, uint64_t growth_bytes) {
   return growth_bytes == 0 || limit == 0 || (bytes <= limit && growth_bytes <= limit - bytes);
 }
 
+/* A token that is limited to some collections must not learn the size of the others. */
+static bool sees_total_size(const struct exchange *x) {
+  return x->call->grant != NULL && x->call->grant->collections.n == 0;
+}
+
 void writes_space_error(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
   if (x->view->disk_full != NULL)
     error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
@@ -48,6 +53,10 @@ void writes_space_error(const struct exchange *x, uint64_t growth_bytes, struct 
     error_set(error,
               x->view->memory_full && growth_bytes <= REPLACEMENT_GROWTH ? PROBLEM_BUSY : PROBLEM_STORE_FULL,
               "%s", x->view->memory_short);
+  else if (!sees_total_size(x))
+    error_set(error, PROBLEM_STORE_FULL,
+              "The database has reached its size limit (--max-data-bytes); delete some documents, or ask "
+              "its operator to raise the limit.");
   else
     error_set(error, PROBLEM_STORE_FULL,
               "With this write the documents would have %" PRIu64 " bytes, but the limit is %" PRIu64
@@ -62,7 +71,7 @@ bool writes_check_space(const struct exchange *x, uint64_t growth_bytes) {
   if (writes_fit(x, growth_bytes)) return true;
   writes_space_error(x, growth_bytes, &error);
   error_write(&error, &body);
-  if (error.problem == PROBLEM_STORE_FULL) {
+  if (error.problem == PROBLEM_STORE_FULL && sees_total_size(x)) {
     field_u64(&body, "data_bytes", store_bytes(replica_store(x->replica)));
     field_u64(&body, "data_bytes_max", x->api->data_bytes_max);
   }

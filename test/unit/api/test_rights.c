@@ -22,12 +22,16 @@ static void manage(struct client *c, const char *method, const char *target, con
   assert_in_range(c->status, 200, 204);
 }
 
-static void open_node(struct client *c) {
-  client_open(c, LEADER, API_FORWARD_WRITES);
-  api_set_secrets(c->api, first_secret, no_secret);
+static void add_tokens(struct client *c) {
   manage(c, "POST", "/v1/tokens", "{\"name\":\"admin\",\"may\":\"manage\",\"token\":\"" ADMIN "\"}");
   manage(c, "POST", "/v1/tokens",
          "{\"name\":\"app\",\"may\":\"write\",\"collections\":[\"news\"],\"token\":\"" APP "\"}");
+}
+
+static void open_node(struct client *c) {
+  client_open(c, LEADER, API_FORWARD_WRITES);
+  api_set_secrets(c->api, first_secret, no_secret);
+  add_tokens(c);
   manage(c, "PUT", COLLECTIONS "/news/n", "{}");
   manage(c, "PUT", COLLECTIONS "/orders/o", "{}");
   manage(c, "PUT", "/v1/tokens/anyone", "{\"may\":\"read\",\"collections\":[\"news\"]}");
@@ -379,6 +383,20 @@ static void a_stream_ends_with_the_secret_that_it_proved(void **state) {
   client_close(&c);
 }
 
+static void a_full_store_hides_its_size_from_a_limited_token(void **state) {
+  struct client c;
+  (void)state;
+  client_open_limited(&c, 1);
+  add_tokens(&c);
+  ask(&c, "PUT", COLLECTIONS "/news/m", JSON BEARER(ADMIN), "{}");
+  assert_true(c.status == 507 && answer_has(&c, "would have") && answer_has(&c, "\"data_bytes\""));
+  ask(&c, "PUT", COLLECTIONS "/news/m", JSON BEARER(APP), "{}");
+  assert_true(c.status == 507 && !answer_has(&c, "would have") && !answer_has(&c, "\"data_bytes\""));
+  ask(&c, "GET", "/v1/cluster", BEARER(APP), NULL);
+  assert_true(answer_has(&c, "size limit") && !answer_has(&c, "would have"));
+  client_close(&c);
+}
+
 UNIT(rights) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_bad_token_gets_no_smaller_answer),
@@ -391,6 +409,7 @@ UNIT(rights) {
       cmocka_unit_test(the_write_token_opens_one_number),
       cmocka_unit_test(a_proof_covers_the_body),
       cmocka_unit_test(a_stream_ends_with_the_secret_that_it_proved),
+      cmocka_unit_test(a_full_store_hides_its_size_from_a_limited_token),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
