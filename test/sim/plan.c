@@ -111,6 +111,9 @@ static void draw_tokens(struct plan *plan) {
   plan->tokens = one_in(&random, 4) && (plan->durable || plan->compact_bytes == 0) &&
                  (plan->older == 0 || plan->upgrades);
   plan->limited = plan->tokens && plan->keyed_percent > 0 && !one_in(&random, 4);
+  if (!plan->limited) return;
+  plan->older = 1u << random_below(&random, (uint64_t)plan->nodes); /* the raise waits for its upgrade */
+  plan->upgrades = true;
 }
 
 /* Likewise. That nothing expires early holds for clocks that go wrong by a thousandth at most. */

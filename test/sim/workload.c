@@ -38,6 +38,7 @@ static void send(struct sim *s, struct worker *worker) {
   worker->asked_ms = world_now_ms(s->world);
   worker->patience_ms = PATIENCE_MS;
   if (worker->has_key && sim_dice(s, 4) == 0) worker->patience_ms = sim_dice(s, IMPATIENCE_MS);
+  if (worker->is_limited && !worker->in_doubt && sim_dice(s, 2) == 0) worker->patience_ms = 0;
 }
 
 static void ask(struct sim *s, struct worker *worker) {
@@ -86,7 +87,7 @@ static bool may_yet_come(const struct worker *worker, const struct client_result
 /* One that is in doubt is asked for again until it is decided; one that was refused perhaps. */
 static void finish_or_retry(struct sim *s, struct worker *worker, enum workload_verdict verdict,
                             const struct client_result results[PARTS_MAX]) {
-  enum { RETRY_MS = 50 };
+  enum { RETRY_MS = 50, LIMITED_RETRY_MS = 1500 }; /* a late retry is more likely to cross the raise */
   if (verdict == WORKLOAD_DECIDED && may_yet_come(worker, results)) {
     give_up(s, worker);
     return;
@@ -102,7 +103,7 @@ static void finish_or_retry(struct sim *s, struct worker *worker, enum workload_
   }
   worker->asking = false;
   worker->again = true;
-  worker->next_ms = world_now_ms(s->world) + sim_wait_ms(s, RETRY_MS);
+  worker->next_ms = world_now_ms(s->world) + sim_wait_ms(s, worker->is_limited ? LIMITED_RETRY_MS : RETRY_MS);
 }
 
 static void hang_up(struct worker *worker) {
