@@ -5,7 +5,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "api/access.h"
 #include "api/leader.h"
@@ -28,33 +27,16 @@ enum api_action respond_not_ready(const struct response *r, const char *detail) 
   return respond_problem_body(r, PROBLEM_NOT_READY, &body);
 }
 
-/* A number with thousands separators, such as 12,345. */
-struct grouped {
-  char text[sizeof "18,446,744,073,709,551,615"];
-};
-
-static struct grouped grouped(uint64_t value) {
-  struct grouped result;
-  char *at = result.text + sizeof result.text - 1;
-  *at = '\0';
-  for (int digits = 0; digits == 0 || value > 0; digits++, value /= 10) {
-    if (digits > 0 && digits % 3 == 0) *--at = ',';
-    *--at = (char)('0' + value % 10);
-  }
-  memmove(result.text, at, (size_t)(result.text + sizeof result.text - at));
-  return result;
-}
-
 enum api_action respond_catching_up(const struct response *r, uint64_t until) {
   const struct api_view *view = r->view;
   char detail[200];
   if (view->snapshot_bytes > 0)
     snprintf(detail, sizeof detail,
              "This node is receiving a snapshot of all documents; it has %s of %s bytes.",
-             grouped(view->snapshot_received).text, grouped(view->snapshot_bytes).text);
+             GROUPED(view->snapshot_received), GROUPED(view->snapshot_bytes));
   else
-    snprintf(detail, sizeof detail, "This node has applied %s of %s entries.", grouped(view->applied).text,
-             grouped(until).text);
+    snprintf(detail, sizeof detail, "This node has applied %s of %s entries.", GROUPED(view->applied),
+             GROUPED(until));
   return respond_not_ready(r, detail);
 }
 

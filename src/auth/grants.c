@@ -3,7 +3,6 @@
 #include "base/codec.h"
 #include "base/memory.h"
 
-#include <assert.h>
 #include <sodium.h>
 #include <stdlib.h>
 

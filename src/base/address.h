@@ -47,6 +47,14 @@ bool address_list_has(const struct address_list *, const struct address *);
 /* Sorts in ascending order: two lists of the same addresses are then equal. */
 void address_list_sort(struct address_list *);
 
+/* <sys/socket.h> is not included, so that the pure modules do not see its functions. */
+struct sockaddr;
+struct sockaddr_storage;
+/* Fills *out and returns its length. The address must not be of family NONE. */
+unsigned sockaddr_from_address(const struct address *, struct sockaddr_storage *out);
+/* Returns family NONE for an address that is neither IPv4 nor IPv6. */
+struct address sockaddr_to_address(const struct sockaddr *);
+
 /* Appends 19 bytes: family, ip, port. */
 void put_address(struct bytes *, const struct address *);
 /* An unknown family makes the reader fail. */

@@ -86,6 +86,17 @@ bool slice_to_u64(struct slice s, uint64_t *value) {
   return true;
 }
 
+const char *number_grouped(uint64_t number, char text[NUMBER_GROUPED_BYTES]) {
+  char storage[U64_DIGITS_MAX], *end = text;
+  const struct slice digits = slice_of_u64(number, storage);
+  for (size_t i = 0; i < digits.n; i++) {
+    if (i > 0 && (digits.n - i) % 3 == 0) *end++ = ',';
+    *end++ = digits.at[i];
+  }
+  *end = '\0';
+  return text;
+}
+
 /* Counts the letters that must be added, dropped or changed to make one word of the other (Levenshtein's
  * distance). */
 static unsigned edits_between(const char *a, const char *b) {

@@ -102,6 +102,11 @@ static inline struct slice slice_of_u64(uint64_t value, char storage[U64_DIGITS_
   return (struct slice){storage + at, U64_DIGITS_MAX - at};
 }
 
+/* Formats a number as "1,234,567". The text lives until the end of the enclosing block. */
+#define GROUPED(number) number_grouped(number, (char[NUMBER_GROUPED_BYTES]){0})
+enum { NUMBER_GROUPED_BYTES = sizeof "18,446,744,073,709,551,615" };
+const char *number_grouped(uint64_t number, char text[NUMBER_GROUPED_BYTES]);
+
 /* Returns the word of words[0..n), each of at most 40 letters, that `word` is likely a misspelling of, or
  * NULL. */
 const char *nearest_word(const char *word, const char *const *words, size_t n);

@@ -18,7 +18,6 @@
 #include <stdlib.h>
 
 #include "api/content.h"
-#include "api/job.h"
 #include "api/leader.h"
 #include "api/parameters.h"
 #include "api/writes.h"
@@ -27,7 +26,6 @@
 #include "bulk/bulk.h"
 #include "bulk/import_reader.h"
 #include "bulk/import_table.h"
-#include "write/document.h"
 #include "write/patch.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */

@@ -135,7 +135,8 @@ static const char REST[] =
     "coracle serve\ncoracle serve\ncurl \\-L \\-\\-json \\(aq{\"name\": \"oar\"}\\(aq "
     "http://127.0.0.1:8001/v1/collections/items\n.fi\n.in\n";
 
-void manual_program_page(const struct manual_command *commands, size_t n, struct bytes *out) {
+/* The text of these answers. */
+static void manual_program_page(const struct manual_command *commands, size_t n, struct bytes *out) {
   append_title(out, NULL);
   bytes_append_string(
       out, ".SH NAME\ncoracle \\- a replicated store of JSON documents\n"

@@ -26,8 +26,6 @@ void manual_print_program(const char *argument, const struct manual_command *, s
 void manual_print_command(const char *argument, const struct manual_command *);
 void manual_print_options(const char *argument, const struct option_command *);
 
-/* The text of these answers. */
-void manual_program_page(const struct manual_command *, size_t n, struct bytes *out);
 void manual_command_head(const struct manual_command *, struct bytes *out);
 void manual_page(const struct option_command *, struct bytes *out); /* all behind the head */
 void manual_words(const struct option_command *, struct bytes *out);

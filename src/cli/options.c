@@ -1,7 +1,6 @@
 #include "cli/options.h"
 
 #include "base/address.h"
-#include "base/bytes.h"
 #include "base/memory.h"
 #include "cli/manual.h"
 
@@ -44,15 +43,6 @@ void options_show(const char *given, struct bytes *out) {
     bytes_append(out, isprint((unsigned char)value[i]) ? &value[i] : "?", 1);
   if (n > SHOWN_BYTES_MAX) bytes_append_string(out, "...");
   free(value);
-}
-
-char *options_default_path(const char *variable, const char *below_home, const char *file) {
-  const char *folder = getenv(variable), *home = getenv("HOME");
-  const bool is_given = folder != NULL && folder[0] == '/';
-  struct bytes path = {0};
-  if (!is_given && (home == NULL || home[0] != '/')) return NULL;
-  bytes_printf(&path, "%s%s/coracle%s", is_given ? folder : home, is_given ? "" : below_home, file);
-  return bytes_text(&path);
 }
 
 /* heartbeat-ms: CORACLE_HEARTBEAT_MS */
@@ -231,8 +221,10 @@ static bool store_value(const struct option *option, const char *text, void *fie
   return false;
 }
 
-bool options_set(const struct option *option, const char *value, const char *variable, void *values,
-                 struct bytes *error) {
+/* Stores a value that the user has given, on the command line or in `variable` (else NULL). False: `error`
+ * says what is wrong with it. */
+static bool options_set(const struct option *option, const char *value, const char *variable, void *values,
+                        struct bytes *error) {
   void *field = (char *)values + option->offset;
   struct bytes why = {0};
   const bool is_parsed = store_value(option, value, field, &why);

@@ -40,6 +40,21 @@ struct option {
   const char *(*refuse)(const void *field);
 };
 
+/* Each row of a table begins with one of these, which set what all options of that kind have in common: a
+ * text is never empty, and ports go up to 65535. `value` is the value's name in the help. */
+#define FLAG_OPTION(name, offset) OPTION_OF(OPTION_FLAG, name, NULL, offset)
+#define CHOICE_OPTION(name, offset) OPTION_OF(OPTION_CHOICE, name, NULL, offset)
+#define NUMBER_OPTION(name, value, offset) OPTION_OF(OPTION_NUMBER, name, value, offset)
+#define PATH_OPTION(name, value, offset) OPTION_OF(OPTION_PATH, name, value, offset)
+#define TEXT_OPTION(name, value, offset) OPTION_OF(OPTION_TEXT, name, value, offset), .min = 1
+#define NAME_OPTION(name, value, offset) OPTION_OF(OPTION_NAME, name, value, offset), .min = 1
+#define ADDRESS_OPTION(name, value, offset) OPTION_OF(OPTION_ADDRESS, name, value, offset), .max = UINT16_MAX
+#define HOST_OPTION(name, value, offset) OPTION_OF(OPTION_HOST, name, value, offset), .max = UINT16_MAX
+#define ADDRESSES_OPTION(name, value, offset)                                                                \
+  OPTION_OF(OPTION_ADDRESSES, name, value, offset), .max = UINT16_MAX
+#define OPTION_OF(kind_, name_, value_, offset_)                                                             \
+  .kind = (kind_), .name = (name_), .value = (value_), .offset = (offset_)
+
 /* Puts an array of options into a struct option_command. */
 #define OPTION_TABLE(table) .options = (table), .options_n = sizeof(table) / sizeof *(table)
 
@@ -92,11 +107,6 @@ void options_words(const struct option_command *, struct bytes *out);
 /* Appends the help text's paragraph on one option. */
 void options_describe(const struct option *, struct bytes *out);
 
-/* Stores a value that the user has given, on the command line or in `variable` (else NULL). False: `error`
- * says what is wrong with it. */
-bool options_set(const struct option *, const char *value, const char *variable, void *values,
-                 struct bytes *error);
-
 enum { OPTIONS_GO_ON = -1 };
 
 /* Parses the options, and prints the help to stdout or the error to stderr. Returns OPTIONS_GO_ON or the exit
@@ -112,10 +122,6 @@ void options_read_choice(const struct option_command *, const char *name, int ar
  * misspelled option of this command: CORACLE_DATADIR. `others` ends with a NULL, and has the names of other
  * commands' options that look like one of these. */
 void options_find_misspelled(const struct option_command *, const char *const *others, struct bytes *out);
-
-/* Returns $`variable`/coracle, or else $HOME`below_home`/coracle, followed by `file`. The caller frees it.
- * Returns NULL if neither variable is set. */
-char *options_default_path(const char *variable, const char *below_home, const char *file);
 
 /* Shortens each token in the text to "cor_...". People put them in the wrong place, and errors end up in
  * logs. */

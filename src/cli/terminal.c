@@ -3,7 +3,6 @@
 #include "cli/clock.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,17 +82,6 @@ void table_end(struct table *table, struct bytes *out) {
 }
 
 /* ---- Progress ---- */
-
-const char *number_grouped(uint64_t number, char text[NUMBER_GROUPED_BYTES]) {
-  char digits[24], *end = text;
-  const int n = snprintf(digits, sizeof digits, "%" PRIu64, number);
-  for (int i = 0; i < n; i++) {
-    if (i > 0 && (n - i) % 3 == 0) *end++ = ',';
-    *end++ = digits[i];
-  }
-  *end = '\0';
-  return text;
-}
 
 void progress_show(struct progress *progress, uint64_t done, uint64_t total) {
   struct bytes line = {0};

@@ -55,11 +55,6 @@ void progress_show(struct progress *, uint64_t done, uint64_t total);
 /* Removes the line, so that other text can follow. */
 void progress_end(struct progress *);
 
-/* Formats a number as "1,234,567". The text lives until the end of the enclosing block. */
-#define GROUPED(number) number_grouped(number, (char[NUMBER_GROUPED_BYTES]){0})
-enum { NUMBER_GROUPED_BYTES = sizeof "18,446,744,073,709,551,615" };
-const char *number_grouped(uint64_t number, char text[NUMBER_GROUPED_BYTES]);
-
 /* ---- The screen ---- */
 
 /* The screen shows one text on standard output, and replaces it by the next, until the user ends it.

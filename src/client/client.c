@@ -83,8 +83,7 @@ void client_print_error(struct client *client) {
 
 bool client_has_code(const struct http_client_reply *reply, const char *code) {
   json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
-  const char *found = json_string_value(json_object_get(problem, "code"));
-  const bool has_code = found != NULL && strcmp(found, code) == 0;
+  const bool has_code = strcmp(string_field(problem, "code"), code) == 0;
   json_decref(problem);
   return has_code;
 }

@@ -28,12 +28,8 @@ struct client_options {
 /* Rows for the option tables of these commands; `type` is the command's struct of options. */
 #define CLIENT_OPTIONS(type)                                                                                 \
   {                                                                                                          \
-      .name = "node",                                                                                        \
-      .kind = OPTION_TEXT,                                                                                   \
-      .offset = offsetof(type, client.node),                                                                 \
-      .value = "HOST:PORT",                                                                                  \
+      TEXT_OPTION("node", "HOST:PORT", offsetof(type, client.node)),                                         \
       .initial = "127.0.0.1:8001",                                                                           \
-      .min = 1,                                                                                              \
       .max = HTTP_NODE_MAX - 1,                                                                              \
       .allowed = "a name or an IP address, and a port, such as 127.0.0.1:8001, [::1]:8001 or "               \
                  "https://a.example:8001",                                                                   \
@@ -42,10 +38,7 @@ struct client_options {
   },                                                                                                         \
       CLIENT_OPTION_CA(type, client.ca),                                                                     \
       {                                                                                                      \
-          .name = "secret-file",                                                                             \
-          .kind = OPTION_PATH,                                                                               \
-          .offset = offsetof(type, client.secret_file),                                                      \
-          .value = "PATH",                                                                                   \
+          PATH_OPTION("secret-file", "PATH", offsetof(type, client.secret_file)),                            \
           .initial_help = "/etc/coracle/secret, or ~/.config/coracle/secret",                                \
           .help = "The file with the cluster secret, which gives a command all rights. A token in "          \
                   "CORACLE_TOKEN, "                                                                          \
@@ -54,14 +47,15 @@ struct client_options {
       CLIENT_OPTION_OUTPUT(type, client.output)
 #define CLIENT_OPTION_CA(type, member)                                                                       \
   {                                                                                                          \
-    .name = "ca", .kind = OPTION_PATH, .offset = offsetof(type, member), .value = "FILE",                    \
-    .initial_help = TRANSPORT_CA ", or the system's trusted certificates",                                   \
-    .help = "The CA certificates, in PEM, with which the nodes' certificates are verified.",                 \
+    PATH_OPTION("ca", "FILE", offsetof(type, member)),                                                       \
+        .initial_help = TRANSPORT_CA ", or the system's trusted certificates",                               \
+        .help = "The CA certificates, in PEM, with which the nodes' certificates are verified.",             \
   }
 #define CLIENT_OPTION_OUTPUT(type, member)                                                                   \
   {                                                                                                          \
-    .name = "output", .kind = OPTION_CHOICE, .offset = offsetof(type, member), .choices = "text|json",       \
-    .initial = "text", .help = "The output format: text for people, or one JSON object for programs.",       \
+    CHOICE_OPTION("output", offsetof(type, member)),                                                         \
+        .choices = "text|json", .initial = "text",                                                           \
+        .help = "The output format: text for people, or one JSON object for programs.",                      \
   }
 
 /* Validates the value of --node; see `refuse` in struct option. */

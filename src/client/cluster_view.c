@@ -11,6 +11,11 @@
 
 /* ---- The answer ---- */
 
+const char *string_field(const json_t *object, const char *name) {
+  const char *value = json_string_value(json_object_get(object, name));
+  return value != NULL ? value : "";
+}
+
 /* Owned by the caller; empty if the value is no text. */
 static char *text_of(const json_t *object, const char *key) {
   return printable_copy(json_string_value(json_object_get(object, key)));
@@ -25,13 +30,12 @@ static struct cluster_number number_of(const json_t *object, const char *key) {
 static void read_member(const json_t *json, struct cluster_view *view) {
   static const char scheme[] = "http://";
   const json_t *up = json_object_get(json, "up"), *counts = json_object_get(json, "counts");
-  const char *role = json_string_value(json_object_get(json, "role"));
   struct cluster_member *member = &view->members[view->members_n++];
   *member = (struct cluster_member){
       .id = text_of(json, "id"),
       .name = text_of(json, "name"),
       .http = text_of(json, "http"),
-      .votes = role != NULL && strcmp(role, "voter") == 0,
+      .votes = strcmp(string_field(json, "role"), "voter") == 0,
       .contact = !json_is_boolean(up) ? CLUSTER_CONTACT_UNKNOWN
                  : json_is_true(up)   ? CLUSTER_CONTACT_UP
                                       : CLUSTER_CONTACT_SILENT,

@@ -128,4 +128,8 @@ void cluster_text_contact(const struct cluster_member *, struct table *);
 /* '?' for an unknown number */
 void cluster_text_number(struct cluster_number, struct table *);
 
+/* Returns a string field of a JSON object, or "" if there is no such field. */
+struct json_t;
+const char *string_field(const struct json_t *object, const char *name);
+
 #endif

@@ -1,6 +1,7 @@
 #include "client/credentials.h"
 
 #include "cli/options.h"
+#include "disk/files.h"
 #include "disk/secret.h"
 
 #include <errno.h>
@@ -64,7 +65,7 @@ bool credentials_read_token(const char *path, char token[HTTP_TOKEN_BYTES_MAX + 
                              "give that file's path");
   } else {
     options_show(path, why);
-    bytes_printf(why, " %.*s", (int)fault.n, (const char *)fault.data);
+    bytes_printf(why, " %s", bytes_text(&fault));
   }
   bytes_close(&fault);
   return false;
@@ -83,10 +84,10 @@ static bool take_token(struct credentials *credentials) {
   } else if (!is_given) {
     struct bytes fault = {0};
     if (!credentials_read_token(path, token, &fault))
-      bytes_printf(&why, "CORACLE_TOKEN_FILE=%.*s", (int)fault.n, (const char *)fault.data);
+      bytes_printf(&why, "CORACLE_TOKEN_FILE=%s", bytes_text(&fault));
     bytes_close(&fault);
   }
-  snprintf(credentials->fault, sizeof credentials->fault, "%.*s", (int)why.n, (const char *)why.data);
+  snprintf(credentials->fault, sizeof credentials->fault, "%s", bytes_text(&why));
   snprintf(credentials->authorization, sizeof credentials->authorization, "Bearer %s", token);
   snprintf(credentials->advice, sizeof credentials->advice,
            "The request used the token from CORACLE_TOKEN%s.", is_given ? "" : "_FILE");
@@ -106,9 +107,9 @@ static void take_secret(struct credentials *credentials, const char *path, bool 
     struct bytes shown = {0};
     options_show(path, &shown);
     snprintf(credentials->advice, sizeof credentials->advice,
-             "this command needs a token or the cluster secret, and you may not read %.*s: use sudo, or set "
+             "this command needs a token or the cluster secret, and you may not read %s: use sudo, or set "
              "CORACLE_TOKEN",
-             (int)shown.n, (const char *)shown.data);
+             bytes_text(&shown));
     bytes_close(&shown);
     return;
   }
@@ -133,7 +134,7 @@ void credentials_open(struct credentials *credentials, const char *secret_file) 
   if (secret_file != NULL) {
     take_secret(credentials, secret_file, true);
   } else {
-    char *own = options_default_path("XDG_CONFIG_HOME", "/.config", "/secret");
+    char *own = files_default_path("XDG_CONFIG_HOME", "/.config", "/secret");
     take_secret(credentials, "/etc/coracle/secret", false);
     if (own != NULL) take_secret(credentials, own, false);
     free(own);

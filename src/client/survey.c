@@ -435,8 +435,8 @@ static void note_option(const struct survey *survey, struct health *health, cons
   }
   if (values > 1)
     note(health, true,
-         "--%s differs: %.*s. Set the same value on all nodes, and restart the nodes that you changed.", name,
-         (int)text.n, (const char *)text.data);
+         "--%s differs: %s. Set the same value on all nodes, and restart the nodes that you changed.", name,
+         bytes_text(&text));
   bytes_close(&text);
 }
 
@@ -472,8 +472,7 @@ static void note_versions(const struct survey *survey, struct health *health) {
     nodes[n++] = node;
   }
   if (differ)
-    bytes_printf(&health->notes, "versions differ: %.*s; upgrade the older ones\n", (int)text.n,
-                 (const char *)text.data);
+    bytes_printf(&health->notes, "versions differ: %s; upgrade the older ones\n", bytes_text(&text));
   bytes_close(&text);
 }
 

@@ -1,8 +1,8 @@
 /* Accounts count the connections and the memory of each token's clients.
  *
  * The memory is that of requests that are coming in or under way, and of answers that have not left. A
- * connection's first kilobytes are not counted: they go with its slot (places.c). All accounts together have
- * one bound, which shrinks when the node's memory runs short. Three rules keep them below it:
+ * connection's first kilobytes are not counted: they go with its slot (connection_slots.c). All accounts
+ * together have one bound, which shrinks when the node's memory runs short. Three rules keep them below it:
  *
  * - An account that holds more than a small part of the bound waits for room: with a large body when half of
  *   the bound is used, and with any other request or answer at three quarters. So uploads never hold up
@@ -187,7 +187,7 @@ void clients_limit_memory(struct clients *c, uint64_t max_bytes, uint64_t left_b
   if (bound > max_bytes / CLIENTS_MEMORY_PART) bound = max_bytes / CLIENTS_MEMORY_PART;
   c->numbers.bytes_max = bound > least ? bound : least;
   c->may_resume = c->waiting_n > 0;
-  places_limit_memory(c, spare_bytes);
+  slots_limit_memory(c, spare_bytes);
 }
 
 bool accounts_are_tight(const struct clients *c) {

@@ -78,7 +78,7 @@ const struct clients_numbers *clients_numbers(const struct clients *); /* live *
 
 /* ---- Connections ---- */
 
-/* A client has connected. NULL: there are too many connections. When all places are taken, the end of the
+/* A client has connected. NULL: there are too many connections. When all slots are taken, the end of the
  * turn closes the client that has been idle for longest. */
 struct node_stream *clients_accept(struct clients *);
 /* The connection to the leader is established. */
@@ -123,7 +123,7 @@ bool clients_reach_leader(const struct clients *, uint64_t leader);
 
 /* Continues the connections that found no room in the last turn, before anything new. */
 void clients_begin_turn(struct clients *, const struct api_view *);
-/* Works at long requests as far as this turn has room, then closes idle clients if others need their places.
+/* Works at long requests as far as this turn has room, then closes idle clients if others need their slots.
  * True: some request went on. */
 bool clients_work(struct clients *, const struct api_view *);
 /* There is more to do in another turn. */

@@ -5,12 +5,10 @@
  * reads are. So a client that pipelines reads the state between its writes (RFC 9112, 9.3.2).
  *
  * A deadline starts with the thing that it limits, and a trickle of bytes does not renew it. */
-#include "api/api.h"
 #include "base/memory.h"
 #include "base/protocol.h"
 #include "clients/internal.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 enum { STOP_UNDRAINED_MS = 500 }; /* a client that has taken nothing for so long may have gone */
@@ -24,7 +22,7 @@ struct clients *clients_new(const struct clients_options *options) {
   for (size_t i = 0; i < RANKS_N; i++) list_init(&c->put_off[i]);
   c->outbox = options->outbox;
   c->api = options->api;
-  c->places_max = c->connections_max = options->connections_max;
+  c->slots_max = c->connections_max = options->connections_max;
   c->numbers.bytes_max = CLIENTS_BYTES_DEFAULT;
   c->document_bytes_max = options->document_bytes_max;
   c->give_up_ms = c->again_ms = UINT64_MAX;
@@ -71,7 +69,7 @@ static struct client *client_new(struct clients *c, struct node_stream *stream) 
 }
 
 struct node_stream *clients_accept(struct clients *c) {
-  const bool is_full = !places_are_free(c);
+  const bool is_full = !slots_are_free(c);
   if (is_full && c->guests_n >= GUESTS_MAX) return NULL;
   struct client *client = client_new(c, outbox_stream_new(c->outbox, STREAM_CLIENT, NULL));
   client->is_guest = is_full;
@@ -123,7 +121,7 @@ static struct api_arrival arrival_of(struct clients *c, const struct client *cli
                               .is_local = address_is_loopback(&client->stream->client),
                               .client = client->stream->client,
                               .is_proven = client->is_proven,
-                              .is_rate_limited = strangers_are_turned_away(c, client)};
+                              .is_rate_limited = unauthenticated_are_turned_away(c, client)};
 }
 
 /* Only a lack of rights is answered here. Other mistakes are found again when the request is begun. */
@@ -292,7 +290,7 @@ void client_evict(struct clients *c, struct client *client, const char *detail) 
     api_reject_busy(c->api, c->view, client->request, detail, &stream->out);
     outbox_stream_close_after_flush(c->outbox, stream);
   } else {
-    places_cut_off(c, client);
+    slots_cut_off(c, client);
     bytes_close(&stream->out);
   }
   if (client->parser != NULL) http_parser_trim(client->parser);
@@ -385,7 +383,7 @@ static size_t parse(struct clients *c, struct client *client, const uint8_t *dat
       client->is_checked = false;
       const bool is_answered = client->body == BODY_SKIPPED;
       client->body = BODY_NEW;
-      if (!is_answered && places_admit(c, client)) take_request(c, client);
+      if (!is_answered && slots_admit(c, client)) take_request(c, client);
       break;
     case HTTP_BODY_PIECE:
     case HTTP_BODY_END:
@@ -425,7 +423,7 @@ static void settle_end(struct clients *c, struct client *client) {
   if (client->ended) waiting_end(c, client); /* the client may have gone */
   if (!is_finished(client)) return;
   if (client->ended)
-    places_leave(c, client);
+    slots_leave(c, client);
   else
     outbox_stream_close_after_flush(c->outbox, client->stream);
 }
@@ -470,7 +468,7 @@ static void settle_buffers(struct clients *c, struct client *client) {
     http_parser_execute(client->parser, NULL, 0, &consumed, client->request, &error); /* releases the body */
   }
   if (client->calls_n > 0 || client->is_follower || stream->closing || stream->close_when_flushed) return;
-  places_rest(c, client);
+  slots_rest(c, client);
 }
 
 static void settle_input(struct clients *c, struct client *client) {
@@ -517,7 +515,7 @@ void clients_receive(struct clients *c, const struct api_view *view, struct node
   struct client *client = client_of(stream);
   if (client->last_request || stream->close_when_flushed) return; /* nothing behind the last request counts */
   c->numbers.turn_units += n / READ_PER_UNIT;
-  if (is_waiting_guest(client) && places_are_free(c)) places_take(c, client);
+  if (is_waiting_guest(client) && slots_are_free(c)) slots_take(c, client);
   /* A slow client stays where it is, however little comes each time. */
   if (!client->is_guest && client->waiting == HTTP_WAITING_IDLE) unlink_if_linked(&client->idle);
   if (client->receiving == NULL) {
@@ -600,19 +598,19 @@ void clients_check_deadline(struct clients *c, const struct api_view *view, stru
   /* A client that still sends a streamed body, and is read, need not read the answers meanwhile. */
   const bool has_to_read = client->receiving == NULL || stream->paused;
   if (stream->undrained_bytes == 0 || !has_to_read) stream->undrained_since_ms = now_ms;
-  const bool lacks_places =
-      !client->is_follower && c->lacked_place_ms != 0 && now_ms - c->lacked_place_ms < GUEST_MS;
+  const bool lacks_slots =
+      !client->is_follower && c->lacked_slot_ms != 0 && now_ms - c->lacked_slot_ms < GUEST_MS;
   accounts_count(c, client);
   if (accounts_evict_stalled(c, client)) return;
-  if (lacks_places && now_ms - stream->undrained_since_ms >= GUEST_MS) {
-    places_cut_off(c, client);
+  if (lacks_slots && now_ms - stream->undrained_since_ms >= GUEST_MS) {
+    slots_cut_off(c, client);
   } else if (now_ms - stream->undrained_since_ms >= DRAIN_DEADLINE_MS) {
     outbox_stream_close(c->outbox, stream);
   } else if (client->receiving != NULL) {
     if (is_late && !stream->paused) answer_malformed(c, client, &too_slow);
   } else if (is_late && client->calls_n == 0 && !client->deferred) {
     if (client->is_guest)
-      places_leave(c, client);
+      slots_leave(c, client);
     else if (client->is_follower && view->role == CORACLE_RAFT_LEADER && !c->draining)
       return; /* peers/ sees when it has gone */
     else if (client->waiting == HTTP_WAITING_IDLE)
@@ -650,8 +648,8 @@ static void client_free(struct clients *c, struct client *client) {
   unlink_if_linked(&client->leaderless);
   unlink_if_linked(&client->idle);
   unlink_if_linked(&client->put_off);
-  places_end_guest(c, client);
-  strangers_remove(client);
+  slots_end_guest(c, client);
+  unauthenticated_remove(client);
   accounts_leave(c, client);
   c->left_n -= client->has_left;
   c->numbers.followers -= client->is_follower;

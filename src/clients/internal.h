@@ -1,11 +1,11 @@
 /* The types and functions that the files of clients/ share:
  *
- *   connections.c  reads requests, and keeps deadlines
- *   places.c       decides which connections have a place
- *   accounts.c     counts each token's connections and memory, and bounds the memory
- *   strangers.c    counts what comes from an address without a good token
- *   calls.c        runs requests: results, long requests in slices, answers in order, timing
- *   forward.c      passes writes on to the leader, repeats them, and holds requests without a leader */
+ *   connections.c       reads requests, and keeps deadlines
+ *   connection_slots.c  decides which connections have a slot
+ *   accounts.c          counts each token's connections and memory, and bounds the memory
+ *   unauthenticated.c   counts what comes from an address without a good token
+ *   calls.c             runs requests: results, long requests in slices, answers in order, timing
+ *   forward.c           passes writes on to the leader, repeats them, and holds requests without a leader */
 #ifndef CORACLE_CLIENTS_INTERNAL_H
 #define CORACLE_CLIENTS_INTERNAL_H
 
@@ -120,13 +120,13 @@ struct client {
   uint64_t paused_ms;           /* when reading last stopped */
   struct list_link idle;        /* in clients->idle, silent, slow, guests or newcomers */
   uint64_t idle_since_ms;       /* when it came into one of these */
-  struct stranger *stranger;    /* its address, if it has never shown a good token; NULL: it does not count */
-  struct list_link of_stranger; /* in stranger->clients */
+  struct source *source;        /* its address, if it has never shown a good token; NULL: it does not count */
+  struct list_link of_source;   /* in unauthenticated->clients */
   bool has_token;               /* it has shown a good one */
-  bool is_follower;             /* it passes writes on, needs no place, and stays while this node leads */
-  bool is_guest;                /* it has no place yet */
+  bool is_follower;             /* it passes writes on, needs no slot, and stays while this node leads */
+  bool is_guest;                /* it has no slot yet */
   bool is_reserved;             /* it is one of the RESERVED_GUESTS_MAX */
-  bool has_left;                /* it has no place any more, and is being closed */
+  bool has_left;                /* it has no slot any more, and is being closed */
 
   enum body_state body;
   bool is_checked;    /* api_request_head() has seen `request` */
@@ -145,8 +145,8 @@ struct client {
 };
 
 /* An address from which clients come without a good token. */
-enum { STRANGERS_MAX = 1024 };
-struct stranger {
+enum { SOURCES_MAX = 1024 };
+struct source {
   struct address network; /* without a port; of an IPv6 address the first half */
   uint64_t
       forgotten_ms;    /* when all its refused requests are; each counts for REFUSED_SPAN_MS / REFUSED_MAX */
@@ -188,19 +188,19 @@ struct clients {
   bool draining;   /* clients_drain() was called */
   bool abandoning; /* during clients_abandon(): no request waits */
 
-  /* Connections and their places. The lists are of struct client, linked by `idle`. */
-  size_t places_max;        /* connections_max, or fewer while memory is short */
-  size_t left_n, guests_n;  /* of numbers.connections, those without a place */
+  /* Connections and their slots. The lists are of struct client, linked by `idle`. */
+  size_t slots_max;         /* connections_max, or fewer while memory is short */
+  size_t left_n, guests_n;  /* of numbers.connections, those without a slot */
   size_t reserved_n;        /* of the guests */
   struct list idle;         /* answered, and waiting for nothing but a next request */
   struct list silent;       /* have sent nothing yet */
   struct list slow;         /* a part of their next request is here */
-  struct list guests;       /* have no place, and their first request is not here yet */
+  struct list guests;       /* have no slot, and their first request is not here yet */
   struct list newcomers;    /* came in this turn: their sockets were not read yet */
-  uint64_t lacked_place_ms; /* when there last was no place for a newcomer; 0: never */
+  uint64_t lacked_slot_ms;  /* when there last was no slot for a newcomer; 0: never */
   uint64_t refused_ms;      /* when the log last said that there are too many; 0: never */
-  struct stranger strangers[STRANGERS_MAX];
-  size_t strangers_n;
+  struct source sources[SOURCES_MAX];
+  size_t sources_n;
   uint64_t turned_away_ms;      /* until then some address has had too many requests refused */
   uint64_t turned_away_told_ms; /* when the log last said so; 0: never */
 
@@ -305,39 +305,39 @@ bool accounts_evict_stalled(struct clients *, struct client *);
  * the end of each event that may take memory. */
 void accounts_enforce(struct clients *);
 
-/* places.c */
+/* connection_slots.c */
 /* Connections may take so much more memory. Idle ones are closed if there are too many for that. */
-void places_limit_memory(struct clients *, uint64_t bytes);
-bool places_are_free(const struct clients *);
-/* The client has a place from now on, and the time that any client has. */
-void places_take(struct clients *, struct client *);
-/* Closes a client that waits for nothing. Its place is free at once. */
-void places_leave(struct clients *, struct client *);
+void slots_limit_memory(struct clients *, uint64_t bytes);
+bool slots_are_free(const struct clients *);
+/* The client has a slot from now on, and the time that any client has. */
+void slots_take(struct clients *, struct client *);
+/* Closes a client that waits for nothing. Its slot is free at once. */
+void slots_leave(struct clients *, struct client *);
 /* The same for any client, whatever it has not read. */
-void places_cut_off(struct clients *, struct client *);
-/* The client's request is here. False: there is no place for it, and the client is closed. */
-bool places_admit(struct clients *, struct client *);
+void slots_cut_off(struct clients *, struct client *);
+/* The client's request is here. False: there is no slot for it, and the client is closed. */
+bool slots_admit(struct clients *, struct client *);
 /* Counts the client among the guests no more, if it is one. */
-void places_end_guest(struct clients *, struct client *);
-/* Gives places to the newcomers of this turn, and closes idle clients for that. */
+void slots_end_guest(struct clients *, struct client *);
+/* Gives slots to the newcomers of this turn, and closes idle clients for that. */
 void places_end_turn(struct clients *);
 /* The client waits for nothing but a next request, or the rest of it, and may make room for others. */
-void places_rest(struct clients *, struct client *);
+void slots_rest(struct clients *, struct client *);
 /* The client is a guest whose first request is not here yet. */
 static inline bool is_waiting_guest(const struct client *client) {
   return client->is_guest && list_is_linked(&client->idle);
 }
 
-/* strangers.c */
+/* unauthenticated.c */
 /* The client has connected. It counts for its address until it shows a good token, or goes. */
-void strangers_add(struct clients *, struct client *);
-void strangers_remove(struct client *);
+void unauthenticated_add(struct clients *, struct client *);
+void unauthenticated_remove(struct client *);
 /* Returns a client that makes room before all others: the first that is slow or idle, of the address that has
  * most connections without a good token. NULL: no address has many. */
-struct client *strangers_find(struct clients *);
+struct client *unauthenticated_find(struct clients *);
 /* Too many requests of the client's address were refused for want of a token, so this one will not be, but
  * turned away. */
-bool strangers_are_turned_away(struct clients *, const struct client *);
+bool unauthenticated_are_turned_away(struct clients *, const struct client *);
 /* The call's answer has begun. */
 void strangers_note(struct clients *, struct client *, const struct call *);
 

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "client/client.h"
 #include "cmd/commands.h"
+#include "disk/files.h"
 #include "http/response.h"
 
 #include <errno.h>
@@ -143,8 +144,6 @@ static void drop_file(struct file *file) {
 }
 
 static bool open_file(struct client *client, struct file *file, const char *name, bool overwrites) {
-  static const char suffix[] = ".XXXXXX";
-  const size_t n = strlen(name);
   struct stat there;
   *file = (struct file){.fd = -1, .overwrites = overwrites, .name = name};
   if (lstat(name, &there) != 0) {
@@ -158,9 +157,7 @@ static bool open_file(struct client *client, struct file *file, const char *name
   }
 
   catch_interrupt_once(remove_and_end);
-  file->temporary = memory_alloc(n + sizeof suffix);
-  memcpy(file->temporary, name, n);
-  memcpy(file->temporary + n, suffix, sizeof suffix);
+  if (asprintf(&file->temporary, "%s.XXXXXX", name) < 0) memory_exhausted();
   file->fd = mkostemp(file->temporary, O_CLOEXEC); /* mode 0600 */
   if (file->fd < 0) {
     client_fail_file(client, name, "cannot be written", errno);
@@ -182,19 +179,6 @@ static bool rename_to_free(const char *from, const char *to) {
   return rename(from, to) == 0;
 }
 
-/* Puts the file's name on the disk, too. */
-static bool sync_folder(const char *name) {
-  const char *slash = strrchr(name, '/');
-  char *folder = slash == NULL   ? memory_strndup(".", 1)
-                 : slash == name ? memory_strndup("/", 1)
-                                 : memory_strndup(name, (size_t)(slash - name));
-  const int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool is_synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL);
-  if (fd >= 0) close(fd);
-  free(folder);
-  return is_synced;
-}
-
 /* Gives the complete file its name. */
 static bool keep_file(struct client *client, struct file *file) {
   bool is_kept = fsync(file->fd) == 0;
@@ -203,8 +187,9 @@ static bool keep_file(struct client *client, struct file *file) {
   is_kept = is_kept && (file->overwrites ? rename(file->temporary, file->name) == 0
                                          : rename_to_free(file->temporary, file->name));
   if (is_kept) unfinished = NULL;
-  is_kept = is_kept && sync_folder(file->name);
-  if (!is_kept) client_fail_file(client, file->name, "cannot be written", errno);
+  const int error = is_kept ? files_sync_directory_of(file->name) : errno;
+  is_kept = is_kept && (error == 0 || error == EINVAL); /* some file systems cannot sync a directory */
+  if (!is_kept) client_fail_file(client, file->name, "cannot be written", error);
   drop_file(file);
   return is_kept;
 }
@@ -293,16 +278,12 @@ struct backup_options {
 static const struct option OPTIONS[] = {
     CLIENT_OPTIONS(struct backup_options),
     {
-        .name = "overwrite",
-        .kind = OPTION_FLAG,
-        .offset = offsetof(struct backup_options, overwrite),
+        FLAG_OPTION("overwrite", offsetof(struct backup_options, overwrite)),
         .help = "Replace FILE if it exists, once the new backup is complete. A FILE with collections that "
                 "you may not read is never replaced.",
     },
     {
-        .name = "tokens",
-        .kind = OPTION_FLAG,
-        .offset = offsetof(struct backup_options, tokens),
+        FLAG_OPTION("tokens", offsetof(struct backup_options, tokens)),
         .help = "Also save the cluster's tokens, as hashes, so that clients can keep their tokens after a "
                 "restore. This needs the right 'manage'.",
     },
@@ -330,15 +311,8 @@ struct sink {
 static bool write_piece(void *context, struct slice piece) {
   struct sink *sink = context;
   backup_text_pass(&sink->text, piece);
-  while (piece.n > 0) {
-    const ssize_t n = write(sink->fd, piece.at, piece.n);
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) {
-      sink->error = errno;
-      return false;
-    }
-    piece = (struct slice){piece.at + n, piece.n - (size_t)n};
-  }
+  sink->error = files_write_all(sink->fd, piece.at, piece.n);
+  if (sink->error != 0) return false;
   progress_show(&sink->progress, backup_text_documents(&sink->text), sink->text.documents);
   return true;
 }

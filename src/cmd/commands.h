@@ -6,6 +6,8 @@
 #ifndef CORACLE_CMD_COMMANDS_H
 #define CORACLE_CMD_COMMANDS_H
 
+#include "base/bytes.h"
+
 #define COMMANDS(X)                                                                                          \
   X(serve, "run one node")                                                                                   \
   X(demo, "start a three-node cluster on this host and demonstrate it")                                      \
@@ -26,5 +28,9 @@
 
 #define COMMAND_DECLARATION(name, summary) int name##_command(int argc, char **argv);
 COMMANDS(COMMAND_DECLARATION)
+
+/* Checks the environment variables as `coracle serve` does. Appends to `refusal` why a node would not start,
+ * and to `warnings` a sentence for each variable that looks misspelled. Each text ends with a NUL. */
+void serve_check_environment(struct bytes *refusal, struct bytes *warnings);
 
 #endif

@@ -18,7 +18,7 @@ struct csv_command_options {
 static int print_error(const char *file, const char *message) {
   struct bytes name = {0};
   options_show(strcmp(file, "-") == 0 ? "standard input" : file, &name);
-  fprintf(stderr, "coracle csv: %.*s: %s\n", (int)name.n, (const char *)name.data, message);
+  fprintf(stderr, "coracle csv: %s: %s\n", bytes_text(&name), message);
   bytes_close(&name);
   return 1;
 }
@@ -39,12 +39,8 @@ static bool read_all(const char *path, struct bytes *out) {
 int csv_command(int argc, char **argv) {
   static const struct option table[] = {
       {
-          .name = "id",
-          .kind = OPTION_TEXT,
-          .offset = offsetof(struct csv_command_options, csv.id),
-          .value = "COLUMN",
+          TEXT_OPTION("id", "COLUMN", offsetof(struct csv_command_options, csv.id)),
           .initial_help = "the column named id; without it each document gets a new id",
-          .min = 1,
           .max = 1024,
           .help = "The column that holds the document ids, such as an article number. With stable ids, "
                   "importing the file again creates no duplicates.",

@@ -210,7 +210,7 @@ static void inspect_text(const struct inspection *inspection, FILE *out) {
   if (report->rights.anyone != NULL) {
     start.n = 0;
     state_rights_text(&report->rights, &start);
-    fprintf(out, "\ntokens        %.*s", (int)start.n, (const char *)start.data);
+    fprintf(out, "\ntokens        %s", bytes_text(&start));
   }
   fprintf(out, "\n%s\n", report->damage_n == 0 ? "sound" : "DAMAGED");
   bytes_close(&start);
@@ -683,31 +683,21 @@ static bool check_inspect(const void *values, struct bytes *message) {
 int inspect_command(int argc, char **argv) {
   static const struct option table[] = {
       {
-          .name = "json",
-          .kind = OPTION_FLAG,
-          .offset = offsetof(struct inspect_options, json),
+          FLAG_OPTION("json", offsetof(struct inspect_options, json)),
           .help = "Print one JSON object; with --log, one line of JSON per entry.",
       },
       {
-          .name = "log",
-          .kind = OPTION_FLAG,
-          .offset = offsetof(struct inspect_options, log),
+          FLAG_OPTION("log", offsetof(struct inspect_options, log)),
           .help = "Print the log instead of the report, one entry per line.",
       },
       {
-          .name = "from",
-          .kind = OPTION_NUMBER,
-          .offset = offsetof(struct inspect_options, from),
-          .value = "INDEX",
+          NUMBER_OPTION("from", "INDEX", offsetof(struct inspect_options, from)),
           .initial = "0",
           .max = UINT64_MAX,
           .help = "The first entry that --log prints.",
       },
       {
-          .name = "to",
-          .kind = OPTION_NUMBER,
-          .offset = offsetof(struct inspect_options, to),
-          .value = "INDEX",
+          NUMBER_OPTION("to", "INDEX", offsetof(struct inspect_options, to)),
           .initial_help = "the last entry",
           .max = UINT64_MAX,
           .help = "The last entry that --log prints.",

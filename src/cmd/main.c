@@ -46,7 +46,7 @@ static void refuse_unknown(const char *name) {
     bytes_printf(&error, "; did you mean %s?", nearest);
   else
     bytes_append_string(&error, "; see 'coracle help'");
-  fprintf(stderr, "coracle: unknown command %.*s\n", (int)error.n, (const char *)error.data);
+  fprintf(stderr, "coracle: unknown command %s\n", bytes_text(&error));
   bytes_close(&error);
 }
 

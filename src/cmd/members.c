@@ -54,10 +54,7 @@ int members_command(int argc, char **argv) {
 static const struct option CHANGE_OPTIONS[] = {
     CLIENT_OPTIONS(struct membership_options),
     {
-        .name = "wait-ms",
-        .kind = OPTION_NUMBER,
-        .offset = offsetof(struct membership_options, wait_ms),
-        .value = "MS",
+        NUMBER_OPTION("wait-ms", "MS", offsetof(struct membership_options, wait_ms)),
         .initial = "30000",
         .max = 3600000,
         .help = "How long to wait until the number of voters equals the cluster's size, in milliseconds. The "
@@ -65,9 +62,7 @@ static const struct option CHANGE_OPTIONS[] = {
                 "not the change.",
     },
     {
-        .name = "yes",
-        .kind = OPTION_FLAG,
-        .offset = offsetof(struct membership_options, yes),
+        FLAG_OPTION("yes", offsetof(struct membership_options, yes)),
         .help = "Do not ask for confirmation. Without a terminal the command never asks.",
     },
 };

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "cli/options.h"
+#include "client/client.h"
 #include "cmd/commands.h"
 #include "cmd/inspect.h"
 #include "store/image.h"
@@ -367,12 +368,6 @@ void recovery_text(const struct recover_options *options, const struct recovery 
 
 enum { MESSAGE_BYTES_MAX = 8 * 1024 };
 
-static void print(struct bytes *text) {
-  fwrite(text->data, 1, text->n, stdout);
-  fflush(stdout);
-  text->n = 0;
-}
-
 static bool confirm(const struct recover_options *options) {
   char answer[16];
   if (options->yes || options->into != NULL) return true; /* nothing that exists is changed */
@@ -452,7 +447,8 @@ static int plan_and_execute(const struct files *files, const struct recover_opti
   int error = recovery_plan(files, &request, key, &recovery, &fault);
   if (error != 0) goto done;
   recovery_text(options, &recovery, &text);
-  print(&text);
+  client_print(&text);
+  text.n = 0;
   if (!confirm(options)) goto done; /* confirm() has printed the reason */
 
   const struct recovery_identity identity = new_identity();
@@ -469,7 +465,7 @@ static int plan_and_execute(const struct files *files, const struct recover_opti
                  "To run it next to the old cluster, start it with different addresses:\n"
                  "  coracle serve --data-dir %s --election 127.0.0.1:9000 --http 127.0.0.1:9001\n",
                  options->into);
-  print(&text);
+  client_print(&text);
   status = 0;
 done:
   if (error != 0 && *fault.text != '\0') fprintf(stderr, "coracle recover: %s\n", fault.text);
@@ -561,10 +557,7 @@ static int recover(const struct recover_options *options) {
 int recover_command(int argc, char **argv) {
   static const struct option table[] = {
       {
-          .name = "until",
-          .kind = OPTION_NUMBER,
-          .offset = offsetof(struct recover_options, until),
-          .value = "REVISION",
+          NUMBER_OPTION("until", "REVISION", offsetof(struct recover_options, until)),
           .initial_help = "the newest",
           .min = 1,
           .max = UINT64_MAX,
@@ -572,18 +565,13 @@ int recover_command(int argc, char **argv) {
                   "dropped. 'coracle inspect DATA --log' shows what each revision changed.",
       },
       {
-          .name = "into",
-          .kind = OPTION_PATH,
-          .offset = offsetof(struct recover_options, into),
-          .value = "DIR",
+          PATH_OPTION("into", "DIR", offsetof(struct recover_options, into)),
           .initial_help = "the new cluster replaces the contents of DATA",
           .help = "Create the new cluster in this directory, which must be empty or missing. DATA is then "
                   "only read, and its node may keep running.",
       },
       {
-          .name = "yes",
-          .kind = OPTION_FLAG,
-          .offset = offsetof(struct recover_options, yes),
+          FLAG_OPTION("yes", offsetof(struct recover_options, yes)),
           .help = "Do not ask for confirmation.",
       },
   };

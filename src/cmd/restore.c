@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -30,24 +29,18 @@ struct restore_options {
 static const struct option OPTIONS[] = {
     CLIENT_OPTIONS(struct restore_options),
     {
-        .name = "existing",
-        .kind = OPTION_CHOICE,
-        .offset = offsetof(struct restore_options, existing),
+        CHOICE_OPTION("existing", offsetof(struct restore_options, existing)),
         .choices = "fail|replace",
         .initial = "fail",
         .help = "What to do if the cluster already has documents: fail, or replace those with the same ids "
                 "as in the backup and keep the others.",
     },
     {
-        .name = "without-tokens",
-        .kind = OPTION_FLAG,
-        .offset = offsetof(struct restore_options, without_tokens),
+        FLAG_OPTION("without-tokens", offsetof(struct restore_options, without_tokens)),
         .help = "Leave the cluster's tokens as they are, even if the backup has tokens.",
     },
     {
-        .name = "yes",
-        .kind = OPTION_FLAG,
-        .offset = offsetof(struct restore_options, yes),
+        FLAG_OPTION("yes", offsetof(struct restore_options, yes)),
         .help =
             "Replace documents without asking for confirmation. Without a terminal the command never asks.",
     },

@@ -1,7 +1,5 @@
 /* `coracle serve`: the table of its options, and the rules between them. `coracle doctor` judges the
  * environment by the same table. */
-#include "cmd/serve.h"
-
 #include "cli/options.h"
 #include "cmd/commands.h"
 #include "net/net.h"
@@ -57,38 +55,27 @@ static const char *refuse_origins(const void *field) {
 
 static const struct option serve_table[] = {
     {
-        .name = "election",
-        .kind = OPTION_ADDRESS,
-        .offset = FIELD(settings.election),
+        ADDRESS_OPTION("election", "HOST:PORT", FIELD(settings.election)),
         .names = FIELD(settings.names),
-        .value = "HOST:PORT",
         .initial = "127.0.0.1:8000",
         .min = 1,
-        .max = UINT16_MAX,
         .refuse = refuse_unreachable,
         .help =
             "The UDP address for elections. Without --peers it is the same on all nodes, and the node that "
             "binds it may stand for election. With --peers it is this node's own entry in that list.",
     },
     {
-        .name = "peers",
-        .kind = OPTION_ADDRESSES,
-        .offset = FIELD(settings.peers),
+        ADDRESSES_OPTION("peers", "HOST:PORT,...", FIELD(settings.peers)),
         .names = FIELD(settings.names),
-        .value = "HOST:PORT,...",
         .initial_help = "none, and all nodes run on one host",
         .min = 1,
-        .max = UINT16_MAX,
         .refuse = refuse_peers,
         .help = "The election addresses of all nodes, including this node's --election. With it, nodes may "
                 "run on different hosts. The list must be the same on all nodes, and spelled the same. Names "
                 "are resolved repeatedly, so a host may appear later or change its address.",
     },
     {
-        .name = "expect",
-        .kind = OPTION_NUMBER,
-        .offset = FIELD(settings.expect),
-        .value = "N",
+        NUMBER_OPTION("expect", "N", FIELD(settings.expect)),
         .initial_help = "the number of addresses in --peers, or 1",
         .min = 1,
         .max = CORACLE_RAFT_MEMBERS_MAX,
@@ -96,62 +83,42 @@ static const struct option serve_table[] = {
                 "nodes.",
     },
     {
-        .name = "http",
-        .kind = OPTION_ADDRESS,
-        .offset = FIELD(http),
+        ADDRESS_OPTION("http", "HOST:PORT", FIELD(http)),
         .names = FIELD(settings.names),
-        .value = "HOST:PORT",
         .initial_help = "127.0.0.1 and the first free port from 8001",
-        .max = UINT16_MAX,
         .refuse = refuse_odd,
         .help = "The TCP address for clients and for the leader's replication stream. Port 0: any free port. "
                 "A wildcard (0.0.0.0, or [::] for IPv4 and IPv6) needs --advertise.",
     },
     {
-        .name = "advertise",
-        .kind = OPTION_HOST,
-        .offset = FIELD(advertise),
+        HOST_OPTION("advertise", "HOST[:PORT]", FIELD(advertise)),
         .names = FIELD(settings.names),
-        .value = "HOST[:PORT]",
         .initial_help = "the address of --http",
-        .max = UINT16_MAX,
         .refuse = refuse_unreachable,
         .help = "The address at which clients and other nodes reach this node's HTTP port.",
     },
     {
-        .name = "name",
-        .kind = OPTION_NAME,
-        .offset = FIELD(name),
-        .value = "NAME",
+        NAME_OPTION("name", "NAME", FIELD(name)),
         .initial_help = "HOSTNAME-PORT, with the HTTP port",
-        .min = 1,
         .max = NODE_NAME_BYTES_MAX,
         .help = "The node's name in responses and in the log. It must be unique in the cluster.",
     },
     {
-        .name = "data-dir",
-        .kind = OPTION_PATH,
-        .offset = FIELD(data_dir),
-        .value = "PATH",
+        PATH_OPTION("data-dir", "PATH", FIELD(data_dir)),
         .initial_help = "$XDG_DATA_HOME/coracle/NAME, or ~/.local/share/coracle/NAME",
         .help = "The node's data directory, created if it is missing. Only one process can use it at a time. "
                 "Without this option and --name, a node finds its data again even if its hostname or port "
                 "has changed.",
     },
     {
-        .name = "storage",
-        .kind = OPTION_CHOICE,
-        .offset = FIELD(storage),
+        CHOICE_OPTION("storage", FIELD(storage)),
         .choices = "disk|memory", /* as enum serve_storage counts */
         .initial = "disk",
         .help = "Where the node stores its data. With memory, the node starts empty and as a new member "
                 "every time, and data is lost if a majority of the nodes stops at once.",
     },
     {
-        .name = "secret-file",
-        .kind = OPTION_PATH,
-        .offset = FIELD(secret_file),
-        .value = "PATH",
+        PATH_OPTION("secret-file", "PATH", FIELD(secret_file)),
         .initial_help =
             "$XDG_CONFIG_HOME/coracle/secret, or ~/.config/coracle/secret, created if it is missing",
         .help =
@@ -159,39 +126,27 @@ static const struct option serve_table[] = {
             "It must be the same on all nodes, with mode 0600. 'coracle secret generate PATH' creates one.",
     },
     {
-        .name = "tls-cert",
-        .kind = OPTION_PATH,
-        .offset = FIELD(tls_cert),
-        .value = "PATH",
+        PATH_OPTION("tls-cert", "PATH", FIELD(tls_cert)),
         .initial_help = "none, and the HTTP port does not use TLS",
         .help = "The node's certificate in PEM, followed by any intermediate certificates. The HTTP port "
                 "then also accepts HTTPS, and requires it from other hosts. The file is reloaded every "
                 "minute and on SIGHUP, so a renewed certificate needs no restart.",
     },
     {
-        .name = "tls-key",
-        .kind = OPTION_PATH,
-        .offset = FIELD(tls_key),
-        .value = "PATH",
+        PATH_OPTION("tls-key", "PATH", FIELD(tls_key)),
         .initial_help = "the key is in the file of --tls-cert",
         .help = "The private key of --tls-cert in PEM, without a passphrase. Other users must not be able to "
                 "read it.",
     },
     {
-        .name = "heartbeat-ms",
-        .kind = OPTION_NUMBER,
-        .offset = FIELD(settings.heartbeat_ms),
-        .value = "MS",
+        NUMBER_OPTION("heartbeat-ms", "MS", FIELD(settings.heartbeat_ms)),
         .initial = "50",
         .min = 1,
         .max = 10000,
         .help = "The interval between the leader's heartbeats, in milliseconds.",
     },
     {
-        .name = "election-timeout-ms",
-        .kind = OPTION_NUMBER,
-        .offset = FIELD(settings.election_timeout_ms),
-        .value = "MS",
+        NUMBER_OPTION("election-timeout-ms", "MS", FIELD(settings.election_timeout_ms)),
         .initial = "500",
         .min = 10,
         .max = 600000,
@@ -200,30 +155,21 @@ static const struct option serve_table[] = {
                 "twice this value.",
     },
     {
-        .name = "max-document-bytes",
-        .kind = OPTION_NUMBER,
-        .offset = FIELD(settings.document_bytes_max),
-        .value = "BYTES",
+        NUMBER_OPTION("max-document-bytes", "BYTES", FIELD(settings.document_bytes_max)),
         .initial = "1048576",
         .min = 1024,
         .max = 4000000, /* with its collection, id and conditions it must fit CORACLE_RAFT_ENTRY_BYTES_MAX */
         .help = "The maximum size of a document. Must be the same on all nodes.",
     },
     {
-        .name = "max-data-bytes",
-        .kind = OPTION_NUMBER,
-        .offset = FIELD(settings.data_bytes_max),
-        .value = "BYTES",
+        NUMBER_OPTION("max-data-bytes", "BYTES", FIELD(settings.data_bytes_max)),
         .initial_help = "0, which means three quarters of the memory that the process may use",
         .max = 1ull << 50,
         .help = "The maximum total size of all documents, including their collection names and ids. At this "
                 "limit the leader accepts only writes that reduce the size.",
     },
     {
-        .name = "compact-bytes",
-        .kind = OPTION_NUMBER,
-        .offset = FIELD(settings.compact_bytes),
-        .value = "BYTES",
+        NUMBER_OPTION("compact-bytes", "BYTES", FIELD(settings.compact_bytes)),
         .initial = "67108864",
         .min = 4096,
         .max = 1ull << 40,
@@ -231,10 +177,7 @@ static const struct option serve_table[] = {
                 "snapshot.",
     },
     {
-        .name = "max-connections",
-        .kind = OPTION_NUMBER,
-        .offset = FIELD(settings.connections_max),
-        .value = "N",
+        NUMBER_OPTION("max-connections", "N", FIELD(settings.connections_max)),
         .initial = "4096",
         .min = 1,
         .max = 100000,
@@ -243,9 +186,7 @@ static const struct option serve_table[] = {
                 "it is rejected.",
     },
     {
-        .name = "follower-writes",
-        .kind = OPTION_CHOICE,
-        .offset = FIELD(settings.follower_writes),
+        CHOICE_OPTION("follower-writes", FIELD(settings.follower_writes)),
         .choices = "redirect|reject|forward|auto", /* as enum api_follower_writes counts */
         .initial = "auto",
         .help = "How a follower handles a write: redirect responds 307 with the leader's address, reject "
@@ -254,12 +195,8 @@ static const struct option serve_table[] = {
                 "container ports, or in HTTP/1.0) and redirects the others.",
     },
     {
-        .name = "cors-origin",
-        .kind = OPTION_TEXT,
-        .offset = FIELD(settings.cors_origins),
-        .value = "ORIGIN,...",
+        TEXT_OPTION("cors-origin", "ORIGIN,...", FIELD(settings.cors_origins)),
         .initial_help = "none",
-        .min = 1,
         .max = 4000,
         .allowed = "origins such as https://app.example or http://localhost:3000, or * for any origin",
         .refuse = refuse_origins,
@@ -267,17 +204,13 @@ static const struct option serve_table[] = {
                 "all nodes.",
     },
     {
-        .name = "log-level",
-        .kind = OPTION_CHOICE,
-        .offset = FIELD(log_level),
+        CHOICE_OPTION("log-level", FIELD(log_level)),
         .choices = "error|warn|info|debug", /* as enum node_log_level counts */
         .initial = "info",
         .help = "The least severe level that is logged to stderr.",
     },
     {
-        .name = "log-format",
-        .kind = OPTION_CHOICE,
-        .offset = FIELD(log_format),
+        CHOICE_OPTION("log-format", FIELD(log_format)),
         .choices = "text|logfmt|json", /* as enum log_format counts */
         .initial = "text",
         .help = "The format of log lines: text for people, KEY=VALUE pairs, or JSON objects.",

@@ -119,7 +119,8 @@ static json_t *json_standing(const struct survey *survey, const struct standing 
   return object;
 }
 
-void status_json(const struct survey *survey, const struct health *health, struct bytes *out) {
+/* Appends the verdict, the nodes and the findings as one line of JSON, in printable ASCII. */
+static void status_json(const struct survey *survey, const struct health *health, struct bytes *out) {
   static const struct cluster_view empty;
   const struct cluster_view *view = health->view != NULL ? health->view : &empty;
   const struct cluster_member *leader = health->view != NULL ? cluster_view_member(view, view->leader) : NULL;
@@ -229,9 +230,7 @@ int status_command(int argc, char **argv) {
   static const struct option table[] = {
       CLIENT_OPTIONS(struct status_options),
       {
-          .name = "watch",
-          .kind = OPTION_FLAG,
-          .offset = offsetof(struct status_options, watch),
+          FLAG_OPTION("watch", offsetof(struct status_options, watch)),
           .help = "Refresh every second, until Ctrl-C or the key q.",
       },
   };

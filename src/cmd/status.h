@@ -7,7 +7,4 @@
 /* Appends the verdict, a table of the nodes, and the findings. Each line ends with a newline. */
 void status_text(const struct survey *, const struct health *, struct bytes *out);
 
-/* Appends the same information as one line of JSON, in printable ASCII. */
-void status_json(const struct survey *, const struct health *, struct bytes *out);
-
 #endif

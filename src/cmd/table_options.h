@@ -8,68 +8,47 @@
 
 #define TABLE_OPTIONS(type)                                                                                  \
   {                                                                                                          \
-      .name = "text",                                                                                        \
-      .kind = OPTION_TEXT,                                                                                   \
-      .offset = offsetof(type, csv.text),                                                                    \
-      .value = "COLUMN,...",                                                                                 \
+      TEXT_OPTION("text", "COLUMN,...", offsetof(type, csv.text)),                                           \
       .initial_help = "none",                                                                                \
-      .min = 1,                                                                                              \
       .max = 64 * 1024,                                                                                      \
       .help = "Columns to keep as text although they contain numbers. A column with leading zeros, like "    \
               "01067, stays text anyway. #3 means the third column.",                                        \
   },                                                                                                         \
       {                                                                                                      \
-          .name = "numbers",                                                                                 \
-          .kind = OPTION_TEXT,                                                                               \
-          .offset = offsetof(type, csv.numbers),                                                             \
-          .value = "COLUMN,...",                                                                             \
+          TEXT_OPTION("numbers", "COLUMN,...", offsetof(type, csv.numbers)),                                 \
           .initial_help = "the columns that contain only numbers",                                           \
-          .min = 1,                                                                                          \
           .max = 64 * 1024,                                                                                  \
           .help = "Columns to read as numbers although they contain symbols, as in $9.50 or 12%, or "        \
                   "occasional words, such as n/a. The symbols and words are dropped.",                       \
       },                                                                                                     \
       {                                                                                                      \
-          .name = "missing",                                                                                 \
-          .kind = OPTION_TEXT,                                                                               \
-          .offset = offsetof(type, csv.missing),                                                             \
-          .value = "WORD,...",                                                                               \
+          TEXT_OPTION("missing", "WORD,...", offsetof(type, csv.missing)),                                   \
           .initial_help = "none",                                                                            \
-          .min = 1,                                                                                          \
           .max = 256,                                                                                        \
           .help = "Words that mean \"no value\" in columns of numbers or booleans, such as N/A. Such cells " \
                   "are omitted from the documents.",                                                         \
       },                                                                                                     \
       {                                                                                                      \
-          .name = "last",                                                                                    \
-          .kind = OPTION_NUMBER,                                                                             \
-          .offset = offsetof(type, csv.last),                                                                \
-          .value = "LINE",                                                                                   \
+          NUMBER_OPTION("last", "LINE", offsetof(type, csv.last)),                                           \
           .initial_help = "the last line of the file",                                                       \
           .min = 1,                                                                                          \
           .max = UINT32_MAX,                                                                                 \
           .help = "The last line of the table. Lines below it, such as totals, are ignored.",                \
       },                                                                                                     \
       {                                                                                                      \
-          .name = "decimal",                                                                                 \
-          .kind = OPTION_CHOICE,                                                                             \
-          .offset = offsetof(type, csv.decimal),                                                             \
+          CHOICE_OPTION("decimal", offsetof(type, csv.decimal)),                                             \
           .choices = CSV_DECIMALS,                                                                           \
           .initial = "auto",                                                                                 \
           .help = "The decimal separator: a comma as in 1.234,50, or a point as in 1,234.50.",               \
       },                                                                                                     \
       {                                                                                                      \
-          .name = "separator",                                                                               \
-          .kind = OPTION_CHOICE,                                                                             \
-          .offset = offsetof(type, csv.separator),                                                           \
+          CHOICE_OPTION("separator", offsetof(type, csv.separator)),                                         \
           .choices = CSV_SEPARATORS,                                                                         \
           .initial = "auto",                                                                                 \
           .help = "The character that separates columns.",                                                   \
       },                                                                                                     \
       {                                                                                                      \
-          .name = "quotes",                                                                                  \
-          .kind = OPTION_CHOICE,                                                                             \
-          .offset = offsetof(type, csv.quotes),                                                              \
+          CHOICE_OPTION("quotes", offsetof(type, csv.quotes)),                                               \
           .choices = CSV_QUOTES,                                                                             \
           .initial = "auto",                                                                                 \
           .help = "With double, a cell may be enclosed in double quotes. With none, quotes are ordinary "    \
@@ -77,35 +56,28 @@
                   "swallow rows.",                                                                           \
       },                                                                                                     \
       {                                                                                                      \
-          .name = "exported",                                                                                \
-          .kind = OPTION_FLAG,                                                                               \
-          .offset = offsetof(type, csv.exported),                                                            \
+          FLAG_OPTION("exported", offsetof(type, csv.exported)),                                             \
           .help = "The file is a CSV export from Coracle. Each cell gets its original type back, and the "   \
                   "apostrophe that protected it in spreadsheets is removed.",                                \
       },                                                                                                     \
       {                                                                                                      \
-          .name = "short",                                                                                   \
-          .kind = OPTION_CHOICE,                                                                             \
-          .offset = offsetof(type, csv.short_rows),                                                          \
+          CHOICE_OPTION("short", offsetof(type, csv.short_rows)),                                            \
           .choices = CSV_SHORTS,                                                                             \
           .initial = "refuse",                                                                               \
           .help =                                                                                            \
               "Whether a row may have fewer cells than there are columns. Its last columns are then empty.", \
       },                                                                                                     \
       {                                                                                                      \
-          .name = "header",                                                                                  \
-          .kind = OPTION_NUMBER,                                                                             \
-          .offset = offsetof(type, csv.header),                                                              \
-          .value = "LINE",                                                                                   \
+          NUMBER_OPTION("header", "LINE", offsetof(type, csv.header)),                                       \
           .initial_help = "the first line that is not a title",                                              \
           .min = 1,                                                                                          \
           .max = UINT32_MAX,                                                                                 \
           .help = "The line with the column names. Lines above it are ignored.",                             \
       },                                                                                                     \
   {                                                                                                          \
-    .name = "encoding", .kind = OPTION_TEXT, .offset = offsetof(type, csv.encoding), .value = "NAME",        \
-    .initial_help = "detected, or asked for", .min = 1, .max = 64,                                           \
-    .help = "The file's character encoding, named as in iconv(1), such as windows-1252.",                    \
+    TEXT_OPTION("encoding", "NAME", offsetof(type, csv.encoding)),                                           \
+        .initial_help = "detected, or asked for", .max = 64,                                                 \
+        .help = "The file's character encoding, named as in iconv(1), such as windows-1252.",                \
   }
 
 #endif

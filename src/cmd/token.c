@@ -4,7 +4,6 @@
 #include "cmd/commands.h"
 #include "http/response.h"
 
-#include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -125,32 +124,22 @@ static bool check(const void *values, struct bytes *why) {
 
 static const struct option OPTIONS[] = {
     {
-        .name = "may",
-        .kind = OPTION_CHOICE,
-        .offset = FIELD(may),
+        CHOICE_OPTION("may", FIELD(may)),
         .choices = "nothing|watch|read|write|manage",
         .help = "The token's right; each right includes those before it. watch allows reading metrics and "
                 "the cluster's state. manage allows changing members and tokens.",
     },
     {
-        .name = "collections",
-        .kind = OPTION_TEXT,
-        .offset = FIELD(collections),
-        .value = "NAME,...",
+        TEXT_OPTION("collections", "NAME,...", FIELD(collections)),
         .initial_help = "all for a new token, otherwise unchanged",
-        .min = 1,
         .max = 16 * 1024,
         .allowed = "names, or prefixes followed by *: 'items,carts-*'; or '*' for all",
         .refuse = refuse_collections,
         .help = "Limits the token to these collections. It cannot see any others.",
     },
     {
-        .name = "expires-in",
-        .kind = OPTION_TEXT,
-        .offset = FIELD(expires_in),
-        .value = "TIME",
+        TEXT_OPTION("expires-in", "TIME", FIELD(expires_in)),
         .initial_help = "never for a new token, otherwise unchanged",
-        .min = 1,
         .max = 20,
         .allowed = "days, hours or seconds, such as 90d, 12h or 3600; or never",
         .refuse = refuse_span,
@@ -158,31 +147,22 @@ static const struct option OPTIONS[] = {
                 "token.",
     },
     {
-        .name = "from",
-        .kind = OPTION_PATH,
-        .offset = FIELD(from),
-        .value = "FILE",
+        PATH_OPTION("from", "FILE", FIELD(from)),
         .initial_help = "the node generates a token",
         .help = "Use an existing token, read from the first line of FILE (- is standard input). It must have "
                 "at least 32 characters: letters, digits and -._~+/=.",
     },
     {
-        .name = "done",
-        .kind = OPTION_FLAG,
-        .offset = FIELD(done),
+        FLAG_OPTION("done", FIELD(done)),
         .help = "Finish a renewal: revoke the old token.",
     },
     {
-        .name = "undo",
-        .kind = OPTION_FLAG,
-        .offset = FIELD(undo),
+        FLAG_OPTION("undo", FIELD(undo)),
         .help = "Cancel a renewal: revoke the new token and keep the old one.",
     },
     CLIENT_OPTIONS(struct token_options),
     {
-        .name = "yes",
-        .kind = OPTION_FLAG,
-        .offset = FIELD(yes),
+        FLAG_OPTION("yes", FIELD(yes)),
         .help = "Do not ask for confirmation.",
     },
 };
@@ -249,16 +229,15 @@ static void append_list(const json_t *tokens, struct bytes *out) {
   for (i = 0; i < table.columns; i++) table_cell(&table, "%s", head[i]);
   json_array_foreach(tokens, i, entry) {
     const json_int_t tokens_n = json_integer_value(json_object_get(entry, "tokens"));
-    const char *made = json_string_value(json_object_get(entry, "made"));
     struct bytes span = {0}, collections = {0};
-    char *name = printable_copy(json_string_value(json_object_get(entry, "name")));
-    char *may = printable_copy(json_string_value(json_object_get(entry, "may")));
+    char *name = printable_copy(string_field(entry, "name"));
+    char *may = printable_copy(string_field(entry, "may"));
     append_span(entry, tokens_n > 0 ? "never" : "", &span);
     append_collections(entry, COLLECTIONS_SHOWN_BYTES, &collections);
     table_cell(&table, "%s", name);
     table_cell(&table, "%s", may);
     table_cell(&table, "%d", (int)tokens_n);
-    table_cell(&table, "%.10s", made != NULL ? made : ""); /* the day */
+    table_cell(&table, "%.10s", string_field(entry, "made")); /* the day */
     table_cell(&table, "%s", bytes_text(&span));
     table_cell(&table, "%s", bytes_text(&collections));
     bytes_close(&span);
@@ -271,17 +250,12 @@ static void append_list(const json_t *tokens, struct bytes *out) {
 
 /* ---- Questions ---- */
 
-static const char *text_of(const json_t *entry, const char *member) {
-  const char *text = json_string_value(json_object_get(entry, member));
-  return text != NULL ? text : "";
-}
-
 /* Returns the list's entry of that name, or NULL. */
 static json_t *find_entry(const json_t *tokens, const char *name) {
   json_t *entry;
   size_t i;
   json_array_foreach(tokens, i, entry) {
-    if (strcmp(text_of(entry, "name"), name) == 0) return entry;
+    if (strcmp(string_field(entry, "name"), name) == 0) return entry;
   }
   return NULL;
 }
@@ -291,10 +265,10 @@ static bool has_reader(const json_t *tokens) {
   const json_t *entry;
   size_t i;
   json_array_foreach(tokens, i, entry) {
-    const char *may = text_of(entry, "may");
+    const char *may = string_field(entry, "may");
     const bool reads =
         strcmp(may, rights[READ]) == 0 || strcmp(may, rights[WRITE]) == 0 || strcmp(may, rights[MANAGE]) == 0;
-    if (reads && strcmp(text_of(entry, "name"), ANYONE) != 0) return true;
+    if (reads && strcmp(string_field(entry, "name"), ANYONE) != 0) return true;
   }
   return false;
 }
@@ -303,13 +277,13 @@ static bool has_reader(const json_t *tokens) {
 static bool can_join_others(const struct cluster_view *view, const json_t *tokens) {
   const json_t *anyone = json_array_get(tokens, 0);
   return view->members_n == 1 && view->writes != CLUSTER_WRITES_REFUSED && view->data_bytes.n == 0 &&
-         json_array_size(tokens) == 1 && strcmp(text_of(anyone, "may"), rights[MANAGE]) == 0;
+         json_array_size(tokens) == 1 && strcmp(string_field(anyone, "may"), rights[MANAGE]) == 0;
 }
 
 /* The rights to watch and to manage are for all collections, so a limited token gets them only with
  * --collections '*'. False: client->error says so. */
 static bool keeps_limits(struct client *client, const struct token_options *options, const json_t *entry) {
-  const char *may = options->may != NOT_GIVEN ? rights[options->may] : text_of(entry, "may");
+  const char *may = options->may != NOT_GIVEN ? rights[options->may] : string_field(entry, "may");
   const bool will_be_limited = options->collections != NULL ? is_limited(options->collections)
                                                             : json_object_get(entry, "collections") != NULL;
   if (options->action != SET || !will_be_limited ||
@@ -405,7 +379,7 @@ static bool send_change(struct client *client, const struct token_options *optio
 /* Says what has changed, on standard error: standard output is for the token. `anyone`: the right of requests
  * without a token before the change. */
 static void explain(const struct token_options *options, const json_t *entry, const char *anyone) {
-  const char *name = options->name, *may = text_of(entry, "may");
+  const char *name = options->name, *may = string_field(entry, "may");
   struct bytes text = {0};
   if (options->action == REMOVE) {
     bytes_printf(&text, "The name %s is removed, and its tokens are revoked.\n", name);
@@ -462,8 +436,7 @@ static bool read_from(struct client *client, const char *from, char token[HTTP_T
   if (credentials_read_token(from, token, &why) && strlen(token) < HTTP_TOKEN_BYTES_MIN)
     bytes_printf(&why, "%s has a token shorter than %d characters, which is too easy to guess", from,
                  HTTP_TOKEN_BYTES_MIN);
-  if (why.n > 0) client_fail(client, "--from %.*s", (int)why.n, (const char *)why.data);
-  const bool is_read = why.n == 0;
+  const bool is_read = why.n == 0 || client_fail(client, "--from %s", bytes_text(&why));
   bytes_close(&why);
   return is_read;
 }
@@ -501,7 +474,7 @@ static bool change(struct client *client, const struct token_options *options) {
 
   const struct slice body = slice_of_bytes(&client->reply.body); /* of a removal there is none */
   after = json_loadb(body.n > 0 ? body.at : "{}", body.n > 0 ? body.n : 2, 0, NULL);
-  printable_append(&line, text_of(after, "token"));
+  printable_append(&line, string_field(after, "token"));
   if (line.n > 0) {
     bytes_append_string(&line, "\n");
     protect_output();
@@ -515,7 +488,7 @@ static bool change(struct client *client, const struct token_options *options) {
     client_print_error(client);
     tell_unseen(options);
   } else if (options->client.output == CLIENT_TEXT) {
-    explain(options, after, text_of(json_array_get(tokens, 0), "may"));
+    explain(options, after, string_field(json_array_get(tokens, 0), "may"));
   }
 done:
   explicit_bzero(token, sizeof token);

@@ -5,7 +5,6 @@
 
 #include "base/memory.h"
 #include "csv/internal.h"
-#include "json/text.h"
 
 enum {
   ROWS_TRIED = 1000, /* rows sampled to detect the separator and the title */

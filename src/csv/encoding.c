@@ -1,7 +1,6 @@
 #include "csv/internal.h"
 
 #include <errno.h>
-#include <inttypes.h>
 
 #include "base/utf8.h"
 

@@ -17,8 +17,7 @@
 static int sync_parent(const char *path) {
   struct bytes name = {0};
   bytes_printf(&name, "%s/..", path);
-  bytes_append(&name, "", 1);
-  const int parent = open((const char *)name.data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const int parent = open(bytes_text(&name), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   bytes_close(&name);
   if (parent < 0) return 0;
   const bool has_failed = fsync(parent) != 0 && errno == EIO;

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -373,4 +374,35 @@ int numbered_list(const struct files *files, const char *folder, const char *oth
   *numbers = NULL;
   *n = 0;
   return result > 0 ? CORACLE_EDAMAGED : disk_fault_system(fault, result, "list", folder);
+}
+
+/* ---- Files outside a data directory ---- */
+
+char *files_default_path(const char *variable, const char *below_home, const char *file) {
+  const char *folder = getenv(variable), *home = getenv("HOME");
+  const bool is_given = folder != NULL && folder[0] == '/';
+  struct bytes path = {0};
+  if (!is_given && (home == NULL || home[0] != '/')) return NULL;
+  bytes_printf(&path, "%s%s/coracle%s", is_given ? folder : home, is_given ? "" : below_home, file);
+  return bytes_text(&path);
+}
+
+int files_write_all(int fd, const void *data, size_t n) {
+  for (size_t at = 0; at < n;) {
+    const ssize_t written = write(fd, (const char *)data + at, n - at);
+    if (written >= 0)
+      at += (size_t)written;
+    else if (errno != EINTR)
+      return errno;
+  }
+  return 0;
+}
+
+int files_sync_directory_of(const char *path) {
+  char *copy = memory_strndup(path, strlen(path));
+  const int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const int error = fd >= 0 && fsync(fd) == 0 ? 0 : errno;
+  if (fd >= 0) close(fd);
+  free(copy);
+  return error;
 }

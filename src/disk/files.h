@@ -69,4 +69,11 @@ struct disk_fault {
 };
 __attribute__((format(printf, 2, 3))) void disk_fault_set(struct disk_fault *, const char *format, ...);
 
+/* Returns $`variable`/coracle, or else $HOME`below_home`/coracle, followed by `file`. The caller frees it.
+ * Returns NULL if neither variable has an absolute path: the XDG specification ignores relative ones. */
+char *files_default_path(const char *variable, const char *below_home, const char *file);
+/* These two return 0 or a positive errno value. The second makes the file's name durable. */
+int files_write_all(int fd, const void *data, size_t n);
+int files_sync_directory_of(const char *path);
+
 #endif

@@ -155,22 +155,6 @@ int secret_read(const char *path, uint8_t secret[SECRET_FILE_BYTES], char *why, 
 
 /* ---- Making ---- */
 
-static int sync_directory_of(const char *path) {
-  const char *slash = strrchr(path, '/');
-  struct bytes directory = {0};
-  if (slash == NULL)
-    bytes_append_string(&directory, ".");
-  else
-    bytes_append(&directory, path, slash == path ? 1 : (size_t)(slash - path));
-  bytes_append(&directory, "", 1);
-  int fd = open((const char *)directory.data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  bytes_close(&directory);
-  if (fd < 0) return -1;
-  int result = fsync(fd);
-  close(fd);
-  return result;
-}
-
 /* The file is whole and durable under another name before it gets its own, which link(2) gives to the first
  * process only. */
 int secret_make(const char *path, const uint8_t fresh[SECRET_FILE_BYTES], char *why, size_t why_bytes) {
@@ -184,17 +168,11 @@ int secret_make(const char *path, const uint8_t fresh[SECRET_FILE_BYTES], char *
   fd = mkostemp((char *)temporary.data, O_CLOEXEC); /* mode 0600 */
   if (fd < 0) goto failed;
   secret_format(fresh, text);
-  for (size_t n = 0; error == 0 && n < sizeof text;) {
-    const ssize_t put = write(fd, text + n, sizeof text - n);
-    if (put >= 0)
-      n += (size_t)put;
-    else if (errno != EINTR)
-      error = errno;
-  }
+  error = files_write_all(fd, text, sizeof text);
   if (error == 0 && (fsync(fd) != 0 || link((const char *)temporary.data, path) != 0)) error = errno;
   close(fd);
   unlink((const char *)temporary.data);
-  if (error == 0 && sync_directory_of(path) != 0) error = errno;
+  if (error == 0) error = files_sync_directory_of(path);
   errno = error;
   if (error != 0) goto failed;
   bytes_close(&temporary);

@@ -10,7 +10,6 @@
 #include "base/commit.h"
 #include "coracle/version.h"
 #include "endpoints/endpoints.h"
-#include "endpoints/health.h"
 
 enum api_action root_get(struct exchange *x) {
   static const struct {

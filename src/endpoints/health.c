@@ -6,13 +6,11 @@
  * The leader knows the state of every member. Any other node knows only its own. A problem that both can see
  * has the same text on both, so that a client can drop the duplicate. The codes are public, and are listed in
  * openapi.json; the texts may change. */
-#include "endpoints/health.h"
+#include "endpoints/endpoints.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-
-#include "api/exchange.h"
 
 #define INFO "info"         /* the operator should know, but the cluster is healthy */
 #define WARNING "warning"   /* the cluster needs attention */

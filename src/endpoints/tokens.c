@@ -3,7 +3,6 @@
  *
  * A change reads the store first, makes the whole record of the name anew, and proposes it on the condition
  * that the record is still the one that was read. */
-#include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,6 @@
  * A patch that changes nothing still counts as a write, like a PUT of the same bytes. Clients disagree on
  * when two documents are equal, and one more revision does no harm. */
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "api/access.h"

@@ -4,7 +4,6 @@
 #include "base/utf8.h"
 #include "http/internal.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 /* RFC 9110, chapter 15, and the later ones that servers use (RFC 6585, 8297, 4918). */

@@ -25,12 +25,10 @@
 
 #include "base/memory.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -142,8 +140,7 @@ static bool is_same_folder(const char *path, struct stat *first, bool *is_known)
 static bool is_missing(const char *folder, const char *name) {
   struct bytes path = {0};
   bytes_printf(&path, "%s/%s", folder, name);
-  bytes_append(&path, "", 1);
-  const bool is = access((const char *)path.data, F_OK) != 0 && errno == ENOENT;
+  const bool is = access(bytes_text(&path), F_OK) != 0 && errno == ENOENT;
   bytes_close(&path);
   return is;
 }
@@ -163,9 +160,8 @@ static void look_at_folder(struct disk_thread *t, const char *path) {
   enum { MISSES_MIN = 2 };
   struct bytes log = {0};
   bytes_printf(&log, "%s/log", path);
-  bytes_append(&log, "", 1);
   const bool is_there = is_same_folder(path, &t->folder, &t->has_folder) &&
-                        is_same_folder((const char *)log.data, &t->log_folder, &t->has_log_folder) &&
+                        is_same_folder(bytes_text(&log), &t->log_folder, &t->has_log_folder) &&
                         !lacks_part(t, path);
   bytes_close(&log);
   t->misses = is_there ? 0 : t->misses + 1;

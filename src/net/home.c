@@ -46,19 +46,6 @@ void home_default_name(uint16_t http_port, char name[NODE_NAME_BYTES_MAX + 1]) {
     if (!isalnum((unsigned char)*at) && strchr("-_.", *at) == NULL) *at = '-';
 }
 
-/* The XDG Base Directory Specification says that a relative path in the variable is ignored. */
-int home_append_xdg(const char *variable, const char *below_home, struct bytes *path) {
-  const char *xdg = getenv(variable);
-  const char *home = getenv("HOME");
-  if (xdg != NULL && xdg[0] == '/')
-    bytes_printf(path, "%s/coracle", xdg);
-  else if (home != NULL && home[0] == '/')
-    bytes_printf(path, "%s/%s/coracle", home, below_home);
-  else
-    return CORACLE_ENOTFOUND;
-  return 0;
-}
-
 /* ---- Choosing a folder ---- */
 
 static bool has_same_cluster(const struct folder *a, const struct folder *b) {
@@ -181,8 +168,7 @@ static int on_entry(void *argument, const char *name) {
   char election[ADDRESS_TEXT_MAX];
   if (strlen(name) > NODE_NAME_BYTES_MAX) return 0;
   bytes_printf(&path, "%s/%s", search->place, name);
-  bytes_append(&path, "", 1);
-  const int error = data_dir_owner((const char *)path.data, &owner);
+  const int error = data_dir_owner(bytes_text(&path), &owner);
   bytes_close(&path);
   if (error != 0) return 0;
 
@@ -239,9 +225,9 @@ static void explain_choice(const struct search *search, const struct folder *tak
     home->is_warning = wish->keeps_data && tell_unused(search, NULL, &unused);
     if (home->is_warning)
       bytes_printf(&home->told,
-                   " is new; these existing data directories next to it are not used: %.*s. To use one, pass "
+                   " is new; these existing data directories next to it are not used: %s. To use one, pass "
                    "--data-dir",
-                   (int)unused.n, (const char *)unused.data);
+                   bytes_text(&unused));
     bytes_close(&unused);
     return;
   }
@@ -260,8 +246,8 @@ static void explain_choice(const struct search *search, const struct folder *tak
                  address_is_name(&taken->election) ? "(a name)" : address_format(&taken->election, election));
   else if (tell_unused(search, taken, &unused))
     bytes_printf(&home->told,
-                 "; these data directories of other clusters are not used: %.*s. To use one, pass --data-dir",
-                 (int)unused.n, (const char *)unused.data);
+                 "; these data directories of other clusters are not used: %s. To use one, pass --data-dir",
+                 bytes_text(&unused));
   else
     home->is_warning = false;
   bytes_close(&unused);
@@ -291,8 +277,8 @@ static int open_chosen(struct search *search, struct home *home, char *why, size
     (void)!tell_unused(search, NULL, &unused);
     snprintf(why, why_bytes,
              "%s holds data directories of several clusters, and %s is not one of them: pass --data-dir with "
-             "one of %.*s, or pass --name to start without data",
-             search->place, wish.name, (int)unused.n, (const char *)unused.data);
+             "one of %s, or pass --name to start without data",
+             search->place, wish.name, bytes_text(&unused));
     bytes_close(&unused);
     return CORACLE_ENOTFOUND;
   }
@@ -314,18 +300,17 @@ static int open_chosen(struct search *search, struct home *home, char *why, size
 
 int home_open(struct home *home, const char *given, const struct folders_wish *wish, char *why,
               size_t why_bytes) {
-  struct bytes place = {0};
   if (given != NULL) {
     bytes_append(&home->path, given, strlen(given) + 1);
     home->lock = data_dir_open(given, why, why_bytes);
     return home->lock < 0 ? home->lock : 0;
   }
-  if (home_append_xdg("XDG_DATA_HOME", ".local/share", &place) != 0) {
+  char *place = files_default_path("XDG_DATA_HOME", "/.local/share", "");
+  if (place == NULL) {
     snprintf(why, why_bytes, "neither XDG_DATA_HOME nor HOME is set: pass --data-dir");
     return CORACLE_ENOTFOUND;
   }
-  bytes_append(&place, "", 1);
-  struct search search = {.wish = wish, .place = (const char *)place.data};
+  struct search search = {.wish = wish, .place = place};
   int error = open_chosen(&search, home, why, why_bytes);
   for (int tries = 1; error == CORACLE_EBUSY && !wish->name_is_given && tries < TRIES_MAX; tries++) {
     usleep(TRY_AGAIN_MS * 1000);
@@ -334,7 +319,7 @@ int home_open(struct home *home, const char *given, const struct folders_wish *w
   }
   if (error == 0) why[0] = '\0'; /* of the tries before */
   free(search.folders);
-  bytes_close(&place);
+  free(place);
   return error;
 }
 

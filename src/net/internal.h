@@ -341,12 +341,7 @@ void streams_tell_drained(struct shell *);
 /* Closes all streams at once. */
 void streams_close(struct shell *);
 
-/* ---- udp.c: datagrams, and the system's form of addresses ---- */
-
-/* Fills *out and returns its length. The address must not be of family NONE. */
-socklen_t sockaddr_from_address(const struct address *, struct sockaddr_storage *out);
-/* Returns family NONE for an address that is neither IPv4 nor IPv6. */
-struct address sockaddr_to_address(const struct sockaddr *);
+/* ---- udp.c: datagrams ---- */
 
 /* Binds the node's own socket and starts to receive. It is bound to the election address if that is this
  * node's alone, and otherwise to a port of the election address's host: to `former_port` if that is free (0:
@@ -387,9 +382,6 @@ struct address resolver_wait(struct log *, const struct host_names *, const stru
 
 /* Writes HOSTNAME-PORT. Characters that a name may not have become '-'. */
 void home_default_name(uint16_t http_port, char name[NODE_NAME_BYTES_MAX + 1]);
-/* Appends the folder of this program in one of the XDG base directories, without a NUL: $VARIABLE/coracle, or
- * ~/BELOW_HOME/coracle. CORACLE_ENOTFOUND when the environment has neither. */
-MUST_CHECK int home_append_xdg(const char *variable, const char *below_home, struct bytes *path);
 
 /* A data directory that a node has left beside others, named after the node. */
 struct folder {

@@ -41,8 +41,7 @@ static uint64_t read_limit(const char *folder, const char *name) {
   char text[NUMBER_BYTES_MAX] = "";
   uint64_t limit;
   bytes_printf(&path, "%s/%s", folder, name);
-  bytes_append(&path, "", 1);
-  FILE *file = fopen((const char *)path.data, "re");
+  FILE *file = fopen(bytes_text(&path), "re");
   bytes_close(&path);
   if (file == NULL) return UINT64_MAX;
   if (fgets(text, sizeof text, file) != NULL) text[strcspn(text, "\n")] = '\0';
@@ -67,8 +66,7 @@ static void read_group(struct memory_groups *groups, const char *folder, bool un
   if (limit < groups->limit) groups->limit = limit;
   if (limit >= INT64_MAX / 2) return; /* version 1 has a great number for "none" */
   bytes_printf(&path, "%s/memory.stat", folder);
-  bytes_append(&path, "", 1);
-  const uint64_t used = sum_of((const char *)path.data, unified ? kept_in_version_2 : kept_in_version_1);
+  const uint64_t used = sum_of(bytes_text(&path), unified ? kept_in_version_2 : kept_in_version_1);
   bytes_close(&path);
   const uint64_t left = limit > used ? limit - used : 0;
   if (left < groups->left) groups->left = left;
@@ -97,8 +95,7 @@ struct memory_groups memory_groups_read(const char *membership, const char *root
     for (char *last = group; last != NULL;) {
       struct bytes folder = {0};
       bytes_printf(&folder, "%s%s%s", root, unified ? "" : "/memory", group);
-      bytes_append(&folder, "", 1);
-      read_group(&groups, (const char *)folder.data, unified);
+      read_group(&groups, bytes_text(&folder), unified);
       bytes_close(&folder);
       last = strrchr(group, '/');
       if (last != NULL) *last = '\0';
@@ -360,8 +357,7 @@ static void on_news_due(uv_timer_t *timer) {
     bytes_append_string(&text, text.n > 0 ? "\nWATCHDOG=1" : "WATCHDOG=1");
     service->next_watchdog_ms = now_ms + service->watchdog_ms;
   }
-  bytes_append(&text, "", 1);
-  if (text.n > 1) service_notify((const char *)text.data);
+  if (text.n > 0) service_notify(bytes_text(&text));
   bytes_close(&text);
 }
 

@@ -14,8 +14,6 @@
 #include "base/memory.h"
 
 #include <netdb.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 enum {

@@ -29,7 +29,7 @@ struct start {
   bool hangup_is_ignored; /* SIGHUP is, since before this process began */
   char name[NODE_NAME_BYTES_MAX + 1];
   struct home home; /* the data directory */
-  struct bytes secret_file;
+  char *secret_file;
   bool secret_made; /* by this process, just now */
   uint8_t secret[NODE_SECRET_BYTES];
   uint8_t other_secret[NODE_SECRET_BYTES]; /* all zero: there is none */
@@ -50,23 +50,22 @@ struct start {
 static int find_secret(struct start *start) {
   uint8_t fresh[SECRET_FILE_BYTES];
   const char *given = start->options->secret_file;
-  int error;
-  if (given != NULL) {
-    bytes_append(&start->secret_file, given, strlen(given) + 1);
-    error = secret_read_both(given, start->secret, start->other_secret, start->why, sizeof start->why);
-  } else if (home_append_xdg("XDG_CONFIG_HOME", ".config", &start->secret_file) == 0) {
-    bytes_append(&start->secret_file, "/secret", sizeof "/secret");
+  int error = 0;
+  start->secret_file = given != NULL ? memory_strndup(given, strlen(given))
+                                     : files_default_path("XDG_CONFIG_HOME", "/.config", "/secret");
+  const char *file = start->secret_file;
+  if (file == NULL) {
+    snprintf(start->why, sizeof start->why, "neither XDG_CONFIG_HOME nor HOME is set: pass --secret-file");
+    return STATUS_REFUSED;
+  }
+  if (given == NULL) {
     randombytes_buf(fresh, sizeof fresh);
-    const char *file = (const char *)start->secret_file.data;
     error =
         secret_read_or_make(file, fresh, start->secret, &start->secret_made, start->why, sizeof start->why);
-    if (error == 0)
-      error = secret_read_both(file, start->secret, start->other_secret, start->why, sizeof start->why);
     sodium_memzero(fresh, sizeof fresh);
-  } else {
-    snprintf(start->why, sizeof start->why, "neither XDG_CONFIG_HOME nor HOME is set: pass --secret-file");
-    error = CORACLE_ENOTFOUND;
   }
+  if (error == 0)
+    error = secret_read_both(file, start->secret, start->other_secret, start->why, sizeof start->why);
   if (error != 0) return error == CORACLE_EIO ? STATUS_FAILED : STATUS_REFUSED;
   start->why[0] = '\0'; /* why there was none before */
   return 0;
@@ -182,7 +181,7 @@ static void log_start(struct shell *shell, const struct start *start) {
              start->is_durable
                  ? told
                  : " is not used: with --storage=memory, all data is lost when the process exits");
-  log_printf(&shell->log, NODE_LOG_INFO, "secret file %s%s", (const char *)start->secret_file.data,
+  log_printf(&shell->log, NODE_LOG_INFO, "secret file %s%s", start->secret_file,
              start->secret_made ? " (newly created)" : "");
   for (const char *warning = start->options->warnings; warning != NULL && *warning != '\0';
        warning += strlen(warning) + 1)
@@ -264,7 +263,7 @@ static int run(struct start *start, int listener) {
                            .http_name = is_found ? (struct address){0} : start->http_name,
                            .http = start->http,
                        });
-  shell->secret_file = (const char *)start->secret_file.data;
+  shell->secret_file = start->secret_file;
   memcpy(shell->secrets, start->secret, NODE_SECRET_BYTES);
   memcpy(shell->secrets + NODE_SECRET_BYTES, start->other_secret, NODE_SECRET_BYTES);
   shell->node = make_node(start, shell);
@@ -334,7 +333,7 @@ static int load_and_run(struct start *start, int listener) {
 static int restart(struct start *start) {
   const struct address http = start->http;
   set_signals_for_start();
-  start->secret_file.n = 0;
+  free(start->secret_file);
   const int refused = find_secret(start);
   if (refused != 0) return refused;
   const int listener = listener_bind(&http, &start->http, start->why, sizeof start->why);
@@ -392,7 +391,7 @@ done:
   tell_failure(&start);
   sodium_memzero(start.secret, sizeof start.secret);
   sodium_memzero(start.other_secret, sizeof start.other_secret);
-  bytes_close(&start.secret_file);
+  free(start.secret_file);
   home_close(&start.home);
   return status;
 }

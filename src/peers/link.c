@@ -8,7 +8,6 @@
  *
  * The token admits, the seal proves, the term decides: a stream of the current leader replaces the one before
  * it. Bytes that make no sense end the stream; a new one begins where the logs agree. */
-#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 

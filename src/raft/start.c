@@ -1,8 +1,6 @@
 /* The first event of a server: founding a cluster, or going on with what was durable when it last ended. */
 #include "raft/core.h"
 
-#include <assert.h>
-
 /* ---- Founding ---- */
 
 static int found(struct coracle_raft *raft, const struct coracle_raft_configuration *founding) {

@@ -2,7 +2,6 @@
  * waiting request its result. */
 #include "replica/internal.h"
 
-#include "base/bytes.h"
 #include "base/memory.h"
 #include "base/node.h"
 

@@ -301,18 +301,17 @@ struct demo_options {
 };
 
 static const struct option OPTIONS[] = {
-    {.name = "nodes",
-     .kind = OPTION_NUMBER,
-     .offset = offsetof(struct demo_options, nodes),
-     .value = "N",
-     .initial = "3",
-     .min = DEMO_NODES_MIN,
-     .max = DEMO_NODES_MAX,
-     .help = "How many nodes to start."},
-    {.name = "once",
-     .kind = OPTION_FLAG,
-     .offset = offsetof(struct demo_options, once),
-     .help = "Exit after the demonstration, with status 0, or 1 if a part of it failed."},
+    {
+        NUMBER_OPTION("nodes", "N", offsetof(struct demo_options, nodes)),
+        .initial = "3",
+        .min = DEMO_NODES_MIN,
+        .max = DEMO_NODES_MAX,
+        .help = "How many nodes to start.",
+    },
+    {
+        FLAG_OPTION("once", offsetof(struct demo_options, once)),
+        .help = "Exit after the demonstration, with status 0, or 1 if a part of it failed.",
+    },
 };
 
 static const struct option_command COMMAND = {

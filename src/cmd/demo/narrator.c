@@ -35,12 +35,6 @@ void demo_log_close(struct demo_log *log) {
   *log = (struct demo_log){0};
 }
 
-/* Returns a string field of a JSON log record, or "" if there is no such field. */
-static const char *string_field(const json_t *record, const char *name) {
-  const char *value = json_string_value(json_object_get(record, name));
-  return value != NULL ? value : "";
-}
-
 /* Decodes one line of a node's output. Output that is not a log record, such as a sanitizer's report, is
  * kept as it is and treated as a warning. */
 static struct demo_line *decode_line(struct slice output) {

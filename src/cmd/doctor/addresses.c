@@ -46,6 +46,7 @@ static void *resolve(void *argument) {
   struct place *place = argument;
   const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
   place->error = getaddrinfo(place->host, place->port[0] != '\0' ? place->port : NULL, &hints, &place->found);
+  if (place->found != NULL) place->address = sockaddr_to_address(place->found->ai_addr);
   return NULL;
 }
 
@@ -62,27 +63,11 @@ void places_resolve(struct place *places, size_t n) {
 }
 
 static bool is_loopback(const struct place *place) {
-  struct sockaddr_in in;
-  struct sockaddr_in6 in6;
-  if (place->found == NULL) return false;
-  if (place->found->ai_family == AF_INET6) {
-    memcpy(&in6, place->found->ai_addr, sizeof in6);
-    return IN6_IS_ADDR_LOOPBACK(&in6.sin6_addr);
-  }
-  memcpy(&in, place->found->ai_addr, sizeof in);
-  return ntohl(in.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+  return address_is_loopback(&place->address);
 }
 
 static bool is_wildcard(const struct place *place) {
-  struct sockaddr_in in;
-  struct sockaddr_in6 in6;
-  if (place->found == NULL) return false;
-  if (place->found->ai_family == AF_INET6) {
-    memcpy(&in6, place->found->ai_addr, sizeof in6);
-    return IN6_IS_ADDR_UNSPECIFIED(&in6.sin6_addr);
-  }
-  memcpy(&in, place->found->ai_addr, sizeof in);
-  return in.sin_addr.s_addr == htonl(INADDR_ANY);
+  return place->found != NULL && address_is_wildcard(&place->address);
 }
 
 /* "192.0.2.1" of the first address that was found, or "?" */
@@ -224,19 +209,12 @@ struct socket_row {
 
 /* Whether the socket and a node at `place` exclude each other. [::] takes the IPv4 port too, as a rule. */
 static bool collides(const struct socket_row *row, const struct place *place) {
-  const struct addrinfo *found = place->found;
-  const bool is_ip6 = found->ai_family == AF_INET6;
+  const bool is_ip6 = place->address.family == ADDRESS_IP6;
   const uint32_t any[4] = {0};
-  uint32_t ip[4] = {0};
   if (row->port != (unsigned)strtoul(place->port, NULL, 10)) return false;
   if (memcmp(row->ip, any, sizeof any) == 0 && (row->is_ip6 || !is_ip6)) return true;
   if (is_wildcard(place) && (is_ip6 || !row->is_ip6)) return true;
-  if (is_ip6 != row->is_ip6) return false;
-  if (is_ip6)
-    memcpy(ip, (const char *)found->ai_addr + offsetof(struct sockaddr_in6, sin6_addr), 16);
-  else
-    memcpy(ip, (const char *)found->ai_addr + offsetof(struct sockaddr_in, sin_addr), 4);
-  return memcmp(ip, row->ip, sizeof ip) == 0;
+  return is_ip6 == row->is_ip6 && memcmp(place->address.ip, row->ip, sizeof row->ip) == 0;
 }
 
 /* Returns the inode of the socket in the kernel's table that has the port; 0: none. */

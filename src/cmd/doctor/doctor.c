@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "client/client.h"
 #include "cmd/commands.h"
-#include "cmd/serve.h"
+#include "disk/files.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -134,8 +134,8 @@ static void check_reach(struct examination *e, const struct cluster_view *view) 
   }
   if (n > 0)
     findings_add(&e->findings, VERDICT_OK, "reach", NULL,
-                 "%.*s respond%s to this host, and %s in contact with the leader %s", (int)names.n,
-                 (const char *)names.data, n == 1 ? "s" : "", n == 1 ? "is" : "are", leader->name);
+                 "%s respond%s to this host, and %s in contact with the leader %s", bytes_text(&names),
+                 n == 1 ? "s" : "", n == 1 ? "is" : "are", leader->name);
   bytes_close(&names);
 }
 
@@ -209,71 +209,59 @@ static const char *refuse_peers(const void *field) {
 }
 
 static const struct option OPTIONS[] = {
-    {.name = "election",
-     .kind = OPTION_TEXT,
-     .offset = FIELD(election),
-     .value = "HOST:PORT",
-     .initial = "127.0.0.1:8000",
-     .min = 1,
-     .max = HTTP_URL_AUTHORITY_MAX - 1,
-     .allowed = ADDRESS,
-     .refuse = refuse_address,
-     .help = "The node's UDP address, as for 'coracle serve'."},
-    {.name = "peers",
-     .kind = OPTION_TEXT,
-     .offset = FIELD(peers),
-     .value = "HOST:PORT,...",
-     .initial_help = "none, and all nodes run on one host",
-     .min = 1,
-     .max = (PEERS_MAX + 1) * HTTP_URL_AUTHORITY_MAX,
-     .allowed = "up to 16 addresses, separated by commas",
-     .refuse = refuse_peers,
-     .help = "The election addresses of all nodes. This command sends nothing to them."},
-    {.name = "http",
-     .kind = OPTION_TEXT,
-     .offset = FIELD(http),
-     .value = "HOST:PORT",
-     .initial_help = "127.0.0.1:8001",
-     .min = 1,
-     .max = HTTP_URL_AUTHORITY_MAX - 1,
-     .allowed = ADDRESS,
-     .refuse = refuse_address,
-     .help = "The node's TCP address. If a node runs there, its cluster is checked too."},
-    {.name = "advertise",
-     .kind = OPTION_TEXT,
-     .offset = FIELD(advertise),
-     .value = "HOST[:PORT]",
-     .initial_help = "the address of --http",
-     .min = 1,
-     .max = HTTP_URL_AUTHORITY_MAX - 1,
-     .allowed = "a name or an IP address, with an optional port",
-     .refuse = refuse_host,
-     .help = "The address at which clients and other nodes reach the HTTP port."},
-    {.name = "secret-file",
-     .kind = OPTION_PATH,
-     .offset = FIELD(secret_file),
-     .value = "PATH",
-     .initial_help = "$XDG_CONFIG_HOME/coracle/secret, or ~/.config/coracle/secret",
-     .help = "The file with the cluster's secret."},
-    {.name = "tls-cert",
-     .kind = OPTION_PATH,
-     .offset = FIELD(tls_cert),
-     .value = "PATH",
-     .initial_help = "none, and the node does not use TLS",
-     .help = "The certificate that the node shows to clients."},
-    {.name = "tls-key",
-     .kind = OPTION_PATH,
-     .offset = FIELD(tls_key),
-     .value = "PATH",
-     .initial_help = "the key is in the file of --tls-cert",
-     .help = "The certificate's key."},
+    {
+        TEXT_OPTION("election", "HOST:PORT", FIELD(election)),
+        .initial = "127.0.0.1:8000",
+        .max = HTTP_URL_AUTHORITY_MAX - 1,
+        .allowed = ADDRESS,
+        .refuse = refuse_address,
+        .help = "The node's UDP address, as for 'coracle serve'.",
+    },
+    {
+        TEXT_OPTION("peers", "HOST:PORT,...", FIELD(peers)),
+        .initial_help = "none, and all nodes run on one host",
+        .max = (PEERS_MAX + 1) * HTTP_URL_AUTHORITY_MAX,
+        .allowed = "up to 16 addresses, separated by commas",
+        .refuse = refuse_peers,
+        .help = "The election addresses of all nodes. This command sends nothing to them.",
+    },
+    {
+        TEXT_OPTION("http", "HOST:PORT", FIELD(http)),
+        .initial_help = "127.0.0.1:8001",
+        .max = HTTP_URL_AUTHORITY_MAX - 1,
+        .allowed = ADDRESS,
+        .refuse = refuse_address,
+        .help = "The node's TCP address. If a node runs there, its cluster is checked too.",
+    },
+    {
+        TEXT_OPTION("advertise", "HOST[:PORT]", FIELD(advertise)),
+        .initial_help = "the address of --http",
+        .max = HTTP_URL_AUTHORITY_MAX - 1,
+        .allowed = "a name or an IP address, with an optional port",
+        .refuse = refuse_host,
+        .help = "The address at which clients and other nodes reach the HTTP port.",
+    },
+    {
+        PATH_OPTION("secret-file", "PATH", FIELD(secret_file)),
+        .initial_help = "$XDG_CONFIG_HOME/coracle/secret, or ~/.config/coracle/secret",
+        .help = "The file with the cluster's secret.",
+    },
+    {
+        PATH_OPTION("tls-cert", "PATH", FIELD(tls_cert)),
+        .initial_help = "none, and the node does not use TLS",
+        .help = "The certificate that the node shows to clients.",
+    },
+    {
+        PATH_OPTION("tls-key", "PATH", FIELD(tls_key)),
+        .initial_help = "the key is in the file of --tls-cert",
+        .help = "The certificate's key.",
+    },
     CLIENT_OPTION_CA(struct doctor_options, ca),
-    {.name = "data-dir",
-     .kind = OPTION_PATH,
-     .offset = FIELD(data_dir),
-     .value = "PATH",
-     .initial_help = "$XDG_DATA_HOME/coracle, or ~/.local/share/coracle",
-     .help = "The node's data directory. A small test file is written there and removed again."},
+    {
+        PATH_OPTION("data-dir", "PATH", FIELD(data_dir)),
+        .initial_help = "$XDG_DATA_HOME/coracle, or ~/.local/share/coracle",
+        .help = "The node's data directory. A small test file is written there and removed again.",
+    },
     CLIENT_OPTION_OUTPUT(struct doctor_options, output),
 };
 
@@ -328,7 +316,7 @@ int doctor_command(int argc, char **argv) {
       .survey.ca = options.ca,
       .data_dir = options.data_dir,
       .data_path = options.data_dir != NULL ? memory_strndup(options.data_dir, strlen(options.data_dir))
-                                            : options_default_path("XDG_DATA_HOME", "/.local/share", ""),
+                                            : files_default_path("XDG_DATA_HOME", "/.local/share", ""),
   };
   const char *http = options.http != NULL ? options.http : "127.0.0.1:8001";
   e.survey.credentials = &e.credentials;

@@ -10,6 +10,7 @@
 #ifndef CORACLE_CMD_DOCTOR_DOCTOR_H
 #define CORACLE_CMD_DOCTOR_DOCTOR_H
 
+#include "base/address.h"
 #include "client/survey.h"
 
 #include <jansson.h>
@@ -47,6 +48,7 @@ struct place {
   char host[HTTP_URL_AUTHORITY_MAX]; /* without brackets */
   char port[6];                      /* empty: none was given. "0": any free one */
   struct addrinfo *found;            /* owned; NULL: nothing */
+  struct address address;            /* the first one found; its family is NONE if there is none */
   int error;                         /* of getaddrinfo(3) */
 };
 

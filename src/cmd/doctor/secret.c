@@ -3,10 +3,9 @@
 #include "base/memory.h"
 #include "cli/clock.h"
 #include "client/client.h"
+#include "disk/files.h"
 #include "disk/secret.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -68,7 +67,7 @@ void check_secret(struct examination *e) {
     return;
   }
   char *file = e->secret_file != NULL ? memory_strndup(e->secret_file, strlen(e->secret_file))
-                                      : options_default_path("XDG_CONFIG_HOME", "/.config", "/secret");
+                                      : files_default_path("XDG_CONFIG_HOME", "/.config", "/secret");
   if (file == NULL) {
     findings_add(&e->findings, VERDICT_WRONG, "secret", "Pass --secret-file, or set HOME.",
                  "cannot locate the secret file: neither XDG_CONFIG_HOME nor HOME is set");

@@ -12,12 +12,6 @@
 
 /* ---- The unit ---- */
 
-/* Returns a property as `systemctl show` has it; empty: there is none. */
-static const char *property(const struct examination *e, const char *name) {
-  const char *value = json_string_value(json_object_get(e->unit, name));
-  return value != NULL ? value : "";
-}
-
 /* "coracle.service", or "coracle@b.service" for the data in /var/lib/coracle/b */
 static void name_unit(struct examination *e) {
   static const char folder[] = "/var/lib/coracle/";
@@ -65,7 +59,7 @@ static void read_unit(struct examination *e) {
                  "Run this command again on a host where systemd is running.",
                  "%s is installed, but systemd is not running, so the unit's restrictions were not checked",
                  e->unit_name);
-  if (is_answered && strcmp(property(e, "LoadState"), "loaded") == 0) return;
+  if (is_answered && strcmp(string_field(e->unit, "LoadState"), "loaded") == 0) return;
   json_decref(e->unit);
   e->unit = NULL;
 }
@@ -83,7 +77,7 @@ void user_name(unsigned long uid, char text[USER_TEXT_MAX]) {
 /* Finds the user that the unit names, by name or number; root if it names none. False: there is no such user,
  * and that is reported. */
 static bool find_service_user(struct examination *e, uid_t *uid) {
-  const char *name = property(e, "User");
+  const char *name = string_field(e->unit, "User");
   char *end;
   const unsigned long number = strtoul(name, &end, 10);
   const struct passwd *user = *end == '\0' ? getpwuid((uid_t)number) : getpwnam(name);
@@ -215,7 +209,7 @@ static struct rule find_rule(const struct examination *e, const char *path) {
   };
   struct rule rule = {0};
   for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
-    const char *value = property(e, rules[i].property);
+    const char *value = string_field(e->unit, rules[i].property);
     if (rules[i].value == NULL)
       apply(&rule, path, rules[i].property, rules[i].permission, rules[i].folders, value);
     else if (strcmp(value, rules[i].value) == 0)
@@ -246,8 +240,9 @@ static void check_low_port(struct examination *e, const struct place *place) {
     fclose(file);
   }
   if (port == 0 || port >= atoi(first_free)) return;
-  if (strstr(property(e, "CapabilityBoundingSet"), "cap_net_bind_service") != NULL &&
-      (geteuid() == 0 || strstr(property(e, "AmbientCapabilities"), "cap_net_bind_service") != NULL))
+  if (strstr(string_field(e->unit, "CapabilityBoundingSet"), "cap_net_bind_service") != NULL &&
+      (geteuid() == 0 ||
+       strstr(string_field(e->unit, "AmbientCapabilities"), "cap_net_bind_service") != NULL))
     return;
   findings_add(&e->findings, VERDICT_WRONG, "service",
                "Use a port of 1024 or higher, or give the unit CAP_NET_BIND_SERVICE in both "
@@ -261,17 +256,17 @@ void check_service(struct examination *e) {
   check_low_port(e, e->election);
   check_low_port(e, e->http);
   for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-    if (*property(e, others[i]) == '\0') continue;
+    if (*string_field(e->unit, others[i]) == '\0') continue;
     findings_add(&e->findings, VERDICT_LOOK, "service", NULL,
                  "%s has %s=%s, so the node may see other directories than this command; its access to them "
                  "was not checked",
-                 e->unit_name, others[i], property(e, others[i]));
+                 e->unit_name, others[i], string_field(e->unit, others[i]));
     return;
   }
 
   char *data = real_path(e->data_path);
   const struct rule rule = find_rule(e, data);
-  const char *value = rule.property != NULL ? property(e, rule.property) : "";
+  const char *value = rule.property != NULL ? string_field(e->unit, rule.property) : "";
   if (rule.permission == MAY_WRITE) {
     findings_add(&e->findings, VERDICT_OK, "service", NULL, "%s lets a node write in %s", e->unit_name, data);
   } else if (rule.permission == MAY_WRITE_FOR_NOW) {
@@ -307,7 +302,7 @@ void check_service(struct examination *e) {
 }
 
 uint64_t service_files_max(const struct examination *e, uint64_t own) {
-  const char *limit = property(e, "LimitNOFILE");
+  const char *limit = string_field(e->unit, "LimitNOFILE");
   uint64_t n;
   if (strcmp(limit, "infinity") == 0) return UINT64_MAX;
   return slice_to_u64(slice_of(limit), &n) ? n : own;

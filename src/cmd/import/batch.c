@@ -2,7 +2,9 @@
 
 #include "base/memory.h"
 #include "cli/clock.h"
+#include "http/response.h"
 
+#include <ctype.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -186,21 +188,14 @@ static bool take_documents(void *context, struct slice piece) {
 /* Appends the id for a condition. Without quotes it finds numbers and strings; with them it may have a comma.
  */
 static void append_id(struct bytes *path, struct slice id) {
-  static const char plain[] = "0123456789-ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_.~";
-  enum { DIGITS = 11 }; /* with the sign */
   struct bytes text = {0};
   size_t digits = 0;
-  while (digits < id.n && memchr(plain, id.at[digits], DIGITS) != NULL) digits++;
+  while (digits < id.n && (isdigit((unsigned char)id.at[digits]) || id.at[digits] == '-')) digits++;
   if (digits == id.n)
     bytes_append_slice(&text, id);
   else
     name_quote(id, &text);
-  for (size_t i = 0; i < text.n; i++) {
-    if (memchr(plain, text.data[i], sizeof plain - 1) != NULL)
-      bytes_append(path, &text.data[i], 1);
-    else
-      bytes_printf(path, "%%%02X", text.data[i]);
-  }
+  percent_encode(path, slice_of_bytes(&text));
   bytes_close(&text);
 }
 
@@ -272,7 +267,7 @@ static void take_result(struct import_target *target, struct slice result) {
   if (slice_is(slice_of_bytes(&code), "document_exists"))
     item->exists = true;
   else if (status >= 500 || slice_is(slice_of_bytes(&code), "write_conflict")) /* it can be sent again */
-    client_fail(target->client, "%.*s", (int)detail.n, (const char *)detail.data);
+    client_fail(target->client, "%s", bytes_text(&detail));
   else
     refuse(target, item, slice_of_bytes(&detail));
   bytes_close(&code);

@@ -7,7 +7,6 @@
 
 #include <inttypes.h>
 #include <locale.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -58,49 +57,33 @@ static bool check(const void *values, struct bytes *why) {
 static const struct option OPTIONS[] = {
     CLIENT_OPTIONS(struct import_options),
     {
-        .name = "collection",
-        .kind = OPTION_NAME,
-        .offset = offsetof(struct import_options, collection),
-        .value = "NAME",
+        NAME_OPTION("collection", "NAME", offsetof(struct import_options, collection)),
         .initial_help = "the file's name without its extension",
-        .min = 1,
         .max = COLLECTION_BYTES_MAX,
         .refuse = refuse_collection,
         .help = "The collection to import into.",
     },
     {
-        .name = "existing",
-        .kind = OPTION_CHOICE,
-        .offset = offsetof(struct import_options, existing),
+        CHOICE_OPTION("existing", offsetof(struct import_options, existing)),
         .choices = "fail|replace|merge",
         .initial = "fail",
         .help = "What to do with a document whose id already exists: reject it (fail), replace the existing "
                 "document, or merge its fields into the existing document.",
     },
     {
-        .name = "id",
-        .kind = OPTION_TEXT,
-        .offset = offsetof(struct import_options, csv.id),
-        .value = "COLUMN",
+        TEXT_OPTION("id", "COLUMN", offsetof(struct import_options, csv.id)),
         .initial_help = "the column or field named id",
-        .min = 1,
         .max = 1024,
         .help = "The column or JSON field that holds the document ids, such as an article number. With "
                 "stable ids, importing the file again creates no duplicates.",
     },
     {
-        .name = "new-ids",
-        .kind = OPTION_FLAG,
-        .offset = offsetof(struct import_options, new_ids),
+        FLAG_OPTION("new-ids", offsetof(struct import_options, new_ids)),
         .help = "Generate ids for documents that have none.",
     },
     {
-        .name = "first-id",
-        .kind = OPTION_TEXT,
-        .offset = offsetof(struct import_options, first_id),
-        .value = "ID",
+        TEXT_OPTION("first-id", "ID", offsetof(struct import_options, first_id)),
         .initial_help = "an id based on the current time",
-        .min = 1,
         .max = 64,
         .allowed = "an id printed by an earlier import",
         .refuse = refuse_first_id,
@@ -108,12 +91,8 @@ static const struct option OPTIONS[] = {
                 "duplicating the documents that are already stored.",
     },
     {
-        .name = "documents",
-        .kind = OPTION_TEXT,
-        .offset = offsetof(struct import_options, documents),
-        .value = "FIELD",
+        TEXT_OPTION("documents", "FIELD", offsetof(struct import_options, documents)),
         .initial_help = "the top level of the file",
-        .min = 1,
         .max = 1024,
         .help = "The field of a JSON file that contains the documents, such as features or hits/hits; . is "
                 "the whole file. It must be an array, or an object whose keys become the ids of documents "
@@ -121,9 +100,7 @@ static const struct option OPTIONS[] = {
     },
     TABLE_OPTIONS(struct import_options),
     {
-        .name = "yes",
-        .kind = OPTION_FLAG,
-        .offset = offsetof(struct import_options, yes),
+        FLAG_OPTION("yes", offsetof(struct import_options, yes)),
         .help = "Do not ask questions. Without a terminal the command never asks; pass the answers as "
                 "options instead.",
     },
@@ -167,7 +144,7 @@ static bool refuse_file(const struct import *import, const char *why) {
   struct bytes name = {0};
   import_show(slice_of(strcmp(import->options.file, "-") == 0 ? "standard input" : import->options.file),
               SIZE_MAX, &name);
-  fprintf(stderr, "coracle import: %.*s: %s\n", (int)name.n, (const char *)name.data, why);
+  fprintf(stderr, "coracle import: %s: %s\n", bytes_text(&name), why);
   bytes_close(&name);
   return false;
 }
@@ -281,8 +258,7 @@ static bool choose_collection(struct import *import) {
     bytes_close(&stem);
   }
   const bool is_right = is_collection(slice_of_bytes(&import->collection));
-  bytes_append(&import->collection, "", 1);
-  import->target.collection = (const char *)import->collection.data;
+  import->target.collection = bytes_text(&import->collection);
   return is_right || refuse_file(import, "the file's name is not a valid collection name. Pass "
                                          "--collection=NAME, with letters, digits, '-', '_' and '.'");
 }

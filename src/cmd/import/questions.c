@@ -94,7 +94,7 @@ static bool apply(struct import_reading *reading, const struct csv_answer *answe
   bytes_append_slice(&text, value);
   *(char **)queue_push(&reading->answers) = bytes_text(&text);
   const bool is_set = csv_set_option(&reading->csv, answer->option, bytes_text(&text), &allowed);
-  if (!is_set) fprintf(stderr, "The value must be %.*s.\n", (int)allowed.n, (const char *)allowed.data);
+  if (!is_set) fprintf(stderr, "The value must be %s.\n", bytes_text(&allowed));
   bytes_close(&allowed);
   return is_set;
 }

@@ -1,11 +1,10 @@
 #include "cmd/import/import.h"
 
-#include "base/memory.h"
+#include "disk/files.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -76,13 +75,7 @@ static void make_files(struct import_refused *refused, const struct import_sourc
 }
 
 static void write_file(struct import_refused *refused, struct import_file *file) {
-  for (size_t at = 0; at < file->text.n && refused->error == 0;) {
-    const ssize_t n = write(file->fd, file->text.data + at, file->text.n - at);
-    if (n >= 0)
-      at += (size_t)n;
-    else if (errno != EINTR)
-      refused->error = errno;
-  }
+  if (refused->error == 0) refused->error = files_write_all(file->fd, file->text.data, file->text.n);
   file->text.n = 0;
 }
 
@@ -104,8 +97,8 @@ void import_refuse(struct import_refused *refused, const struct import_source *s
   if (is_table)
     csv_quote(slice_of_bytes(&reason), text);
   else
-    bytes_printf(&refused->reasons.text, "line %" PRIu64 " (%" PRIu64 " in the imported file): %.*s\n",
-                 refused->n, line, (int)reason.n, (const char *)reason.data);
+    bytes_printf(&refused->reasons.text, "line %" PRIu64 " (%" PRIu64 " in the imported file): %s\n",
+                 refused->n, line, bytes_text(&reason));
   const size_t begin = text->n;
   bytes_append_slice(text, document);
   for (size_t i = begin; i < text->n && !is_table; i++)

@@ -6,8 +6,8 @@
  * - Requests that were refused for want of a token (401). An address has REFUSED_MAX of them in
  *   REFUSED_SPAN_MS. Further ones are turned away (429) before anything is done for them, and their
  *   connections end: each guess then takes a new connection.
- * - Connections that have never shown a good token. When places are short, the address that has most of them
- *   makes room (places.c).
+ * - Connections that have never shown a good token. When slots are short, the address that has most of them
+ *   makes room (connection_slots.c).
  *
  * The table is small. An address that finds no room in it is not counted. */
 #include "clients/internal.h"
@@ -21,63 +21,63 @@ static struct address network_of(const struct address *address) {
   return network;
 }
 
-static struct stranger *find(struct clients *c, const struct address *address) {
+static struct source *find(struct clients *c, const struct address *address) {
   const struct address network = network_of(address);
-  for (size_t i = 0; i < c->strangers_n; i++)
-    if (address_equal(&c->strangers[i].network, &network)) return &c->strangers[i];
+  for (size_t i = 0; i < c->sources_n; i++)
+    if (address_equal(&c->sources[i].network, &network)) return &c->sources[i];
   return NULL;
 }
 
 /* Finds the address, or makes an entry for it, in place of the one with the fewest refusals if need be. NULL:
  * all entries have connections, or the address is not known. */
-static struct stranger *find_or_make(struct clients *c, const struct address *address) {
+static struct source *find_or_make(struct clients *c, const struct address *address) {
   if (address->family == ADDRESS_NONE) return NULL;
-  struct stranger *s = find(c, address);
+  struct source *s = find(c, address);
   if (s != NULL) return s;
-  if (c->strangers_n < STRANGERS_MAX) {
-    s = &c->strangers[c->strangers_n++];
+  if (c->sources_n < SOURCES_MAX) {
+    s = &c->sources[c->sources_n++];
   } else {
-    for (struct stranger *each = c->strangers; each < c->strangers + STRANGERS_MAX; each++)
+    for (struct source *each = c->sources; each < c->sources + SOURCES_MAX; each++)
       if (each->clients_n == 0 && (s == NULL || each->forgotten_ms < s->forgotten_ms)) s = each;
     if (s == NULL) return NULL;
   }
-  *s = (struct stranger){.network = network_of(address)};
+  *s = (struct source){.network = network_of(address)};
   list_init(&s->clients);
   return s;
 }
 
 /* ---- Connections ---- */
 
-void strangers_add(struct clients *c, struct client *client) {
-  struct stranger *s = api_is_closed(c->api) ? find_or_make(c, &client->stream->client) : NULL;
+void unauthenticated_add(struct clients *c, struct client *client) {
+  struct source *s = api_is_closed(c->api) ? find_or_make(c, &client->stream->client) : NULL;
   if (s == NULL) return;
-  client->stranger = s;
-  list_append(&s->clients, &client->of_stranger);
+  client->source = s;
+  list_append(&s->clients, &client->of_source);
   s->clients_n++;
 }
 
-void strangers_remove(struct client *client) {
-  if (client->stranger == NULL) return;
-  list_remove(&client->of_stranger);
-  client->stranger->clients_n--;
-  client->stranger = NULL;
+void unauthenticated_remove(struct client *client) {
+  if (client->source == NULL) return;
+  list_remove(&client->of_source);
+  client->source->clients_n--;
+  client->source = NULL;
 }
 
-struct client *strangers_find(struct clients *c) {
+struct client *unauthenticated_find(struct clients *c) {
   enum { CROWD = 16, LOOKS = 64 }; /* fewer connections are usual; hardly one is busy */
-  struct stranger *most = NULL;
-  for (struct stranger *each = c->strangers; each < c->strangers + c->strangers_n; each++)
+  struct source *most = NULL;
+  for (struct source *each = c->sources; each < c->sources + c->sources_n; each++)
     if (each->clients_n >= CROWD && (most == NULL || each->clients_n > most->clients_n)) most = each;
   if (most == NULL) return NULL;
   struct list_link *at = list_first(&most->clients), *next;
   for (int i = 0; i < LOOKS && at != NULL; i++, at = next) {
-    struct client *client = CONTAINER_OF(at, struct client, of_stranger);
+    struct client *client = CONTAINER_OF(at, struct client, of_source);
     const struct node_stream *stream = client->stream;
     const bool reads = stream->undrained_bytes == 0, is_busy = client->calls_n > 0 || stream->out.n > 0;
     const uint64_t since_ms = reads ? client->idle_since_ms : stream->undrained_since_ms;
     next = list_next(&most->clients, at);
     if (stream->closing)
-      strangers_remove(client);
+      unauthenticated_remove(client);
     else if (!client->is_guest && !(reads && is_busy) && c->outbox->now_ms - since_ms >= ASKS_AGAIN_MS)
       return client;
   }
@@ -97,10 +97,10 @@ static bool is_command(const struct client *client) {
          (value.at == NULL || http_credentials(value, storage, &proof) == HTTP_SCHEME_PROOF);
 }
 
-bool strangers_are_turned_away(struct clients *c, const struct client *client) {
+bool unauthenticated_are_turned_away(struct clients *c, const struct client *client) {
   const uint64_t now_ms = c->outbox->now_ms;
   if (now_ms >= c->turned_away_ms) return false; /* no address has had too many */
-  const struct stranger *s = find(c, &client->stream->client);
+  const struct source *s = find(c, &client->stream->client);
   return s != NULL && s->forgotten_ms >= now_ms + REFUSED_SPAN_MS && !is_command(client);
 }
 
@@ -110,12 +110,12 @@ void strangers_note(struct clients *c, struct client *client, const struct call 
   if (client->is_follower) return;
   if (api_call_has_token(&call->api)) {
     client->has_token = true;
-    strangers_remove(client);
+    unauthenticated_remove(client);
   }
   /* Many more may follow, so the connection does not wait for the client to close it. */
   if (call->status == 429) client->stream->ends_at_once = !call->body_streams;
   if (call->status != 401 || (client->has_request && is_command(client))) return;
-  struct stranger *s = find_or_make(c, &client->stream->client);
+  struct source *s = find_or_make(c, &client->stream->client);
   if (s == NULL) return;
   if (s->forgotten_ms < now_ms) s->forgotten_ms = now_ms;
   s->forgotten_ms += EACH_MS;

@@ -1,5 +1,5 @@
-/* Goal: when all places are taken, the client that has been idle for longest makes room for a new one, and
- * nobody else is closed: no request that has come is lost. Other nodes and probes need no place. In a cluster
+/* Goal: when all slots are taken, the client that has been idle for longest makes room for a new one, and
+ * nobody else is closed: no request that has come is lost. Other nodes and probes need no slot. In a cluster
  * that needs tokens, an address from which too much comes without one is held back, and nobody who shows one
  * is; and no line of the log has a token. Method: one node, to which no other node ever speaks, and a host
  * (one_node.h) that carries out what it wants done with its connections. The node leads only where a test has
@@ -75,7 +75,7 @@ static void who_is_busy_stays(void **state) {
   node_free(node);
 }
 
-/* It may be about to ask again: where more clients are at work than there are places, those who are in go on.
+/* It may be about to ask again: where more clients are at work than there are slots, those who are in go on.
  */
 static void who_was_answered_a_moment_ago_stays(void **state) {
   (void)state;
@@ -144,7 +144,7 @@ static void who_takes_long_to_ask_makes_room(void **state) {
   node_free(node);
 }
 
-/* Else they would have all places for half a minute. */
+/* Else they would have all slots for half a minute. */
 static void who_reads_nothing_makes_room(void **state) {
   (void)state;
   start(PLACES);
@@ -336,7 +336,7 @@ static void probes_need_no_place(void **state) {
   node_free(node);
 }
 
-/* Method: all places have half a request. In each turn as many others come as the shell lets in, one of them
+/* Method: all slots have half a request. In each turn as many others come as the shell lets in, one of them
  * a probe, and the rest send nothing, or half a request. */
 static void half_a_request_keeps_no_probe_out(void **state) {
   static const char half[] = "GET /livez HTTP/1.1\r\nHost";
@@ -472,7 +472,7 @@ static void the_turn_of_a_slow_node_ends(void **state) {
   node_free(node);
 }
 
-UNIT(places) {
+UNIT(connection_slots) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(who_has_been_idle_for_longest_makes_room),
       cmocka_unit_test(who_is_busy_stays),
