@@ -18,7 +18,6 @@
 #include <stdlib.h>
 
 #include "api/content.h"
-#include "api/job.h"
 #include "api/leader.h"
 #include "api/parameters.h"
 #include "api/writes.h"
@@ -27,7 +26,6 @@
 #include "bulk/bulk.h"
 #include "bulk/import_reader.h"
 #include "bulk/import_table.h"
-#include "write/document.h"
 #include "write/patch.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
@@ -276,8 +274,7 @@ static void fail_not_led(const struct exchange *x, struct import *i) {
               "The line was not stored, because this node is no longer the leader; send it to the leader.");
   else
     error_set(&error, PROBLEM_NO_LEADER,
-              "The line was not stored, because this node is no longer the leader and knows no new leader "
-              "yet; send it again.");
+              "The line was not stored, because the cluster has no leader now; send it again.");
   fail(i, (struct slice){0}, &error);
 }
 

@@ -28,7 +28,7 @@ static const struct slice no_labels;
 
 /* Appends HELP and TYPE. */
 static void begin_metric(struct bytes *out, const char *name, const char *type, const char *help) {
-    bytes_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
+  bytes_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
 /* Appends name="value" to the text between the braces. Quotes, backslashes and all that is no UTF-8 are
@@ -356,7 +356,7 @@ enum api_action metrics_get(struct exchange *x) {
   gauge(&text, "coracle_connections", "Number of open client connections.", view->report.connections);
   gauge(&text, "coracle_connections_limit", "Maximum number of client connections (--max-connections).",
         view->connections_max);
-  gauge(&text, "coracle_change_streams", "Requests that follow changes (GET /v1/changes).",
+  gauge(&text, "coracle_change_streams", "Number of open change streams (GET /v1/changes).",
         changes_streams_n(x->api));
   if (view->report.requests != NULL) expose_requests(view->report.requests, &text);
   if (view->measures != NULL) expose_process(view, &text);
