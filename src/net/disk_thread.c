@@ -86,6 +86,7 @@ struct disk_thread {
   struct batch *writing; /* owned */
   size_t untidied_bytes; /* written since it last tidied */
   bool tidy_due;
+  uint64_t next_tidy_ns;          /* an idle thread does not begin the next step of tidying before this time */
   struct disk_commit noting;      /* index 0: none is to be noted */
   uint64_t noted_ns;              /* when a commit was last noted */
   uint64_t written_ns;            /* when a batch was last written */
@@ -293,7 +294,8 @@ static enum disk_work wait_for_work(struct disk_thread *t) {
       work = note_ns == 0 ? WORK_NOTE : WORK_END;
       break;
     }
-    if (t->tidy_due) break;
+    if (t->tidy_due && now_ns >= t->next_tidy_ns) break;
+    if (t->tidy_due) note_ns = smaller_of(note_ns, PAUSE_MS * 1000000ull);
     /* The news of a batch's commit comes a moment after it, and is to wait for a pause anyway. So the thread
      * waits that pause out by itself, and the loop need not wake it. */
     if (note_ns == UINT64_MAX && now_ns < paused_ns(t)) note_ns = paused_ns(t) - now_ns;
@@ -325,11 +327,20 @@ static enum disk_work wait_for_work(struct disk_thread *t) {
   return work;
 }
 
+/* Releasing blocks keeps a device busy, above all one that is mounted with `discard`, and syncs queue behind
+ * it. So the thread rests after each step, in proportion to the time that the step took. */
+static uint64_t tidy_rest_end_ns(uint64_t begun_ns) {
+  enum { REST_FACTOR = 4, REST_MS_MAX = 50 };
+  const uint64_t now_ns = uv_hrtime();
+  return now_ns + smaller_of(REST_FACTOR * (now_ns - begun_ns), REST_MS_MAX * 1000000ull);
+}
+
 static void run(void *argument) {
   struct disk_thread *t = argument;
   struct disk_fault fault = {0};
   int error;
   bool is_tidy;
+  uint64_t begun_ns;
   pthread_setname_np(pthread_self(), "coracle-disk");
   for (bool goes_on = true; goes_on;) {
     switch (wait_for_work(t)) {
@@ -354,6 +365,7 @@ static void run(void *argument) {
     case WORK_TIDY:
       /* Files are released faster than they are written, however seldom there is a pause. */
       is_tidy = true;
+      begun_ns = uv_hrtime();
       error = t->forgets
                   ? 0
                   : disk_tidy_some(t->disk, TIDIED_BYTES_MIN + 2 * t->untidied_bytes, &is_tidy, &fault);
@@ -362,6 +374,7 @@ static void run(void *argument) {
                &fault); /* full until another segment has room, not only the one in use */
       t->untidied_bytes = 0;
       t->tidy_due = !is_tidy;
+      t->next_tidy_ns = is_tidy ? 0 : tidy_rest_end_ns(begun_ns);
       break;
     case WORK_END:
       goes_on = false;
