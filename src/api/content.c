@@ -14,7 +14,7 @@ struct slice header_take(struct slice *rest, char separator) {
     if (s.at[n] == '"') is_quoted = !is_quoted;
     if (s.at[n] == '\\' && is_quoted) n++;
   }
-  if (n > s.n) n = s.n; /* a backslash was the last byte */
+  if (n > s.n) n = s.n; /* the text ended with a backslash */
   const size_t taken = n < s.n ? n + 1 : n;
   *rest = (struct slice){s.at + taken, s.n - taken};
   return http_trim((struct slice){s.at, n});
@@ -61,7 +61,7 @@ static const struct {
 } media_types[] = {
     {MEDIA_JSON, "application/json", false},
     {MEDIA_NDJSON, API_STREAMED_TYPE, false},
-    {MEDIA_CSV, "text/csv", true}, /* existing clients that accept both expect JSON */
+    {MEDIA_CSV, "text/csv", true}, /* clients that accept both CSV and JSON expect JSON */
     {MEDIA_TEXT, "text/plain", false},
     {MEDIA_EVENTS, "text/event-stream", false},
     /* Only browsers ask for application/xhtml+xml. Java and others list text/html first, but want JSON. */
@@ -87,7 +87,7 @@ struct preference {
 };
 
 static enum match match_of(struct slice range, const char *name) {
-  const size_t type_n = (size_t)(strchr(name, '/') - name) + 1; /* includes the slash */
+  const size_t type_n = (size_t)(strchr(name, '/') - name) + 1; /* length of "TYPE/", with the slash */
   if (slice_is(range, "*/*")) return MATCH_ANY;
   if (slice_is_caseless(range, name)) return MATCH_EXACT;
   const bool whole_type = range.n == type_n + 1 && range.at[type_n] == '*';
@@ -122,7 +122,7 @@ static bool read_accept(const struct http_request *request, struct preference pr
         struct slice value = header_take(&item, ';');
         if (slice_is_caseless(header_take(&value, '='), "q")) quality = quality_of(http_trim(value));
       }
-      if (slice_is(range, "*")) range = slice_of("*/*"); /* sent by Java up to version 18 */
+      if (slice_is(range, "*")) range = slice_of("*/*"); /* Java up to 18 sends "*" for any type */
       if (quality < 0 || memchr(range.at, '/', range.n) == NULL) continue;
       any = true;
       for (size_t t = 0; t < TYPES_N; t++) {
@@ -237,7 +237,7 @@ void request_append_upload_command(const struct exchange *x, const char *type, s
   request_append_url(x, out);
 }
 
-/* Clients send these unsupported media types for files with many documents, and get a hint on importing. */
+/* Unsupported media types that clients use for files of many documents. The error explains how to import. */
 static const char line_types[] =
     "application/ndjson, application/jsonl, application/x-jsonl, application/jsonlines, "
     "application/x-ldjson, application/x-jsonlines, text/x-ndjson, text/jsonl";
@@ -252,7 +252,7 @@ static void append_advice(const struct exchange *x, struct bytes *out) {
   const struct slice method = request->method_name;
   const bool can_import = header_has_item(accepted, slice_of(API_STREAMED_TYPE));
   if (slice_is(accepted, API_STREAMED_TYPE)) {
-    /* The client may be trying to create a collection. */
+    /* This route only restores backups, but the client may be trying to create a collection. */
     bytes_append_string(out, "To create a collection, POST its first document to /v1/collections/NAME. This "
                              "URL only restores a backup: ");
     request_append_upload_command(x, API_STREAMED_TYPE, out);

@@ -18,9 +18,8 @@ bool prefers_minimal(const struct http_request *);
 
 /* ---- Media types: content.c ---- */
 
-/* Returns the name of a media type, such as "application/json". */
 const char *media_name(enum media);
-/* Returns the type among `produced` (enum media bits) that Accept prefers, or 0 if it allows none. */
+/* Returns the media type in the bit set `produced` that the Accept header prefers, or 0 if it allows none. */
 enum media preferred_media(const struct http_request *, unsigned produced);
 /* Sets x->media to the best type that the route produces, or rejects the request with 406. */
 bool accept_choose(struct exchange *);
@@ -45,7 +44,7 @@ enum { BODY_SMALL_BYTES = 16 * 1024 }; /* a longer text is validated over severa
 struct slice body_text(struct slice sent);
 /* Validates JSON text, and returns the raw value of its "id" field; .at is NULL if it has none. */
 struct slice body_check(const struct api *, struct slice text, struct json_error *);
-/* Starts the same validation in steps, for a long text. json_checker_found() then returns the id. */
+/* Like body_check(), but validates a long text in steps. json_checker_found() then returns the "id" field. */
 struct json_checker *body_checker_new(const struct api *, struct slice text);
 /* Turns a JSON syntax error into an error for the client. */
 void body_syntax_error(const struct json_error *, struct error *);

@@ -4,7 +4,7 @@
 
 #include "api/route.h"
 
-/* All statuses that nodes send. Any other status, which a newer leader may send, counts as STATUS_OTHER. */
+/* The HTTP statuses that have their own counter. Any other status counts as STATUS_OTHER. */
 /* clang-format off */
 #define STATUSES(X) \
   X(101) \

@@ -1,5 +1,5 @@
-/* The state that the framework and the endpoints share: struct api for the node, and struct exchange for one
- * request.
+/* The state that request handling (api/) and the endpoints share: struct api for the node, and struct
+ * exchange for one request.
  *
  * By convention, a function that takes an exchange and returns false or API_RESPONDED has already written the
  * response. A function that takes a struct error only fills that in, and its caller responds. */
@@ -22,17 +22,16 @@ enum {
   WAIT_DEFAULT_MS = 5000, /* how long a request waits for a leader or a read, without ?wait_ms= */
 };
 
-/* The origins that --cors-origin allows. */
 struct origins {
   struct bytes text; /* the origins in the form that browsers send, each followed by a NUL; owned */
-  bool any;          /* the option is "*" */
+  bool any;          /* --cors-origin is "*", which allows every origin */
 };
 
 /* Limits the rate of the log warnings that requests cause. */
 struct warnings {
   uint64_t logged[WARNINGS_PER_HOUR]; /* hashes of the warnings that were already logged */
   size_t logged_n;
-  uint64_t since_ms;            /* time of the first warning; a full table is emptied one hour later */
+  uint64_t since_ms;            /* time of the first warning; `logged` is reset an hour later */
   char text[WARNING_BYTES_MAX]; /* the most recent warning */
 };
 
@@ -42,10 +41,10 @@ struct date_cache {
   char text[sizeof "Sun, 06 Nov 1994 08:49:37 GMT" + 8]; /* empty before the first response */
 };
 
-/* The fields up to `origins` are copied from struct api_options. */
+/* The node-wide state of the HTTP API. The fields up to `origins` are copied from struct api_options. */
 struct api {
   const struct api_routes *routes;
-  char *name; /* owned */
+  char *name; /* this node's name; owned */
   uint64_t seed;
   size_t document_bytes_max;
   uint64_t data_bytes_max;
@@ -58,31 +57,31 @@ struct api {
   uint64_t level;
   struct origins origins;
 
-  char token[TOKEN_DIGITS + 1];                /* the write token in lower-case hex */
-  uint8_t proof_keys[2][HTTP_PROOF_KEY_BYTES]; /* one key derived from each of the cluster's secrets */
-  uint8_t token_key[HTTP_PROOF_KEY_BYTES];     /* the key from which new tokens are derived */
+  char token[TOKEN_DIGITS + 1];                /* hex of the token that other nodes must send to this one */
+  uint8_t proof_keys[2][HTTP_PROOF_KEY_BYTES]; /* keys to verify that a client knows a cluster secret */
+  uint8_t token_key[HTTP_PROOF_KEY_BYTES];     /* the key from which new access tokens are derived */
   uint8_t secret[API_SECRET_BYTES];            /* this process's random key for hash tables */
   struct grants grants;
   struct nonces nonces;
-  bool has_logged_open;   /* the log has warned that other hosts have full access without a token */
+  bool has_logged_open;   /* the warning that other hosts need no token has been logged */
   uint64_t rejected_n[3]; /* numbers of TOKEN_NEEDED, NOT_ALLOWED and TOO_MANY_REQUESTS responses */
   struct warnings warnings;
-  char notice[WARNING_BYTES_MAX]; /* the most recent audit line */
+  char notice[WARNING_BYTES_MAX]; /* the most recent audit log message */
   struct date_cache date;
   uint64_t leader_seen_ms;                  /* when a leader was last known, or else when the node started */
-  struct watchers *watchers;                /* the jobs that sleep until something changes; owned */
-  struct list in_flight[IN_FLIGHT_BUCKETS]; /* hash table of api_call.in_flight, by idempotency key */
-  struct list slots;                        /* the slots that jobs hold, oldest first */
-  struct list displaced;                    /* the slots that were taken away from jobs that must now end */
-  struct state *states;                     /* the list that api_state() searches; owned */
+  struct watchers *watchers;                /* the requests that wait for documents to change; owned */
+  struct list in_flight[IN_FLIGHT_BUCKETS]; /* running requests, hashed by their idempotency key */
+  struct list slots;                        /* concurrency slots that running jobs hold, oldest first */
+  struct list displaced;                    /* concurrency slots that were revoked; their jobs must end */
+  struct state *states;                     /* the endpoints' own state, see api_state(); owned */
 };
 
-/* Describes node-wide state that an endpoint keeps between requests. Its address identifies the state. */
+/* Describes node-wide state that an endpoint keeps between requests. Its address is the lookup key. */
 struct state_type {
   size_t bytes;
   void (*init)(const struct api *, void *state); /* optional; the state starts as all zero */
 };
-/* Returns the state of that type, which is created on first use and freed with the api. */
+/* Returns an endpoint's node-wide state, which is created on first use and freed with the struct api. */
 void *api_state(struct api *, const struct state_type *);
 
 /* Hashes client input with a random key, so that clients cannot provoke hash collisions. */
@@ -106,11 +105,11 @@ struct consistency {
   uint64_t stale_ms_max; /* the value of ?max_stale_ms= */
   uint64_t min_revision; /* the value of ?min_revision=, or 0 */
   uint64_t wait_ms;      /* the value of ?wait_ms=, or WAIT_DEFAULT_MS */
-  bool has_wait_ms;      /* ?wait_ms= was given, so the request waits even if the leader is long gone */
+  bool has_wait_ms;      /* ?wait_ms= was given: wait for a leader even during a long outage */
 };
 
-/* The context of a request during one call into the api. A job continues with a new exchange for each step,
- * in which only the fields up to `waiter` are set. */
+/* One HTTP request and its response, as an endpoint sees them. A long-running request (job.h) gets a new
+ * exchange for each step, in which only the fields up to `waiter` are set. */
 struct exchange {
   struct response response;
   struct api *api;
@@ -118,9 +117,9 @@ struct exchange {
   struct replica *replica;
   struct api_call *call;
   const struct route *route;
-  void *waiter; /* the caller's handle for the request, which the replica returns with each result */
+  void *waiter; /* identifies the request to the replica, which returns it with each result */
   const struct http_request *request;
-  const struct api_arrival *arrival; /* all zero once the request has waited */
+  const struct api_arrival *arrival; /* when and how the request arrived; all zero after a wait */
   struct slice collection;           /* the collection in the path; .at is NULL if the route has none */
   struct slice id;                   /* the id in the path; .at is NULL if the route has none */
   struct slice body;                 /* the request body without a byte order mark */
@@ -130,7 +129,7 @@ struct exchange {
   enum media media; /* the media type that was chosen for the response */
 };
 
-/* Returns a new exchange for the call, without the request. */
+/* Returns an exchange in which only the fields up to `waiter` are set. Its `request` is NULL. */
 struct exchange exchange_new(struct api *, const struct api_view *, struct replica *, struct api_call *,
                              void *waiter, struct bytes *out);
 

@@ -77,7 +77,7 @@ enum api_action respond_outcome_unknown(const struct response *r) {
   return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
 }
 
-/* ---- Another node leads ---- */
+/* ---- Redirecting, forwarding or rejecting a write on a follower ---- */
 
 /* Returns true if the client can probably follow a redirect to the leader's own address. A client behind a
  * proxy or a published port can reach only one node. A proxy that adds no headers usually shows itself by
@@ -85,8 +85,8 @@ enum api_action respond_outcome_unknown(const struct response *r) {
 static bool can_follow_redirect(const struct exchange *x) {
   const struct http_request *request = x->request;
   if (http_request_is_of_proxy(request) || http_request_header(request, HTTP_ORIGIN).at != NULL) return false;
-  /* A plain HTTP client may not trust the leader's certificate, and an HTTPS client must not be sent to plain
-   * HTTP. */
+  /* Do not redirect between HTTP and HTTPS. A plain HTTP client may not trust the leader's certificate, and
+   * an HTTPS client must not lose its encryption. */
   if (x->call->by_https != x->view->leader->has_tls) return false;
   /* A client that generates a chunked import on the fly cannot send it again after a 307. It would send an
    * empty import, which would succeed unnoticed. */
@@ -107,12 +107,12 @@ static enum api_action follower_write(struct exchange *x) {
     end_leader_problem(&x->response, &body);
     return API_RESPONDED;
   case API_REDIRECT:
-    /* After a cross-origin redirect a browser sends "Origin: null", which the leader would reject. */
+    /* Do not redirect another node's web console: the browser would send "Origin: null" and be rejected. */
     redirects = x->call->member_origin == NULL;
     break;
   case API_AUTO:
-    /* Clients drop Authorization when redirected to another port. That matters only if the cluster has
-     * tokens. */
+    /* Clients drop the Authorization header when redirected to another port, so a request that needs its
+     * credentials is forwarded instead. */
     redirects = !x->view->leader_http_unreachable && can_follow_redirect(x) && !x->call->is_proven &&
                 (!x->call->has_token || x->api->grants.n == 0);
     break;
@@ -172,7 +172,7 @@ static void append_line(struct bytes *out, struct slice name, struct slice value
 
 void api_forward_request(struct api *api, const struct api_view *view, const struct api_call *call,
                          const struct http_request *request, struct bytes *out) {
-  /* These headers are hop-by-hop, or are replaced below. This node has already checked Origin. */
+  /* These headers are not forwarded: they are hop-by-hop, replaced below, or already checked (Origin). */
   static const char *const dropped[] = {"Authorization",
                                         "Connection",
                                         "Content-Length",
@@ -208,7 +208,7 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
     if (is_copied) append_line(out, field->name, field->value);
   }
   access_write_sender(api, call, out);
-  if (view->leader_token == NULL) access_write_token(call, out);      /* an older leader has no tokens */
+  if (view->leader_token == NULL) access_write_token(call, out);      /* old leaders know no access tokens */
   bytes_printf(out, "Via: 1.1 coracle-%016" PRIx64 "\r\n", view->id); /* RFC 9110, 7.6.3 */
   if (request->streams) {
     bytes_append_string(out, "Transfer-Encoding: chunked\r\n\r\n");
@@ -259,8 +259,8 @@ void api_forward_stream(struct api *api, const struct api_call *call, int status
   http_response_stream(out, NULL, call->keep_alive, call->http_1_0);
 }
 
-/* Returns true if the body has the problem's code. Client text in the body cannot fake it, because its quotes
- * are escaped. */
+/* Returns true if the error response `body` has the given problem code. Client text quoted in the body cannot
+ * cause a false match, because its quotation marks are escaped. */
 static bool has_code(struct slice body, enum problem problem) {
   char member[64];
   const int n = snprintf(member, sizeof member, "\"code\":\"%s\"", problem_code(problem));
@@ -281,9 +281,10 @@ bool api_forward_can_retry(int status, struct slice body, bool sent_before) {
   }
 }
 
-/* A 5xx response settles nothing: the leader has not checked whether the first attempt took effect. Neither
- * does a 4xx response to a patch, unless it is a replay. Such a patch never reached the log, so its key is
- * not recorded, and the first attempt may still succeed. */
+/* Returns true if the leader's response to a resent write shows whether the write took effect. A 5xx does
+ * not, because the leader has not checked the first attempt. Nor does a 4xx to a patch, unless it is a
+ * replay: the rejected patch never reached the log, so its idempotency key is not recorded and the first
+ * attempt may succeed. */
 bool api_forward_is_decided(const struct api_call *call, struct slice response) {
   static const char version[] = "HTTP/1.1 ", replayed[] = "\r\nIdempotency-Replayed: ";
   enum { VERSION_BYTES = sizeof version - 1 };

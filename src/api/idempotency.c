@@ -90,9 +90,10 @@ static void digest_request(const struct exchange *x, const char *variant,
   bytes_close(&text);
 }
 
-/* Sets call->once.key, and returns the shared key if that is a different one. A token that is limited to some
- * collections has its own keys, unless a member is too old for that. The choice is made again for each lookup
- * and proposal, so that no such token writes a shared key after the cluster's version was raised. */
+/* Sets call->once.key, the hash under which the store records the idempotency key. A token that is limited to
+ * some collections gets its own namespace of keys, if all members support that; the hash without the
+ * namespace is then returned, else NULL. This runs for each lookup and proposal, because the cluster may be
+ * upgraded meanwhile. */
 static const uint8_t *choose_key(struct exchange *x) {
   struct api_call *call = x->call;
   const struct grant *grant = call->grant;
@@ -110,7 +111,7 @@ void idempotency_add_key(struct exchange *x, struct command *command) {
   command->shared_key = command->once != NULL ? choose_key(x) : NULL;
 }
 
-/* Returns true, and fills in the original outcome, if the store knows the request's key. */
+/* Returns true, and fills in the original outcome, if the request's idempotency key is in the store. */
 static bool find_first_try(struct exchange *x, struct store_result *first) {
   *first = (struct store_result){0};
   return idempotency_once(x->call) != NULL &&
@@ -159,8 +160,8 @@ void idempotency_set_location(struct exchange *x, struct slice id, bool is_gener
   if (is_generated) ulid_pack(id.at, call->once.note);
 }
 
-/* The call stays in the hash bucket of its original key, where it is no longer found. A concurrent retry then
- * gets no 409, which is harmless: the store still applies only one of them. */
+/* The request stays in the in-flight table under its original idempotency key, so a concurrent retry does not
+ * find it and gets no 409. That is harmless: the store still applies only one of the two. */
 void idempotency_skip_lost_create(struct exchange *x) {
   uint8_t *key = x->call->shared_key, next[COMMAND_DIGEST_BYTES];
   struct store_result first;
@@ -170,7 +171,7 @@ void idempotency_skip_lost_create(struct exchange *x) {
   }
 }
 
-/* ---- Replays ---- */
+/* ---- Responding to a retry with the original outcome ---- */
 
 /* Replays a successful response. The original body is not stored, so the replay has none. */
 static void replay_success(const struct response *a, const struct api_call *call,
@@ -186,7 +187,7 @@ static void replay_success(const struct response *a, const struct api_call *call
     struct bytes location = {0};
     char made[ULID_CHARACTERS];
     bytes_append_slice(&location, slice_of_bytes(&call->location));
-    /* `location` ends with an id that was generated for this retry. The key's note holds the original id. */
+    /* `location` ends with an id generated for this retry. Replace it by the original id, saved in `note`. */
     if (memcmp(first->note, none, sizeof none) != 0) {
       ulid_unpack(first->note, made);
       memcpy(&location.data[location.n - sizeof made], made, sizeof made);

@@ -1,4 +1,4 @@
-/* Runs jobs: their steps, their results from the replica, and their end. */
+/* Runs jobs, which are requests that take several turns of the event loop or several Raft operations. */
 #include "api/job.h"
 
 #include <assert.h>
@@ -59,8 +59,8 @@ bool job_try_propose(struct exchange *x, struct job *job, const struct command *
   return true;
 }
 
-/* The replica frees one view at a time, a little in each turn, but many short lists can finish in one turn.
- * Most of their views share all records with the store, and are freed here at once. */
+/* Small views are freed at once, because the replica frees only one view at a time in the background and
+ * could fall behind. Most views are cheap to free, since they share all their records with the store. */
 void job_release_view(const struct job *job, struct store_view *view) {
   enum { RECORDS_AT_ONCE = 64 };
   if (job->replica == NULL)
@@ -114,7 +114,7 @@ enum api_action job_complete(struct exchange *x, struct replica_result *result) 
   return end_when_responded(x, job->proposals_n > 0 ? API_WAITING : API_RESPONDED);
 }
 
-/* ---- Jobs that sleep until something changes ---- */
+/* ---- Jobs that wait for documents to change ---- */
 
 bool api_changes_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
   return watchers_are_due(api->watchers, replica, now_ms);

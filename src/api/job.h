@@ -27,31 +27,30 @@ struct job_type {
   enum api_action (*step)(struct exchange *, struct job *, size_t *budget);
   /* Handles a result from the replica, unless the client has disconnected. NULL if the job never waits. */
   enum api_action (*result)(struct exchange *, struct job *, struct replica_result *result);
-  /* Frees the job. */
   void (*release)(struct job *);
 };
 
 struct job {
   size_t bytes; /* size of the job's buffers, which counts against the clients' memory; set by the job */
   const struct job_type *type;
-  struct replica *replica; /* set for release(); NULL if the node is shutting down */
+  struct replica *replica; /* valid only in release(); NULL if the node is shutting down */
   bool is_reading;         /* the job waits for a read, and has no pending proposals */
   unsigned proposals_n;    /* number of proposals that have no result yet */
   bool abandoned;          /* the client has disconnected */
   bool is_denied;          /* the client has lost its rights; the job ends when all proposals have results */
 };
 
-/* Turns the request into a job, which the call then owns. Returns API_WORKING. */
+/* Turns the request into a job. x->call owns the job from then on. Returns API_WORKING. */
 enum api_action job_begin(struct exchange *, struct job *, const struct job_type *);
-/* Waits for a linearizable read. If the verdict is not REPLICA_READABLE, pass it to job_reject_read(). */
+/* Waits until a linearizable read is possible. If the wait fails, job_reject_read() writes the response. */
 enum api_action job_read(struct exchange *, struct job *);
 enum api_action job_reject_read(struct exchange *, enum replica_verdict);
-/* A ready-made step() for a job that only waits for results, beginning with that of job_read(). */
+/* A step() callback that only calls job_read(), for a job that does all its work in result(). */
 enum api_action job_step_read(struct exchange *, struct job *, size_t *budget);
 /* Waits until the next log entry is applied (REPLICA_READABLE), or for `wait_ms` (REPLICA_TOO_LATE). */
 enum api_action job_wait(struct exchange *, struct job *, uint64_t wait_ms);
-/* Proposes a command that has passed writes_check_space(). Returns API_WAITING, or responds if memory runs
- * out. If the verdict is not REPLICA_APPLIED, pass it to respond_not_applied(). */
+/* Proposes a command to Raft; call writes_check_space() first. Returns API_WAITING, or responds with an error
+ * if memory runs out. If the command is not applied in the end, respond with respond_not_applied(). */
 enum api_action job_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes);
 /* Like job_propose(), but returns false and writes no response if memory runs out. */
 bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes,
@@ -59,25 +58,25 @@ bool job_try_propose(struct exchange *, struct job *, const struct command *, ui
 /* Frees a store view without blocking the event loop. Call this only from release(). */
 void job_release_view(const struct job *, struct store_view *);
 
-/* The framework passes the results for a job to job_complete(), and ends a job with job_close(). */
+/* job_complete() delivers a result from the replica to the request's job. job_close() frees the job. */
 enum api_action job_complete(struct exchange *, struct replica_result *);
 void job_close(struct replica *, struct api_call *);
 
-/* ---- Slots limit the number of concurrent jobs of one kind: slots.c ---- */
+/* ---- Concurrency slots, which limit how many jobs of one kind run at once: slots.c ---- */
 
-/* The address of this struct identifies the kind. */
+/* A kind of job whose concurrency is limited. Kinds are compared by the address of this struct. */
 struct slot_kind {
-  size_t max;       /* number of slots on each node */
+  size_t max;       /* most jobs of this kind that a node runs at once */
   const char *name; /* the jobs' name in the error message, such as "exports" */
 };
 
-/* Gives the request a slot until its job ends, or rejects it with 503. */
+/* Counts the request against the concurrency limit until its job ends. At the limit, rejects it with 503. */
 bool slot_take(struct exchange *, const struct slot_kind *);
-/* Gives the request a slot regardless of the limit. */
+/* Like slot_take(), but succeeds even if the concurrency limit is reached. */
 void slot_add(const struct exchange *, const struct slot_kind *);
-/* Counts the slots that the named token holds, or all slots of the kind if `name` is NULL. */
+/* Counts the running jobs of a kind for the access token `name`, or for all clients if `name` is NULL. */
 size_t slots_count(const struct api *, const struct slot_kind *, const char *name);
-/* Releases the call's slot, if it has one. */
+/* Stops counting the request against its concurrency limit, if it was counted. */
 void slot_release(struct api_call *);
 
 #endif

@@ -6,7 +6,7 @@
 
 /* Returns true if this node is the leader and accepts writes. */
 bool leader_can_write(const struct api_view *, struct error *);
-/* Returns true if this node is the leader. Otherwise *action is the request's next step. */
+/* Returns true if this node is the leader. Otherwise *action says to wait, forward or just respond. */
 bool leader_is_here(struct exchange *, enum api_action *action);
 /* Returns the time until which the request may wait for a leader, or 0. Once the cluster has been without a
  * leader for WAIT_DEFAULT_MS, only requests with ?wait_ms= wait. */

@@ -1,4 +1,4 @@
-/* Checks where a request comes from. */
+/* Checks a request's Origin and Host headers, writes CORS headers, and requires HTTPS from other hosts. */
 #include "api/origin.h"
 
 #include <ctype.h>
@@ -19,7 +19,7 @@
  * Origin names a page from another site. That page may use the node if --cors-origin lists its origin (CORS,
  * in the Fetch standard, 3.2).
  *
- * The console switches to another node when the node that served it fails. So each node also allows the
+ * The web console switches to another node when the node that served it fails. So each node also allows the
  * origins of all current members. This adds no risk: a program that can serve pages at a member's address
  * could also pose as that member. Other hosts and ports, even on loopback, gain nothing from this rule.
  *
@@ -51,7 +51,7 @@ static bool is_host_name(struct slice s) {
   return s.n > 0;
 }
 
-/* Splits SCHEME://HOST[:PORT]. Returns NULL, or an error text for api_origins_fault(). */
+/* Splits SCHEME://HOST[:PORT] into its parts. Returns NULL, or an error message if it is malformed. */
 static const char *split_origin(struct slice origin, struct slice *scheme, struct slice *host,
                                 struct slice *port) {
   static const char malformed[] =
@@ -153,7 +153,7 @@ static bool is_name_of_this_host(const struct api *api, struct slice authority) 
   return is_address(host, &address) && (address_is_loopback(&address) || is_same_host(&address, &api->http));
 }
 
-/* Returns true if the path is empty, or consists of segments of unreserved characters other than "." and
+/* Returns true if the path is empty, or has only segments of unreserved characters other than "." and
  * "..". */
 static bool is_plain_path(struct slice path) {
   while (path.n > 0) {
@@ -194,8 +194,8 @@ bool origin_host_is_own(const struct exchange *x) {
          (api->loopback && is_name_of_this_host(api, authority));
 }
 
-/* Returns true if this node's own port served the page, so that Origin equals the request's scheme and Host.
- * A proxy may change both, and then Sec-Fetch-Site decides. Browsers send that header only over HTTPS and on
+/* Returns true for a same-origin request: Origin equals the request's scheme and Host. A proxy may change
+ * both, so Sec-Fetch-Site: same-origin is accepted too. Browsers send that header only over HTTPS and on
  * loopback, where the page's name cannot be spoofed (Fetch Metadata, 2.3 and 4). */
 static bool is_own_origin(const struct http_request *request, struct slice origin, bool by_https) {
   const char *scheme = api_scheme(by_https);
@@ -234,8 +234,8 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
     struct slice member_port, member_host = split_host(slice_of(member->http), &member_port);
     uint64_t member_number;
     if (!is_port(member_port, &member_number) || member_number != number) continue;
-    /* A member with a certificate serves plain HTTP pages only on loopback. Any other plain page from its
-     * address may have been forged in transit. */
+    /* The origin's scheme must be the one that the member serves. A member with HTTPS also serves plain HTTP,
+     * but such a page is trusted only on loopback, because elsewhere it may have been forged in transit. */
     if (is_https != member->has_tls && (is_https || !is_loopback)) continue;
     /* The page's host must be the member's name, or the address that the name resolves to. */
     if (slice_equal_caseless(host, member_host) ||
@@ -247,7 +247,7 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
 }
 
 bool origin_check(struct exchange *x) {
-  enum { WARNED_NAME_BYTES_MAX = 160 }; /* a longer name is unlikely to come from a browser */
+  enum { WARNED_NAME_BYTES_MAX = 160 }; /* longer hosts and origins are not logged */
   const struct http_request *request = x->request;
   const size_t origins_n = http_request_header_count(request, HTTP_ORIGIN);
   const struct slice origin = http_request_header(request, HTTP_ORIGIN);
@@ -313,8 +313,8 @@ void cors_headers(const struct origins *origins, const char *granted, struct byt
 
 /* Allows the headers that the API knows, and every other header that the page asks for, because libraries add
  * their own (X-Requested-With, traceparent, ...). This is safe: only allowed origins get here, and no header
- * gives them more rights, since there are no cookies and no page knows the write token. The wildcard "*" is
- * not used because it does not cover Authorization. */
+ * gives them more rights, since there are no cookies and no page knows the token that nodes use with each
+ * other. The wildcard "*" is not used because it does not cover Authorization. */
 void cors_preflight_headers(const struct exchange *x, struct slice methods) {
   enum { PREFLIGHT_MAX_AGE_S = 7200 }; /* the largest value that all browsers accept */
   const struct http_request *request = x->request;
@@ -346,7 +346,7 @@ void cors_preflight_headers(const struct exchange *x, struct slice methods) {
  * commands, probes and proxies, may use plain HTTP. Other hosts may not, so that a misconfigured client does
  * not send documents and tokens unencrypted without anyone noticing. */
 
-/* Returns true if a browser is opening a URL of this node, or loading one of the console's files. */
+/* Returns true if a browser is opening a URL of this node, or loading one of the web console's files. */
 static bool is_navigation(const struct exchange *x) {
   const enum http_method method = x->request->method;
   if ((method != HTTP_GET_ && method != HTTP_HEAD_) || x->request->http_1_0) return false;
@@ -359,8 +359,8 @@ bool https_check(struct exchange *x) {
   const struct api_arrival *arrival = x->arrival;
   struct bytes url = {0}, body = {0};
   if (!x->api->has_tls || arrival->is_encrypted || arrival->is_local || arrival->by_follower) return true;
-  /* Health probes reveal nothing. Nodes encrypt their own traffic, except for a follower's status query and
-   * the writes that old followers forward. Both carry the write token. */
+  /* Plain HTTP is allowed for health probes, which reveal nothing. It is also allowed for other nodes, which
+   * show this node's token: a follower's status query and writes from old followers are not encrypted. */
   if (x->route->flags & ROUTE_PLAIN_HTTP) return true;
   if (request_is_forwarded(request) || authorization_of(x->api, request) == AUTHORIZATION_RIGHT) return true;
 

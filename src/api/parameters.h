@@ -8,7 +8,7 @@
 enum { EXPIRES_IN_MAX_S = 315360000 };
 #define EXPIRES_IN_ALLOWED "a whole number of seconds from 1 to 315360000 (ten years)"
 
-/* The framework itself acts on the parameters in these tables, if a route lists them. */
+/* Query parameters that api/ handles itself for every route that lists them, so endpoints need not. */
 extern const struct parameter staleness_parameters[], revision_parameters[], wait_parameters[],
     expiry_parameters[];
 
@@ -31,7 +31,7 @@ static inline bool parameter_is(const struct exchange *x, const char *name, cons
 uint64_t parameter_number(const struct exchange *, const char *name, uint64_t fallback);
 /* Returns the time to live from ?expires_in= in milliseconds, or 0 if the request does not have it. */
 uint64_t parameter_ttl_ms(const struct exchange *);
-/* Parses an expires_in value from a request body or a backup. Returns false if it is out of range. */
+/* Parses a time to live in seconds from a request body or a backup. Returns false if it is out of range. */
 bool expiry_parse(struct slice seconds, uint64_t *ttl_ms);
 
 /* Rejects the request for an invalid value. `allowed` describes the valid values. */

@@ -95,8 +95,8 @@ static void set_condition(struct command *command, uint64_t revision, const stru
                           const struct tags *none_match) {
   const bool creates = command->condition == COMMAND_CREATE;
   if (match->present && (none_match->present || creates)) {
-    /* This condition always fails, since no document has revision 0. The command is still proposed, so that
-     * the 412 shows the document as it is at that point in the log. */
+    /* If-Match cannot hold together with If-None-Match or a create, so require the impossible revision 0. The
+     * command is still proposed, so that the 412 shows the document as it is at that point in the log. */
     command->condition = COMMAND_IF_REVISION;
     command->revision = 0;
   } else if (none_match->present) {
@@ -104,7 +104,7 @@ static void set_condition(struct command *command, uint64_t revision, const stru
   } else if (match->any) {
     command->condition = COMMAND_IF_PRESENT;
   } else if (match->present) {
-    /* A command holds only one revision. From a list, take the one that matches now, or else the newest. */
+    /* A command can require only one revision. Of several ETags, use the current one, or else the newest. */
     command->condition = COMMAND_IF_REVISION;
     command->revision = match->matches ? revision : match->newest;
   }
@@ -116,9 +116,10 @@ void preconditions_adjust_delete(const struct exchange *x, struct command *comma
   if (command->condition == COMMAND_IF_PRESENT) {
     command->condition = COMMAND_ALWAYS;
   } else if (command->condition == COMMAND_IF_REVISION) {
-    /* A missing document cannot reappear with that revision if the revision is already applied here, or is
-     * not yet committed, so that no client has seen it. A revision in between may have been read on a node
-     * that is ahead of this one. */
+    /* If the document is missing here, require that it is absent, which yields 404. That is safe only if it
+     * cannot still appear with the If-Match revision: the revision is already applied here, or is
+     * uncommitted, so no client has seen it. A revision in between may have been read on a node that is ahead
+     * of this one. */
     const bool cannot_reappear =
         command->revision <= store_revision(store) || command->revision > x->view->commit;
     if (!cannot_reappear || store_get(store, command->collection, command->id) != NULL) return;

@@ -1,5 +1,4 @@
-/* Writes the parts that all responses share: the status line, common headers, JSON fields, and problem
- * details. */
+/* Writes what all responses share: the status line, common headers, JSON fields, and problem details. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -229,7 +228,7 @@ void response_document_path(const struct response *r, struct slice collection, s
   percent_encode(out, id);
 }
 
-/* ---- Problems ---- */
+/* ---- Error responses (problem details, RFC 9457) ---- */
 
 static const struct {
   int status;
@@ -280,14 +279,14 @@ void problem_open(struct bytes *out, enum problem problem, const char *detail, .
 }
 
 void response_begin_problem(const struct response *r, enum problem problem) {
-  enum { RETRY_AFTER_S = 1 }; /* elections and promotions take well under a second */
+  enum { RETRY_AFTER_S = 1 }; /* an election takes well under a second */
   const int status = problem_status(problem);
   r->api->rejected_n[0] += problem == PROBLEM_TOKEN_NEEDED;
   r->api->rejected_n[1] += problem == PROBLEM_NOT_ALLOWED;
   r->api->rejected_n[2] += problem == PROBLEM_TOO_MANY_REQUESTS;
   response_begin(r, status, CACHE_NO_STORE);
   if (status == 503 || status == 429) http_response_header_u64(r->out, "Retry-After", RETRY_AFTER_S);
-  /* The challenge lets a command on the node's host authenticate even before the node knows the tokens. */
+  /* Until tokens are loaded, a 503 also gets WWW-Authenticate, so the CLI can use the cluster secret. */
   if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && r->view->lacks_tokens)) access_challenge(r);
 }
 
@@ -361,7 +360,7 @@ enum api_action respond_error(const struct response *r, const struct error *erro
   return API_RESPONDED;
 }
 
-/* The status and the code come from the HTTP parser, not from the table of problems. */
+/* Responds to a request that is not valid HTTP. The HTTP parser supplies the status and the error code. */
 void api_malformed(struct api *api, const struct api_view *view, const struct http_request *head,
                    const struct http_error *failure, struct bytes *out) {
   char *member_origin;

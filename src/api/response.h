@@ -15,7 +15,6 @@
 
 struct exchange;
 
-/* Everything that is needed to write a response. */
 struct response {
   struct api *api;
   const struct api_view *view;
@@ -23,12 +22,12 @@ struct response {
   bool keep_alive;
   bool head_only;          /* the request is HEAD, so the body is left out */
   bool http_1_0;           /* the client does not understand chunked encoding */
-  bool stale;              /* the response is to a stale read, and reports the age of the data */
+  bool stale;              /* this is a stale read, so the response reports the age of the data */
   bool hides_node_details; /* the client has no rights, so it gets no Coracle-* headers */
   bool offers_basic;       /* a 401 also offers Basic authentication */
   const char *origin;      /* value of Access-Control-Allow-Origin, or NULL */
   struct slice prefix;     /* a reverse proxy's path prefix, which goes before every path in the response */
-  uint64_t clock_ms;       /* the cluster clock, by which documents expire */
+  uint64_t clock_ms;       /* the cluster's replicated clock, by which documents expire */
 };
 
 struct response response_for(struct api *, const struct api_view *, const struct api_call *,
@@ -89,8 +88,7 @@ void field_name(struct bytes *, const char *name);
 void field_string(struct bytes *, const char *name, struct slice value);
 /* Writes a C string, or null if `value` is NULL. */
 void field_text(struct bytes *, const char *name, const char *value);
-/* Writes the name and `bracket`, which is "{" or "[". The caller writes the content and the closing bracket.
- */
+/* Writes the name and `bracket`, "{" or "[". The caller writes the content and the closing bracket. */
 void field_open(struct bytes *, const char *name, const char *bracket);
 /* Opens an object as the next element of an array. */
 void element_open(struct bytes *);

@@ -1,4 +1,4 @@
-/* A route connects a method and a path to an endpoint, and declares what the framework checks first.
+/* A route connects a method and a path to an endpoint, and declares what is checked before the endpoint runs.
  *
  * To add an endpoint, write its function and its table of query parameters in a file of endpoints/, declare
  * them in endpoints/endpoints.h, and add a row to endpoints/routes.c. Before it calls the endpoint, api.c:
@@ -27,7 +27,7 @@ typedef enum api_action endpoint(struct exchange *);
 
 enum parameter_kind {
   PARAMETER_TEXT,    /* any text */
-  PARAMETER_LIST,    /* comma-separated values; `allowed` is an example */
+  PARAMETER_LIST,    /* comma-separated values; the field `allowed` then holds an example */
   PARAMETER_NUMBER,  /* an integer from `min` to `max` */
   PARAMETER_BOOLEAN, /* "true" or "false" */
   PARAMETER_CHOICE,  /* one of `choices` */
@@ -35,13 +35,13 @@ enum parameter_kind {
 
 /* One row of a parameter table. A row without a name ends the table. */
 struct parameter {
-  const char *name; /* "*" matches every name that no earlier row has, and may be repeated */
+  const char *name; /* the name "*" matches any parameter that no earlier row names, even a repeated one */
   enum parameter_kind kind;
   uint64_t min, max;      /* inclusive limits of a number */
   const char *choices;    /* comma-separated valid values */
-  const char *allowed;    /* describes the valid values in the error message, after "it can be" */
-  const char *body_types; /* the parameter is only valid with these media types; NULL means with any */
-  const char *wrong_type; /* the error message for any other media type, after "The parameter NAME" */
+  const char *allowed;    /* completes the error message "... it can be " with the valid values */
+  const char *body_types; /* Content-Types with which the parameter may be used; NULL means all */
+  const char *wrong_type; /* error text for any other Content-Type; follows "The parameter NAME" */
   /* Optionally validates or parses the value further. Returns false if it has rejected the request. */
   bool (*read)(struct exchange *, struct slice name, struct slice value);
 };
@@ -70,16 +70,16 @@ enum route_flag {
   ROUTE_ENDLESS = 1 << 0,         /* the response may never end */
   ROUTE_PLAIN_HTTP = 1 << 1,      /* other hosts may use plain HTTP even if the node has a certificate */
   ROUTE_FOR_BROWSERS = 1 << 2,    /* a request in plain HTTP is redirected to HTTPS instead of rejected */
-  ROUTE_ALL_COLLECTIONS = 1 << 3, /* the response depends on which collections the client may see */
-  ROUTE_ALWAYS_AUDITED = 1 << 4,  /* access_audit() logs even while the cluster has no tokens */
+  ROUTE_ALL_COLLECTIONS = 1 << 3, /* the response depends on which collections the token may read */
+  ROUTE_ALWAYS_AUDITED = 1 << 4,  /* requests go to the audit log even if the cluster has no tokens */
   ROUTE_OPTIONAL_BODY = 1 << 5,   /* a write with an empty body needs no Content-Type */
   ROUTE_IGNORES_BODY = 1 << 6,    /* an unexpected body is ignored, as it is for GET, instead of rejected */
   ROUTE_ANY_ID = 1 << 7,          /* the path's {id} need not be a valid document id */
-  ROUTE_READS_FIRST = 1 << 8,     /* the write may fail with 4xx without reaching the log, as a PATCH may */
+  ROUTE_READS_FIRST = 1 << 8,     /* the write reads first, and may fail with 4xx before it is proposed */
 };
 
 struct route {
-  const char *pattern; /* the path; {collection} and one other {placeholder}, the id, match any segment */
+  const char *pattern; /* the URL path; a {placeholder} matches any one segment */
   enum http_method method;
   enum responder responder;
   enum need need; /* the right that the client must have */
@@ -87,12 +87,12 @@ struct route {
   const struct parameter *const *parameters; /* NULL-terminated list of parameter tables; may be NULL */
   unsigned produces;      /* enum media bits; 0 if the response does not depend on Accept */
   const char *body_types; /* comma-separated media types of the request body; NULL if it takes no body */
-  unsigned flags;         /* enum route_flag bits */
+  unsigned flags;         /* bit set of enum route_flag */
   /* Optionally validates the request on the node that receives it, before the request waits or is forwarded.
    * Returns false if it has rejected the request. */
   bool (*check)(struct exchange *);
-  /* Optionally responds to another member that has this node's write token, but lacks the route's right.
-   * Returns false if it has not responded. */
+  /* Optionally responds to another cluster node, which has authenticated with this node's token but lacks the
+   * right that the route needs. Returns false if it has not responded. */
   bool (*respond_to_member)(struct exchange *);
 };
 

@@ -15,8 +15,7 @@ static struct slice next_segment(const char **pattern) {
   return (struct slice){start, (size_t)(end - start)};
 }
 
-/* Returns true if the request's path matches the pattern. Sets the exchange's collection and id as it
- * goes. */
+/* Returns true if the request's path matches the pattern. Also sets x->collection and x->id from the path. */
 static bool path_matches(const char *pattern, struct exchange *x) {
   for (size_t i = 0; i < x->request->segments_n; i++) {
     struct slice wanted = next_segment(&pattern), segment = x->request->segments[i];
@@ -105,7 +104,7 @@ const struct route *route_find(struct exchange *x) {
   return NULL;
 }
 
-/* ---- Describing a request by its route ---- */
+/* ---- Classifying requests by their route ---- */
 
 enum api_class api_classify(const struct api *api, const struct http_request *request) {
   const enum http_method method = request->method == HTTP_HEAD_ ? HTTP_GET_ : request->method;

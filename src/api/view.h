@@ -8,7 +8,7 @@
 #include "base/node.h"
 #include "replica/replica.h"
 
-/* Whether a voter counts towards the number of nodes that may fail, or why not. node/voters.c decides. */
+/* Whether a voter is healthy enough to count towards fault tolerance, or why not. Set by node/voters.c. */
 enum api_voter_state {
   API_VOTER_UNKNOWN, /* this node is not the leader, or the member is a learner */
   API_VOTER_COUNTS,
@@ -29,7 +29,7 @@ struct api_member {
   struct address address; /* the IP address of the HTTP port, since HOST may be a name */
   bool voter;
   bool self;
-  bool match_known; /* true only on the leader */
+  bool match_known; /* `match` is valid, which it is only on the leader */
   uint64_t match;   /* the member's Raft match index */
   bool contact_known;
   uint64_t last_contact_ms; /* time since the last message from the member */
@@ -47,19 +47,19 @@ static inline const char *api_scheme(bool has_tls) {
 /* Statistics of the log. They last as long as the process, even if the node joins another cluster. */
 struct api_progress {
   uint64_t leaders_seen;     /* number of changes of the leader or its term */
-  uint64_t committed_before; /* number of entries committed in earlier clusters */
+  uint64_t committed_before; /* entries committed in clusters that this node has since left */
   uint64_t pending;          /* number of entries that this leader has proposed but not committed */
   struct histogram commits;  /* durations from an entry's proposal to its commit */
-  uint64_t commit_us;        /* that duration for the most recently committed entries */
-  uint64_t commit_stored_us; /* time until those entries were on this node's own disk; 0 if not yet */
+  uint64_t commit_us;        /* time from proposal to commit of the latest committed entries */
+  uint64_t commit_stored_us; /* time from their proposal to this node's disk; 0 if not stored yet */
 };
 
 enum { API_EVENTS_MAX = 64 };
 
 /* An event in the cluster, such as an election or a change of members, for GET /v1/cluster/events. */
 struct api_event {
-  /* The Unix time in milliseconds, raised if necessary to exceed the previous event's number. Numbers thus
-   * keep growing across restarts, and a client can resume after the last one that it has seen. */
+  /* The event's sequence number: the Unix time in milliseconds, or the previous number + 1 if that is larger.
+   * So numbers keep growing across restarts, and a client can resume after the last one that it has seen. */
   uint64_t number;
   uint64_t wall_ms;
   const char *name; /* a static string; openapi.json lists all names */
@@ -68,25 +68,24 @@ struct api_event {
   char *text;       /* a description for people; owned */
 };
 
-/* The most recent events. */
 struct api_events {
   struct api_event ring[API_EVENTS_MAX];
   uint64_t n; /* total number of events so far; the next goes into ring[n % API_EVENTS_MAX] */
 };
 
-/* The part of the view that is only reported, by status endpoints, metrics and the log. No read or write
- * depends on it. Every pointer may be NULL. */
+/* Node state that is only reported, by status endpoints, metrics and the log. No read or write depends on it.
+ * Every pointer may be NULL. */
 struct api_report {
   uint64_t uptime_ms;
   uint64_t founded_wall_ms;     /* Unix time at which the cluster was founded; 0 if unknown */
   uint32_t size;                /* the configured number of voters */
-  bool may_fail_known;          /* true only on the leader */
+  bool may_fail_known;          /* `may_fail` is valid, which it is only on the leader */
   uint32_t may_fail;            /* number of voters that can fail without losing the majority */
   const char *no_vote_reason;   /* why some learners are not promoted */
   const char *writes_stalled;   /* why this leader's writes do not reach a majority */
   const char *handover_failure; /* why this leader could not transfer its leadership */
   const struct api_progress *progress;
-  const struct api_requests *requests; /* see api/counters.h */
+  const struct api_requests *requests; /* request counters for the metrics */
   const struct api_events *events;
   const uint64_t *drops; /* numbers of dropped datagrams, one for each of `drop_reasons` */
   const char *const *drop_reasons;
@@ -95,20 +94,20 @@ struct api_report {
   size_t connections;     /* number of open client connections */
 };
 
-/* The node rebuilds the view before each call into the API, which must not keep pointers into it. */
+/* The node's state for one API function call. It is rebuilt for the next, so keep no pointers into it. */
 struct api_view {
-  /* This node. */
+  /* The identity, clocks and settings of this node. */
   uint64_t now_ms;  /* monotonic time */
   uint64_t wall_ms; /* Unix time */
-  uint64_t id;      /* changes when the node starts with an empty data directory */
+  uint64_t id;      /* this node's id; a start with an empty data directory makes a new one */
   const char *name;
-  uint64_t heartbeat_ms, election_timeout_ms; /* the node's settings */
+  uint64_t heartbeat_ms, election_timeout_ms; /* the Raft timing options of this node */
   size_t connections_max;
   bool is_stopping; /* the node got SIGTERM, and only finishes running requests */
   enum storage_condition storage;
   const struct measures *measures; /* memory, disk and timing figures of the process; may be NULL */
 
-  /* The cluster. */
+  /* The cluster, as far as this node knows it. */
   bool has_cluster;
   uint8_t cluster[CLUSTER_ID_BYTES];
   enum coracle_raft_role role;
@@ -116,41 +115,40 @@ struct api_view {
   const struct api_member *members;
   size_t members_n;
   const struct api_member *leader; /* points into `members`; NULL if no leader is in contact */
-  const char *no_leader_reason;    /* set if there is no leader, or no connection from it */
+  const char *no_leader_reason;    /* tells clients why no leader is known or connected */
 
   /* How current the store is. */
-  uint64_t commit, applied;                   /* log indexes */
+  uint64_t commit, applied;                   /* the Raft commit index, and the last applied log index */
   uint64_t leader_commit;                     /* on a follower, the leader's last known commit index */
   uint64_t snapshot_bytes, snapshot_received; /* size and progress of an incoming snapshot, or 0 */
-  bool incomplete;             /* after joining or a restart, the store may lack even old documents */
-  uint64_t complete_at;        /* the index at which the store will be complete; 0 if unknown */
+  bool incomplete;                            /* the store is still being loaded after a join or a restart */
+  uint64_t complete_at;                       /* log index at which that loading ends; 0 if unknown */
   bool freshness_known;        /* the node has learned the commit index at least once */
-  uint64_t staleness_ms;       /* upper bound for the age of the store, if `freshness_known` */
-  bool lacks_tokens;           /* the cluster has tokens that the store lacks */
-  uint64_t tokens_known_by_ms; /* a new node waits until then to hear whether tokens exist; or 0 */
+  uint64_t staleness_ms;       /* how far the store may lag behind the leader, if `freshness_known` */
+  bool lacks_tokens;           /* the cluster has access tokens that this node has not received yet */
+  uint64_t tokens_known_by_ms; /* deadline for a new node to learn whether tokens exist; or 0 */
 
   /* On the leader: whether it accepts writes. Each text is a message for clients, or NULL if all is well. */
   bool committed_own_term;    /* the leader has committed an entry of its term, so it may serve */
   bool is_transferring;       /* leadership is being transferred, so writes wait */
   const char *writes_stopped; /* why the leader must not accept any write */
-  bool writes_resume_soon;    /* `writes_stopped` will clear in a moment */
-  const char *disk_full;      /* the leader's disk, or too many voters' disks, are full */
-  bool has_reserve;           /* only the full disk stops writes, and token changes may use its reserve */
-  const char *memory_short;   /* documents must not grow */
-  bool memory_full;           /* documents cannot be replaced either, until the next snapshot */
-  bool has_older_follower;    /* an old follower forwards writes over HTTP, with the write token */
+  bool writes_resume_soon;    /* the cause of `writes_stopped` is about to end */
+  const char *disk_full;      /* set if the leader's disk, or too many voters' disks, are full */
+  bool has_reserve;           /* the disk is full, but reserved space still allows token changes */
+  const char *memory_short;   /* set if memory is low, so writes that add data are rejected */
+  bool memory_full;           /* memory is too low even to replace documents, until the next snapshot */
+  bool has_older_follower;    /* a follower of an old version forwards its writes over plain HTTP */
 
   /* On a follower: how it reaches the leader. */
   bool leader_linked;           /* the leader's replication stream is open */
   bool leader_http_unreachable; /* the last attempt to reach the leader's HTTP port failed */
-  bool can_forward;             /* there is a way to forward writes to the leader */
-  const uint8_t
-      *leader_token; /* the write token of an old leader that takes forwarded writes over HTTP; or NULL */
+  bool can_forward;             /* this follower can currently forward writes to the leader */
+  const uint8_t *leader_token;  /* token for forwarding writes to an old leader over HTTP; or NULL */
 
   struct api_report report;
 };
 
-/* Returns true if the store lacks nothing that it once had. */
+/* Returns true if this node is in a cluster, and has finished loading its store after a join or a restart. */
 static inline bool store_is_whole(const struct api_view *view) {
   return view->has_cluster && !view->incomplete;
 }

@@ -15,7 +15,7 @@ enum preconditions {
   PRECONDITIONS_HOLD,
   PRECONDITIONS_NOT_MODIFIED, /* If-None-Match names the document's revision: respond with 304 */
   PRECONDITIONS_FAILED,       /* If-Match does not name the document's revision: respond with 412 */
-  PRECONDITIONS_INVALID,      /* a header is malformed; the response is written */
+  PRECONDITIONS_INVALID,      /* a header is malformed, and the error response is already written */
 };
 
 /* Evaluates the preconditions of GET and HEAD against a document's revision. */
@@ -48,34 +48,35 @@ bool idempotency_begin(struct exchange *, const char *variant);
 /* Saves the new document's path for the Location header of a replay. A generated id is also recorded with the
  * key, because a retry would generate a different one. */
 void idempotency_set_location(struct exchange *, struct slice id, bool is_generated);
-/* A PATCH that creates may have lost the race to create the document, which leaves its key recorded with no
- * effect. This switches to a new key derived from the old one. Every retry derives the same key. */
+/* Call this before a PATCH with ?create=true is tried again. If another write created the document first, the
+ * idempotency key is used up by a failure. This switches to a key derived from it, the same for every
+ * retry. */
 void idempotency_skip_lost_create(struct exchange *);
-/* Puts the request's key into the command, if it has one. */
+/* Copies the request's idempotency key, if it has one, into the command. */
 void idempotency_add_key(struct exchange *, struct command *);
-/* Returns the request's key, or NULL if it has none. */
+/* Returns the request's idempotency key and request hash, or NULL if it has no key. */
 const struct command_once *idempotency_once(const struct api_call *);
 /* Rejects the request with `detail` if it has an idempotency key. */
 bool idempotency_forbid(struct exchange *, const char *detail);
-/* Releases the key when the request ends. */
+/* Removes the request's idempotency key from the table of keys in flight, when the request ends. */
 void idempotency_end(struct api_call *);
-/* Returns true, and responds, if the store already knows the key: with the original outcome, or with 422. */
+/* Returns true, and sends the original outcome or a 422, if the idempotency key was used before. */
 bool replay_if_known(struct exchange *);
-/* Returns true, and responds, if the result shows a retry, or a key that another request has used. */
+/* If `result` shows a retry or a reused idempotency key, responds accordingly and returns true. */
 bool replay_result(const struct response *, const struct api_call *, const struct store_result *);
 
 /* ---- Proposing: writes.c ---- */
 
-/* Returns true if commands of this protocol version may be proposed: the cluster has the version already, or
- * this node leads and every member has it. */
+/* Returns true if commands that need this protocol version may be proposed: the cluster already uses the
+ * version, or this node is the leader and knows that every member supports it. */
 bool protocol_is_available(const struct exchange *, uint64_t version);
-/* Like protocol_is_available(), and names the members in the way in a 409 cluster_too_old. Every proposal is
- * checked this way. An endpoint calls this itself only to fail before it has done other work. */
+/* Like protocol_is_available(), but fills in a 409 error that names the members that are too old. Every
+ * proposal is checked this way, so an endpoint calls this itself only to fail early. */
 bool protocol_check(const struct exchange *, uint64_t version, struct error *);
 /* Returns the number of bytes by which the command would grow the store. While memory is full, every PUT
  * counts as at least one byte, because the replaced document stays in memory for a while. */
 uint64_t writes_growth(const struct exchange *, const struct command *);
-/* Returns true if the disk, the memory and --max-data-bytes allow that growth. Writes no response. */
+/* Returns true if the disk, the memory and --max-data-bytes let the store grow by `growth_bytes`. */
 bool writes_fit(const struct exchange *, uint64_t growth_bytes);
 /* Describes why writes_fit() returned false. */
 void writes_space_error(const struct exchange *, uint64_t growth_bytes, struct error *);
@@ -87,29 +88,29 @@ bool writes_propose(struct exchange *, const struct command *, uint64_t growth_b
 /* Like writes_propose(), but writes no response on failure. */
 bool writes_try_propose(struct exchange *, const struct command *, uint64_t growth_bytes, struct error *);
 
-/* ---- Outcomes: writes.c ---- */
+/* ---- Turning the outcome of an applied command into a response: writes.c ---- */
 
 /* Returns the HTTP status for a store outcome. */
 int outcome_status(enum store_outcome);
-/* Returns the problem for an outcome that is a failure. */
+/* Returns the API error code for a command that the store has rejected. */
 enum problem outcome_problem(enum store_outcome);
 /* Fills in the error for an outcome that is a failure, and returns false. `current` is the document as it is
  * now, or NULL. */
 bool outcome_error(enum store_outcome, const struct store_record *current, struct error *);
-/* Returns the outcome of a DELETE as the client should see it: a precondition that failed because the
- * document is gone becomes STORE_NOT_FOUND. With an idempotency key it does not, since a replay could not
- * tell. */
+/* Returns the outcome of a DELETE for the client: a precondition that failed because the document is gone
+ * becomes STORE_NOT_FOUND. With an idempotency key the outcome is kept, because a retry must get the same
+ * response, and the key's record does not say whether the document existed. */
 enum store_outcome outcome_of_delete(const struct api_call *, enum store_outcome,
                                      const struct store_record *current);
-/* Returns 204 instead of 200 if the client prefers no body. 201 stays, since it says more (RFC 7240, 4.2). */
+/* Turns 200 into 204 for Prefer: return=minimal. 201 is kept, since it reports a creation (RFC 7240, 4.2). */
 static inline int preferred_status(const struct api_call *call, int status) {
   return call->minimal && status == 200 ? 204 : status;
 }
 /* Responds with the document that a write has stored, or without a body if the client prefers that. */
 enum api_action respond_stored(const struct exchange *, const struct store_result *, bool with_location);
-/* Responds to a proposal whose verdict is not REPLICA_APPLIED, with 503 or 504. */
+/* Responds with 503 or 504 to a write that was proposed but is not known to have been applied. */
 enum api_action respond_not_applied(const struct response *, enum replica_verdict);
-/* Responds to the result of a write whose endpoint returned API_WAITING without starting a job. */
+/* Responds to a simple write, one that did not start a job, when the result of its proposal arrives. */
 enum api_action writes_complete(struct exchange *, const struct replica_result *);
 
 #endif

@@ -19,7 +19,7 @@ enum {
   GRANTS_MAX = 1000,
   GRANT_NAME_BYTES_MAX = 64,
   GRANT_COLLECTIONS_MAX = 64,
-  GRANT_TOKENS_MAX = 2, /* a name has two tokens during a renewal */
+  GRANT_TOKENS_MAX = 2, /* the old and the new token are both valid during a renewal */
   TOKEN_HASH_BYTES = 32,
   TOKEN_RANDOM_BYTES = 24,
 };
@@ -33,27 +33,27 @@ enum need {
   NEED_NOTHING,
   NEED_STATUS, /* any right except RIGHT_NOTHING */
   NEED_WATCH,  /* at least RIGHT_WATCH, and not limited to some collections */
-  NEED_READ,   /* for the collection in the path; without one, the endpoint checks each collection */
+  NEED_READ,   /* read access to the path's collection; if it has none, the endpoint checks */
   NEED_WRITE,  /* like NEED_READ, but for writing */
   NEED_MANAGE,
 };
 
-/* The rights of one token name, as of one revision of its record. */
+/* A grant holds the rights of one named access token, as of one revision of its record in the store. */
 struct grant {
   uint32_t references;
   bool has_ended;
   enum right may;
-  char name[GRANT_NAME_BYTES_MAX + 1]; /* empty for a command that proved the cluster's secret */
+  char name[GRANT_NAME_BYTES_MAX + 1]; /* empty for a client that used the cluster secret */
   struct bytes collections; /* allowed collections, such as "items,carts-*"; empty means all; owned */
   uint64_t made_ms;         /* Unix time at which the newest token was created */
   uint64_t revision;        /* revision of the record, or 0 if there is none */
   uint8_t tokens[GRANT_TOKENS_MAX][TOKEN_HASH_BYTES]; /* token hashes, oldest first */
   size_t tokens_n;
 
-  /* Log lines are rate-limited per name, so that one client cannot crowd out the others. */
-  uint64_t logged_until_ms; /* advanced by one minute for each logged denial */
+  /* Rejected requests are logged at a limited rate per token name, so one client cannot flood the log. */
+  uint64_t logged_until_ms; /* state of the rate limit; each logged rejection adds one minute */
   uint64_t unlogged_n;      /* number of denials that were not logged since the last line */
-  uint64_t exposed_ms;      /* time of the last warning about unencrypted use, or 0 */
+  uint64_t exposed_ms;      /* when the log last warned that the token came unencrypted, or 0 */
 };
 
 struct grant *grant_ref(struct grant *);
@@ -62,21 +62,20 @@ void grant_unref(struct grant *); /* accepts NULL */
 /* Encodes the record that the store keeps for a name: u8 version, u8 may, u64 made_ms, u16 length and the
  * collections, u8 count and the hashes. A record can expire like a document. */
 void grant_encode(const struct grant *, struct bytes *out);
-/* Returns false if the record is malformed or of a newer version. Always close grant->collections
- * afterwards. */
+/* Returns false if the record is malformed or too new. The caller closes grant->collections either way. */
 MUST_CHECK bool grant_decode(struct slice record, struct grant *);
 
 /* Returns true if the grant is for all collections, or has a pattern that matches this one. */
 bool grant_sees(const struct grant *, struct slice collection);
-/* Returns the smallest collection name or prefix, starting at `name`, that the grant allows; .at is NULL if
- * there is none. */
+/* Returns the first collection name or prefix, in sort order from `name` on, that the grant allows; .at is
+ * NULL if there is none. */
 struct slice grant_from(const struct grant *, struct slice name);
 /* Returns true if the grant allows everything that `other` allows. */
 bool grant_covers(const struct grant *, const struct grant *other);
 /* Returns true if the grant satisfies `need`. collection.at is NULL if the request names no collection. */
 bool grant_allows(const struct grant *, enum need, struct slice collection);
 
-/* Like store_collection_after(), but skips the collections that the grant does not see. */
+/* Finds the next collection after `after` that the grant allows, and its number of documents. */
 bool grant_next_collection(const struct grant *, const struct store *, struct slice after, struct slice *name,
                            uint64_t *count);
 
@@ -90,14 +89,14 @@ struct token_entry;
 
 /* This node's cache of all current grants. */
 struct grants {
-  struct state_hash made_of; /* store_tokens_hash() when the cache was built */
+  struct state_hash made_of; /* hash of the token records that the cache was built from */
   struct grant **all;        /* one grant per record, sorted by name; owned */
   size_t n;
   struct token_entry *tokens; /* all token hashes, sorted for binary search; owned */
   size_t tokens_n;
-  struct grant *anyone; /* for requests without a token; owned */
-  struct grant *nobody; /* has no rights; used while this node does not know the tokens; owned */
-  struct grant *host;   /* for a command that proved the cluster's secret; owned */
+  struct grant *anyone; /* the rights of requests without a token; owned */
+  struct grant *nobody; /* a grant without rights, used until this node has loaded the tokens; owned */
+  struct grant *host;   /* the rights of a client that proved it knows the cluster secret; owned */
 };
 void grants_init(struct grants *);
 void grants_close(struct grants *);
@@ -121,11 +120,11 @@ bool token_is_ours(struct slice);
 bool token_is_whole(struct slice);
 void token_hash(struct slice token, uint8_t hash[TOKEN_HASH_BYTES]);
 
-/* ---- Nonces, with which a command proves the cluster's secret (http/authorization.h) ---- */
+/* ---- Nonces, with which the CLI proves that it knows the cluster secret (http/authorization.h) ---- */
 
-/* A nonce is valid once, for one minute, and only while it is among the newest NONCES_KEPT. Each 401 issues
- * one, so other clients would need that many 401s between a command's two requests to invalidate its
- * nonce. */
+/* A nonce is valid once, for one minute, and only while it is among the newest NONCES_KEPT. Each 401 response
+ * issues a nonce. The number is large so that other clients' 401s cannot invalidate a nonce before it is
+ * used. */
 enum { NONCES_KEPT = 1 << 18, NONCE_KEY_BYTES = 32, NONCE_TEXT_BYTES = 64 + 1 };
 struct nonces {
   uint8_t key[NONCE_KEY_BYTES];  /* this process's key for signing nonces */
@@ -133,8 +132,7 @@ struct nonces {
   uint8_t used[NONCES_KEPT / 8]; /* one bit per nonce, by its sequence number modulo NONCES_KEPT */
 };
 void nonce_make(struct nonces *, uint64_t now_ms, char text[NONCE_TEXT_BYTES]);
-/* Marks the nonce as used. Returns false unless this node issued it within the last minute, and it is
- * unused. */
+/* Marks the nonce as used. Returns false if it was used before, is too old, or is not from this node. */
 bool nonce_use(struct nonces *, struct slice text, uint64_t now_ms);
 
 #endif

@@ -16,7 +16,7 @@
 
 enum { CLUSTER_ID_BYTES = 16, CLUSTER_ID_TEXT_BYTES = 2 * CLUSTER_ID_BYTES + 1 };
 enum { CLUSTER_ID_SIGNATURE_OFFSET = 6, CLUSTER_ID_PROTOCOL_OFFSET = 9 };
-#define CLUSTER_ID_SIGNATURE "\xc0\x7a\xc1" /* random bytes match it once in 16 million times */
+#define CLUSTER_ID_SIGNATURE "\xc0\x7a\xc1" /* a random id has these bytes once in 16 million */
 
 static inline bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_BYTES]) {
   static const uint8_t none[CLUSTER_ID_BYTES];
@@ -41,8 +41,8 @@ static inline void cluster_id_sign(uint8_t id[CLUSTER_ID_BYTES], uint8_t protoco
   id[CLUSTER_ID_PROTOCOL_OFFSET] = protocol;
 }
 
-/* Returns the protocol version of the founding node. Returns 0 if the cluster was founded before
- * PROTOCOL_FOUNDER_IN_ID, or by 'coracle recover'. */
+/* Returns the protocol version of the founding node. Returns 0 if the id does not hold one, because an older
+ * release or 'coracle recover' created the cluster. */
 static inline uint64_t cluster_id_protocol(const uint8_t id[CLUSTER_ID_BYTES]) {
   const uint8_t *signature = id + CLUSTER_ID_SIGNATURE_OFFSET;
   const bool is_signed = memcmp(signature, CLUSTER_ID_SIGNATURE, sizeof CLUSTER_ID_SIGNATURE - 1) == 0;

@@ -6,16 +6,16 @@
 #ifndef CORACLE_BASE_EVENT_H
 #define CORACLE_BASE_EVENT_H
 
-/* The eight steps come first, so the value of EVENT_STEP_n is n. */
+/* The eight startup steps (docs/internals/joining.md) come first, so the value of EVENT_STEP_n is n. */
 #define EVENT_KINDS(X)                                                                                       \
-  X(EVENT_STEP_1, "step_1")             /* the node tries to bind the election address */                    \
-  X(EVENT_STEP_2, "step_2")             /* the node has the election address */                              \
-  X(EVENT_STEP_3, "step_3")             /* another node has the election address */                          \
-  X(EVENT_STEP_4, "step_4")             /* a follower sends ACCEPT to the leader */                          \
-  X(EVENT_STEP_5, "step_5")             /* the leader sends its credentials */                               \
-  X(EVENT_STEP_6, "step_6")             /* the follower sends its credentials */                             \
-  X(EVENT_STEP_7, "step_7")             /* the leader saves the follower's credentials */                    \
-  X(EVENT_STEP_8, "step_8")             /* the node opens its HTTP port */                                   \
+  X(EVENT_STEP_1, "step_1")             /* startup: the node tries to bind the shared election port */       \
+  X(EVENT_STEP_2, "step_2")             /* startup: the node has bound the election port */                  \
+  X(EVENT_STEP_3, "step_3")             /* startup: the election port is taken, so the node follows */       \
+  X(EVENT_STEP_4, "step_4")             /* startup: a follower offers to follow the leader (ACCEPT) */       \
+  X(EVENT_STEP_5, "step_5")             /* startup: the leader sends its HTTP address and token */           \
+  X(EVENT_STEP_6, "step_6")             /* startup: the follower sends its HTTP address and token */         \
+  X(EVENT_STEP_7, "step_7")             /* startup: the leader saves the follower's address and token */     \
+  X(EVENT_STEP_8, "step_8")             /* startup: the node opens its HTTP port */                          \
   X(EVENT_PRE_VOTE, "pre_vote")         /* the node starts a pre-vote */                                     \
   X(EVENT_CANDIDATE, "candidate")       /* the node requests votes */                                        \
   X(EVENT_VOTED, "voted")               /* the node granted its vote to a candidate */                       \

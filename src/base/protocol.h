@@ -17,32 +17,32 @@
 enum {
   PROTOCOL_FIRST = 1, /* the first release, which announces no version */
 
-  PROTOCOL_KEEPALIVE = 6,      /* streams carry data every heartbeat, so silence means that a node is gone */
+  PROTOCOL_KEEPALIVE = 6,      /* streams send keepalives, so silence means that the peer is gone */
   PROTOCOL_FAREWELL = 6,       /* a follower that shuts down tells its leader first */
   PROTOCOL_MEMORY_REPORTS = 6, /* a follower reports low memory to its leader */
-  PROTOCOL_CLUSTER_SIZE = 6,   /* a configuration holds the wanted number of voters */
-  PROTOCOL_HOST_NAMES = 6,     /* a configuration holds the host names that clients connect to */
+  PROTOCOL_CLUSTER_SIZE = 6,   /* a Raft configuration holds the target number of voters */
+  PROTOCOL_HOST_NAMES = 6,     /* a Raft configuration holds the host names that clients connect to */
   PROTOCOL_INDEXES = 6,        /* commands and snapshots declare indexes */
-  PROTOCOL_EXPIRY = 6,         /* commands and snapshots hold the cluster clock and documents that expire */
+  PROTOCOL_EXPIRY = 6,         /* documents can expire, by a clock that is replicated in the log */
 
   PROTOCOL_FOUNDER_IN_ID = 7,  /* a cluster id holds the protocol version of the founding node */
   PROTOCOL_WRITE_STREAMS = 7,  /* a follower forwards writes over encrypted streams that the leader opens */
   PROTOCOL_REACH_REPORTS = 7,  /* a follower reports whether it can reach the leader's HTTP port */
-  PROTOCOL_OLD_COPY_CHECK = 7, /* the leader reminds a follower of the entries that it has acknowledged */
+  PROTOCOL_OLD_COPY_CHECK = 7, /* the leader detects a follower that lost acknowledged entries */
 
   PROTOCOL_TOKENS = 8, /* commands and snapshots hold access tokens */
 
-  PROTOCOL_HTTPS = 9, /* a configuration says which members serve HTTPS */
+  PROTOCOL_HTTPS = 9, /* a Raft configuration says which members serve HTTPS */
 
   PROTOCOL_RAISE = 10,       /* commands and snapshots hold the cluster's protocol version */
   PROTOCOL_SCOPED_KEYS = 10, /* a token that is limited to some collections has its own idempotency keys */
   PROTOCOL_CSV_IMPORT = 10,  /* a node accepts an import in CSV */
-  PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader allows for the headers that forwarding adds to a request */
+  PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader accepts larger headers in forwarded requests */
 
   PROTOCOL_VERSION = 10, /* the version of this program */
 };
 
-/* Whether a cluster gets this version by a command, and this program can read the version. */
+/* Returns true if this program supports the version, and a log command can raise the cluster to it. */
 static inline bool protocol_is_raisable(uint64_t version) {
   return version >= PROTOCOL_RAISE && version <= PROTOCOL_VERSION;
 }
@@ -55,7 +55,7 @@ static inline bool protocol_is_raisable(uint64_t version) {
 
 /* The values of the Upgrade header with which a leader opens a stream to a follower's HTTP port. */
 #define REPLICATION_PROTOCOL "coracle-replication/1"
-#define WRITES_PROTOCOL "coracle-writes/1" /* since PROTOCOL_WRITE_STREAMS */
+#define WRITES_PROTOCOL "coracle-writes/1" /* for forwarded writes, since PROTOCOL_WRITE_STREAMS */
 
 /* Parses the value of a PROTOCOL_HEADER. A missing (at == NULL) or invalid value means PROTOCOL_FIRST. */
 static inline uint64_t protocol_parse(struct slice header) {

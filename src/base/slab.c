@@ -48,7 +48,7 @@ static bool try_huge_page(uint8_t *at) {
       ((uint64_t)sysconf(_SC_PHYS_PAGES) >> HUGE_ORDER) / SPARE_MEMORY_DIVISOR + SPARE_HUGE_PAGES;
   if (slab_free_huge_pages("/proc/buddyinfo") <= spare) return false;
   if (madvise(at, HUGE_PAGE_BYTES, MADV_HUGEPAGE) != 0) return false; /* the kernel has no huge pages */
-  /* The kernel may still use small pages. Touching each one keeps the byte count correct. */
+  /* The kernel may still use small pages. Touch them all, because the caller counts the range as resident. */
   for (size_t i = 0; i < HUGE_PAGE_BYTES; i += SMALL_PAGE_BYTES) ((volatile uint8_t *)at)[i] = 0;
   madvise(at, HUGE_PAGE_BYTES, MADV_NOHUGEPAGE);
   return true;
@@ -103,13 +103,13 @@ static struct {
   struct reservation small, huge;    /* unused addresses for slabs in small pages and in huge pages */
   uint64_t used_bytes[SLAB_POOLS];   /* bytes in allocated slots */
   uint64_t touched_bytes;            /* bytes backed by physical memory: touched slots and whole huge pages */
-  struct slab *waiting[SLAB_POOLS];  /* empty slabs that slab_throttle_returns() has not returned yet */
-  bool is_throttled;                 /* slab_throttle_returns() has been called */
-  size_t returns_left;               /* slabs that may be returned before the next slab_throttle_returns() */
+  struct slab *waiting[SLAB_POOLS];  /* empty slabs whose memory is yet to be returned to the system */
+  bool is_throttled;                 /* returns to the system are limited per event loop iteration */
+  size_t returns_left;               /* slabs that may still be returned in this iteration */
   uint64_t returned_bytes;           /* total size of the slabs in `returned` */
 } allocator;
 
-/* Sanitizers cannot check slots, so sanitized builds allocate everything with malloc. */
+/* Sanitizers cannot detect memory errors inside slabs, so sanitized builds use malloc instead. */
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
 #define IS_SANITIZED true
@@ -121,8 +121,8 @@ static struct {
 #define IS_SANITIZED false
 #endif
 
-/* The lists have no lock. A second thread could be given the same slot, and the corruption would show up
- * much later. This check has no measurable cost. */
+/* Detects use by a second thread. The allocator has no lock, so two threads could get the same slot, and the
+ * corruption would show up much later. This check has no measurable cost. */
 static bool is_owner_thread(void) {
   static _Thread_local char this_thread; /* has a different address in each thread */
   static const char *owner; /* address of the first caller's this_thread; NULL before the first call */
@@ -138,7 +138,7 @@ static unsigned size_class_of(size_t bytes, uint32_t *slot_bytes) {
     return size;
   }
   const unsigned bit = 63 - (unsigned)__builtin_clzll(bytes - 1), shift = bit - 4;
-  const unsigned step = (unsigned)((bytes - 1) >> shift); /* ranges from 16 to 31 */
+  const unsigned step = (unsigned)((bytes - 1) >> shift); /* the top five bits of the size: 16 to 31 */
   *slot_bytes = (step + 1) << shift;
   return (bit - 7) * CLASSES_PER_DOUBLING + step;
 }
@@ -162,7 +162,7 @@ static void reserve_addresses(struct reservation *reservation) {
                      MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (at == MAP_FAILED) memory_exhausted();
   madvise(at, bytes + alignment, MADV_NOHUGEPAGE); /* some kernels use huge pages by default */
-  /* The upper aligned part is kept. It borders on the previous mapping, so the kernel merges the two. */
+  /* Keep the highest aligned part, which adjoins the previous mapping, so the kernel merges the two. */
   const size_t before = alignment - (uintptr_t)at % alignment;
   reservation->at = at + before;
   reservation->end = reservation->at + bytes;
@@ -212,7 +212,7 @@ static void return_to_system(enum slab_pool pool, struct slab *slab) {
   allocator.returned_bytes += SLAB_BYTES;
 }
 
-/* Returns false if no slab was waiting. */
+/* Returns the memory of one queued empty slab to the system. The result is false if none was queued. */
 static bool return_one_waiting_slab(void) {
   for (enum slab_pool pool = 0; pool < SLAB_POOLS; pool++) {
     struct slab *slab = allocator.waiting[pool];
@@ -241,7 +241,7 @@ void *slab_alloc(enum slab_pool pool, size_t bytes) {
     const bool wants_huge = pool == SLAB_DOCUMENTS && !memory_has_mapping_limit() &&
                             allocator.used_bytes[pool] >= HUGE_FROM_BYTES &&
                             size_class->slabs_n >= HUGE_FROM_SLABS;
-    return_one_waiting_slab(); /* the process must not grow while it holds empty slabs */
+    return_one_waiting_slab(); /* give back an empty slab before taking more memory */
     slab_list_push(&size_class->with_free_slots, new_slab(pool, slot_bytes, wants_huge));
     size_class->slabs_n++;
   }
@@ -275,8 +275,8 @@ void slab_free(enum slab_pool pool, void *p, size_t bytes) {
   slab->used_n--;
   allocator.used_bytes[pool] -= slot_bytes;
 
-  /* The only slab with free slots is kept even when it is empty. Otherwise creating and deleting one document
-   * would need system calls every time. */
+  /* An empty slab is kept if no other slab of its size class has free slots. Otherwise creating and deleting
+   * one document would need system calls every time. */
   if (slab->used_n > 0 || (slab->next == NULL && slab->previous == NULL)) return;
   slab_list_remove(&size_class->with_free_slots, slab);
   size_class->slabs_n--;

@@ -33,8 +33,7 @@ bool slab_throttle_returns(void);
 uint64_t slab_used_bytes(void);
 /* Returns the bytes in free slots that are already backed by physical memory. */
 uint64_t slab_free_bytes(void);
-/* Returns the bytes of slabs whose memory was returned to the system, but whose addresses are still mapped.
- */
+/* Returns the bytes of slabs that were returned to the system, but whose addresses are still mapped. */
 uint64_t slab_returned_bytes(void);
 
 /* Returns how many huge pages the kernel can provide without compacting memory. `buddyinfo` is the path of a

@@ -16,8 +16,8 @@ extern const struct slot_kind export_slots;
 /* Imports NDJSON or CSV into x->collection. */
 endpoint collection_import;
 extern const struct parameter import_parameters[], csv_parameters[];
-/* Checks the head of a CSV import on the node that receives it: its parameters, its size, and that no node on
- * its way is too old for CSV. */
+/* Validates a CSV import before its body is read or forwarded: its parameters, its size, and that the nodes
+ * that will handle it are new enough to support CSV. */
 bool import_table_check(struct exchange *);
 
 endpoint backup_get, backup_post;

@@ -93,7 +93,7 @@ char *client_problem(const char *node, const struct http_client_reply *reply,
   json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
   const char *detail = json_string_value(json_object_get(problem, "detail"));
   const bool lacks_right = client_has_code(reply, "token_needed") || client_has_code(reply, "not_allowed");
-  /* If a proxy has stripped TLS, a different --node does not help; the node's message then has no URL. */
+  /* Suggest https:// only if the node's message has such a URL. Without one, a proxy has removed the TLS. */
   const bool needs_tls =
       client_has_code(reply, "https_required") && detail != NULL && strstr(detail, "https://") != NULL;
   char status[HTTP_CLIENT_TEXT_MAX];
@@ -122,7 +122,7 @@ static bool parse_node(const char *text, struct http_url *parsed) {
   http_node_url(node, "", &url);
   const bool is_parsed = http_url_parse((const char *)url.data, parsed) == 0;
   bytes_close(&url);
-  parsed->target = (struct slice){0}; /* it pointed into the freed URL */
+  parsed->target = (struct slice){0}; /* the target pointed into `url`, which is now freed */
   return is_parsed;
 }
 
@@ -257,8 +257,8 @@ static bool find_leader(struct client *client, struct cluster_view *view) {
 
   memcpy(previous, client->current, sizeof previous);
   memcpy(client->current, leader, sizeof client->current);
-  /* Check the ids, because another cluster may be at the leader's address: through a tunnel, 127.0.0.1 is a
-   * different host. */
+  /* Compare the cluster id and the node id, because the leader's address may lead to a different cluster from
+   * here. For example, 127.0.0.1 means another host when the user connects through a tunnel. */
   if (client_request_view(client, "GET", CLUSTER_PATH, NULL, &leader_view) &&
       strcmp(view->cluster_id, leader_view.cluster_id) == 0 && strcmp(view->leader, leader_view.self) == 0) {
     cluster_view_close(view);

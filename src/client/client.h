@@ -1,4 +1,4 @@
-/* The part that all commands share that talk to a running cluster: their options, finding the leader,
+/* Shared code for the subcommands that talk to a running cluster: common options, finding the leader,
  * following redirects, and reporting an error.
  *
  *     static bool run(struct client *client, const void *options) {
@@ -18,14 +18,14 @@
 
 enum client_output { CLIENT_TEXT, CLIENT_JSON };
 
-/* The options that all these commands share. Each command's options have them as the field `client`. */
+/* The options of all subcommands that talk to a cluster. Each embeds this struct as the field `client`. */
 struct client_options {
   const char *node;             /* the value of --node, as the user typed it */
   const char *ca, *secret_file; /* file paths; NULL if the option was not given */
   enum client_output output;
 };
 
-/* Rows for the option tables of these commands; `type` is the command's struct of options. */
+/* The option table rows for struct client_options; `type` is the subcommand's struct of options. */
 #define CLIENT_OPTIONS(type)                                                                                 \
   {                                                                                                          \
       TEXT_OPTION("node", "HOST:PORT", offsetof(type, client.node)),                                         \
@@ -58,7 +58,7 @@ struct client_options {
         .help = "The output format: text for people, or one JSON object for programs.",                      \
   }
 
-/* Validates the value of --node; see `refuse` in struct option. */
+/* Returns NULL if the value of --node is valid, or else an error message. */
 const char *client_validate_node(const void *field);
 
 struct client {
@@ -78,7 +78,7 @@ struct client {
 int client_run(const struct option_command *, int argc, char **argv, void *options,
                bool (*run)(struct client *, const void *options));
 
-/* The strings in the options must outlive the client. */
+/* Initialises the client. The strings in the options must outlive it. */
 void client_open(struct client *, const char *command, const struct client_options *);
 void client_close(struct client *);
 
@@ -94,9 +94,9 @@ bool client_stream(struct client *, const char *method, const char *path, const 
 bool client_request_view(struct client *, const char *method, const char *path, const char *json,
                          struct cluster_view *);
 
-/* Directs later requests to the leader and fetches its view of the cluster. If the leader is unreachable, it
- * stays with the current node and gives that node's view. Fails only if no node responds. The caller closes
- * the view, also after an error; it may pass NULL instead. */
+/* Sends later requests to the leader, and fetches the cluster's state from it. If the leader is unreachable,
+ * the current node is used instead. Fails only if no node responds. The view may be NULL; otherwise the
+ * caller closes it, also after an error. */
 bool client_find_leader(struct client *, struct cluster_view *);
 
 /* Finds a member by name or id. If there is none, it returns NULL and client->error lists the members. */

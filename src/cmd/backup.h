@@ -6,7 +6,7 @@
 
 enum { BACKUP_TEXT_LINE_MAX = 256 }; /* the longest first or last line of a backup, in bytes */
 
-/* The versions of the backup format that may be partial, and that contain tokens. */
+/* The backup format versions for a backup of only some collections, and for one that includes tokens. */
 enum { BACKUP_TEXT_VERSION_LIMITED = 3, BACKUP_TEXT_VERSION_TOKENS = 4 };
 
 /* Counts the documents of a backup that streams through a command, and checks that its last line arrives.
@@ -18,7 +18,7 @@ struct backup_text {
   uint64_t revision;  /* the revision in the first line, or 0 */
   uint64_t version;   /* the format version in the first line, or 0 */
   bool is_partial;    /* the backup has only the collections that its creator could read */
-  bool is_of_token;   /* the partial backup was made with a token's rights, not anonymously */
+  bool is_of_token;   /* the backup is partial because of a token's rights, not anonymous rights */
   bool is_whole;      /* the last complete line so far is the backup's end marker */
   size_t kept_n;
   char kept[BACKUP_TEXT_LINE_MAX]; /* the first kept_n bytes of the current line */

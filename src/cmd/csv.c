@@ -23,8 +23,7 @@ static int print_error(const char *file, const char *message) {
   return 1;
 }
 
-/* Appends the whole file to `out`; the path "-" is standard input. Returns false and sets errno on failure.
- */
+/* Appends the whole file to `out`; "-" is standard input. Returns false and sets errno on failure. */
 static bool read_all(const char *path, struct bytes *out) {
   FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rb");
   size_t n;

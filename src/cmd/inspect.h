@@ -14,7 +14,7 @@ struct inspect_options {
   uint64_t from, to; /* the indexes of the first and the last entry to print */
   /* Decodes a member's name and appends it; returns false if it cannot. May be NULL. */
   bool (*name_member)(const struct coracle_raft_member *, struct bytes *name);
-  rights_reader *read_rights; /* may be NULL */
+  rights_reader *read_rights; /* reads the access rights from a store; may be NULL */
 };
 
 enum inspect_status { INSPECT_SOUND = 0, INSPECT_DAMAGED = 1, INSPECT_FAILED = 2 };
@@ -24,8 +24,7 @@ enum inspect_status { INSPECT_SOUND = 0, INSPECT_DAMAGED = 1, INSPECT_FAILED = 2
 enum inspect_status inspect_files(const struct files *, const struct inspect_options *, bool in_use,
                                   const uint8_t key[STORE_HASH_KEY_BYTES], FILE *out, FILE *err);
 
-/* The real implementations of `name_member` and `read_rights`, for `coracle inspect` and `coracle recover`.
- */
+/* The callbacks that `coracle inspect` and `coracle recover` pass as `name_member` and `read_rights`. */
 bool inspect_member_name(const struct coracle_raft_member *, struct bytes *name);
 rights_reader inspect_rights;
 

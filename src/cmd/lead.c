@@ -105,7 +105,7 @@ static bool transfer_leadership(struct client *client, const void *values) {
   } else if (is_done) {
     const uint64_t begin_ms = clock_now_ms();
     is_done = request_transfer(client, next);
-    /* A 200 arrives when the transfer is complete. Otherwise the time runs until the new leader is seen. */
+    /* Status 200 means that the transfer is complete. Otherwise it is timed until a new leader is seen. */
     const uint64_t confirmed_ms = client->reply.status == 200 ? clock_now_ms() : 0;
     is_done = is_done && wait_for_new_leader(client, before.leader, &after);
     if (is_done)

@@ -9,7 +9,7 @@
 
 enum {
   VOTERS_MAX = 16,
-  POLL_INTERVAL_MS = 100,      /* between two requests for the progress of a change */
+  POLL_INTERVAL_MS = 100,      /* time between two requests for the progress of a change */
   NO_CANDIDATE_WAIT_MS = 2000, /* how long to wait for a joining node when no member could become a voter */
 };
 
@@ -20,7 +20,7 @@ struct membership_options {
   const char *argument;
 };
 
-/* ---- members ---- */
+/* ---- coracle members ---- */
 
 static bool list_members(struct client *client, const void *values) {
   const struct membership_options *options = values;
@@ -49,7 +49,7 @@ int members_command(int argc, char **argv) {
   return client_run(&command, argc, argv, &(struct membership_options){0}, list_members);
 }
 
-/* ---- Changes ---- */
+/* ---- coracle remove and coracle resize ---- */
 
 static const struct option CHANGE_OPTIONS[] = {
     CLIENT_OPTIONS(struct membership_options),
@@ -67,15 +67,14 @@ static const struct option CHANGE_OPTIONS[] = {
     },
 };
 
-/* A change of membership in progress. */
 struct change {
   const struct membership_options *options;
   struct cluster_view view; /* the newest view of the cluster */
   struct bytes awaited;     /* the last line printed about pending promotions and demotions */
 };
 
-/* Takes over a newer view. Prints what has changed and what is still pending, so a user who interrupts the
- * command knows where the change stands. */
+/* Replaces change->view by the newer `view`, and takes ownership of it. Prints what has changed and what is
+ * still pending, so a user who interrupts the command knows where the change stands. */
 static void print_progress(struct change *change, struct cluster_view *view) {
   struct bytes text = {0}, awaited = {0};
   cluster_text_changes(&change->view, view, &text);
@@ -120,7 +119,7 @@ static bool change_members(struct client *client, const struct membership_option
   struct cluster_view view = {0};
   struct change change = {.options = options};
   struct bytes text = {0};
-  /* The view from before the change is the base for printing differences. */
+  /* Fetch the membership before the change, so that the differences can be printed afterwards. */
   const bool is_accepted = client_find_leader(client, &change.view) &&
                            precheck(client, options, &change.view, &text) &&
                            (text.n == 0 || options->yes || client_confirm(client, bytes_text(&text))) &&
@@ -147,7 +146,7 @@ static bool change_members(struct client *client, const struct membership_option
 static bool precheck_removal(struct client *client, const struct membership_options *options,
                              const struct cluster_view *view, struct bytes *text) {
   const struct cluster_member *member = client_find_member(client, view, options->argument);
-  if (member == NULL) return !cluster_view_is_leaders(view); /* a follower may not know a new member yet */
+  if (member == NULL) return !cluster_view_is_leaders(view); /* only the leader knows all members for sure */
   if (member->leads)
     return client_fail(client, "%s is the leader. Transfer leadership first, with 'coracle lead'",
                        member->name);

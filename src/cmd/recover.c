@@ -171,9 +171,9 @@ static struct coracle_raft_snapshot snapshot_of(const struct recovery *recovery,
                                            .bytes = image_encoder_bytes(image->encoder),
                                            .tag = image_encoder_tag(image->encoder),
                                            .configuration_index = recovery->last_index + 1};
-  /* Any member data will do, because the node corrects its name and addresses when it leads. A learner that
-   * is missing from the configuration copies another member's data; if the member list is lost, the data is
-   * all zeros. */
+  /* The member's name and addresses need not be right, because the node corrects them when it becomes leader.
+   * So a node that is missing from the configuration copies those of the first member, or zeros if the member
+   * list is lost. */
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
   struct coracle_raft_member *member = &snapshot.configuration.members[0];
   snapshot.configuration.members_n = 1;
@@ -183,8 +183,7 @@ static struct coracle_raft_snapshot snapshot_of(const struct recovery *recovery,
   return snapshot;
 }
 
-/* Writes the new cluster to an empty directory, the way a joining node installs a snapshot from its leader.
- */
+/* Writes the new cluster to an empty directory, as a joining node installs its leader's snapshot. */
 static int create_in_new_directory(const struct files *into, const struct disk_options *options,
                                    const struct coracle_raft_snapshot *snapshot,
                                    const struct recovery_identity *identity, struct image *image,
@@ -370,7 +369,7 @@ enum { MESSAGE_BYTES_MAX = 8 * 1024 };
 
 static bool confirm(const struct recover_options *options) {
   char answer[16];
-  if (options->yes || options->into != NULL) return true; /* nothing that exists is changed */
+  if (options->yes || options->into != NULL) return true; /* --into overwrites nothing, so do not ask */
   if (!isatty(STDIN_FILENO)) {
     fputs("coracle recover: cannot ask for confirmation, because standard input is not a terminal: pass "
           "--yes. Nothing was changed\n",
@@ -495,8 +494,8 @@ static bool is_empty_or_missing(const char *path) {
   return false;
 }
 
-/* Locks the directory and recovers it. With --into it is only read, so it needs no lock and its node may run.
- */
+/* Locks the data directory and recovers it. With --into the directory is only read, so no lock is taken and
+ * its node may keep running. */
 static int lock_and_recover(const struct files *files, const struct recover_options *options) {
   char message[MESSAGE_BYTES_MAX];
   bool has_meta = false;

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 enum {
-  ATTEMPTS_MAX = 10,     /* if the leader is lost in the middle */
-  NEXT_LEADER_MS = 1000, /* before the next attempt */
+  ATTEMPTS_MAX = 10,     /* how often the backup is sent if the leader keeps failing */
+  NEXT_LEADER_MS = 1000, /* pause before the next attempt, so that a leader can be elected */
 };
 
 enum existing { EXISTING_FAIL, EXISTING_REPLACE };
@@ -56,12 +56,12 @@ static const struct option_command COMMAND = {
     .takes_dash = true,
 };
 
-/* ---- The backup ---- */
+/* ---- Reading the backup ---- */
 
-/* The backup on its way to the cluster. */
+/* The file or pipe from which the backup is read while it is uploaded. */
 struct source {
   int fd;
-  int error; /* why it could not be read; 0: it could */
+  int error; /* errno of a failed read, or 0 */
   bool is_file;
   struct backup_text text;
   struct progress progress;
@@ -97,13 +97,13 @@ static bool open_source(struct client *client, const char *file, struct source *
   if (source->fd < 0 || fstat(source->fd, &status) != 0)
     return client_fail_file(client, file, "cannot be read", errno);
   if (S_ISDIR(status.st_mode)) return client_fail_file(client, file, "is a directory, not a backup file", 0);
-  if (!S_ISREG(status.st_mode)) return true; /* a pipe */
+  if (!S_ISREG(status.st_mode)) return true; /* a pipe cannot be checked in advance */
   source->is_file = true;
   const char *fault = backup_text_fault(source->fd, (uint64_t)status.st_size);
   return fault == NULL || client_fail_file(client, file, fault, 0);
 }
 
-/* ---- The cluster ---- */
+/* ---- Sending the backup to the cluster ---- */
 
 /* Asks the user before documents are overwritten. */
 static bool is_wanted(const struct restore_options *options, struct client *client) {
@@ -135,10 +135,9 @@ static bool send_backup(struct client *client, struct source *source, const stru
   return is_stored;
 }
 
-/* Sends the backup, and again while the leader is lost in the middle. */
+/* Sends the backup. If a leader failure interrupts the upload, sends it again where that is safe. */
 static bool restore_all(struct client *client, struct source *source, const struct restore_options *options) {
-  /* An earlier attempt may have stored documents. They may be overwritten only if the user has allowed that.
-   */
+  /* A retry overwrites what the failed attempt stored, so it needs --existing replace and a seekable file. */
   const bool may_repeat = source->is_file && options->existing == EXISTING_REPLACE;
   bool is_stored = send_backup(client, source, options);
   for (int i = 1; !is_stored && may_repeat && source->error == 0 && i < ATTEMPTS_MAX; i++) {
@@ -163,7 +162,7 @@ static bool restore_all(struct client *client, struct source *source, const stru
   return false;
 }
 
-/* Appends a line for each outcome that some token had, with their names. Unchanged tokens are not named. */
+/* Appends one line per outcome (added, replaced, ...) with the names of the tokens that had it. */
 static void append_tokens(json_t *outcomes, struct bytes *out) {
   static const struct {
     const char *outcome, *heading;
@@ -204,7 +203,7 @@ static void print_summary(const struct client *client, enum client_output output
     bytes_printf(&line, "; %s of them replaced existing documents", GROUPED((uint64_t)replaced));
   bytes_append_string(&line, ".");
   json_t *outcomes = json_object_get(answer, "token_outcomes");
-  if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* an older leader names none */
+  if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* old leaders omit the outcomes */
     bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
   bytes_append_string(&line, "\n");
   append_tokens(outcomes, &line);

@@ -42,7 +42,7 @@ int secret_command(int argc, char **argv) {
   if (has_path) {
     error = secret_make(argv[2], secret, message, sizeof message);
     if (error != 0) fprintf(stderr, "coracle secret: %s\n", message);
-  } else { /* the secret is shown only to a user who asked for it on standard output */
+  } else { /* without a PATH, print the secret to standard output */
     secret_format(secret, text);
     if (fwrite(text, sizeof text, 1, stdout) != 1 || fflush(stdout) != 0) {
       perror("coracle secret: cannot write the secret");

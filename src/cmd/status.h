@@ -4,7 +4,7 @@
 
 #include "client/survey.h"
 
-/* Appends the verdict, a table of the nodes, and the findings. Each line ends with a newline. */
+/* Appends the overall health, a table of the nodes, and the problems found. Each line ends with a newline. */
 void status_text(const struct survey *, const struct health *, struct bytes *out);
 
 #endif

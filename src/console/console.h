@@ -13,8 +13,8 @@
 
 struct console_file {
   struct slice bytes;
-  const char *type; /* "image/svg+xml" */
-  const char *hash; /* of the bytes, in hexadecimal: another version of the file has another */
+  const char *type; /* the file's media type, such as "image/svg+xml" */
+  const char *hash; /* hex hash of the content, which changes with each version of the file */
 };
 
 /* Returns false if there is no file of that name. The result points to static memory. */
@@ -25,7 +25,7 @@ extern const struct console_embedded_file {
   const char *name;
   const unsigned char *at;
   const size_t *n;  /* size in bytes */
-  const char *hash; /* of the bytes, in hexadecimal */
+  const char *hash; /* hash of the file's content, in hexadecimal */
 } console_embedded[];
 extern const size_t console_embedded_n;
 

@@ -1,4 +1,4 @@
-/* Says what this node is, which nodes it knows, and whether it is ready. */
+/* The status endpoints: GET /, /v1/cluster, /v1/cluster/events, /livez and /readyz. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <time.h>
@@ -43,7 +43,7 @@ enum api_action root_get(struct exchange *x) {
   return respond_json(&x->response, 200, &body);
 }
 
-/* ---- Members that may be null ---- */
+/* ---- JSON fields that are null if their value is unknown ---- */
 
 static void field_u64_if(struct bytes *out, const char *name, bool is_known, uint64_t value) {
   if (is_known)
@@ -94,8 +94,8 @@ static const char *why_writes_fail(const struct exchange *x, struct error *error
   return error->detail;
 }
 
-/* The options that have to be the same on all nodes, so that a client can compare them. --peers is not among
- * them: nodes that came later know more addresses. */
+/* Writes the options that must be the same on all nodes, so that a client can compare them. --peers is left
+ * out, because nodes that were added later rightly list more addresses. */
 static void field_options(struct bytes *out, const struct exchange *x) {
   const struct origins *origins = &x->api->origins;
   const char *origin = (const char *)origins->text.data, *end = origin + origins->text.n;
@@ -172,8 +172,8 @@ enum api_action cluster_get(struct exchange *x) {
   return respond_json(&x->response, 200, &body);
 }
 
-/* A follower whose data directory is gone asks its leader whether a voter may fail, with the leader's write
- * token. That token travels unencrypted, so it opens this one number only. */
+/* Responds to a follower that has lost its data directory, and asks how many voters may fail before it exits.
+ * The follower authenticates with a token that travels unencrypted, so nothing else is revealed. */
 bool cluster_respond_to_member(struct exchange *x) {
   struct bytes body = {0};
   if (!x->view->report.may_fail_known) return false;
@@ -217,17 +217,15 @@ enum api_action events_get(struct exchange *x) {
 
 /* ---- GET /livez and GET /readyz ----
  *
- * A node is alive if it answers at all. It is ready if it would answer a read now.
- *
- * Without ?consistency=stale the question is asked as a linearizable read, the surest way to know: it is
- * answered with 200 when that read could have been, and waits for it no longer than some heartbeats. So a
- * probe costs what a read costs, and probes of one turn share a round. What can be said without the leader is
- * said at once. */
+ * A node is alive if it responds at all, and ready if it could serve a read now. Without ?consistency=stale,
+ * /readyz performs a linearizable read and waits a few heartbeats for it. So a probe costs as much as a read,
+ * and concurrent probes share one round of heartbeats. If the node already knows that the read would fail, it
+ * responds at once. */
 
 enum {
-  READY_WAIT_HEARTBEATS = 4, /* they are set longer where nodes are far from each other */
+  READY_WAIT_HEARTBEATS = 4, /* /readyz waits this many heartbeat intervals, so longer on slow networks */
   READY_WAIT_MIN_MS = 200,
-  READY_WAIT_MAX_MS = 800, /* many probes give up after a second */
+  READY_WAIT_MAX_MS = 800, /* stays below the one-second timeout of many health probes */
 };
 
 enum api_action livez_get(struct exchange *x) {
@@ -236,7 +234,7 @@ enum api_action livez_get(struct exchange *x) {
   return respond_json(&x->response, 200, &body);
 }
 
-/* A full disk keeps nobody from reading, so the answer only mentions it. */
+/* Responds with 200. A node with a full disk still serves reads, so it is ready and only reports the disk. */
 static enum api_action respond_ready(struct exchange *x) {
   struct bytes body = {0};
   bytes_append_string(&body, "{\"status\":\"ok\"");
@@ -245,7 +243,7 @@ static enum api_action respond_ready(struct exchange *x) {
   return respond_json(&x->response, 200, &body);
 }
 
-/* Says what the node waits for, as far as it is known here. */
+/* Responds with 503, and says whether the node is catching up or the leader did not confirm in time. */
 static enum api_action respond_behind(const struct exchange *x) {
   const struct api_view *view = x->view;
   char why[120];
@@ -256,7 +254,7 @@ static enum api_action respond_behind(const struct exchange *x) {
   return respond_not_ready(&x->response, why);
 }
 
-/* Says why a read would not be answered, if that is known without asking the leader. False: it is not. */
+/* Responds with 503 and returns true if a read is sure to fail, so that the leader need not be asked. */
 static bool is_out_of_question(const struct exchange *x) {
   const struct api_view *view = x->view;
   if (x->consistency.stale && !view->is_stopping) return false;

@@ -42,7 +42,7 @@ enum api_action document_get(struct exchange *x) {
 
 /* ---- Writes ---- */
 
-/* Proposes the command of a valid request, unless the request is a retry or the write does not fit. */
+/* Proposes the write to Raft, unless the request is a retry of an earlier one or there is no space for it. */
 static enum api_action propose(struct exchange *x, const struct command *command) {
   const uint64_t growth = writes_growth(x, command);
   if (replay_if_known(x)) return API_RESPONDED;
@@ -150,7 +150,7 @@ const struct parameter drop_parameters[] = {
     {0},
 };
 
-/* Other servers take a list of ids in the body, so even an empty string there may be a missing id. */
+/* Rejects a collection DELETE with a body, even "": the client may have meant to name the ids to delete. */
 bool collection_drop_check(struct exchange *x) {
   return (body_is_blank(x) && !slice_is(json_trim(x->body), "\"\"")) ||
          reject_request(

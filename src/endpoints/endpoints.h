@@ -5,61 +5,61 @@
 #include "api/exchange.h"
 #include "query/selection.h"
 
-/* documents.c */
+/* Single documents, and dropping a collection: documents.c */
 endpoint document_get, document_post, document_put, document_delete, collection_drop;
 bool document_post_check(struct exchange *), document_delete_check(struct exchange *);
 bool collection_drop_check(struct exchange *);
 extern const struct parameter drop_parameters[];
 
-/* transactions.c */
+/* PATCH and transactions: transactions.c */
 endpoint document_patch, transaction_post;
 extern const struct parameter patch_parameters[];
 
-/* lists.c */
+/* Lists of collections and of documents: lists.c */
 endpoint collections_get, collection_get;
 
-/* indexes.c */
+/* Secondary indexes: indexes.c */
 endpoint index_put, index_get, index_delete, indexes_get;
 bool index_path_check(struct exchange *);
 
-/* changes.c */
+/* The change feed: changes.c */
 endpoint changes_get;
 extern const struct parameter changes_parameters[];
 /* Returns the number of requests that are watching changes on this node. */
 size_t changes_streams_n(struct api *);
 
-/* tokens.c */
+/* Access tokens: tokens.c */
 endpoint tokens_get, token_add, token_set, token_renew, token_remove, token_remove_former,
     token_remove_latter;
 
-/* cluster.c */
+/* The status of the node and the cluster: cluster.c */
 endpoint root_get, livez_get, readyz_get, cluster_get, events_get;
 bool cluster_respond_to_member(struct exchange *);
 extern const struct parameter events_parameters[];
 
-/* membership.c, metrics.c and console.c */
+/* Membership changes, metrics and the web console: membership.c, metrics.c and console.c */
 endpoint leader_post, member_delete, size_put, replication_get;
 endpoint metrics_get;
 endpoint openapi_get, page_get, page_file_get;
 
 /* ---- The parameters of lists: list_parameters.c ---- */
 
-enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* a list in these types is streamed, not paged */
+enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* lists in these media types are streamed whole */
 
 extern const struct parameter paging_parameters[], order_parameters[], filter_parameters[];
 
-/* The parsed parameters of a request that filters, sorts or picks fields. A plain list has no listing. */
+/* The parsed parameters of a list request that filters, sorts or picks fields. Other requests have none. */
 struct listing {
   struct attachment attachment;
   struct selection selection;
   struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
   struct bytes link_after;   /* the `after` parameter as it was sent; owned */
-  bool has_json_server_page; /* the page is given by _start, _end, _page or _limit */
+  bool has_json_server_page; /* the client pages like json-server: _start, _end, _page or _limit */
 };
 
-/* Checks that the parameters fit together, and completes the request's listing. */
+/* Rejects conflicting list parameters, and stores the paging and sort order in the struct listing. */
 bool listing_check(struct exchange *);
-/* Returns the request's listing, or NULL if it has none. */
+/* Returns the request's parsed filters, sort order and fields, or NULL if it has no such parameters. */
 const struct listing *listing_of(const struct exchange *);
 /* Returns the value of ?limit=, or its default for the response's media type. */
 uint64_t list_limit(const struct exchange *);

@@ -1,7 +1,7 @@
 /* The field `health` of GET /v1/cluster: a summary of the voters, and the problems that this node knows of.
  *
- * This is the only place that evaluates health. `coracle status` and the console print the result, and add
- * what only a client can know: which nodes it cannot reach, and how the nodes differ from each other.
+ * This is the only place that evaluates health. `coracle status` and the web console print the result, and
+ * add what only a client can know: which nodes it cannot reach, and how the nodes differ from each other.
  *
  * The leader knows the state of every member. Any other node knows only its own. A problem that both can see
  * has the same text on both, so that a client can drop the duplicate. The codes are public, and are listed in
@@ -12,21 +12,21 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define INFO "info"         /* the operator should know, but the cluster is healthy */
-#define WARNING "warning"   /* the cluster needs attention */
-#define CRITICAL "critical" /* writes fail; a node reports at most one such finding */
+#define INFO "info"         /* severity: worth knowing, but the cluster is healthy */
+#define WARNING "warning"   /* severity: the cluster needs attention */
+#define CRITICAL "critical" /* severity: writes fail; a node reports at most one such finding */
 
 enum {
-  TOKEN_NOTICE_DAYS = 14, /* a token is reported this long before it expires */
+  TOKEN_NOTICE_DAYS = 14, /* warn this many days before an access token expires */
   SECONDS_PER_DAY = 24 * 3600,
-  FINDING_BYTES_MAX = 2048, /* a longer text is truncated */
+  FINDING_BYTES_MAX = 2048, /* a longer finding message is truncated */
 };
 
-/* The reasons why a voter does not count towards `may_fail`. The codes are those of the field `why_not`. */
+/* The problems that make a voter unhealthy. `code` is what GET /v1/cluster shows in the field `why_not`. */
 static const struct {
   const char *code;
-  const char *in_summary; /* follows a number of voters */
-  const char *in_finding; /* follows "Node NAME" */
+  const char *in_summary; /* wording for the summary, after a number: "1 of them silent" */
+  const char *in_finding; /* wording for the finding, after "Node NAME" */
 } problems[] = {
     [API_VOTER_OUT_OF_CONTACT] = {"out_of_contact", "silent",
                                   "is out of contact with the leader. Start the node. If it is running, "
@@ -99,12 +99,12 @@ __attribute__((format(printf, 5, 6))) static void add_finding(struct bytes *out,
 static void add_member_findings(struct bytes *out, const struct api_view *view,
                                 const struct api_member *member, bool accepts_writes) {
   const char *name = member->name;
-  /* Only the leader sets voter_state, and only for voters. Learners and followers have problems too. */
+  /* voter_state is set only on the leader and only for voters, so check contact and disk directly first. */
   const enum api_voter_state state = member->up_known && !member->up    ? API_VOTER_OUT_OF_CONTACT
                                      : member->storage == STORAGE_FULL  ? API_VOTER_DISK_FULL
                                      : member->storage == STORAGE_HANGS ? API_VOTER_DISK_HANGS
                                                                         : member->voter_state;
-  /* Removing a member is a write, so that advice helps only while writes succeed. */
+  /* Suggest 'coracle remove' only while writes succeed, because removing a member is itself a write. */
   if (state == API_VOTER_OUT_OF_CONTACT && accepts_writes)
     add_finding(out, problems[state].code, WARNING, name,
                 "Node %s %s If it is permanently lost, run 'coracle remove %s'.", name,
@@ -139,7 +139,7 @@ static void add_own_findings(struct bytes *out, const struct api_view *view,
                 "Node %s has dropped %" PRIu64 " datagram%s encrypted with a different secret. Give all "
                 "nodes the same secret file, and restart the nodes whose file you changed.",
                 view->name, view->report.undecrypted_n, plural(view->report.undecrypted_n));
-  /* The leader's own limit is reported as writes_refused. */
+  /* Check --max-data-bytes only on a follower. A leader over its limit already reports writes_refused. */
   if (view->role != CORACLE_RAFT_LEADER && facts->data_bytes_max > 0 &&
       facts->data_bytes > facts->data_bytes_max)
     add_finding(out, "data_limit_too_low", WARNING, view->name,

@@ -1,5 +1,4 @@
-/* Declares, removes and shows indexes on fields. store/member_index.c builds them, and query/plan.c uses
- * them. */
+/* The endpoints that create, remove and list indexes on fields. store/member_index.c builds the indexes. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -75,16 +74,16 @@ enum api_action indexes_get(struct exchange *x) {
 
 /* ---- Declaring and removing indexes ----
  *
- * The job reads the store first. If there is nothing to change, it responds without writing a log entry,
- * which old nodes could not read. */
+ * A request first does a linearizable read. If there is nothing to change, it responds without writing a log
+ * entry, because nodes of old versions cannot read entries about indexes. */
 
 struct index_change {
   struct job job;
-  struct command command; /* points into `names` */
+  struct command command; /* the command to propose; its collection and field point into `names` */
   struct bytes names;     /* the collection name followed by the field path; owned */
 };
 
-/* The leader decides by its own memory. A node with less memory stops building the index by itself. */
+/* Checks that the index fits into the leader's memory. A follower with less memory stops building it. */
 static bool has_memory_for(const struct exchange *x, const struct command *command, struct error *error) {
   enum { MIB = 1024 * 1024 };
   uint64_t bytes;

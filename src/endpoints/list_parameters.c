@@ -24,7 +24,7 @@ const struct listing *listing_of(const struct exchange *x) {
   return x->call->attachment != NULL ? CONTAINER_OF(x->call->attachment, struct listing, attachment) : NULL;
 }
 
-/* Returns the request's listing, and creates it if there is none yet. */
+/* Returns the struct for the request's parsed list parameters, and creates it on first use. */
 static struct listing *listing_ensure(struct exchange *x) {
   if (x->call->attachment == NULL) {
     struct listing *listing = memory_zalloc(sizeof *listing);
@@ -38,20 +38,20 @@ uint64_t list_limit(const struct exchange *x) {
   return parameter_number(x, "limit", x->media & MEDIA_EXPORTS ? UINT64_MAX : LIMIT_DEFAULT);
 }
 
-/* ---- Single parameters ---- */
+/* ---- Parsing each parameter ---- */
 
 static bool reject(const struct exchange *x, const char *message) {
   return reject_request(x, PROBLEM_INVALID_PARAMETER, "%s", message);
 }
 
-/* Rejects the request with the message from json/query.h unless `is_valid` is set. Releases the message. */
+/* Returns `is_valid`. If it is false, rejects the request with `message`. Frees `message` in either case. */
 static bool reject_unless(const struct exchange *x, bool is_valid, struct bytes *message) {
   if (!is_valid) reject(x, bytes_text(message));
   bytes_close(message);
   return is_valid;
 }
 
-/* An export is streamed, so only a page has a maximum size. */
+/* Validates ?limit=. Only a JSON page has a maximum, because an NDJSON or CSV export is streamed. */
 static bool read_limit(struct exchange *x, struct slice name, struct slice value) {
   const bool is_export = x->media & MEDIA_EXPORTS;
   uint64_t limit;
@@ -59,7 +59,7 @@ static bool read_limit(struct exchange *x, struct slice name, struct slice value
          parameter_reject_value(x, name, value, is_export ? "a number from 1 on" : "a number from 1 to 1000");
 }
 
-/* Creates the listing, and parses sort, fields and q into it. listing_check() reads the other parameters. */
+/* Parses ?sort=, ?fields= or ?q= into the struct listing. listing_check() reads the other options. */
 static bool read_option(struct exchange *x, struct slice name, struct slice value) {
   struct query *query = &listing_ensure(x)->selection.query;
   struct bytes message = {0};
@@ -85,8 +85,9 @@ static void unwrap_where(struct slice *name, struct slice *value) {
   *value = (struct slice){equals + 1, value->n - name->n - 1};
 }
 
-/* Reads a parameter that is in no table. It is a filter if it has an operator, as in price:lt=5, or is "id".
- * In a request in the style of json-server, any field name is a filter. */
+/* Parses a parameter with an unknown name as a filter. It must have an operator, as in price:lt=5, or be
+ * "id". If the request pages or sorts like json-server (_page, _sort, ...), a plain field name is a filter
+ * too. */
 static bool read_filter(struct exchange *x, struct slice name, struct slice value) {
   struct bytes message = {0};
   if (slice_is(name, "where")) unwrap_where(&name, &value);
@@ -138,7 +139,7 @@ const struct parameter filter_parameters[] = {
     {0},
 };
 
-/* ---- The parameters together ---- */
+/* ---- Checking combinations of parameters ---- */
 
 /* Sets the offset and limit from _start and _end, _start and _limit, or _page and _limit. */
 static bool read_json_server_page(const struct exchange *x, struct selection *s) {
@@ -212,7 +213,7 @@ bool listing_check(struct exchange *x) {
     return reject_request(x, PROBLEM_MALFORMED_REQUEST,
                           "A GET request cannot have a body. Put filters and options into the URL, such as "
                           "?name:eq=Ada, and leave the body out.");
-  if (listing_of(x) == NULL && x->media != MEDIA_CSV) return true; /* a CSV export always needs a selection */
+  if (listing_of(x) == NULL && x->media != MEDIA_CSV) return true; /* no filters to check, and not CSV */
   struct listing *listing = listing_ensure(x);
   struct selection *s = &listing->selection;
   s->offset = parameter_number(x, "offset", 0);
@@ -237,7 +238,7 @@ bool listing_check(struct exchange *x) {
   if (listing->has_json_server_page) {
     if (!read_json_server_page(x, s)) return false;
   } else if (!parameter_is_given(x, "limit") && !(x->media & MEDIA_EXPORTS) && query_ids(&s->query) != NULL) {
-    s->limit = LIMIT_MAX; /* a request that lists ids wants all of those documents */
+    s->limit = LIMIT_MAX; /* a filter by ids should return all those documents in one page */
   }
   if (!selection_set_after(s, parameter_text(x, "after")))
     return reject(x,

@@ -1,8 +1,8 @@
 /* Paged lists of the collections, and of the documents in one collection.
  *
- * A plain page is written at once. A page with filters, a sort order or an offset is a job, which scans the
- * documents as of one revision (query/scan.h). A sorted list keeps only offset + limit documents in
- * memory. */
+ * A page without filters, sort order or offset is written at once. Any other page is built over several turns
+ * of the event loop, from a scan of one revision (query/scan.h). A sorted list keeps only offset + limit
+ * documents in memory. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -15,7 +15,7 @@
 
 enum {
   PAGE_BYTES_MAX = 2 * 1024 * 1024,                  /* a page ends early when it reaches this size */
-  ENTRY_UNITS = 64,                                  /* cost of finding one entry of a plain page */
+  ENTRY_UNITS = 64,                                  /* work charged per listed item, in bytes of JSON */
   LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32, /* longest URL that a node accepts */
 };
 
@@ -23,7 +23,7 @@ static const struct slot_kind list_slots = {64, "filtered or sorted lists"};
 
 static enum api_action selection_page(struct exchange *, const struct selection *);
 
-/* ---- Plain pages ---- */
+/* ---- Pages without filters, a sort order or an offset ---- */
 
 /* Writes the Link header (RFC 8288) for the path and query in `next`, and releases `next`. */
 static void write_link(const struct response *a, struct bytes *next) {
@@ -112,21 +112,21 @@ enum api_action collections_get(struct exchange *x) {
 
 struct page {
   struct job job;
-  struct bytes head; /* the response headers, written when the view was taken */
+  struct bytes head; /* the response headers, written when the scan began so that they show its revision */
   enum { PAGE_SCANS, PAGE_SORTS, PAGE_WRITES } stage;
   bool counts_matches;     /* the scan must reach the end, to count the matches */
   bool is_ranked;          /* the scan's order differs from the list's, so matches are sorted */
   uint64_t total;          /* number of matches, as far as known */
-  uint64_t after_cursor_n; /* number of matches after the cursor */
+  uint64_t after_cursor_n; /* number of matches after the position in ?after= */
   struct scan scan;
-  struct best best;    /* the first matches after the cursor, if `is_ranked` */
+  struct best best;    /* heap of the matches that sort first, if `is_ranked` */
   struct ranked *rows; /* the documents of the page; owned */
   size_t rows_n, written_n;
   struct selected_row row;
   struct bytes body;
 };
 
-/* Scans until the page and the count are determined. Returns false if the budget runs out first. */
+/* Scans until the page and the total count are known. Returns false if the turn's work budget runs out. */
 static bool find_matches(struct page *p, size_t *budget) {
   const struct selection *s = p->scan.selection;
   for (;;) {
@@ -149,8 +149,8 @@ static bool find_matches(struct page *p, size_t *budget) {
   }
 }
 
-/* Moves the page out of the heap, which yields the last document first. Returns false if the budget runs
- * out. */
+/* Fills p->rows in sort order from the heap, which yields the last document first. Returns false if this
+ * turn's work budget runs out. */
 static bool sort_rows(struct page *p, size_t *budget) {
   const uint64_t offset = p->scan.selection->offset;
   if (p->best.n <= offset) return true;
@@ -239,7 +239,7 @@ static enum api_action selection_page(struct exchange *x, const struct selection
   static const struct job_type type = {.step = step, .release = release};
   const bool is_sorted = s->query.keys_n > 0, selects = query_selects(&s->query);
   const uint64_t total = store_count(replica_store(x->replica), x->collection);
-  /* A sorted list keeps all documents up to the end of the page, unless the page is beyond the collection. */
+  /* Sorting keeps offset + limit documents in memory, or just one if the offset is past the end. */
   const uint64_t kept = s->offset < total ? s->offset + s->limit : 1;
   if (is_sorted && kept > SELECTION_SORTED_MAX)
     return respond_problem(
@@ -255,7 +255,7 @@ static enum api_action selection_page(struct exchange *x, const struct selection
   const bool needs_all = p->counts_matches || (selects && is_sorted);
   const bool starts_at_cursor = !p->counts_matches && !is_sorted;
   const struct scan_goal goal = {.after = starts_at_cursor ? slice_of_bytes(&s->after) : (struct slice){0},
-                                 .first = needs_all ? UINT64_MAX : kept + 1, /* one more shows a next page */
+                                 .first = needs_all ? UINT64_MAX : kept + 1, /* +1 detects a next page */
                                  .by_id = !is_sorted && kept > SELECTION_SORTED_MAX};
   scan_open(&p->scan, replica_store(x->replica), x->collection, s, &goal);
   p->is_ranked = is_sorted || !scan_is_by_id(&p->scan);

@@ -1,6 +1,6 @@
-/* Changes of the leader and of the members by hand: POST /v1/cluster/leader, DELETE /v1/cluster/members/{id}
- * and PUT /v1/cluster/size. The leader answers when it knows the result. And GET /v1/replication, by which a
- * leader opens its streams to this node. */
+/* The endpoints that change the leader or the membership: POST /v1/cluster/leader, DELETE
+ * /v1/cluster/members/{id} and PUT /v1/cluster/size. The leader responds once it knows the result. This file
+ * also has GET /v1/replication, with which a leader opens its streams to this node. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,8 +13,8 @@
 #include "base/protocol.h"
 #include "endpoints/endpoints.h"
 
-/* Between two looks at what has become of a change. A new leader is noticed at once, by the first entry of
- * its term, and a change of members by its commit. */
+/* How often a waiting request polls a leadership transfer or a membership change. Success is noticed sooner,
+ * because every applied log entry also wakes the request. */
 enum { LEADER_LOOK_MS = 100, MEMBERS_LOOK_MS = 50 };
 
 static const struct api_member *member_named(const struct api_view *view, struct slice name) {
@@ -23,7 +23,7 @@ static const struct api_member *member_named(const struct api_view *view, struct
   return NULL;
 }
 
-/* Reads an object that has at most one member, of that name; value->at stays NULL if it has none. */
+/* Gets the field `name` of a JSON object, if present. Returns false for a non-object or any other field. */
 static bool read_only_member(struct slice body, const char *name, struct slice *value) {
   const struct slice object = json_trim(body);
   struct slice member;
@@ -34,16 +34,16 @@ static bool read_only_member(struct slice body, const char *name, struct slice *
   return true;
 }
 
-/* The time of job_wait() is over, or something was applied. */
+/* Checks the change's progress again, after a log entry was applied or the polling interval has passed. */
 static enum api_action look_again(struct exchange *x, struct job *job, struct replica_result *of) {
   (void)of;
   return job->type->step(x, job, NULL);
 }
 
-/* ---- The leader ----
+/* ---- Leadership transfer ----
  *
- * The leader hands leadership to another voter (section 3.10 of the dissertation). It answers when it knows
- * which node leads after it, or that it leads on. */
+ * The leader hands leadership to another voter (Raft dissertation, section 3.10). It responds once it knows
+ * the new leader, or that the transfer has failed. */
 
 struct transfer {
   struct job job;
@@ -78,8 +78,8 @@ static void transfer_release(struct job *job) {
   free(CONTAINER_OF(job, struct transfer, job));
 }
 
-/* Returns why writes would fail if this voter led, or NULL. Short memory counts only while the leader has
- * enough, since all nodes hold the same documents. */
+/* Returns why writes would fail if this voter became leader, or NULL. Low memory is a reason only if the
+ * current leader has enough: all nodes hold the same documents, so they often run low together. */
 static const char *lack_for_leading(const struct api_view *view, const struct api_member *member) {
   const bool is_short =
       member->voter_state == API_VOTER_MEMORY_SHORT || member->storage == STORAGE_MEMORY_SHORT;
@@ -89,7 +89,7 @@ static const char *lack_for_leading(const struct api_view *view, const struct ap
   return member->voter_state == API_VOTER_STANDS_STILL ? "is behind and not catching up" : NULL;
 }
 
-/* Sets *id to the node of that name, or to 0 for the best one if the name is empty. False: it cannot lead. */
+/* Sets *id to the named member, or to 0 (Raft chooses) for an empty name. Fails if it cannot lead. */
 static bool choose_leader(const struct api_view *view, struct slice name, uint64_t *id, struct error *error) {
   *id = 0;
   if (name.n == 0) {
@@ -151,9 +151,9 @@ enum api_action leader_post(struct exchange *x) {
   return job_begin(x, &t->job, &type);
 }
 
-/* ---- The members ----
+/* ---- Removing a member, and resizing the cluster ----
  *
- * The leader answers when the change is committed; voters then follow one by one. */
+ * The leader responds when the change is committed. It then promotes or demotes voters one at a time. */
 
 struct members_change {
   struct job job;
@@ -229,10 +229,10 @@ enum api_action size_put(struct exchange *x) {
                          "Send the number of voting members, from 1 to 16: {\"size\": 3}.");
 }
 
-/* ---- The streams of a leader ----
+/* ---- GET /v1/replication ----
  *
- * The leader turns a connection to this node's HTTP port into its replication stream, or into a stream for
- * the writes that this node passes on. */
+ * The leader upgrades a connection to this node's HTTP port into its replication stream, or into a stream
+ * over which this node forwards writes. */
 
 enum api_action replication_get(struct exchange *x) {
   const struct response *a = &x->response;
@@ -245,7 +245,7 @@ enum api_action replication_get(struct exchange *x) {
     if (slice_is(asked, REPLICATION_PROTOCOL)) protocol = REPLICATION_PROTOCOL;
     if (slice_is(asked, WRITES_PROTOCOL)) protocol = WRITES_PROTOCOL;
   }
-  if (protocol == NULL) { /* RFC 9110, 15.5.22: 426 names the protocol in Upgrade */
+  if (protocol == NULL) { /* a 426 must have an Upgrade header (RFC 9110, 15.5.22) */
     problem_open(&body, PROBLEM_UPGRADE_REQUIRED,
                  "This path is only for replication between nodes. It needs a GET with Connection: Upgrade "
                  "and Upgrade: " REPLICATION_PROTOCOL ".");

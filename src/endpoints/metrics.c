@@ -1,6 +1,5 @@
-/* GET /metrics, in the text format of Prometheus, version 0.0.4. docs/metrics.md has a line for each metric,
- * which a test holds against this file. All is known already when the request comes, so the answer takes
- * microseconds. */
+/* GET /metrics, in the Prometheus text format 0.0.4. A test checks that docs/metrics.md lists every metric in
+ * this file. All values are already in memory, so a response takes microseconds. */
 #include <inttypes.h>
 
 #include "api/counters.h"
@@ -16,24 +15,24 @@
  *
  *     gauge(out, "coracle_term", "Raft's term, as this node knows it.", 7);
  *
- * A metric with labels is begun, and then has a line for each set of them:
+ * A metric with labels needs a header, and then one line for each set of labels:
  *
  *     begin_metric(out, "coracle_peer_up", "gauge", "Whether ...");
  *     append_label(&labels, "peer", name);
  *     append_value(out, "coracle_peer_up", slice_of_bytes(&labels), 1);
  *
- * Names and help are of this program, and need no escaping. */
+ * Metric names and help texts are constants, so they need no escaping. */
 
 static const struct slice no_labels;
 
-/* Appends HELP and TYPE. */
+/* Appends the "# HELP" and "# TYPE" lines that precede a metric's samples. */
 static void begin_metric(struct bytes *out, const char *name, const char *type, const char *help) {
   bytes_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-/* Appends name="value" to the text between the braces. Quotes, backslashes and all that is no UTF-8 are
- * escaped, since Prometheus would refuse the whole answer for them. The value has no control bytes, so a JSON
- * string is escaped just as a label's value is. */
+/* Appends name="value" to a list of labels. Quotes, backslashes and invalid UTF-8 are escaped, or Prometheus
+ * would reject the whole response. JSON escaping does that correctly, since values have no control
+ * characters. */
 static void append_label(struct bytes *labels, const char *name, struct slice value) {
   if (labels->n > 0) bytes_append_string(labels, ",");
   bytes_append_string(labels, name);
@@ -41,7 +40,7 @@ static void append_label(struct bytes *labels, const char *name, struct slice va
   json_append_string(labels, value);
 }
 
-/* Appends a line up to its value. `suffix` and `bound` are of a histogram's lines; empty: none. */
+/* Appends a sample's name and labels. Only histograms use `suffix` ("_bucket") and `bound` (the le label). */
 static void begin_line(struct bytes *out, const char *name, const char *suffix, struct slice labels,
                        struct slice bound) {
   bytes_append_string(out, name);
@@ -62,7 +61,7 @@ static void append_value(struct bytes *out, const char *name, struct slice label
   bytes_append_string(out, "\n");
 }
 
-/* Appends microseconds as seconds, without zeros at the end. */
+/* Appends microseconds as decimal seconds, without trailing zeros. */
 static void append_us(struct bytes *out, uint64_t us) {
   enum { DECIMALS = 6 };
   char decimals[DECIMALS];
@@ -136,7 +135,7 @@ static const char *const texts[] = {[STATUS_OTHER] = "other",
 #undef X
 };
 
-/* Sets the labels of a row. False: it has counted no request, and is left out. */
+/* Sets the route and method labels for counter row `i`. Returns false if the row has counted no request. */
 static bool begin_row(const struct api_requests *requests, size_t i, struct bytes *labels) {
   const struct route *route = i > 0 ? &requests->routes->all[(i - 1) / 2] : NULL;
   const uint64_t *counts = requests->rows[i].durations.counts;
@@ -231,7 +230,7 @@ static void expose_peers(const struct api_view *view, struct bytes *out) {
       if (member->self) continue;
       text.n = 0;
       append_label(&text, "peer", slice_of(member->name));
-      bytes_printf(&text, ",id=\"%016llx\"", (unsigned long long)member->id); /* names may be the same */
+      bytes_printf(&text, ",id=\"%016llx\"", (unsigned long long)member->id); /* two peers may share a name */
       const struct slice labels = slice_of_bytes(&text);
       if (metric == PEER_UP && member->up_known) append_value(out, name, labels, member->up);
       if (metric == PEER_COUNTS && member->voter_state != API_VOTER_UNKNOWN)
@@ -251,7 +250,7 @@ static void expose_peers(const struct api_view *view, struct bytes *out) {
   bytes_close(&text);
 }
 
-/* ---- Rights ---- */
+/* ---- Access control ---- */
 
 static void expose_rights(const struct exchange *x, struct bytes *out) {
   static const char refused[] = "coracle_requests_refused_total",
@@ -310,7 +309,7 @@ static void expose_documents(const struct exchange *x, struct bytes *out) {
         measures->disk_free_bytes);
 }
 
-/* Names that begin with "process" are the same in all exporters. */
+/* The metrics named process_* use the standard names of the Prometheus client libraries. */
 static void expose_process(const struct api_view *view, struct bytes *out) {
   const struct measures *measures = view->measures;
   const uint64_t now_s = view->wall_ms / 1000, until_s = measures->certificate_until_s;
@@ -341,7 +340,7 @@ static void expose_process(const struct api_view *view, struct bytes *out) {
 }
 
 enum api_action metrics_get(struct exchange *x) {
-  enum { TEXT_BYTES = 32 * 1024 }; /* mostly enough */
+  enum { TEXT_BYTES = 32 * 1024 }; /* initial buffer size, enough for most responses */
   const struct api_view *view = x->view;
   struct bytes text = {0};
   bytes_reserve(&text, TEXT_BYTES);

@@ -1,5 +1,5 @@
-/* The route table. The framework also derives 405 responses and the Allow header from it, and a test compares
- * it with openapi.json. Routes are searched in order, so the most frequent ones come first. */
+/* The route table. The 405 responses and the Allow header are also derived from it, and a test compares it
+ * with openapi.json. Routes are searched in order, so the most frequent ones come first. */
 #include "endpoints/routes.h"
 
 #include "api/parameters.h"

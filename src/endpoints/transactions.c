@@ -21,7 +21,7 @@
 #include "write/patch.h"
 
 enum {
-  OPERATION_UNITS = 1024, /* fixed cost of parsing one operation, in units of the budget */
+  OPERATION_UNITS = 1024, /* work charged for parsing one operation, in bytes of JSON */
   PATCH_WAIT_MS = 200,    /* longest single wait for another patch of the same document */
 };
 
@@ -31,14 +31,14 @@ struct operation {
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
 
-  bool is_patch;             /* if set, the command holds the client's condition, checked against `base` */
+  bool is_patch;             /* for a patch, `command` has the client's precondition, checked on `base` */
   enum json_patch_kind kind; /* merge patch or JSON patch */
   struct slice patch;        /* points into the request text */
   bool is_plain;             /* the patch was sent as plain application/json */
-  bool creates;              /* a missing document is treated as an empty one */
+  bool creates;              /* ?create=true: a missing document is patched as if it were {} */
   struct store_record *base; /* a reference to the document being patched, or NULL */
   uint64_t base_revision;    /* revision of `base` when the patch was proposed, or 0 */
-  struct list_link proposed; /* linked in bucket_of() while the proposal is pending */
+  struct list_link proposed; /* links the patch into the table of proposed, unapplied patches */
   struct bytes patched;      /* the document after the patch; owned */
 };
 
@@ -50,14 +50,14 @@ struct change {
   bool is_transaction;     /* false for a PATCH, which has one operation */
   struct json_cursor left; /* the operations that are not parsed yet */
   bool is_parsed;          /* all operations are parsed */
-  enum awaited awaited;    /* which result from the replica comes next */
-  unsigned attempts;       /* number of rounds that ended in a conflict */
+  enum awaited awaited;    /* what the job waits for: a read, another patch, or its own proposal */
+  unsigned attempts;       /* how often a conflicting write has forced the patches to be redone */
   size_t at;               /* index of the operation being patched */
   size_t patched_bytes;    /* total size of the documents patched so far */
   struct patcher patcher;  /* applies the patch of operation `at` */
   uint64_t deadline_ms;    /* the job waits for other patches of its documents until this time */
   size_t operations_n;
-  struct operation operations[]; /* one element for a PATCH, else COMMAND_TRANSACTION_MAX */
+  struct operation operations[]; /* room for one operation (PATCH) or COMMAND_TRANSACTION_MAX */
 };
 
 /* ---- Reading an operation of a transaction ----
@@ -81,7 +81,7 @@ static const char *const method_names[METHODS_N] = {"put", "post", "patch", "del
 static bool read_fields(struct slice value, struct slice fields[FIELDS_N], struct error *error) {
   static const char *const names[FIELDS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
                                               "\"if_none_match\"", "\"expires_in\"", "\"body\""};
-  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* if every character is escaped */
+  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* longest name, all in \u escapes */
   struct slice name, field;
   if (json_type(value) != JSON_OBJECT)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
@@ -100,8 +100,7 @@ static bool read_fields(struct slice value, struct slice fields[FIELDS_N], struc
   return true;
 }
 
-/* Percent-decodes one path segment. Returns false for an invalid escape, or a character that needs
- * escaping. */
+/* Percent-decodes one path segment. Returns false for an invalid escape, or an unescaped /, ? or #. */
 static bool decode_segment(struct slice segment, struct bytes *out) {
   for (size_t i = 0; i < segment.n; i++) {
     char c = segment.at[i];
@@ -167,9 +166,9 @@ static bool read_conditions(const struct slice fields[FIELDS_N], struct command 
   return wrong == NULL || error_set(error, PROBLEM_INVALID_PRECONDITION, "%s", wrong);
 }
 
-/* Returns false if the object is obviously another kind of patch, whose operators a merge patch would store
- * as fields. The error shows the correct request. `override_hint` explains what to do if those fields are
- * intended. */
+/* Returns false if the object is obviously not a merge patch, but a JSON patch operation or a MongoDB update.
+ * Merging would store its operators as fields. The error shows the correct request, and ends with
+ * `override_hint`, which tells the client what to do if it does mean such fields. */
 static bool is_merge_patch(struct slice patch, const char *override_hint, struct error *error) {
   enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
   static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
@@ -370,7 +369,7 @@ static enum api_action respond_success(struct exchange *x, const struct change *
  * If several patches of one document are in the log at once, only the first succeeds, and the others must be
  * applied again. To avoid that wasted work, patches wait for each other on the leader. */
 
-/* Returns 0 for a missing document, since no document has that revision. */
+/* Returns the document's revision, or 0 if it is missing. No document has revision 0. */
 static uint64_t revision_of(const struct store_record *record) {
   return record != NULL ? record->revision : 0;
 }
@@ -382,15 +381,15 @@ static void buckets_init(const struct api *api, void *state) {
   for (size_t i = 0; i < PROPOSED_BUCKETS; i++) list_init((struct list *)state + i);
 }
 
-/* The node keeps all proposed patches in a hash table, by document. */
+/* Returns the bucket for the operation's document in the hash table of proposed, unapplied patches. */
 static struct list *bucket_of(struct api *api, const struct operation *op) {
   static const struct state_type type = {PROPOSED_BUCKETS * sizeof(struct list), buckets_init};
   struct list *buckets = api_state(api, &type);
   return &buckets[secret_hash(api, op->names.data, op->names.n) % PROPOSED_BUCKETS];
 }
 
-/* Returns true if a pending patch is based on the same revision of one of this job's documents. A patch based
- * on an older revision no longer matters, even if its request is still waiting for the result. */
+/* Returns true if another request has proposed a patch of the same revision of one of these documents, so
+ * that this one would conflict. A patch of an older revision cannot conflict any more, and is ignored. */
 static bool has_to_wait(struct exchange *x, const struct change *c) {
   for (size_t i = 0; i < c->operations_n; i++) {
     const struct operation *op = &c->operations[i];
@@ -457,9 +456,9 @@ static enum api_action try_again(struct exchange *x, struct change *c) {
   return respond_error(&x->response, &error);
 }
 
-/* Returns the command to propose. A patch is conditional on its base being unchanged, or still missing.
- * Without expires_in it keeps the document's time to live. That is encoded only for documents that expire, so
- * that older nodes can still read all other commands. */
+/* Returns the command to propose. A patch applies only if its document is unchanged, or still missing.
+ * Without expires_in, a patch keeps the document's time to live. The command says so only if the document
+ * does expire, because older nodes cannot read that flag. */
 static struct command command_of(const struct operation *op) {
   struct command command = op->command;
   if (!op->is_patch) return command;
@@ -516,7 +515,7 @@ static bool base_has_changed(struct exchange *x, const struct change *c) {
   return false;
 }
 
-/* A patch with many small values takes far more memory than its text. The factors were measured. */
+/* Estimates whether applying the patch fits in memory. The factors over the text size were measured. */
 static bool has_memory_for(const struct exchange *x, struct slice document, struct slice patch) {
   enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
   const struct measures *measures = x->view->measures;
@@ -528,8 +527,7 @@ static bool has_memory_for(const struct exchange *x, struct slice document, stru
 
 static enum api_action apply_patches(struct exchange *x, struct change *c, size_t *budget) {
   struct error error;
-  if (x->view->memory_full && !writes_check_space(x, 1))
-    return API_RESPONDED; /* applying a patch takes memory too */
+  if (x->view->memory_full && !writes_check_space(x, 1)) return API_RESPONDED; /* patching needs memory */
   if (base_has_changed(x, c)) return try_again(x, c);
   if (has_to_wait(x, c)) {
     end_round(c);
@@ -537,7 +535,7 @@ static enum api_action apply_patches(struct exchange *x, struct change *c, size_
       return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
                              "This patch waited too long for other patches of the same document, so nothing "
                              "has taken effect; try again.");
-    /* Wait for the next applied entry, but only briefly, because the other patch may end without one. */
+    /* Wait for the next applied entry, but only briefly: the other patch may fail and never be applied. */
     c->awaited = AWAITED_OTHER;
     return job_wait(x, &c->job, PATCH_WAIT_MS);
   }
@@ -559,7 +557,7 @@ static enum api_action apply_patches(struct exchange *x, struct change *c, size_
       return fail_operation(x, c, c->at, &error);
     op->command.body = slice_of_bytes(&op->patched);
     patcher_close(&c->patcher);
-    c->patched_bytes += op->command.body.n; /* bounded by the size of a log entry */
+    c->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
     if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_size(x);
   }
   return propose(x, c);
@@ -597,7 +595,7 @@ static enum api_action read_operations(struct exchange *x, struct change *c, siz
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct change *c = CONTAINER_OF(job, struct change, job);
   const enum api_action action = c->is_parsed ? apply_patches(x, c, budget) : read_operations(x, c, budget);
-  /* Each patched document is also copied into the log and into the response. */
+  /* Patched documents count three times, because each is also copied into the log and into the response. */
   job->bytes = c->text.capacity + c->patcher.text_bytes + 3 * c->patched_bytes;
   return action;
 }
@@ -612,7 +610,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   }
   forget_proposed(c);
   if (reply->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, reply->verdict);
-  if (stored->outcome == STORE_EXISTS) return try_again(x, c); /* another write created it; patch that */
+  if (stored->outcome == STORE_EXISTS) return try_again(x, c); /* lost the race to create the document */
   if (replay_result(&x->response, x->call, stored)) return API_RESPONDED;
   if (stored->outcome == STORE_BASE_MOVED) return try_again(x, c);
   if (stored->outcome != STORE_REFUSED) return respond_success(x, c, stored);

@@ -1,7 +1,7 @@
 /* The recent cluster events of this node, which GET /v1/cluster/events shows.
  *
  * Every log line that has an event kind (base/event.h) is copied into a ring buffer, whatever the log level.
- * The consensus core logs nothing, so this file also logs the events of an election from the core's vote
+ * The Raft library logs nothing, so this file also logs election events, which it derives from vote
  * messages. */
 #include "base/memory.h"
 #include "node/internal.h"

@@ -19,17 +19,17 @@
 
 enum {
   EXIT_STATUS_DIRECTORY_GONE = 1, /* an ordinary failure, so service managers restart the node */
-  EXIT_STATUS_DIVERGED = 3,       /* the node's documents differ from the leader's */
+  EXIT_STATUS_DIVERGED = 3,       /* this node's documents differ from the leader's */
   IDLE_HASH_DELAY_MS = 1000,      /* time without writes after which the leader sends its latest hash */
-  GONE_FIRST_LOG_MS = 5000,       /* delay before a node logs that it runs without its data directory */
-  GONE_LOG_INTERVAL_MS = 60000,   /* time between repetitions of that log line */
+  GONE_FIRST_LOG_MS = 5000,       /* delay before the first log line about a missing data directory */
+  GONE_LOG_INTERVAL_MS = 60000,   /* time between log lines about a missing data directory */
 };
 
 /* ---- Store hashes ---- */
 
-/* Sends the followers the hashes that they have not seen yet, and returns whether it sent any. A cluster may
- * take weeks to reach the next regular hash, so the latest hash is also sent after a second without writes.
- */
+/* Sends the followers any new hashes of the store, so that they can detect divergence. Returns true if it
+ * sent any. Hashes are taken at fixed log intervals, which may take weeks on a quiet cluster, so the current
+ * hash is also sent after a second without writes. */
 static bool send_hashes(struct node *node) {
   const struct states *states = replica_states(node->replica);
   struct sent_hashes *sent = &node->sent_hashes;
@@ -54,7 +54,7 @@ static bool send_hashes(struct node *node) {
 void integrity_on_follower_connected(struct node *node, uint64_t follower) {
   struct sent_hashes *sent = &node->sent_hashes;
   sent->has_idle_hash = false;
-  /* The newest hash covers all earlier writes, so the older hashes are not sent. */
+  /* Send the new follower only the newest store hash, because that hash covers all earlier writes. */
   if (sent->newest_index > 0) peers_tell_states(node->peers, follower, sent->newest_index - 1);
 }
 
@@ -72,7 +72,7 @@ bool integrity_check_hashes(struct node *node) {
   return false;
 }
 
-/* ---- A missing data directory, and dropped documents ---- */
+/* ---- A missing data directory, and documents that were dropped to free memory ---- */
 
 void integrity_set_directory_gone(struct node *node, bool is_gone) {
   if (is_gone == node->directory_is_gone) return;

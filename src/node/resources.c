@@ -16,7 +16,7 @@ enum {
   MEMORY_WARNING_INTERVAL_MS = 60000, /* minimum time between two low-memory warnings */
 };
 
-/* A condition ends at a higher threshold than it begins at, so that it does not flap. */
+/* Each low-memory state ends at a higher threshold than it begins at, so that the state does not flap. */
 static const struct {
   uint64_t begins_below, ends_from; /* free memory, in 32nds of the limit */
 } memory_thresholds[] = {
@@ -38,7 +38,7 @@ enum storage_condition memory_condition(enum storage_condition before, uint64_t 
 }
 
 uint64_t memory_log_budget(uint64_t max_bytes, uint64_t left_bytes) {
-  /* A snapshot writes all documents, so the minimum keeps snapshots from following each other at once. */
+  /* A log over its memory budget triggers a full snapshot. The minimum prevents back-to-back snapshots. */
   const uint64_t min_bytes = max_bytes / (2 * MEMORY_PARTS);
   return left_bytes / 4 > min_bytes ? left_bytes / 4 : min_bytes;
 }
@@ -49,24 +49,25 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
       [STORAGE_MEMORY_SHORT] = "is low: documents may not grow",
       [STORAGE_MEMORY_FULL] = "is nearly exhausted: documents may not be replaced until the next snapshot",
       [STORAGE_MEMORY_OUT] = "is exhausted: replication from the leader is paused"};
-  /* A restart reads the whole log into memory, so evicted log entries count as used memory. Otherwise a node
-   * could accept more data than it can restart with. */
+  /* Log entries that were evicted from memory still count as used, because a restart reads the whole log back
+   * in. Otherwise a node could accept more data than it can restart with. */
   const uint64_t evicted_bytes = replica_evicted_bytes(node->replica);
   const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, evicted_bytes);
   const enum storage_condition memory = memory_condition(node->memory, max_bytes, free_bytes);
-  /* A restart also loads the documents that were deleted since the last snapshot. Their size only makes the
-   * next snapshot come earlier. It must not block writes, because users delete documents to unblock them. */
+  /* A restart also loads the documents that were deleted since the last snapshot. Their size only shrinks the
+   * log's budget, which brings the next snapshot forward. It must not block writes: users delete to free
+   * memory. */
   const uint64_t free_at_restart = free_bytes - smaller_of(free_bytes, replica_shrunk_bytes(node->replica));
   replica_limit_memory(node->replica, memory_log_budget(max_bytes, free_at_restart),
                        memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
-  /* Building an index must not push free memory below the first threshold. */
+  /* Building an index must not use so much memory that the node starts to reject writes. */
   const uint64_t reserved_bytes =
       max_bytes / MEMORY_PARTS * memory_thresholds[STORAGE_MEMORY_SHORT].ends_from;
   replica_limit_indexes(node->replica,
                         (struct index_budget){.bytes = free_bytes - smaller_of(free_bytes, reserved_bytes),
                                               .is_used_up = memory >= STORAGE_MEMORY_FULL});
   if (memory == node->memory) return false;
-  /* Near the limit the condition changes with every snapshot, so the warning is rate-limited. */
+  /* Near the memory limit the state changes with every snapshot, so the warning is rate-limited. */
   if (memory != STORAGE_FINE && node->outbox.now_ms >= node->next_memory_warning_ms) {
     node->next_memory_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
     outbox_log(
@@ -100,7 +101,7 @@ bool resources_report(struct node *node) {
   else if (changed)
     outbox_log(&node->outbox, NODE_LOG_INFO, "storage %s",
                before == STORAGE_FULL ? "has free space again" : "no longer hangs");
-  /* The report holds one condition. A disk problem blocks more writes than low memory, so it wins. */
+  /* Only one condition is reported to the leader. Disk comes before memory, as it blocks more writes. */
   if (condition == STORAGE_FINE)
     condition = node->memory == STORAGE_MEMORY_OUT ? STORAGE_MEMORY_FULL : node->memory;
   return peers_tell_storage(node->peers, condition) || changed;
@@ -113,7 +114,7 @@ void resources_detect_pause(struct node *node) {
   const bool is_first = node->last_awake_ms == 0;
   node->last_awake_ms = now_ms;
   if (is_first || paused_ms < node->options.settings.election_timeout_ms) return;
-  /* The other nodes only saw this node go silent, so its own log has to give the reason. */
+  /* Log the pause, because the other nodes only saw this node go silent and cannot tell why. */
   outbox_log(&node->outbox, NODE_LOG_INFO,
              "this node did not run for %" PRIu64 " ms: its process was suspended or got no CPU time",
              paused_ms);

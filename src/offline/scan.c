@@ -7,14 +7,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* The state of a scan in progress. */
 struct scanner {
   const struct files *files;
   const uint8_t *key;
   struct directory_report *report;
 };
 
-/* Several checks may find the same damage: it is listed once. */
+/* Adds a description of damage to the report, unless an earlier check has already added the same one. */
 static void add_damage(struct directory_report *report, const char *sentence) {
   for (size_t i = 0; i < report->damage_n; i++)
     if (strcmp(report->damage[i], sentence) == 0) return;
@@ -22,7 +21,7 @@ static void add_damage(struct directory_report *report, const char *sentence) {
   report->damage[report->damage_n++] = memory_strndup(sentence, strlen(sentence));
 }
 
-/* ---- Names ---- */
+/* ---- Listing files ---- */
 
 struct names {
   char (*at)[FILES_NAME_BYTES_MAX];
@@ -78,13 +77,13 @@ static void add_other(const struct scanner *scanner, const char *name, const cha
   strcpy(other->name, name);
 }
 
-/* ---- Meta ---- */
+/* ---- The metadata files, meta-1 and meta-2 ---- */
 
 static void scan_metas(const struct scanner *scanner) {
   struct directory_report *report = scanner->report;
   struct disk_fault fault;
   bool readable = true;
-  int harmless_n; /* unused: each damaged copy is reported below */
+  int harmless_n; /* required by meta_newest() but unused: damaged copies are reported below */
   for (int i = 0; i < 2; i++) {
     int error = meta_look(scanner->files, i, &report->metas[i], &fault);
     if (report->metas[i].exists) count_file(scanner, meta_name(i));
@@ -108,8 +107,8 @@ static void scan_metas(const struct scanner *scanner) {
   }
 }
 
-/* Files of an earlier generation are left over; so is a snapshot of the next one, from a recovery that was
- * cut short. */
+/* Returns true if the file is not of the directory's current generation, so a node would not use it. It dates
+ * from before a recovery, or is the snapshot of a recovery that was interrupted. */
 static bool is_left_over(const struct directory_report *report, const struct stamp *stamp) {
   return report->meta_known && stamp->generation != report->meta.stamp.generation;
 }
@@ -197,8 +196,8 @@ static void scan_snapshot(const struct scanner *scanner, const char *name) {
   if (error != 0 && !snapshot->left_over) add_damage(report, fault.text);
 }
 
-/* Scans each file in log/ or snapshot/ whose name is 16 hexadecimal digits. All others are listed as other
- * files; `description` describes the one named `other`. */
+/* Calls `scan_file` for each file in the folder whose name is 16 hexadecimal digits. The file named `other`
+ * is listed in the report with `description`, and any remaining file as foreign. */
 static void scan_folder(const struct scanner *scanner, const char *folder,
                         void (*scan_file)(const struct scanner *, const char *name), const char *other,
                         const char *description) {

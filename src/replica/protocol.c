@@ -4,9 +4,9 @@
  * first command that needs a newer version, and snapshots keep it. Versions below PROTOCOL_RAISE have no such
  * command, because their nodes could not read it. They are derived from the features that are in use.
  *
- * A raise counts as soon as it is queued or appended, not only when it is committed. A new leader commits all
- * entries that it finds in its log, so it must turn older nodes away before it has applied them. If the raise
- * is refused or truncated, all commands behind it go with it, and the version falls back. */
+ * A version raise counts as soon as it is queued or appended, not only when it is committed. A new leader
+ * commits all entries that it finds in its log, so it must turn older nodes away before it has applied them.
+ * If the raise is refused or truncated, all commands behind it go with it, and the version falls back. */
 #include "replica/internal.h"
 
 #include "base/memory.h"
@@ -53,7 +53,7 @@ void protocol_note_entry(struct replica *r, const struct coracle_raft_entry *ent
   struct command command;
   struct command_once once;
   bool has_once;
-  /* Every appended entry passes here, so only the first byte of other commands is read. */
+  /* This runs for every appended entry, so check the command's type byte before decoding anything. */
   if (entry->type != CORACLE_RAFT_COMMAND || entry->bytes == 0 || entry->data[0] != COMMAND_RAISE_PROTOCOL)
     return;
   if (command_decode(entry->data, entry->bytes, &command, &once, &has_once) == 0)

@@ -9,7 +9,7 @@
 
 struct deletion_entry {
   uint64_t revision;
-  uint64_t names_offset; /* where the collection name and id begin, counted over all names ever written */
+  uint64_t names_offset; /* position of the collection name and id in the name buffer, before wrapping */
   uint16_t id_bytes;
   uint8_t collection_bytes;
 };
@@ -30,7 +30,7 @@ void deletions_add(struct deletions *d, uint64_t revision, struct slice collecti
   const size_t n = collection.n + id.n, max = d->max != 0 ? d->max : DELETIONS_MAX;
   assert(d->first == d->end || deletion_entry_at(d, d->end - 1)->revision <= revision);
 
-  /* A deletion's collection name and id never cross a chunk boundary. */
+  /* Skip to the next chunk of the name buffer if the collection name and id do not fit into this one. */
   const uint64_t left = DELETIONS_NAMES_CHUNK_BYTES - d->names_end % DELETIONS_NAMES_CHUNK_BYTES;
   const uint64_t at = left >= n ? d->names_end : d->names_end + left;
   while (d->first < d->end) {
@@ -107,7 +107,7 @@ void store_recall(struct store *store, uint64_t index, const void *command, size
   struct store_result first = {0};
   if (command_decode(command, bytes, &c, &once, &has_once) != 0) return;
   if (has_once && !store_replay(store, &once, c.shared_key, &first)) {
-    /* The key was evicted, so it is unknown whether this entry took effect. */
+    /* The idempotency key was evicted, so the entry's effect is unknown. Restart the history after it. */
     store_recall_from(store, index);
     return;
   }

@@ -9,7 +9,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-/* ---- The table ---- */
+/* ---- The hash table of idempotency keys ---- */
 
 bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *key) {
   struct reader r = reader_of(bytes + sizeof key->once, KEY_BYTES - sizeof key->once);
@@ -24,13 +24,13 @@ bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *key) {
   return key->outcome < STORE_REFUSED && key->outcome != STORE_BASE_MOVED;
 }
 
-/* A key's slot is its sequence number modulo SLOTS. Fewer than SLOTS keys are kept, so slots are unique. */
+/* Keys are kept in a ring buffer that never fills. A key's slot is its sequence number modulo SLOTS. */
 enum { KEYS_CHUNKS = 1024, SLOTS = KEYS_CHUNKS * KEYS_PER_CHUNK, BUCKETS = SLOTS, BLOCK_BUCKETS = 512 };
 _Static_assert(STORE_KEYS_MAX <= SLOTS - KEYS_PER_CHUNK, "the oldest and the newest chunk must not overlap");
 _Static_assert((BUCKETS & (BUCKETS - 1)) == 0, "a bucket is taken from the low bits");
 
 struct keys_chunk {
-  uint32_t references; /* the table holds one reference, and each view holds one */
+  uint32_t references; /* reference count: one for the table, and one for each snapshot view */
   struct key_entry {
     uint8_t bytes[KEY_BYTES];
     uint32_t next; /* 1 + the slot of the next older key in the same bucket; 0 ends the chain */
@@ -125,7 +125,7 @@ void store_remember(struct store *store, const uint8_t bytes[KEY_BYTES]) {
   keys->end++;
 }
 
-/* Gives the sequence numbers of the allocated chunks as the range [*from, *to). */
+/* Sets [*from, *to) to the range of sequence numbers of the allocated chunks. */
 static void chunk_range(const struct keys *keys, uint64_t *from, uint64_t *to) {
   *from = keys->first / KEYS_PER_CHUNK;
   *to = (keys->end + KEYS_PER_CHUNK - 1) / KEYS_PER_CHUNK;
@@ -198,9 +198,9 @@ static bool is_same_request(const struct store_key *first, const struct command_
   return memcmp(first->once.request, once->request, sizeof once->request) == 0;
 }
 
-/* Before the protocol version was first raised, all tokens wrote under shared keys. A shared key from that
- * time belongs to this client if the request is the same, and to another client if it differs. A later shared
- * key always belongs to another client. */
+/* Finds the record of the original request. `shared_key` is the idempotency key without the token's
+ * namespace, as all tokens stored it before the protocol version was first raised. A record under that key
+ * counts only if it dates from that time and has the same request hash; otherwise it is another client's. */
 static bool find_first_try(const struct store *store, const struct command_once *once,
                            const uint8_t *shared_key, struct store_key *first) {
   if (store_find_key(store, once->key, first)) return true;

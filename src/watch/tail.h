@@ -1,4 +1,5 @@
-/* A tail reports, one by one, the changes after a position in the log. The store keeps no state for it.
+/* A tail is a cursor of the change feed: it reports, one by one, the changes after a position in the log. The
+ * store keeps no state for it.
  *
  * Each log entry lists the documents that it wrote. The tail looks them up in the current store, and reports
  * those that still have the entry's revision. The others were overwritten or deleted, which a later entry
@@ -21,7 +22,7 @@
 
 enum change_type {
   CHANGE_RESET,   /* the client must discard its state; all documents follow */
-  CHANGE_WRITTEN, /* `record` has the document */
+  CHANGE_WRITTEN, /* a document was created or updated; `record` holds it */
   CHANGE_DELETED,
   CHANGE_DROPPED, /* the whole collection was dropped */
 };
@@ -29,21 +30,21 @@ enum change_type {
 struct change {
   enum change_type type;
   uint64_t revision;
-  struct slice collection, id; /* valid until tail_rest() */
-  struct store_record *record; /* valid until tail_rest() */
+  struct slice collection, id; /* name the changed document; valid until tail_rest() */
+  struct store_record *record; /* the written document; valid until tail_rest() */
   bool is_first;               /* this is the document's first report after a reset */
 };
 
 struct walk;
 
 struct tail {
-  struct slice collections;  /* the watched collections (see watchers.h); .at NULL means all; not owned */
+  struct slice collections;  /* comma-separated collections to watch; .at NULL means all; not owned */
   const struct grant *grant; /* limits the visible collections; NULL means no limit; not owned */
   uint64_t index;            /* all changes up to this log index have been reported */
   bool resets;               /* a reset and all documents must be reported next */
   size_t step;               /* number of operations of the next entry that are already processed */
   struct walk *walk;         /* the state of a walk over the store, or NULL while reading the log; owned */
-  /* These let the tail skip entries for other collections. If they are NULL, it reads every entry. */
+  /* Optional: the watchers know which log entries changed which collections, so the rest are skipped. */
   const struct watchers *watchers;
   const struct watcher *watcher;
   /* The entry that is being read, and its decoded command. They are valid until tail_rest(). */
@@ -52,20 +53,20 @@ struct tail {
   struct slice operations;
 };
 
-/* Starts after the log entry `index`. With `resets`, starts with a reset and all documents instead. */
+/* Starts reporting the changes after log entry `index`. With `resets`, starts with a full reload. */
 void tail_open(struct tail *, struct slice collections, uint64_t index, bool resets);
 void tail_close(struct tail *);
-/* Continues with a reset and all documents. */
+/* Makes the tail report CHANGE_RESET next, and then all documents. */
 void tail_reset(struct tail *);
 
 enum tail_result {
   TAIL_CHANGE, /* *change holds the next change */
-  TAIL_MORE,   /* the budget ran out; call again */
+  TAIL_MORE,   /* this turn's work budget ran out; call again */
   TAIL_WAITS,  /* the entry after `index` must be loaded with replica_want_entry() */
   TAIL_END,    /* all changes up to replica_applied() have been reported */
 };
 enum tail_result tail_next(struct tail *, const struct replica *, size_t *budget, struct change *);
-/* Drops all pointers into the log and the store. */
+/* Drops the tail's pointers into the log and the store. Call this before the next log entry is applied. */
 void tail_rest(struct tail *);
 
 #endif

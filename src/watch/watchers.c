@@ -8,9 +8,9 @@
 #include "base/memory.h"
 
 enum {
-  BUCKETS = 4096,      /* must be a power of two */
-  LOOK_AGAIN_MS = 100, /* polling interval, since no entry signals that the store is complete */
-  TIMED_AT_ONCE = 64,  /* deadlines handled per poll, so that they do not delay real changes */
+  BUCKETS = 4096,      /* size of the hash table of topics; must be a power of two */
+  LOOK_AGAIN_MS = 100, /* polling interval while watchers wait for the node to catch up */
+  TIMED_AT_ONCE = 64,  /* most timeouts handled per poll, so that they do not delay changes */
   TOUCHED_MAX = 6,
   HEAP_CAPACITY_MIN = 64,
 };
@@ -18,11 +18,11 @@ enum {
 /* A watched collection, or a set of collections that are watched together. */
 struct topic {
   struct topic *next;            /* the next topic in the hash bucket */
-  size_t readers;                /* counts its watchers and its `unions`; the topic is freed at 0 */
-  struct list watchers;          /* the watchers for watchers_next_awake() */
-  struct list_link woken;        /* linked in watchers.woken */
-  uint64_t touched[TOUCHED_MAX]; /* indexes of the latest entries that changed it, newest first */
-  uint64_t known_from;           /* `touched` is complete for the entries after this index */
+  size_t readers;                /* reference count: its watchers, and the sets that contain it */
+  struct list watchers;          /* the watchers that sleep until this topic changes */
+  struct list_link woken;        /* links the topic into the list of changed topics during a poll */
+  uint64_t touched[TOUCHED_MAX]; /* log indexes of the latest changes to the topic, newest first */
+  uint64_t known_from;           /* `touched` lists every change after this log index */
   struct list unions;            /* the sets that contain this collection, linked by part.link */
   struct part *parts;            /* the collections of a set; NULL for a single collection; owned */
   size_t bucket, name_n;
@@ -30,7 +30,7 @@ struct topic {
 };
 
 struct part {
-  struct list_link link; /* linked in collection->unions */
+  struct list_link link; /* links the set into the `unions` list of one of its collections */
   struct topic *whole, *collection;
   struct part *next;
 };
@@ -43,13 +43,13 @@ struct watchers {
   uint64_t seen;          /* the last log index that was polled */
   struct list woken;      /* the topics that have changed during this poll */
   struct list loading;    /* the watchers that wait for entries from disk */
-  struct list awake;      /* the watchers for watchers_next_awake() */
-  struct list behind;     /* the watchers that wait for a log index */
-  uint64_t index_min;     /* the lowest index that any of those waits for */
-  uint64_t look_again_ms; /* when to poll `behind` again */
+  struct list awake;      /* woken watchers that the caller has not fetched yet */
+  struct list behind;     /* the watchers that wait until a log index is applied */
+  uint64_t index_min;     /* the lowest log index that a watcher in `behind` waits for */
+  uint64_t look_again_ms; /* when to check the watchers in `behind` again */
   struct watcher **heap;  /* all sleeping watchers, as a min-heap by deadline; owned */
   size_t heap_n, heap_capacity;
-  struct state_hash tokens; /* store_tokens_hash() at the last poll */
+  struct state_hash tokens; /* hash of the access tokens at the last poll, to detect changes */
 };
 
 _Static_assert((int)WATCHERS_KEY_BYTES == (int)crypto_shorthash_KEYBYTES, "as the header says");
@@ -86,7 +86,7 @@ void watchers_free(struct watchers *s) {
 
 /* ---- Topics ---- */
 
-/* Returns NULL if the collection has no watchers. The hash table must exist. */
+/* Returns the topic of that name, or NULL if nobody watches it. s->buckets must be allocated. */
 static struct topic *topic_find(const struct watchers *s, struct slice name, size_t *bucket) {
   uint64_t hash;
   _Static_assert(sizeof hash == crypto_shorthash_BYTES, "all of it");
@@ -109,7 +109,7 @@ static struct topic *topic_join(struct watchers *s, struct slice name) {
     if (topic == NULL) topic = topic_add(s, name, bucket);
   }
   if (topic->readers++ == 0) {
-    memset(topic->touched, 0, sizeof topic->touched); /* s->all may be out of date */
+    memset(topic->touched, 0, sizeof topic->touched); /* s->all is reused and may have old indexes */
     topic->known_from = s->seen;
   }
   return topic;
@@ -194,7 +194,7 @@ static void fall_asleep(struct watchers *s, struct watcher *watcher, struct list
 void watchers_add(struct watchers *s, struct watcher *watcher, struct slice collections, uint64_t index,
                   uint64_t until_ms) {
   if (watcher->topic == NULL) {
-    if (s->readers++ == 0) s->seen = index; /* nothing was polled without watchers */
+    if (s->readers++ == 0) s->seen = index; /* polling starts here for the first watcher */
     watcher->topic = topic_join(s, collections);
   }
   fall_asleep(s, watcher, &watcher->topic->watchers, until_ms);
@@ -213,7 +213,7 @@ void watchers_add_loading(struct watchers *s, struct watcher *watcher, uint64_t 
 void watchers_remove(struct watchers *s, struct watcher *watcher) {
   const size_t place = watcher->place;
   list_remove(&watcher->link);
-  if (place == 0) return; /* it has already woken */
+  if (place == 0) return; /* a woken watcher is no longer in the heap */
   struct watcher *last = s->heap[--s->heap_n];
   watcher->place = 0;
   if (last != watcher) heap_put(s, last, place);

@@ -1,4 +1,4 @@
-/* A watcher is a reader of changes that sleeps here until there is something new for it.
+/* A watcher is a client of the change feed that sleeps until a collection that it watches changes.
  *
  *     watchers_add(watchers, &watcher, collection, replica_applied(replica), until_ms);
  *     ...
@@ -7,7 +7,7 @@
  *
  * A hash table maps each collection to its watchers. Each poll reads the newly applied entries once, and
  * wakes only the watchers of their collections. Without watchers it reads nothing. The table also remembers
- * the last entries that changed each watched collection, so that a tail can skip the others
+ * the last entries that changed each watched collection, so that a reader of the log can skip the others
  * (watchers_quiet_until()).
  *
  * A watcher can also wait until the node has caught up, or has loaded entries from disk. Every watcher has a
@@ -25,45 +25,44 @@ enum { WATCHERS_KEY_BYTES = 16 };
 struct topic;
 struct watchers;
 
-/* The caller owns this struct, zeroes it before the first use, and must not move it until
- * watchers_leave(). */
+/* The caller owns a watcher, zeroes it before first use, and must not move it until watchers_leave(). */
 struct watcher {
-  void *owner; /* for the caller's use */
-  /* The rest is private to watchers.c. */
-  uint64_t until_ms;     /* the deadline at which it wakes in any case */
+  void *owner; /* the request that waits; only the caller uses this pointer */
+  /* The remaining fields are private to watchers.c. */
+  uint64_t until_ms;     /* the time at which the watcher wakes even if nothing has changed */
   size_t place;          /* 1-based position in the heap of deadlines; 0 if it is not there */
-  struct list_link link; /* in its topic's list, or in `behind`, `loading` or `awake` */
+  struct list_link link; /* links the watcher into the list that it sleeps in, or of woken watchers */
   struct topic *topic;   /* the watched collections; NULL until it first waits for changes */
-  uint64_t until_index;  /* the log index that it waits for */
+  uint64_t until_index;  /* the log index that the watcher waits for the node to apply */
 };
 
-/* `key` is a random hash key, needed because clients choose the collection names. It is copied. */
+/* Creates an empty set of watchers. `key` randomises the hashing of client-chosen names; it is copied. */
 struct watchers *watchers_new(const uint8_t key[WATCHERS_KEY_BYTES]);
-/* Accepts NULL. All watchers must have left. */
+/* Frees the set, which may be NULL. Call watchers_leave() for every watcher first. */
 void watchers_free(struct watchers *);
 
-/* Sleeps until one of the collections changes, or until the deadline. If collections.at is NULL, any change
- * counts. `index` is the applied index, up to which the watcher has seen all changes. */
+/* Puts the watcher to sleep until one of the collections changes, or until the deadline. If collections.at is
+ * NULL, any change counts. `index` is the applied index, up to which the watcher has seen all changes. */
 void watchers_add(struct watchers *, struct watcher *, struct slice collections, uint64_t index,
                   uint64_t until_ms);
-/* Sleeps until the store is complete and has applied `index`, or until the deadline. */
+/* Puts the watcher to sleep until the store is loaded and has applied `index`, or until the deadline. */
 void watchers_add_behind(struct watchers *, struct watcher *, uint64_t index, uint64_t until_ms);
-/* Sleeps while the replica loads entries from disk, or until the deadline. */
+/* Puts the watcher to sleep while the replica loads log entries from disk, or until the deadline. */
 void watchers_add_loading(struct watchers *, struct watcher *, uint64_t until_ms);
 /* Returns true if the watcher sleeps, or has woken but was not yet returned by watchers_next_awake(). */
 static inline bool watcher_is_in(const struct watcher *watcher) {
   return list_is_linked(&watcher->link);
 }
-/* Takes such a watcher back, so that watchers_next_awake() does not return it. */
+/* Cancels a watcher's sleep or pending wake-up, so that watchers_next_awake() does not return it. */
 void watchers_remove(struct watchers *, struct watcher *);
-/* Unregisters a watcher for good. watcher_is_in() must be false. */
+/* Unregisters a watcher for good. If it still sleeps or awaits delivery, call watchers_remove() first. */
 void watchers_leave(struct watchers *, struct watcher *);
-/* Returns the index up to which a watcher that has read up to `index` can skip the log. */
+/* Returns the log index up to which no entry after `index` has changed the watcher's collections. */
 uint64_t watchers_quiet_until(const struct watchers *, const struct watcher *, uint64_t index);
 
 /* Returns true if watchers_poll() has something to do. */
 bool watchers_are_due(const struct watchers *, const struct replica *, uint64_t now_ms);
-/* Wakes the watchers that are due. `is_whole` says that the store lacks nothing that it once had. */
+/* Wakes the watchers whose change or deadline has come. `is_whole` says that the store is fully loaded. */
 void watchers_poll(struct watchers *, const struct replica *, bool is_whole, uint64_t now_ms);
 /* Returns the next watcher that has woken, or NULL. The watcher is then no longer in any list. */
 struct watcher *watchers_next_awake(struct watchers *);

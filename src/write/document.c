@@ -48,8 +48,7 @@ struct slice document_with_id(const struct parsed_document *parsed, struct slice
     return slice_of_bytes(storage);
   }
   const struct slice rest = {object.at + 1, object.n - 1}; /* everything after the opening brace */
-  bytes_reserve(storage,
-                sizeof "\"id\":\"\"," + id.n + object.n); /* one allocation, unless the id has escapes */
+  bytes_reserve(storage, sizeof "\"id\":\"\"," + id.n + object.n); /* usually enough for the result */
   bytes_append_string(storage, "{\"id\":");
   append_id(storage, id, current);
   if (*json_trim(rest).at != '}') bytes_append_string(storage, ",");

@@ -12,14 +12,14 @@ struct new_document {
   struct slice id;       /* points to the caller's text or to `own_id`; empty if there is no valid id */
   struct slice text;     /* the bytes to store; points to the caller's text or to `storage` */
   bool has_generated_id; /* this node generated the id, because the client sent none */
-  uint64_t lasts_ms;     /* time to live, as in struct command; 0 until the caller sets it */
+  uint64_t lasts_ms;     /* time to live in milliseconds; 0 until the caller sets it */
   struct bytes own_id;   /* the id, if it was generated or decoded from the document; owned */
   struct bytes storage;  /* the document, if an id had to be inserted; owned */
 };
 
-/* Prepares `value`, which is validated and trimmed JSON whose raw "id" field is `raw_id` (see body_check()).
- * The document gets the id `id`. If id.at is NULL, it keeps its own id or gets a generated one. Call
- * new_document_close() even if this fails. */
+/* Builds the document to store from `value`, which is validated and trimmed JSON. `raw_id` is the JSON text
+ * of its "id" field. The document gets the id `id`; if id.at is NULL, it keeps its own id or gets a generated
+ * one. Call new_document_close() even if this fails. */
 bool new_document_take(struct exchange *, struct slice value, struct slice raw_id, struct slice collection,
                        struct slice id, struct new_document *, struct error *);
 void new_document_close(struct new_document *);
@@ -33,7 +33,7 @@ struct slice document_find_id(struct slice value);
 struct parsed_document {
   struct slice object; /* the whole JSON object; not owned */
   bool has_id;         /* the object has an "id" field that is not null */
-  struct slice null;   /* the position of the id's value if that is null; otherwise .at is NULL */
+  struct slice null;   /* the text `null` in "id": null; .at is NULL if the object has no such field */
   struct bytes id;     /* the decoded string or the integer's digits; empty for other types; owned */
 };
 

@@ -1,14 +1,14 @@
-/* A job's slot can be taken back when another token needs it, but an index cannot. So a token that is limited
- * to some collections only ever gets a share of the indexes. */
+/* The number of indexes is limited, and an index cannot be taken away when another client needs one. So an
+ * access token that is limited to some collections may create only a share of them. */
 #include "write/index.h"
 
 #include "api/access.h"
 #include "api/job.h"
 #include "api/writes.h"
 
-enum { INDEXES_RESERVED = 4 }; /* kept free for tokens that have all collections */
+enum { INDEXES_RESERVED = 4 }; /* indexes kept free for tokens with access to all collections */
 
-/* Counts the declarations that are proposed but not yet applied. */
+/* Counts the index declarations that are proposed to Raft but not yet applied. */
 static const struct slot_kind pending_indexes = {STORE_INDEXES_MAX, "index declarations"};
 
 static bool is_within_share(const struct exchange *x, struct error *error) {

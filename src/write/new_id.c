@@ -9,8 +9,8 @@ enum {
   /* Ids further in the future than this are ignored. A clock set to local time instead of UTC is off by at
    * most 14 hours. Anything beyond was chosen by a client, and would distort the time in all later ids. */
   AHEAD_MS_MAX = 24 * 60 * 60 * 1000,
-  COLLECTIONS_AT_ONCE = 64, /* collections searched per generated id */
-  ENTRIES_MAX = 128,        /* log entries searched per term */
+  COLLECTIONS_AT_ONCE = 64, /* most collections searched for future ids, per generated id */
+  ENTRIES_MAX = 128,        /* most log entries searched for future ids, per term */
 };
 
 struct new_ids {
@@ -66,8 +66,7 @@ static void note_id(struct exchange *x, struct slice id) {
     ulids_go_beyond(&new_ids_of(x)->ulids, ms);
 }
 
-/* Searches the last committed entries that are not applied yet. After a restart, these hold the newest
- * ids. */
+/* Searches the committed but unapplied log entries for ids. After a restart, they hold the newest ones. */
 static void search_log(struct exchange *x) {
   const uint64_t applied = replica_applied(x->replica);
   uint64_t index = new_ids_of(x)->commit;

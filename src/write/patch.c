@@ -7,12 +7,12 @@
 
 enum {
   PATCHERS_MAX = 16,             /* number of patches that a node applies at a time */
-  PATCH_SMALL_BYTES = 32 * 1024, /* only one of these patches may be larger, together with its document */
+  PATCH_SMALL_BYTES = 32 * 1024, /* only one patch at a time may exceed this, counting its document */
 };
 
 struct patch_load {
-  size_t open_n;  /* number of open patchers */
-  bool has_large; /* one of them exceeds PATCH_SMALL_BYTES */
+  size_t open_n;  /* number of patches that are being applied */
+  bool has_large; /* one of those patches, with its document, exceeds PATCH_SMALL_BYTES */
 };
 static const struct state_type patch_load_type = {.bytes = sizeof(struct patch_load)};
 
@@ -56,7 +56,7 @@ enum json_patch_progress patcher_step(struct patcher *p, size_t *budget, struct 
     return progress;
   }
   enum problem problem = PROBLEM_PATCH_NOT_APPLICABLE; /* RFC 5789, 2.2: "unprocessable request" */
-  if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* "malformed patch document" */
+  if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* RFC 5789, 2.2: malformed patch */
   if (found.kind == JSON_PATCH_TEST_FAILED) problem = PROBLEM_PATCH_TEST_FAILED;
   if (found.kind == JSON_PATCH_OUT_OF_RANGE) problem = PROBLEM_INCREMENT_OUT_OF_RANGE;
   /* The client's text is truncated to these lengths, so that the rest of the message fits. */

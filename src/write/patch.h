@@ -14,17 +14,17 @@
 
 enum { PATCH_ATTEMPTS_MAX = 16 }; /* a patch that conflicts with other writes this often fails with 409 */
 
-/* A patcher that is all zero is closed. */
+/* The state of applying one patch to one document. An all-zero struct is a closed patcher. */
 struct patcher {
   struct api *api; /* not owned */
   enum json_patch_kind kind;
   struct slice document;    /* the document before the patch; not owned */
-  struct json_patch *patch; /* owned */
+  struct json_patch *patch; /* the patch in progress; NULL while closed; owned */
   size_t text_bytes;        /* size of the document and the patch together */
 };
 
-/* Both texts must be validated and trimmed JSON, and must outlive the patcher. Returns false if the node is
- * already applying as many patches as it may; try again in a later turn. */
+/* Starts to apply `patch` to `document`. Both must be validated and trimmed JSON that outlives the patcher.
+ * Returns false if the node is already applying as many patches as it may; try again in a later turn. */
 bool patcher_open(struct patcher *, struct api *, enum json_patch_kind, struct slice document,
                   struct slice patch, size_t *budget);
 bool patcher_is_open(const struct patcher *);

@@ -1,11 +1,11 @@
-/* The certificate that a node shows to its clients, and its key. */
+/* The `coracle doctor` check of the TLS certificate and key that the node would use for HTTPS. */
 #include "cmd/doctor/doctor.h"
 
 #include "tls/tls.h"
 
 #include <time.h>
 
-/* Judges a certificate that a node can use. */
+/* Reports whether a loaded certificate is valid now, expires soon, and matches the node's host name. */
 static void judge(struct examination *e, const struct tls_identity *identity) {
   static const char check[] = "certificate";
   const struct place *reached = e->advertise != NULL ? e->advertise : e->http;
