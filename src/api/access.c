@@ -81,7 +81,8 @@ static enum token_status check_proof(struct exchange *x, struct slice proof) {
       return PROOF_INVALID;
   }
   /* A request that waited for a leader restarts with the same proof, whose nonce is already used. */
-  if (!x->arrival->is_proven && !nonce_use(&api->nonces, nonce, x->view->now_ms | HTTP_NONCE_TAKES_DIGEST))
+  if (!x->arrival->is_proven &&
+      !nonce_consume(&api->nonces, nonce, x->view->now_ms | HTTP_NONCE_TAKES_DIGEST))
     return PROOF_EXPIRED;
   x->call->is_proven = true;
   hash_proof_key(api, key, x->call->token);
@@ -165,7 +166,7 @@ static enum token_status find_grant(struct exchange *x) {
     const bool is_twice = http_request_header_count(request, HTTP_AUTHORIZATION) > 1;
     const enum http_scheme scheme = http_credentials(value, storage, &token);
     call->needs_own_rights = spans_collections(x) && (is_twice || scheme == HTTP_SCHEME_PROOF ||
-                                                      token_is_ours(token) || mentions_token(value));
+                                                      token_has_prefix(token) || mentions_token(value));
     if (is_twice) return TOKEN_TWICE;
     /* A browser attaches a saved password to requests from any page, so Basic from a browser is ignored. */
     if (scheme == HTTP_SCHEME_NONE ||
@@ -180,7 +181,8 @@ static enum token_status find_grant(struct exchange *x) {
   }
   call->has_token = !is_host_command;
   struct grant *found = is_host_command ? grants->host : grants_find(grants, call->token);
-  if (found == NULL) return token_is_ours(token) && !token_is_whole(token) ? TOKEN_TRUNCATED : TOKEN_UNKNOWN;
+  if (found == NULL)
+    return token_has_prefix(token) && !token_checksum_is_valid(token) ? TOKEN_TRUNCATED : TOKEN_UNKNOWN;
   call->needs_own_rights = spans_collections(x); /* the token may be revoked while the request waits */
   access_hold(x, found);
   return TOKEN_VALID;
@@ -233,7 +235,7 @@ static void describe_rights(const struct grant *grant, char *text, size_t n) {
            (const char *)grant->collections.data);
 }
 
-static const char *describe_need(enum need need) {
+static const char *describe_need(enum required_right need) {
   static const char *const texts[] = {[NEED_NOTHING] = "",
                                       [NEED_STATUS] = "the right to watch",
                                       [NEED_WATCH] = "the right to watch, for all collections",
@@ -259,7 +261,7 @@ static void log_denial(const struct exchange *x, struct slice collection, const 
   const char *method, *pattern;
   char address[ADDRESS_TEXT_MAX] = "an unknown address";
   struct bytes line = {0};
-  api_call_route(call, &method, &pattern);
+  api_call_get_route(call, &method, &pattern);
   if (call->client.family != ADDRESS_NONE) *strrchr(address_format(&call->client, address), ':') = '\0';
   bytes_printf(&line, "a request with the token %s from %s was refused: %s %s", grant->name, address, method,
                pattern);
@@ -305,13 +307,13 @@ bool access_report_exposed_token(struct exchange *x) {
 
 void access_warn(struct exchange *x, const char *format, ...) {
   enum { HOUR_MS = 60 * 60 * 1000 };
-  struct warnings *w = &x->api->warnings;
+  struct logged_warnings *w = &x->api->warnings;
   const uint64_t now_ms = x->view->now_ms;
   va_list arguments;
   va_start(arguments, format);
   vsnprintf(w->text, sizeof w->text, format, arguments);
   va_end(arguments);
-  const uint64_t hash = secret_hash(x->api, w->text, strlen(w->text));
+  const uint64_t hash = api_keyed_hash(x->api, w->text, strlen(w->text));
   for (size_t i = 0; i < w->logged_n; i++)
     if (w->logged[i] == hash) return;
   if (w->logged_n == WARNINGS_PER_HOUR && now_ms - w->since_ms >= HOUR_MS) w->logged_n = 0;
@@ -322,7 +324,8 @@ void access_warn(struct exchange *x, const char *format, ...) {
 }
 
 /* Fills in the error for a missing right, and logs the denial if the client has a token. Returns false. */
-static bool deny(const struct exchange *x, enum need need, struct slice collection, struct error *error) {
+static bool deny(const struct exchange *x, enum required_right need, struct slice collection,
+                 struct error *error) {
   const struct grant *grant = x->call->grant;
   char may[400];
   describe_rights(grant, may, sizeof may);
@@ -336,13 +339,14 @@ static bool deny(const struct exchange *x, enum need need, struct slice collecti
                    describe_need(need));
 }
 
-bool access_check(const struct exchange *x, enum need need, struct slice collection, struct error *error) {
+bool access_check(const struct exchange *x, enum required_right need, struct slice collection,
+                  struct error *error) {
   return grant_allows(x->call->grant, need, collection) || deny(x, need, collection, error);
 }
 
 /* Responds with 401 if there is no valid token, with 429 after too many of those, and otherwise with 403. The
  * message does not reveal whether the collection exists. */
-static void reject(struct exchange *x, enum need need, enum token_status status) {
+static void reject(struct exchange *x, enum required_right need, enum token_status status) {
   const struct grant *grant = x->call->grant;
   struct error not_allowed;
   if (x->arrival->is_rate_limited && (status != TOKEN_VALID || is_anyone(grant))) {
@@ -367,7 +371,7 @@ static bool has_token_in_url(const struct exchange *x) {
   for (size_t i = 0; i < request->parameters_n; i++) {
     const struct slice value = request->parameters[i].value;
     if (value.n < HTTP_TOKEN_BYTES_MIN || value.n > HTTP_TOKEN_BYTES_MAX) continue;
-    if (token_is_whole(value)) return true;
+    if (token_checksum_is_valid(value)) return true;
     if (x->api->grants.tokens_n == 0) continue;
     token_hash(value, hash);
     if (grants_find(&x->api->grants, hash) != NULL) return true;
@@ -394,7 +398,7 @@ static bool knows_all_tokens(const struct api_view *view) {
 }
 
 enum access access_evaluate(struct exchange *x) {
-  const enum need need = x->media == MEDIA_PAGE ? NEED_NOTHING : x->route->need;
+  const enum required_right need = x->media == MEDIA_PAGE ? NEED_NOTHING : x->route->need;
   if (has_token_in_url(x)) {
     respond_problem(&x->response, PROBLEM_TOKEN_IN_URL,
                     "There is a token in the URL, so logs may now contain it. Replace it ('coracle token "
@@ -483,7 +487,7 @@ void access_end(struct exchange *x) {
 }
 
 bool access_sees(const struct exchange *x, struct slice collection) {
-  return grant_sees(x->call->grant, collection);
+  return grant_has_collection(x->call->grant, collection);
 }
 
 bool api_knows_token(const struct api *api, const struct http_request *request) {

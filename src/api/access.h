@@ -21,7 +21,7 @@ void access_end(struct exchange *);
 /* Returns true if the client's rights extend to the collection. */
 bool access_sees(const struct exchange *, struct slice collection);
 /* Checks the rights for one part of a request, such as an operation of a transaction, and logs a denial. */
-bool access_check(const struct exchange *, enum need, struct slice collection, struct error *);
+bool access_check(const struct exchange *, enum required_right, struct slice collection, struct error *);
 /* Returns the grant that applies to a request before it is authenticated. */
 struct grant *access_default_grant(const struct api *, const struct api_view *);
 /* Makes the grant the request's own, and releases the previous one. */

@@ -58,11 +58,11 @@ void api_set_secrets(struct api *api, const uint8_t *secret, const uint8_t *othe
 
 struct state {
   struct state *next;
-  const struct state_type *type;
+  const struct endpoint_state_type *type;
   max_align_t data[];
 };
 
-void *api_state(struct api *api, const struct state_type *type) {
+void *api_endpoint_state(struct api *api, const struct endpoint_state_type *type) {
   for (struct state *state = api->states; state != NULL; state = state->next)
     if (state->type == type) return state->data;
   struct state *state = memory_zalloc(sizeof *state + type->bytes);
@@ -92,7 +92,7 @@ bool api_has_tls(const struct api *api) {
   return api->has_tls;
 }
 
-uint64_t secret_hash(const struct api *api, const void *data, size_t n) {
+uint64_t api_keyed_hash(const struct api *api, const void *data, size_t n) {
   uint64_t hash;
   _Static_assert(API_SECRET_BYTES == crypto_shorthash_KEYBYTES, "the secret is a key");
   _Static_assert(sizeof hash == crypto_shorthash_BYTES, "the hash has 64 bits");
@@ -109,12 +109,12 @@ void api_look_at_openness(struct api *api, const struct api_view *view, const st
   /* A node that has just started or joined does not know yet whether the cluster requires tokens. */
   if (api->loopback || view->leader == NULL || view->lacks_tokens || !view->freshness_known) return;
   grants_refresh(&api->grants, replica_store(replica));
-  if (api_is_open(api) && !api->has_logged_open)
+  if (api_is_unprotected(api) && !api->has_logged_open)
     bytes_printf(out,
                  "whoever reaches port %u may read and write everything; to require tokens, run "
                  "'coracle token set anyone --may nothing' once all nodes have joined",
                  (unsigned)api->http.port);
-  api->has_logged_open = api_is_open(api);
+  api->has_logged_open = api_is_unprotected(api);
 }
 
 /* ---- Whether the leader accepts a write ---- */
@@ -127,7 +127,7 @@ static bool leader_accepts_write(struct exchange *x) {
   if (x->view->has_reserve && x->route->need == NEED_MANAGE) return true;
   /* A request with an idempotency key may be a retry of a write that succeeded before the disk was full. The
    * endpoint looks the key up first, and rejects new writes with writes_check_space(). */
-  if (error.problem == PROBLEM_DISK_FULL && x->view->committed_own_term && idempotency_is_asked(x->request))
+  if (error.problem == PROBLEM_DISK_FULL && x->view->committed_own_term && idempotency_has_key(x->request))
     return true;
   respond_error(&x->response, &error);
   return false;
@@ -263,7 +263,7 @@ static enum access check_head(struct exchange *x) {
     return ACCESS_DENIED;
   }
   x->call->is_shared = request_is_forwarded(request) && !request->streams;
-  if (!accept_choose(x)) return ACCESS_DENIED;
+  if (!content_negotiate(x)) return ACCESS_DENIED;
   return access_evaluate(x);
 }
 
@@ -325,11 +325,11 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   enum api_action action;
   switch (route->responder) {
   case BY_READER:
-    return reads_begin(&x, route->run);
+    return read_begin(&x, route->run);
   case BY_WRITER:
     call->minimal = prefers_minimal(request);
-    if (!leader_is_here(&x, &action)) return action;
-    if (will_accept_writes_soon(view) && leaderless_waits(&x, &action)) return action;
+    if (!require_leader(&x, &action)) return action;
+    if (will_accept_writes_soon(view) && waits_for_leader(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
     if (!leader_accepts_write(&x)) return API_RESPONDED;
     if ((request->body.n > 0 || !(route->flags & ROUTE_OPTIONAL_BODY)) && !content_check_type(&x))
@@ -337,12 +337,12 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
     if (route->body_types != NULL && request->body.n > BODY_SMALL_BYTES) return large_body_begin(&x);
     break;
   case BY_LEADER:
-    if (!leader_is_here(&x, &action)) return action;
+    if (!require_leader(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
     if (request->body.n > 0 && !content_check_type(&x)) return API_RESPONDED;
     break;
   case BY_ANY:
-    if (access == ACCESS_ASK_LEADER) return reads_begin(&x, route->run);
+    if (access == ACCESS_ASK_LEADER) return read_begin(&x, route->run);
     break;
   }
   /* Only a leader gets here with an unknown token. It was either just elected and is about to catch up, or
@@ -359,7 +359,7 @@ struct exchange exchange_new(struct api *api, const struct api_view *view, struc
                              struct api_call *call, void *waiter, struct bytes *out) {
   static const struct api_arrival no_arrival;
   struct exchange x = {
-      .response = response_for(api, view, call, out),
+      .response = response_new(api, view, call, out),
       .api = api,
       .view = view,
       .replica = replica,
@@ -378,8 +378,8 @@ enum api_action api_complete(struct api *api, const struct api_view *view, struc
                              struct bytes *out) {
   struct exchange x = exchange_new(api, view, replica, call, waiter, out);
   const enum api_action action = call->job != NULL     ? job_complete(&x, result)
-                                 : call->saved != NULL ? reads_complete(&x, result->verdict)
-                                                       : writes_complete(&x, result);
+                                 : call->saved != NULL ? read_on_confirmed(&x, result->verdict)
+                                                       : write_on_result(&x, result);
   store_result_close(&result->store);
   return action;
 }
@@ -400,7 +400,7 @@ bool api_cancel(struct replica *replica, struct api_call *call) {
 
 void api_abandoned(struct api *api, const struct api_view *view, const struct api_call *call,
                    struct bytes *out) {
-  struct response r = response_for(api, view, call, out);
+  struct response r = response_new(api, view, call, out);
   r.keep_alive = false;
   respond_not_leader(&r);
 }

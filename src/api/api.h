@@ -3,7 +3,8 @@
  *
  * api_request() returns an enum api_action, which tells the caller what to do next. Errors and stale reads
  * get their response at once. A write waits until its log entry is applied, and api_complete() then writes
- * the response. A long request, such as an export, runs as a job, and api_work() continues it step by step.
+ * the response. A long request, such as an export, runs as a job, and api_step_job() continues it step by
+ * step.
  */
 #ifndef CORACLE_API_API_H
 #define CORACLE_API_API_H
@@ -42,7 +43,7 @@ struct api_options {
 };
 
 /* Validates the value of --cors-origin. Returns NULL, or an error text that follows the option's name. */
-const char *api_origins_fault(const char *list);
+const char *api_origins_validate(const char *list);
 
 struct api *api_new(const struct api_options *);
 void api_free(struct api *); /* accepts NULL */
@@ -69,9 +70,9 @@ enum {
 enum api_action {
   API_RESPONDED,  /* `out` holds the whole response, or the rest of it */
   API_WAITING,    /* the replica will deliver a result for `waiter`; pass that result to api_complete() */
-  API_WORKING,    /* call api_work() when `out` has free space, in this turn of the event loop or later */
-  API_NEEDS_BODY, /* call api_work() when more of the request body has arrived, or the body has ended */
-  API_SLEEPING,   /* call api_work() when api_next_awake() has returned `waiter` */
+  API_WORKING,    /* call api_step_job() when `out` has free space, in this turn of the event loop or later */
+  API_NEEDS_BODY, /* call api_step_job() when more of the request body has arrived, or the body has ended */
+  API_SLEEPING,   /* call api_step_job() when api_next_woken_job() has returned `waiter` */
   API_FORWARD,    /* send the request to the leader, as api_forward_request() writes it */
   API_UPGRADE,    /* `out` holds a 101 response; the connection now carries the leader's frames */
   API_LEADERLESS, /* no leader is available; close the call, and restart the request when the view changes */
@@ -82,7 +83,7 @@ enum api_action {
 struct api_call {
   const struct route *route;     /* NULL if no route matches */
   struct saved_read *saved;      /* the request data of a read that waits; owned */
-  struct attachment *attachment; /* data that the endpoint keeps with the request; owned, or NULL */
+  struct request_attachment *attachment; /* data that the endpoint keeps with the request; owned, or NULL */
   struct job *job;               /* the job of a long request; owned, or NULL */
   struct slot *slot;             /* the concurrency slot that the job holds; owned, or NULL */
   struct replica_read read;      /* the pending read at the replica */
@@ -115,7 +116,7 @@ struct api_call {
   bool has_no_effect;  /* the write has stored nothing so far, so it may still be rejected with 503 */
   bool is_watching;    /* the request waits for changes, and may never end by itself */
   bool must_finish;    /* set by the caller to make a watching request end with the changes that it has */
-  size_t units;        /* work done outside api_work(), in its units; the caller charges it to the turn */
+  size_t units;        /* work done outside api_step_job(), in its units; the caller charges it to the turn */
   uint64_t give_up_ms; /* the time at which the request stops waiting for a leader; 0 if it does not wait */
 
   struct replica_result result; /* the caller may park a result here until it calls api_complete(); owned */
@@ -155,8 +156,8 @@ enum api_action api_complete(struct api *, const struct api_view *, struct repli
                              void *waiter, struct replica_result *, struct bytes *out);
 /* Runs the next step of a job, and subtracts the work from *budget. One unit is about one byte of JSON
  * processed; a million units take 3 to 5 ms. A step may overrun the budget a little, which leaves it at 0. */
-enum api_action api_work(struct api *, const struct api_view *, struct replica *, struct api_call *,
-                         void *waiter, size_t *budget, struct bytes *out);
+enum api_action api_step_job(struct api *, const struct api_view *, struct replica *, struct api_call *,
+                             void *waiter, size_t *budget, struct bytes *out);
 /* Cancels a request whose client has disconnected. Returns false if the request has a write in the log: its
  * result must then still be passed to api_complete(). */
 bool api_cancel(struct replica *, struct api_call *);
@@ -166,8 +167,8 @@ void api_call_close(struct api_call *);
 
 /* Responds to a parser error or a request timeout, and closes the connection. `head` has the headers that
  * were read so far (http_parser_headers()). */
-void api_malformed(struct api *, const struct api_view *, const struct http_request *head,
-                   const struct http_error *, struct bytes *out);
+void api_reject_malformed(struct api *, const struct api_view *, const struct http_request *head,
+                          const struct http_error *, struct bytes *out);
 
 /* ---- Calls to make once per turn of the event loop ---- */
 
@@ -175,13 +176,13 @@ void api_malformed(struct api *, const struct api_view *, const struct http_requ
 void api_poll_leader(struct api *, const struct api_view *);
 /* Appends a warning for the log at the moment when other hosts gain full access without a token. */
 void api_look_at_openness(struct api *, const struct api_view *, const struct replica *, struct bytes *out);
-/* Returns true if api_poll_changes() has something to do. */
-bool api_changes_are_due(const struct api *, const struct replica *, uint64_t now_ms);
+/* Returns true if api_poll_watchers() has something to do. */
+bool api_watchers_are_due(const struct api *, const struct replica *, uint64_t now_ms);
 /* Wakes the sleeping requests whose collections have changed, or whose timers have expired. */
-void api_poll_changes(struct api *, const struct api_view *, const struct replica *);
+void api_poll_watchers(struct api *, const struct api_view *, const struct replica *);
 /* Returns the waiter of the next request that was woken, or NULL. */
-void *api_next_awake(struct api *);
-/* Returns the latest time at which api_poll_changes() must be called. */
+void *api_next_woken_job(struct api *);
+/* Returns the latest time at which api_poll_watchers() must be called. */
 uint64_t api_wakeup_ms(const struct api *);
 
 /* ---- Sharing a node fairly between tokens ---- */
@@ -250,9 +251,9 @@ void api_forward_stream(struct api *, const struct api_call *, int status, struc
 bool api_forward_can_retry(int status, struct slice body, bool sent_before);
 /* Call this when a request was sent to two leaders in turn. Returns true if the second leader's response also
  * settles the first attempt, which may still be in transit. */
-bool api_forward_is_decided(const struct api_call *, struct slice response);
+bool api_forward_is_final(const struct api_call *, struct slice response);
 /* Returns true if the request has an Idempotency-Key header, valid or not. */
-bool idempotency_is_asked(const struct http_request *);
+bool idempotency_has_key(const struct http_request *);
 /* Responds when the leader did not: with 504 (outcome unknown) if the request was sent, else with 503. */
 void api_forward_failed(struct api *, const struct api_view *, const struct api_call *, bool sent,
                         struct bytes *out);
@@ -264,8 +265,8 @@ struct api_requests *api_requests_new(const struct api *);
 /* Counts one response, which took `us` microseconds. */
 void api_requests_count(struct api_requests *, const struct api_call *, int status, uint64_t us);
 /* Gives the method and path pattern of the call's route, for the log. Returns false if it has no route. */
-bool api_call_route(const struct api_call *, const char **method, const char **pattern);
+bool api_call_get_route(const struct api_call *, const char **method, const char **pattern);
 /* Returns true for a document request that should be fast: it neither streams nor waits for a revision. */
-bool api_call_is_prompt(const struct api_call *);
+bool api_call_is_short(const struct api_call *);
 
 #endif

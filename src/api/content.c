@@ -6,7 +6,7 @@
 
 /* ---- Header values ---- */
 
-struct slice header_take(struct slice *rest, char separator) {
+struct slice header_split_off(struct slice *rest, char separator) {
   const struct slice s = *rest;
   bool is_quoted = false;
   size_t n = 0;
@@ -22,7 +22,7 @@ struct slice header_take(struct slice *rest, char separator) {
 
 bool header_next_item(struct slice *list, struct slice *item) {
   while (list->n > 0) {
-    *item = header_take(list, ',');
+    *item = header_split_off(list, ',');
     if (item->n > 0) return true;
   }
   return false;
@@ -39,8 +39,9 @@ bool prefers_minimal(const struct http_request *request) {
   struct slice list, preference;
   for (size_t i = 0; http_request_next_header(request, HTTP_PREFER, &i, &list);) {
     while (header_next_item(&list, &preference)) {
-      struct slice value = header_take(&preference, ';'); /* drops parameters, as in `return=minimal; foo` */
-      if (!slice_is_caseless(header_take(&value, '='), "return")) continue;
+      struct slice value =
+          header_split_off(&preference, ';'); /* drops parameters, as in `return=minimal; foo` */
+      if (!slice_is_caseless(header_split_off(&value, '='), "return")) continue;
       value = http_trim(value);
       /* Only the first "return" preference counts (RFC 7240, 2). */
       return slice_is_caseless(value, "minimal") || slice_is_caseless(value, "\"minimal\"");
@@ -77,16 +78,16 @@ const char *media_name(enum media media) {
 }
 
 /* How specifically a media range matches a type. The most specific range sets the type's q value. */
-enum match { MATCH_NONE, MATCH_ANY, MATCH_TYPE, MATCH_EXACT };
+enum media_match { MATCH_NONE, MATCH_ANY, MATCH_TYPE, MATCH_EXACT };
 
 enum { QUALITY_MAX = 1000 }; /* q=1 in thousandths; RFC 9110, 12.4.2 allows three decimals */
 
-struct preference {
-  enum match match;
+struct accept_preference {
+  enum media_match match;
   int quality;
 };
 
-static enum match match_of(struct slice range, const char *name) {
+static enum media_match match_media_range(struct slice range, const char *name) {
   const size_t type_n = (size_t)(strchr(name, '/') - name) + 1; /* length of "TYPE/", with the slash */
   if (slice_is(range, "*/*")) return MATCH_ANY;
   if (slice_is_caseless(range, name)) return MATCH_EXACT;
@@ -96,8 +97,8 @@ static enum match match_of(struct slice range, const char *name) {
 
 /* Parses a q value into thousandths, or returns -1. Also accepts forms outside the grammar that some programs
  * send, such as ".2" and "0.8999999761581421". */
-static int quality_of(struct slice value) {
-  const struct slice whole = header_take(&value, '.'), decimals = value;
+static int parse_quality(struct slice value) {
+  const struct slice whole = header_split_off(&value, '.'), decimals = value;
   int quality = 0, unit = whole.n > 0 ? QUALITY_MAX : QUALITY_MAX / 10;
   if (whole.n > 1 || whole.n + decimals.n == 0) return -1;
   for (size_t i = 0; i < whole.n + decimals.n; i++) {
@@ -110,33 +111,34 @@ static int quality_of(struct slice value) {
 }
 
 /* Fills in the client's preference for each media type. Returns false if Accept has no valid media range. */
-static bool read_accept(const struct http_request *request, struct preference preferences[TYPES_N]) {
+static bool read_accept(const struct http_request *request, struct accept_preference preferences[TYPES_N]) {
   bool any = false;
   struct slice list, item;
   for (size_t i = 0; http_request_next_header(request, HTTP_ACCEPT, &i, &list);) {
     while (header_next_item(&list, &item)) {
       /* An item looks like "RANGE;charset=utf-8;q=0.5". All parameters but q are ignored. */
-      struct slice range = header_take(&item, ';');
+      struct slice range = header_split_off(&item, ';');
       int quality = QUALITY_MAX;
       while (item.n > 0) {
-        struct slice value = header_take(&item, ';');
-        if (slice_is_caseless(header_take(&value, '='), "q")) quality = quality_of(http_trim(value));
+        struct slice value = header_split_off(&item, ';');
+        if (slice_is_caseless(header_split_off(&value, '='), "q")) quality = parse_quality(http_trim(value));
       }
       if (slice_is(range, "*")) range = slice_of("*/*"); /* Java up to 18 sends "*" for any type */
       if (quality < 0 || memchr(range.at, '/', range.n) == NULL) continue;
       any = true;
       for (size_t t = 0; t < TYPES_N; t++) {
-        const enum match match = match_of(range, media_types[t].name);
-        struct preference *known = &preferences[t];
+        const enum media_match match = match_media_range(range, media_types[t].name);
+        struct accept_preference *known = &preferences[t];
         if (match == MATCH_NONE || match < known->match) continue;
-        if (match > known->match || quality > known->quality) *known = (struct preference){match, quality};
+        if (match > known->match || quality > known->quality)
+          *known = (struct accept_preference){match, quality};
       }
     }
   }
   return any;
 }
 
-static void append_types(struct bytes *out, unsigned produced, const char *quote) {
+static void append_media_types(struct bytes *out, unsigned produced, const char *quote) {
   const char *separator = "";
   for (size_t i = 0; i < TYPES_N; i++) {
     if (!(produced & media_types[i].media)) continue;
@@ -146,12 +148,13 @@ static void append_types(struct bytes *out, unsigned produced, const char *quote
 }
 
 enum media preferred_media(const struct http_request *request, unsigned produced) {
-  struct preference preferences[TYPES_N] = {{0}}, best = {0};
+  struct accept_preference preferences[TYPES_N] = {{0}}, best = {0};
   enum media media = (enum media)0;
   const bool has_accept = read_accept(request, preferences);
   for (size_t i = 0; i < TYPES_N; i++) {
     if (!(produced & media_types[i].media)) continue;
-    const struct preference p = has_accept ? preferences[i] : (struct preference){MATCH_ANY, QUALITY_MAX};
+    const struct accept_preference p =
+        has_accept ? preferences[i] : (struct accept_preference){MATCH_ANY, QUALITY_MAX};
     const bool is_better =
         p.quality != best.quality ? p.quality > best.quality : p.quality > 0 && p.match > best.match;
     if (!is_better || (media_types[i].is_fallback && best.quality > 0)) continue;
@@ -161,17 +164,17 @@ enum media preferred_media(const struct http_request *request, unsigned produced
   return media;
 }
 
-bool accept_choose(struct exchange *x) {
+bool content_negotiate(struct exchange *x) {
   const unsigned produced = x->route->produces;
   struct bytes body = {0}, names = {0};
   x->media = produced != 0 ? preferred_media(x->request, produced) : (enum media)0;
   if (produced == 0 || x->media != 0) return true;
-  append_types(&names, produced, "");
-  problem_open(&body, PROBLEM_NOT_ACCEPTABLE,
-               "The Accept header allows none of the media types of this resource, which are: %s.",
-               bytes_text(&names));
-  field_open(&body, "available", "[");
-  append_types(&body, produced, "\"");
+  append_media_types(&names, produced, "");
+  problem_begin_body(&body, PROBLEM_NOT_ACCEPTABLE,
+                     "The Accept header allows none of the media types of this resource, which are: %s.",
+                     bytes_text(&names));
+  field_open_nested(&body, "available", "[");
+  append_media_types(&body, produced, "\"");
   bytes_append_string(&body, "]");
   respond_problem_body(&x->response, PROBLEM_NOT_ACCEPTABLE, &body);
   bytes_close(&names);
@@ -190,7 +193,7 @@ bool content_check_encoding(struct exchange *x) {
     while (http_list_next(&list, &coding)) plain = plain && slice_is_caseless(coding, "identity");
   }
   if (plain || (request->body.n == 0 && !request->streams)) return true;
-  problem_open(
+  problem_begin_body(
       &body, PROBLEM_UNSUPPORTED_CONTENT_ENCODING,
       "Compressed request bodies are not supported. Send the body uncompressed, without Content-Encoding.");
   response_begin_problem(&x->response, PROBLEM_UNSUPPORTED_CONTENT_ENCODING);
@@ -200,14 +203,14 @@ bool content_check_encoding(struct exchange *x) {
 }
 
 /* Returns the request's Content-Type without parameters. It is empty if the header is missing or repeated. */
-static struct slice sent_type(const struct http_request *request) {
+static struct slice request_media_type(const struct http_request *request) {
   struct slice value = http_request_header(request, HTTP_CONTENT_TYPE);
-  return http_request_header_count(request, HTTP_CONTENT_TYPE) == 1 ? header_take(&value, ';')
+  return http_request_header_count(request, HTTP_CONTENT_TYPE) == 1 ? header_split_off(&value, ';')
                                                                     : (struct slice){0};
 }
 
-bool content_is(const struct http_request *request, const char *types) {
-  return header_has_item(slice_of(types), sent_type(request));
+bool content_type_is_one_of(const struct http_request *request, const char *types) {
+  return header_has_item(slice_of(types), request_media_type(request));
 }
 
 void request_append_url(const struct exchange *x, struct bytes *out) {
@@ -246,7 +249,7 @@ static const char table_types[] = "application/csv, application/vnd.ms-excel, te
                                   "application/vnd.oasis.opendocument.spreadsheet";
 
 /* Appends advice for a body of the wrong media type. The usual cause is `curl -d`, which declares a form. */
-static void append_advice(const struct exchange *x, struct bytes *out) {
+static void append_upload_advice(const struct exchange *x, struct bytes *out) {
   const struct http_request *request = x->request;
   const struct slice accepted = slice_of(x->route->body_types);
   const struct slice method = request->method_name;
@@ -259,10 +262,10 @@ static void append_advice(const struct exchange *x, struct bytes *out) {
   } else if (header_has_item(accepted, slice_of("application/json-patch+json"))) {
     bytes_append_string(out, "Send the fields to change with Content-Type: application/merge-patch+json (or "
                              "application/json), or a list of operations with application/json-patch+json.");
-  } else if (can_import && content_is(request, table_types)) {
+  } else if (can_import && content_type_is_one_of(request, table_types)) {
     bytes_append_string(out, "This spreadsheet format is not supported. Save the table as CSV, and send: ");
     request_append_upload_command(x, API_TABLE_TYPE, out);
-  } else if (can_import && content_is(request, line_types)) {
+  } else if (can_import && content_type_is_one_of(request, line_types)) {
     bytes_append_string(out, "To import many documents, one per line, run: ");
     request_append_upload_command(x, API_STREAMED_TYPE, out);
   } else {
@@ -285,9 +288,9 @@ void content_types_header(const struct route *route, struct bytes *out) {
 
 bool content_check_type(struct exchange *x) {
   struct bytes body = {0}, advice = {0};
-  if (x->route->body_types == NULL || content_is(x->request, x->route->body_types)) return true;
-  append_advice(x, &advice);
-  problem_open(&body, PROBLEM_UNSUPPORTED_MEDIA_TYPE, "%.*s", (int)advice.n, (const char *)advice.data);
+  if (x->route->body_types == NULL || content_type_is_one_of(x->request, x->route->body_types)) return true;
+  append_upload_advice(x, &advice);
+  problem_begin_body(&body, PROBLEM_UNSUPPORTED_MEDIA_TYPE, "%.*s", (int)advice.n, (const char *)advice.data);
   response_begin_problem(&x->response, PROBLEM_UNSUPPORTED_MEDIA_TYPE);
   content_types_header(x->route, x->response.out);
   response_end_problem(&x->response, &body);

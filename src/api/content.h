@@ -8,7 +8,7 @@
 
 /* Removes the text up to the first `separator` from *rest, and returns it trimmed. A separator inside a
  * quoted string (RFC 9110, 5.6.4) does not count. */
-struct slice header_take(struct slice *rest, char separator);
+struct slice header_split_off(struct slice *rest, char separator);
 /* Removes the next non-empty item from a comma-separated list. Returns false at the end of the list. */
 bool header_next_item(struct slice *list, struct slice *item);
 /* Returns true if a comma-separated list without quoted strings has the item, ignoring case. */
@@ -22,9 +22,9 @@ const char *media_name(enum media);
 /* Returns the media type in the bit set `produced` that the Accept header prefers, or 0 if it allows none. */
 enum media preferred_media(const struct http_request *, unsigned produced);
 /* Sets x->media to the best type that the route produces, or rejects the request with 406. */
-bool accept_choose(struct exchange *);
+bool content_negotiate(struct exchange *);
 /* Returns true if the request's Content-Type, without its parameters, is one of the comma-separated types. */
-bool content_is(const struct http_request *, const char *types);
+bool content_type_is_one_of(const struct http_request *, const char *types);
 /* Rejects a compressed or otherwise encoded body with 415. */
 bool content_check_encoding(struct exchange *);
 /* Rejects a body with 415 if the route does not accept its media type. */

@@ -28,7 +28,7 @@ struct origins {
 };
 
 /* Limits the rate of the log warnings that requests cause. */
-struct warnings {
+struct logged_warnings {
   uint64_t logged[WARNINGS_PER_HOUR]; /* hashes of the warnings that were already logged */
   size_t logged_n;
   uint64_t since_ms;            /* time of the first warning; `logged` is reset an hour later */
@@ -65,7 +65,7 @@ struct api {
   struct nonces nonces;
   bool has_logged_open;   /* the warning that other hosts need no token has been logged */
   uint64_t rejected_n[3]; /* numbers of TOKEN_NEEDED, NOT_ALLOWED and TOO_MANY_REQUESTS responses */
-  struct warnings warnings;
+  struct logged_warnings warnings;
   char notice[WARNING_BYTES_MAX]; /* the most recent audit log message */
   struct date_cache date;
   uint64_t leader_seen_ms;                  /* when a leader was last known, or else when the node started */
@@ -73,29 +73,29 @@ struct api {
   struct list in_flight[IN_FLIGHT_BUCKETS]; /* running requests, hashed by their idempotency key */
   struct list slots;                        /* concurrency slots that running jobs hold, oldest first */
   struct list displaced;                    /* concurrency slots that were revoked; their jobs must end */
-  struct state *states;                     /* the endpoints' own state, see api_state(); owned */
+  struct state *states;                     /* the endpoints' own state, see api_endpoint_state(); owned */
 };
 
 /* Describes node-wide state that an endpoint keeps between requests. Its address is the lookup key. */
-struct state_type {
+struct endpoint_state_type {
   size_t bytes;
   void (*init)(const struct api *, void *state); /* optional; the state starts as all zero */
 };
 /* Returns an endpoint's node-wide state, which is created on first use and freed with the struct api. */
-void *api_state(struct api *, const struct state_type *);
+void *api_endpoint_state(struct api *, const struct endpoint_state_type *);
 
 /* Hashes client input with a random key, so that clients cannot provoke hash collisions. */
-uint64_t secret_hash(const struct api *, const void *data, size_t n);
+uint64_t api_keyed_hash(const struct api *, const void *data, size_t n);
 
 /* Returns true if other hosts can reach the HTTP port, and have full access without a token. */
-static inline bool api_is_open(const struct api *api) {
+static inline bool api_is_unprotected(const struct api *api) {
   return !api->loopback && api->grants.anyone->may == RIGHT_MANAGE;
 }
 
 /* An endpoint embeds this struct in data that must live as long as the request (api_call.attachment). */
-struct attachment {
+struct request_attachment {
   size_t bytes; /* estimated size, which counts against the memory limit for clients */
-  void (*release)(struct attachment *);
+  void (*release)(struct request_attachment *);
 };
 
 /* How current the store must be for a read, according to the query parameters. */

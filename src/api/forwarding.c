@@ -29,7 +29,7 @@ bool leader_can_write(const struct api_view *view, struct error *error) {
 /* ---- No leader ---- */
 
 /* Adds the fields "leader" and "term" to a problem, and ends the response. */
-static void end_leader_problem(const struct response *r, struct bytes *body) {
+static void end_problem_with_leader(const struct response *r, struct bytes *body) {
   field_leader(body, r->view);
   field_u64(body, "term", r->view->term);
   response_end_problem(r, body);
@@ -42,17 +42,17 @@ enum api_action respond_not_leader(const struct response *r) {
     return respond_problem(r, problem,
                            "This node cannot reach a leader; try again. Send a token to see the reason.");
   if (r->view->leader)
-    problem_open(&body, problem,
-                 "This node is not the leader. Send the request to %s%s, or try again in a moment.",
-                 api_scheme(r->view->leader->has_tls), r->view->leader->http);
+    problem_begin_body(&body, problem,
+                       "This node is not the leader. Send the request to %s%s, or try again in a moment.",
+                       api_scheme(r->view->leader->has_tls), r->view->leader->http);
   else
-    problem_open(&body, problem, "%s", r->view->no_leader_reason);
+    problem_begin_body(&body, problem, "%s", r->view->no_leader_reason);
   response_begin_problem(r, problem);
-  end_leader_problem(r, &body);
+  end_problem_with_leader(r, &body);
   return API_RESPONDED;
 }
 
-uint64_t leaderless_until_ms(const struct exchange *x) {
+uint64_t leader_wait_deadline_ms(const struct exchange *x) {
   const uint64_t request_deadline_ms = x->arrival->ms + x->consistency.wait_ms,
                  cluster_deadline_ms = x->api->leader_seen_ms + WAIT_DEFAULT_MS;
   if (x->arrival->ms == 0) return 0;
@@ -60,8 +60,8 @@ uint64_t leaderless_until_ms(const struct exchange *x) {
                                                                                  : cluster_deadline_ms;
 }
 
-bool leaderless_waits(struct exchange *x, enum api_action *action) {
-  const uint64_t until_ms = leaderless_until_ms(x);
+bool waits_for_leader(struct exchange *x, enum api_action *action) {
+  const uint64_t until_ms = leader_wait_deadline_ms(x);
   if (x->view->now_ms >= until_ms) return false;
   x->call->give_up_ms = until_ms;
   *action = API_LEADERLESS;
@@ -70,9 +70,10 @@ bool leaderless_waits(struct exchange *x, enum api_action *action) {
 
 enum api_action respond_outcome_unknown(const struct response *r) {
   struct bytes body = {0};
-  problem_open(&body, PROBLEM_OUTCOME_UNKNOWN,
-               "Contact with the leader was lost before it confirmed the write. The write may or may not "
-               "take effect. Read the document before you try again.");
+  problem_begin_body(
+      &body, PROBLEM_OUTCOME_UNKNOWN,
+      "Contact with the leader was lost before it confirmed the write. The write may or may not "
+      "take effect. Read the document before you try again.");
   field_text(&body, "outcome", "unknown");
   return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
 }
@@ -94,17 +95,18 @@ static bool can_follow_redirect(const struct exchange *x) {
   return origin_host_is_own(x);
 }
 
-static enum api_action follower_write(struct exchange *x) {
+static enum api_action handle_write_at_follower(struct exchange *x) {
   const char *leader = x->view->leader->http, *scheme = api_scheme(x->view->leader->has_tls);
   struct bytes location = {0}, body = {0};
   bool redirects = false;
   enum api_action action;
   switch (x->api->follower_writes) {
   case API_REJECT:
-    problem_open(&body, PROBLEM_NOT_LEADER_REFUSED,
-                 "This follower does not accept writes; send them to the leader at %s%s.", scheme, leader);
+    problem_begin_body(&body, PROBLEM_NOT_LEADER_REFUSED,
+                       "This follower does not accept writes; send them to the leader at %s%s.", scheme,
+                       leader);
     response_begin_problem(&x->response, PROBLEM_NOT_LEADER_REFUSED);
-    end_leader_problem(&x->response, &body);
+    end_problem_with_leader(&x->response, &body);
     return API_RESPONDED;
   case API_REDIRECT:
     /* Do not redirect another node's web console: the browser would send "Origin: null" and be rejected. */
@@ -124,34 +126,34 @@ static enum api_action follower_write(struct exchange *x) {
     bytes_append_string(&location, scheme);
     bytes_append_string(&location, leader);
     bytes_append_slice(&location, x->request->target);
-    problem_open(
+    problem_begin_body(
         &body, PROBLEM_NOT_LEADER_REDIRECT,
         "Writes must go to the leader. Follow the redirect in the Location header (with curl, use -L).");
     response_begin_problem(&x->response, PROBLEM_NOT_LEADER_REDIRECT);
     http_response_header(x->response.out, "Location", slice_of_bytes(&location));
-    end_leader_problem(&x->response, &body);
+    end_problem_with_leader(&x->response, &body);
     bytes_close(&location);
     return API_RESPONDED;
   }
   if (x->view->can_forward) {
-    x->call->give_up_ms = leaderless_until_ms(x);
+    x->call->give_up_ms = leader_wait_deadline_ms(x);
     return API_FORWARD;
   }
-  if (leaderless_waits(x, &action)) return action;
+  if (waits_for_leader(x, &action)) return action;
   return respond_problem(
       &x->response, PROBLEM_NOT_READY,
       "This node cannot forward writes yet, because the leader has not connected to it; try again.");
 }
 
-bool leader_is_here(struct exchange *x, enum api_action *action) {
+bool require_leader(struct exchange *x, enum api_action *action) {
   *action = API_RESPONDED;
   if (x->view->role == CORACLE_RAFT_LEADER) return true;
   /* A request is never forwarded twice. Two nodes that each believe the other leads would pass it back and
    * forth. */
   const bool is_forwarded = request_is_forwarded(x->request);
   if (x->view->leader != NULL && !is_forwarded)
-    *action = follower_write(x);
-  else if (is_forwarded || !leaderless_waits(x, action))
+    *action = handle_write_at_follower(x);
+  else if (is_forwarded || !waits_for_leader(x, action))
     respond_not_leader(&x->response);
   return false;
 }
@@ -163,7 +165,7 @@ static bool is_one_of(struct slice name, const char *const *names) {
   return *names != NULL;
 }
 
-static void append_line(struct bytes *out, struct slice name, struct slice value) {
+static void append_header_line(struct bytes *out, struct slice name, struct slice value) {
   bytes_append_slice(out, name);
   bytes_append_string(out, ": ");
   bytes_append_slice(out, value);
@@ -192,7 +194,7 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
   bytes_append_string(out, " ");
   bytes_append_slice(out, request->target);
   bytes_append_string(out, " HTTP/1.1\r\n");
-  append_line(out, slice_of("Host"), slice_of(view->leader->http));
+  append_header_line(out, slice_of("Host"), slice_of(view->leader->http));
   if (view->leader_token != NULL) {
     char token[TOKEN_DIGITS + 1];
     sodium_bin2hex(token, sizeof token, view->leader_token, WRITE_TOKEN_BYTES);
@@ -205,7 +207,7 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
     struct slice options;
     for (size_t c = 0; is_copied && http_request_next_header(request, HTTP_CONNECTION, &c, &options);)
       is_copied = !header_has_item(options, field->name);
-    if (is_copied) append_line(out, field->name, field->value);
+    if (is_copied) append_header_line(out, field->name, field->value);
   }
   access_write_sender(api, call, out);
   if (view->leader_token == NULL) access_write_token(call, out);      /* old leaders know no access tokens */
@@ -240,7 +242,7 @@ static void begin_response(struct api *api, const struct api_call *call, int sta
     const size_t taken = line.n + 2 < head.n ? line.n + 2 : head.n; /* includes the CRLF */
     struct slice rest = line;
     head = (struct slice){head.at + taken, head.n - taken};
-    if (is_one_of(header_take(&rest, ':'), dropped)) continue;
+    if (is_one_of(header_split_off(&rest, ':'), dropped)) continue;
     bytes_append_slice(out, line);
     bytes_append_string(out, "\r\n");
   }
@@ -261,7 +263,7 @@ void api_forward_stream(struct api *api, const struct api_call *call, int status
 
 /* Returns true if the error response `body` has the given problem code. Client text quoted in the body cannot
  * cause a false match, because its quotation marks are escaped. */
-static bool has_code(struct slice body, enum problem problem) {
+static bool body_has_problem_code(struct slice body, enum problem problem) {
   char member[64];
   const int n = snprintf(member, sizeof member, "\"code\":\"%s\"", problem_code(problem));
   return body.n > 0 && memmem(body.at, body.n, member, (size_t)n) != NULL;
@@ -270,12 +272,12 @@ static bool has_code(struct slice body, enum problem problem) {
 bool api_forward_can_retry(int status, struct slice body, bool sent_before) {
   switch (status) {
   case 403:
-    return has_code(body, PROBLEM_TOKEN_WRONG);
+    return body_has_problem_code(body, PROBLEM_TOKEN_WRONG);
   case 409:
-    return sent_before && has_code(body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
+    return sent_before && body_has_problem_code(body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
   case 503:
-    return has_code(body, PROBLEM_NOT_LEADER) || has_code(body, PROBLEM_NO_LEADER) ||
-           has_code(body, PROBLEM_NOT_READY);
+    return body_has_problem_code(body, PROBLEM_NOT_LEADER) ||
+           body_has_problem_code(body, PROBLEM_NO_LEADER) || body_has_problem_code(body, PROBLEM_NOT_READY);
   default:
     return false;
   }
@@ -285,7 +287,7 @@ bool api_forward_can_retry(int status, struct slice body, bool sent_before) {
  * not, because the leader has not checked the first attempt. Nor does a 4xx to a patch, unless it is a
  * replay: the rejected patch never reached the log, so its idempotency key is not recorded and the first
  * attempt may succeed. */
-bool api_forward_is_decided(const struct api_call *call, struct slice response) {
+bool api_forward_is_final(const struct api_call *call, struct slice response) {
   static const char version[] = "HTTP/1.1 ", replayed[] = "\r\nIdempotency-Replayed: ";
   enum { VERSION_BYTES = sizeof version - 1 };
   if (response.n <= VERSION_BYTES) return true;
@@ -299,7 +301,7 @@ bool api_forward_is_decided(const struct api_call *call, struct slice response) 
 
 void api_forward_failed(struct api *api, const struct api_view *view, const struct api_call *call, bool sent,
                         struct bytes *out) {
-  const struct response r = response_for(api, view, call, out);
+  const struct response r = response_new(api, view, call, out);
   if (sent)
     respond_outcome_unknown(&r);
   else

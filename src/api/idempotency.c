@@ -8,16 +8,16 @@
 #define KEY_HEADER "Idempotency-Key"
 enum { IDEMPOTENCY_KEY_BYTES_MAX = 255 };
 
-bool idempotency_is_asked(const struct http_request *request) {
+bool idempotency_has_key(const struct http_request *request) {
   return http_request_header(request, HTTP_IDEMPOTENCY_KEY).at != NULL;
 }
 
-bool idempotency_forbid(struct exchange *x, const char *detail) {
-  if (!idempotency_is_asked(x->request)) return true;
+bool idempotency_reject_key(struct exchange *x, const char *detail) {
+  if (!idempotency_has_key(x->request)) return true;
   return reject_request(x, PROBLEM_INVALID_IDEMPOTENCY_KEY, "%s", detail);
 }
 
-const struct command_once *idempotency_once(const struct api_call *call) {
+const struct command_once *idempotency_record(const struct api_call *call) {
   return list_is_linked(&call->in_flight) ? &call->once : NULL;
 }
 
@@ -31,7 +31,7 @@ static bool is_printable(char c) {
 }
 
 /* Parses a key that is bare, or a quoted string (RFC 8941, 3.3.3). Returns false if it is malformed. */
-static bool read_key(struct slice text, struct bytes *key) {
+static bool parse_key(struct slice text, struct bytes *key) {
   size_t i = 0;
   if (text.n > 0 && text.at[0] == '"') {
     for (i = 1; i < text.n && text.at[i] != '"'; i++) {
@@ -48,7 +48,7 @@ static bool read_key(struct slice text, struct bytes *key) {
 }
 
 /* Each part is hashed with its length in front, so that different requests never produce the same input. */
-static void digest_part(crypto_generichash_state *state, struct slice part) {
+static void add_to_digest(crypto_generichash_state *state, struct slice part) {
   uint8_t length[8];
   for (size_t i = 0; i < sizeof length; i++) length[i] = (uint8_t)((uint64_t)part.n >> 8 * i);
   crypto_generichash_update(state, length, sizeof length);
@@ -58,34 +58,34 @@ static void digest_part(crypto_generichash_state *state, struct slice part) {
 /* Hashes the parts of the request that determine its effect. Prefer and the sender are left out, because a
  * retry may come through another node. All versions of Coracle must compute the same hash, so a parameter
  * that is absent must add nothing. */
-static void digest_request(const struct exchange *x, const char *variant,
-                           uint8_t digest[COMMAND_DIGEST_BYTES]) {
+static void hash_request(const struct exchange *x, const char *variant,
+                         uint8_t digest[COMMAND_DIGEST_BYTES]) {
   static const enum http_header headers[] = {HTTP_IF_MATCH, HTTP_IF_NONE_MATCH, HTTP_CONTENT_TYPE};
   const struct http_request *request = x->request;
   struct bytes text = {0};
   crypto_generichash_state state;
   crypto_generichash_init(&state, NULL, 0, COMMAND_DIGEST_BYTES);
-  digest_part(&state, request->method_name);
+  add_to_digest(&state, request->method_name);
   if (parameter_ttl_ms(x) > 0) {
     bytes_append_u64(&text, parameter_ttl_ms(x));
-    digest_part(&state, slice_of("expires_in"));
-    digest_part(&state, slice_of_bytes(&text));
+    add_to_digest(&state, slice_of("expires_in"));
+    add_to_digest(&state, slice_of_bytes(&text));
   }
-  if (variant != NULL) digest_part(&state, slice_of(variant));
-  for (size_t i = 0; i < request->segments_n; i++) digest_part(&state, request->segments[i]);
+  if (variant != NULL) add_to_digest(&state, slice_of(variant));
+  for (size_t i = 0; i < request->segments_n; i++) add_to_digest(&state, request->segments[i]);
   for (size_t n = 0; n < sizeof headers / sizeof *headers; n++) {
     struct slice value;
-    digest_part(&state, slice_of(http_header_name(headers[n])));
+    add_to_digest(&state, slice_of(http_header_name(headers[n])));
     for (size_t i = 0; http_request_next_header(request, headers[n], &i, &value);) {
       if (headers[n] == HTTP_IF_MATCH) {
         text.n = 0;
         etags_append_normalized(&text, value);
         value = slice_of_bytes(&text);
       }
-      digest_part(&state, value);
+      add_to_digest(&state, value);
     }
   }
-  digest_part(&state, request->body);
+  add_to_digest(&state, request->body);
   crypto_generichash_final(&state, digest, COMMAND_DIGEST_BYTES);
   bytes_close(&text);
 }
@@ -94,7 +94,7 @@ static void digest_request(const struct exchange *x, const char *variant,
  * some collections gets its own namespace of keys, if all members support that; the hash without the
  * namespace is then returned, else NULL. This runs for each lookup and proposal, because the cluster may be
  * upgraded meanwhile. */
-static const uint8_t *choose_key(struct exchange *x) {
+static const uint8_t *select_key_digest(struct exchange *x) {
   struct api_call *call = x->call;
   const struct grant *grant = call->grant;
   if (grant->collections.n == 0 || !protocol_is_available(x, PROTOCOL_SCOPED_KEYS)) {
@@ -107,24 +107,24 @@ static const uint8_t *choose_key(struct exchange *x) {
 }
 
 void idempotency_add_key(struct exchange *x, struct command *command) {
-  command->once = idempotency_once(x->call);
-  command->shared_key = command->once != NULL ? choose_key(x) : NULL;
+  command->once = idempotency_record(x->call);
+  command->shared_key = command->once != NULL ? select_key_digest(x) : NULL;
 }
 
 /* Returns true, and fills in the original outcome, if the request's idempotency key is in the store. */
-static bool find_first_try(struct exchange *x, struct store_result *first) {
+static bool find_original_request(struct exchange *x, struct store_result *first) {
   *first = (struct store_result){0};
-  return idempotency_once(x->call) != NULL &&
-         store_replay(replica_store(x->replica), &x->call->once, choose_key(x), first);
+  return idempotency_record(x->call) != NULL &&
+         store_replay_outcome(replica_store(x->replica), &x->call->once, select_key_digest(x), first);
 }
 
 bool idempotency_begin(struct exchange *x, const char *variant) {
   const struct http_request *request = x->request;
   struct command_once *once = &x->call->once;
   struct bytes key = {0}, body = {0};
-  if (!idempotency_is_asked(request)) return true;
+  if (!idempotency_has_key(request)) return true;
   if (http_request_header_count(request, HTTP_IDEMPOTENCY_KEY) > 1 ||
-      !read_key(http_request_header(request, HTTP_IDEMPOTENCY_KEY), &key)) {
+      !parse_key(http_request_header(request, HTTP_IDEMPOTENCY_KEY), &key)) {
     respond_problem(&x->response, PROBLEM_INVALID_IDEMPOTENCY_KEY,
                     KEY_HEADER
                     " must be one key of 1 to %d printable ASCII characters, with or without quotes.",
@@ -134,28 +134,28 @@ bool idempotency_begin(struct exchange *x, const char *variant) {
   }
   crypto_generichash(x->call->shared_key, sizeof x->call->shared_key, key.data, key.n, NULL, 0);
   bytes_close(&key);
-  choose_key(x);
+  select_key_digest(x);
 
   struct list *bucket =
-      &x->api->in_flight[secret_hash(x->api, once->key, sizeof once->key) % IN_FLIGHT_BUCKETS];
+      &x->api->in_flight[api_keyed_hash(x->api, once->key, sizeof once->key) % IN_FLIGHT_BUCKETS];
   for (struct list_link *link = list_first(bucket); link != NULL; link = list_next(bucket, link)) {
     const struct api_call *other = CONTAINER_OF(link, struct api_call, in_flight);
     if (memcmp(other->once.key, once->key, sizeof once->key) != 0) continue;
-    problem_open(&body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT,
-                 "A request with this " KEY_HEADER " is still in progress; try again in a moment.");
+    problem_begin_body(&body, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT,
+                       "A request with this " KEY_HEADER " is still in progress; try again in a moment.");
     response_begin_problem(&x->response, PROBLEM_IDEMPOTENCY_KEY_IN_FLIGHT);
     http_response_header_u64(x->response.out, "Retry-After", 1);
     response_end_problem(&x->response, &body);
     return false;
   }
-  digest_request(x, variant, once->request);
+  hash_request(x, variant, once->request);
   list_append(bucket, &x->call->in_flight);
   return true;
 }
 
 void idempotency_set_location(struct exchange *x, struct slice id, bool is_generated) {
   struct api_call *call = x->call;
-  if (idempotency_once(call) == NULL) return;
+  if (idempotency_record(call) == NULL) return;
   response_document_path(&x->response, x->collection, id, &call->location);
   if (is_generated) ulid_pack(id.at, call->once.note);
 }
@@ -165,7 +165,7 @@ void idempotency_set_location(struct exchange *x, struct slice id, bool is_gener
 void idempotency_skip_lost_create(struct exchange *x) {
   uint8_t *key = x->call->shared_key, next[COMMAND_DIGEST_BYTES];
   struct store_result first;
-  while (find_first_try(x, &first) && first.outcome == STORE_EXISTS) {
+  while (find_original_request(x, &first) && first.outcome == STORE_EXISTS) {
     crypto_generichash(next, sizeof next, key, sizeof next, NULL, 0);
     memcpy(key, next, sizeof next);
   }
@@ -176,7 +176,7 @@ void idempotency_skip_lost_create(struct exchange *x) {
 /* Replays a successful response. The original body is not stored, so the replay has none. */
 static void replay_success(const struct response *a, const struct api_call *call,
                            const struct store_result *first) {
-  const int status = outcome_status(first->outcome);
+  const int status = outcome_http_status(first->outcome);
   static const uint8_t none[COMMAND_DIGEST_BYTES];
   response_begin(a, preferred_status(call, status), CACHE_NO_STORE);
   http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
@@ -200,16 +200,16 @@ static void replay_success(const struct response *a, const struct api_call *call
 
 /* Replays a failure without the field "current", because the document may have changed since. */
 static void replay_problem(const struct response *a, const struct store_result *first) {
-  const enum problem problem = outcome_problem(first->outcome);
+  const enum problem problem = outcome_to_problem(first->outcome);
   struct bytes body = {0};
-  problem_open(
+  problem_begin_body(
       &body, problem,
       "The original request with this Idempotency-Key failed with this error. To try again, use a new key.");
   if (first->outcome == STORE_REFUSED) {
     field_u64(&body, "operation", first->failed);
     field_name(&body, "problem");
-    problem_open(&body, outcome_problem(first->failed_outcome),
-                 "The original request failed with this error.");
+    problem_begin_body(&body, outcome_to_problem(first->failed_outcome),
+                       "The original request failed with this error.");
     bytes_append_string(&body, "}");
   }
   response_begin_problem(a, problem);
@@ -220,19 +220,19 @@ static void replay_problem(const struct response *a, const struct store_result *
 bool replay_result(const struct response *a, const struct api_call *call, const struct store_result *result) {
   struct error error;
   if (result->outcome == STORE_KEY_REUSED) {
-    outcome_error(result->outcome, NULL, &error);
+    outcome_to_error(result->outcome, NULL, &error);
     respond_error(a, &error);
     return true;
   }
   if (!result->replayed) return false;
-  if (outcome_status(result->outcome) < 400)
+  if (outcome_http_status(result->outcome) < 400)
     replay_success(a, call, result);
   else
     replay_problem(a, result);
   return true;
 }
 
-bool replay_if_known(struct exchange *x) {
+bool replay_if_key_known(struct exchange *x) {
   struct store_result first;
-  return find_first_try(x, &first) && replay_result(&x->response, x->call, &first);
+  return find_original_request(x, &first) && replay_result(&x->response, x->call, &first);
 }

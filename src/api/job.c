@@ -16,7 +16,7 @@ enum api_action job_begin(struct exchange *x, struct job *job, const struct job_
   return API_WORKING;
 }
 
-enum api_action job_read(struct exchange *x, struct job *job) {
+enum api_action job_await_read(struct exchange *x, struct job *job) {
   assert(job->proposals_n == 0);
   job->is_reading = true;
   x->call->read = (struct replica_read){
@@ -27,7 +27,7 @@ enum api_action job_read(struct exchange *x, struct job *job) {
 
 enum api_action job_step_read(struct exchange *x, struct job *job, size_t *budget) {
   (void)budget;
-  return job_read(x, job);
+  return job_await_read(x, job);
 }
 
 enum api_action job_wait(struct exchange *x, struct job *job, uint64_t wait_ms) {
@@ -75,11 +75,11 @@ void job_close(struct replica *replica, struct api_call *call) {
     call->job->type->release(call->job);
   }
   call->job = NULL;
-  slot_release(call);
+  job_slot_release(call);
 }
 
 /* Releases the job if `action` shows that its response is complete. Returns `action`. */
-static enum api_action end_when_responded(struct exchange *x, enum api_action action) {
+static enum api_action close_job_if_responded(struct exchange *x, enum api_action action) {
   const struct job *job = x->call->job;
   assert(action != API_RESPONDED || job == NULL || job->proposals_n == 0);
   if (action == API_RESPONDED) job_close(x->replica, x->call);
@@ -95,12 +95,12 @@ static enum api_action reject_job(struct exchange *x, struct job *job) {
   return API_RESPONDED;
 }
 
-enum api_action api_work(struct api *api, const struct api_view *view, struct replica *replica,
-                         struct api_call *call, void *waiter, size_t *budget, struct bytes *out) {
+enum api_action api_step_job(struct api *api, const struct api_view *view, struct replica *replica,
+                             struct api_call *call, void *waiter, size_t *budget, struct bytes *out) {
   struct exchange x = exchange_new(api, view, replica, call, waiter, out);
   struct job *job = call->job;
-  if (job->is_denied || !access_is_still_valid(&x)) return end_when_responded(&x, reject_job(&x, job));
-  return end_when_responded(&x, job->type->step(&x, job, budget));
+  if (job->is_denied || !access_is_still_valid(&x)) return close_job_if_responded(&x, reject_job(&x, job));
+  return close_job_if_responded(&x, job->type->step(&x, job, budget));
 }
 
 enum api_action job_complete(struct exchange *x, struct replica_result *result) {
@@ -109,24 +109,24 @@ enum api_action job_complete(struct exchange *x, struct replica_result *result) 
     job->is_reading = false;
   else
     job->proposals_n--;
-  if (job->is_denied) return end_when_responded(x, reject_job(x, job));
-  if (!job->abandoned) return end_when_responded(x, job->type->result(x, job, result));
-  return end_when_responded(x, job->proposals_n > 0 ? API_WAITING : API_RESPONDED);
+  if (job->is_denied) return close_job_if_responded(x, reject_job(x, job));
+  if (!job->abandoned) return close_job_if_responded(x, job->type->result(x, job, result));
+  return close_job_if_responded(x, job->proposals_n > 0 ? API_WAITING : API_RESPONDED);
 }
 
 /* ---- Jobs that wait for documents to change ---- */
 
-bool api_changes_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
+bool api_watchers_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
   return watchers_are_due(api->watchers, replica, now_ms);
 }
 
-void api_poll_changes(struct api *api, const struct api_view *view, const struct replica *replica) {
+void api_poll_watchers(struct api *api, const struct api_view *view, const struct replica *replica) {
   grants_refresh(&api->grants, replica_store(replica));
-  watchers_poll(api->watchers, replica, store_is_whole(view), view->now_ms);
+  watchers_poll(api->watchers, replica, store_is_complete(view), view->now_ms);
 }
 
-void *api_next_awake(struct api *api) {
-  const struct watcher *watcher = watchers_next_awake(api->watchers);
+void *api_next_woken_job(struct api *api) {
+  const struct watcher *watcher = watchers_next_woken(api->watchers);
   return watcher != NULL ? watcher->owner : NULL;
 }
 

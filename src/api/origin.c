@@ -80,7 +80,7 @@ static bool next_origin(const char **list, struct slice *origin) {
   return true;
 }
 
-const char *api_origins_fault(const char *list) {
+const char *api_origins_validate(const char *list) {
   struct slice origin, scheme, host, port;
   if (strcmp(list, "*") == 0) return NULL;
   while (next_origin(&list, &origin)) {
@@ -374,13 +374,15 @@ bool https_check(struct exchange *x) {
   x->call->by_https = true;
   request_append_url(x, &url);
   if (is_from_proxy)
-    problem_open(&body, problem,
-                 "A proxy on another host forwarded this request unencrypted. Configure the proxy to connect "
-                 "to this node over HTTPS.%s",
-                 advice);
+    problem_begin_body(
+        &body, problem,
+        "A proxy on another host forwarded this request unencrypted. Configure the proxy to connect "
+        "to this node over HTTPS.%s",
+        advice);
   else
-    problem_open(&body, problem, "This node requires HTTPS from other hosts. Send the request to %.*s.%s",
-                 (int)url.n, (const char *)url.data, advice);
+    problem_begin_body(&body, problem,
+                       "This node requires HTTPS from other hosts. Send the request to %.*s.%s", (int)url.n,
+                       (const char *)url.data, advice);
   response_begin_problem(&x->response, problem);
   if (redirects) {
     url.n = 0;

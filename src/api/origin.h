@@ -4,7 +4,7 @@
 
 #include "api/exchange.h"
 
-/* Parses the value of --cors-origin, which has passed api_origins_fault(). `list` may be NULL or empty. */
+/* Parses the value of --cors-origin, which has passed api_origins_validate(). `list` may be NULL or empty. */
 void origins_init(struct origins *, const char *list);
 /* Rejects a request from a web page that may not use this node. */
 bool origin_check(struct exchange *);

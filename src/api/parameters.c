@@ -55,7 +55,7 @@ bool parameter_reject_value(const struct exchange *x, struct slice name, struct 
 }
 
 static bool fits_body(const struct exchange *x, const struct parameter *parameter) {
-  return parameter->body_types == NULL || content_is(x->request, parameter->body_types);
+  return parameter->body_types == NULL || content_type_is_one_of(x->request, parameter->body_types);
 }
 
 /* Returns the route's parameter of which `name` is probably a misspelling, or NULL. */
@@ -117,7 +117,7 @@ static bool is_valid(const struct parameter *parameter, struct slice value) {
   case PARAMETER_BOOLEAN:
     return slice_is(value, "true") || slice_is(value, "false");
   case PARAMETER_CHOICE:
-    for (struct slice choices = slice_of(parameter->choices); names_next(&choices, &choice);)
+    for (struct slice choices = slice_of(parameter->choices); collection_list_next(&choices, &choice);)
       if (slice_equal(choice, value)) return true;
     return false;
   case PARAMETER_TEXT:

@@ -24,7 +24,7 @@ static inline struct slice parameter_text(const struct exchange *x, const char *
 static inline bool parameter_is_given(const struct exchange *x, const char *name) {
   return parameter_text(x, name).at != NULL;
 }
-static inline bool parameter_is(const struct exchange *x, const char *name, const char *value) {
+static inline bool parameter_equals(const struct exchange *x, const char *name, const char *value) {
   return slice_is(parameter_text(x, name), value);
 }
 /* Returns the value of a numeric parameter, or `fallback` if the request does not have it. */

@@ -8,19 +8,19 @@
  * Nodes only send strong ETags that hold a revision. But a proxy that compresses a response changes the tag,
  * to W/"17" (nginx), "17-gzip" (Apache) or "17--gzip" (Jetty), and the client sends that back. All of these
  * count as "17", although RFC 9110, 13.1.1, says that a weak tag never matches. */
-struct tags {
+struct etag_list {
   bool present;
   bool any;        /* the value is "*" */
   bool matches;    /* one of the tags is the document's revision */
   uint64_t newest; /* the highest revision in any tag, or 0 */
 };
 
-static bool is_tag_character(unsigned char c) {
+static bool is_etag_character(unsigned char c) {
   return c == 0x21 || (c >= 0x23 && c != 0x7f);
 }
 
 /* Returns the revision in an ETag's text, or 0 for a tag that no node would send, such as "017" or "abc". */
-static uint64_t revision_of(struct slice opaque) {
+static uint64_t revision_of_etag(struct slice opaque) {
   uint64_t revision;
   size_t digits = 0;
   while (digits < opaque.n && isdigit((unsigned char)opaque.at[digits])) digits++;
@@ -36,14 +36,14 @@ static uint64_t revision_of(struct slice opaque) {
 }
 
 /* Parses one ETag from the start of *text (RFC 9110, 8.8.3). Returns false if it is malformed. */
-static bool take_tag(struct slice *text, uint64_t revision, struct tags *tags) {
+static bool parse_next_etag(struct slice *text, uint64_t revision, struct etag_list *tags) {
   const char *at = text->at, *end = text->at + text->n;
   if (text->n >= 2 && at[0] == 'W' && at[1] == '/') at += 2;
   if (at == end || *at++ != '"') return false;
   const char *opaque = at;
-  while (at < end && is_tag_character((unsigned char)*at)) at++;
+  while (at < end && is_etag_character((unsigned char)*at)) at++;
   if (at == end || *at != '"') return false;
-  const uint64_t named = revision_of((struct slice){opaque, (size_t)(at - opaque)});
+  const uint64_t named = revision_of_etag((struct slice){opaque, (size_t)(at - opaque)});
   if (named != 0 && named == revision) tags->matches = true;
   if (named > tags->newest) tags->newest = named;
   at++;
@@ -52,10 +52,11 @@ static bool take_tag(struct slice *text, uint64_t revision, struct tags *tags) {
 }
 
 /* Parses If-Match or If-None-Match, and rejects the request if the header is malformed. */
-static bool read_tags(struct exchange *x, enum http_header header, uint64_t revision, struct tags *tags) {
+static bool parse_etags(struct exchange *x, enum http_header header, uint64_t revision,
+                        struct etag_list *tags) {
   const struct http_request *request = x->request;
   const size_t lines = http_request_header_count(request, header);
-  *tags = (struct tags){.present = lines > 0};
+  *tags = (struct etag_list){.present = lines > 0};
   if (lines == 1 && slice_is(http_request_header(request, header), "*")) {
     tags->any = tags->matches = true;
     return true;
@@ -65,7 +66,7 @@ static bool read_tags(struct exchange *x, enum http_header header, uint64_t revi
     /* The value is a list of tags, in which empty items are allowed (RFC 9110, 5.6.1.2). */
     text = http_trim(text);
     while (text.n > 0) {
-      const bool is_valid = *text.at == ',' || take_tag(&text, revision, tags);
+      const bool is_valid = *text.at == ',' || parse_next_etag(&text, revision, tags);
       if (is_valid) text = http_trim(text);
       if (!is_valid || (text.n > 0 && *text.at != ',')) {
         const char *name = http_header_name(header);
@@ -81,9 +82,9 @@ static bool read_tags(struct exchange *x, enum http_header header, uint64_t revi
 
 /* If-Match is evaluated before If-None-Match, as RFC 9110, 13.2.2 demands. */
 enum preconditions preconditions_of_read(struct exchange *x, uint64_t revision) {
-  struct tags match, none_match;
-  if (!read_tags(x, HTTP_IF_MATCH, revision, &match) ||
-      !read_tags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
+  struct etag_list match, none_match;
+  if (!parse_etags(x, HTTP_IF_MATCH, revision, &match) ||
+      !parse_etags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
     return PRECONDITIONS_INVALID;
   if (match.present && !match.matches) return PRECONDITIONS_FAILED;
   if (none_match.present && none_match.matches) return PRECONDITIONS_NOT_MODIFIED;
@@ -91,8 +92,8 @@ enum preconditions preconditions_of_read(struct exchange *x, uint64_t revision) 
 }
 
 /* Combines both headers into the command's condition. `revision` is the document's current revision. */
-static void set_condition(struct command *command, uint64_t revision, const struct tags *match,
-                          const struct tags *none_match) {
+static void set_condition(struct command *command, uint64_t revision, const struct etag_list *match,
+                          const struct etag_list *none_match) {
   const bool creates = command->condition == COMMAND_CREATE;
   if (match->present && (none_match->present || creates)) {
     /* If-Match cannot hold together with If-None-Match or a create, so require the impossible revision 0. The
@@ -131,9 +132,9 @@ void preconditions_adjust_delete(const struct exchange *x, struct command *comma
 bool preconditions_of_write(struct exchange *x, struct command *command) {
   const struct store_record *current = store_get(replica_store(x->replica), command->collection, command->id);
   const uint64_t revision = current ? current->revision : 0;
-  struct tags match, none_match;
-  if (!read_tags(x, HTTP_IF_MATCH, revision, &match) ||
-      !read_tags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
+  struct etag_list match, none_match;
+  if (!parse_etags(x, HTTP_IF_MATCH, revision, &match) ||
+      !parse_etags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
     return false;
   if (none_match.present && !none_match.any)
     return reject_request(
@@ -146,29 +147,29 @@ bool preconditions_of_write(struct exchange *x, struct command *command) {
 }
 
 /* Parses "*" or a single ETag, whose quotes are optional here. Returns false if it is malformed. */
-static bool read_tag_or_any(struct slice text, struct tags *tags) {
+static bool parse_etag_or_star(struct slice text, struct etag_list *tags) {
   if (text.n > 2 && text.at[0] == 'W' && text.at[1] == '/') text = (struct slice){text.at + 2, text.n - 2};
   const bool is_quoted = text.n >= 2 && text.at[0] == '"' && text.at[text.n - 1] == '"';
   const struct slice opaque = is_quoted ? (struct slice){text.at + 1, text.n - 2} : text;
-  *tags = (struct tags){.present = true, .any = slice_is(text, "*"), .newest = revision_of(opaque)};
+  *tags = (struct etag_list){.present = true, .any = slice_is(text, "*"), .newest = revision_of_etag(opaque)};
   for (size_t i = 0; i < opaque.n; i++)
-    if (!is_tag_character((unsigned char)opaque.at[i])) return false;
+    if (!is_etag_character((unsigned char)opaque.at[i])) return false;
   return opaque.n > 0 || is_quoted;
 }
 
 const char *preconditions_of_operation(struct slice if_match, struct slice if_none_match,
                                        struct command *command) {
-  struct tags match = {0}, none_match = {0};
-  if (if_match.at != NULL && !read_tag_or_any(if_match, &match))
+  struct etag_list match = {0}, none_match = {0};
+  if (if_match.at != NULL && !parse_etag_or_star(if_match, &match))
     return "The field if_match must be \"*\" or one ETag, with or without its quotes, such as \"17\".";
-  if (if_none_match.at != NULL && (!read_tag_or_any(if_none_match, &none_match) || !none_match.any))
+  if (if_none_match.at != NULL && (!parse_etag_or_star(if_none_match, &none_match) || !none_match.any))
     return "The field if_none_match can only be \"*\"; to replace what you have read, give its ETag in "
            "if_match.";
   set_condition(command, 0, &match, &none_match);
   return NULL;
 }
 
-bool preconditions_forbid(struct exchange *x, const char *detail) {
+bool preconditions_reject_any(struct exchange *x, const char *detail) {
   if (http_request_header_count(x->request, HTTP_IF_MATCH) == 0 &&
       http_request_header_count(x->request, HTTP_IF_NONE_MATCH) == 0)
     return true;
@@ -180,7 +181,7 @@ void etags_append_normalized(struct bytes *out, struct slice value) {
   while (at < end) {
     const char *close = *at == '"' ? memchr(at + 1, '"', (size_t)(end - at - 1)) : NULL;
     const uint64_t revision =
-        close != NULL ? revision_of((struct slice){at + 1, (size_t)(close - at - 1)}) : 0;
+        close != NULL ? revision_of_etag((struct slice){at + 1, (size_t)(close - at - 1)}) : 0;
     if (revision != 0) {
       bytes_append_string(out, "\"");
       bytes_append_u64(out, revision);

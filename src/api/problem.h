@@ -104,8 +104,8 @@ extern const char invalid_id_detail[], invalid_collection_detail[];
 enum { PROBLEM_DETAIL_BYTES_MAX = 1024 }; /* a longer detail is truncated */
 
 /* Appends the problem as a JSON object without its closing brace, so that the caller can add fields. */
-__attribute__((format(printf, 3, 4))) void problem_open(struct bytes *, enum problem, const char *detail,
-                                                        ...);
+__attribute__((format(printf, 3, 4))) void problem_begin_body(struct bytes *, enum problem,
+                                                              const char *detail, ...);
 
 /* Describes why a request, or one write within it, has failed. */
 struct error {

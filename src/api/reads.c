@@ -21,7 +21,7 @@ enum api_action respond_not_ready(const struct response *r, const char *detail) 
   if (r->hides_node_details)
     return respond_problem(r, PROBLEM_NOT_READY,
                            "This node is not ready yet; try again. Send a token to see the reason.");
-  problem_open(&body, PROBLEM_NOT_READY, "%s", detail);
+  problem_begin_body(&body, PROBLEM_NOT_READY, "%s", detail);
   field_u64(&body, "applied", r->view->applied);
   field_u64(&body, "commit", known_commit_index(r->view));
   return respond_problem_body(r, PROBLEM_NOT_READY, &body);
@@ -98,12 +98,12 @@ static enum api_action run_read(struct exchange *x, endpoint *run) {
   return API_RESPONDED;
 }
 
-enum api_action reads_begin(struct exchange *x, endpoint *run) {
+enum api_action read_begin(struct exchange *x, endpoint *run) {
   struct consistency *wanted = &x->consistency;
   const bool asks_leader = !wanted->stale || x->call->needs_token_check;
   if (!asks_leader && wanted->min_revision <= replica_applied(x->replica)) return run_read(x, run);
   if (asks_leader && x->view->leader == NULL) {
-    const uint64_t until_ms = leaderless_until_ms(x);
+    const uint64_t until_ms = leader_wait_deadline_ms(x);
     if (x->route->responder != BY_READER || x->view->now_ms >= until_ms)
       return respond_not_leader(&x->response);
     wanted->wait_ms = until_ms - x->view->now_ms; /* the replica retries until then */
@@ -180,7 +180,7 @@ enum api_action reads_wait(struct exchange *x, endpoint *run, read_failure_handl
   return API_WAITING;
 }
 
-enum api_action reads_complete(struct exchange *x, enum replica_verdict verdict) {
+enum api_action read_on_confirmed(struct exchange *x, enum replica_verdict verdict) {
   struct saved_read *saved = x->call->saved;
   struct http_request request = {.path = saved->path,
                                  .parameters = saved->fields + saved->headers_n,

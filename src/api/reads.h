@@ -5,12 +5,12 @@
 #include "api/exchange.h"
 
 /* Runs the endpoint now if the store is current enough. Otherwise the request waits. */
-enum api_action reads_begin(struct exchange *, endpoint *);
+enum api_action read_begin(struct exchange *, endpoint *);
 /* reads_wait() delays the endpoint until the store is current. If that fails, this handler responds. */
 typedef enum api_action read_failure_handler(const struct exchange *, enum replica_verdict);
 enum api_action reads_wait(struct exchange *, endpoint *, read_failure_handler *);
 /* Continues a read after its wait: runs the endpoint, or the failure handler if the wait failed. */
-enum api_action reads_complete(struct exchange *, enum replica_verdict);
+enum api_action read_on_confirmed(struct exchange *, enum replica_verdict);
 
 /* Returns the highest commit index that this node knows of. */
 uint64_t known_commit_index(const struct api_view *);

@@ -29,12 +29,12 @@ void field_text(struct bytes *out, const char *name, const char *value) {
     field_null(out, name);
 }
 
-void field_open(struct bytes *out, const char *name, const char *bracket) {
+void field_open_nested(struct bytes *out, const char *name, const char *bracket) {
   field_name(out, name);
   bytes_append_string(out, bracket);
 }
 
-void element_open(struct bytes *out) {
+void array_begin_object(struct bytes *out) {
   bytes_append_string(out, out->n == 0 || out->data[out->n - 1] == '[' ? "{" : ",{");
 }
 
@@ -106,7 +106,7 @@ void field_leader(struct bytes *out, const struct api_view *view) {
     field_null(out, "leader");
     return;
   }
-  field_open(out, "leader", "{");
+  field_open_nested(out, "leader", "{");
   field_node_id(out, "id", leader->id);
   field_text(out, "name", leader->name);
   field_url(out, "http", leader);
@@ -115,7 +115,7 @@ void field_leader(struct bytes *out, const struct api_view *view) {
 
 /* ---- Headers and bodies ---- */
 
-struct response response_for(struct api *api, const struct api_view *view, const struct api_call *call,
+struct response response_new(struct api *api, const struct api_view *view, const struct api_call *call,
                              struct bytes *out) {
   return (struct response){.api = api,
                            .view = view,
@@ -129,7 +129,7 @@ struct response response_for(struct api *api, const struct api_view *view, const
                            .prefix = slice_of_bytes(&call->prefix)};
 }
 
-void response_begin(const struct response *r, int status, enum cache cache) {
+void response_begin(const struct response *r, int status, enum cache_policy cache) {
   enum { HEAD_BYTES = 512 }; /* enough for most headers, so that one allocation suffices */
   struct date_cache *date = &r->api->date;
   const time_t now_s = (time_t)(r->view->wall_ms / 1000);
@@ -177,11 +177,11 @@ enum api_action respond_empty(const struct response *r, int status) {
   return API_RESPONDED;
 }
 
-void response_stream(const struct response *r, const char *media_type) {
+void response_begin_stream(const struct response *r, const char *media_type) {
   http_response_stream(r->out, media_type, r->keep_alive, r->http_1_0);
 }
 
-void response_chunk(const struct response *r, struct bytes *text) {
+void response_write_chunk(const struct response *r, struct bytes *text) {
   http_response_chunk(r->out, slice_of_bytes(text), r->http_1_0);
   bytes_close(text);
 }
@@ -204,7 +204,7 @@ void response_etag(const struct response *r, uint64_t revision) {
  * write, still finds it.
  *
  * The store extends each time to live by 0.2 % to allow for clock drift. That margin is subtracted here. */
-uint64_t expiry_left_s(const struct store_record *record, uint64_t clock_ms) {
+uint64_t seconds_until_expiry(const struct store_record *record, uint64_t clock_ms) {
   enum { MS_PER_S = 1000 };
   const uint64_t expires_ms = store_record_expires_ms(record);
   if (expires_ms == 0) return 0;
@@ -214,7 +214,7 @@ uint64_t expiry_left_s(const struct store_record *record, uint64_t clock_ms) {
 }
 
 void response_document_headers(const struct response *r, const struct store_record *record) {
-  const uint64_t left_s = expiry_left_s(record, r->clock_ms);
+  const uint64_t left_s = seconds_until_expiry(record, r->clock_ms);
   response_etag(r, record->revision);
   if (left_s > 0) http_response_header_u64(r->out, "Coracle-Expires-In", left_s);
 }
@@ -271,7 +271,7 @@ __attribute__((format(printf, 3, 0))) static void open_problem(struct bytes *out
   open_object(out, problems[problem].status, problems[problem].code, problems[problem].title, text);
 }
 
-void problem_open(struct bytes *out, enum problem problem, const char *detail, ...) {
+void problem_begin_body(struct bytes *out, enum problem problem, const char *detail, ...) {
   va_list arguments;
   va_start(arguments, detail);
   open_problem(out, problem, detail, arguments);
@@ -341,7 +341,7 @@ bool error_set_too_large(struct error *error, const struct api *api) {
 }
 
 void error_write(const struct error *error, struct bytes *out) {
-  problem_open(out, error->problem, "%s", error->detail);
+  problem_begin_body(out, error->problem, "%s", error->detail);
   if (error->has_offset) field_u64(out, "offset", error->offset);
   if (error->limit > 0) field_u64(out, "limit", error->limit);
   if (error->has_current) {
@@ -361,8 +361,8 @@ enum api_action respond_error(const struct response *r, const struct error *erro
 }
 
 /* Responds to a request that is not valid HTTP. The HTTP parser supplies the status and the error code. */
-void api_malformed(struct api *api, const struct api_view *view, const struct http_request *head,
-                   const struct http_error *failure, struct bytes *out) {
+void api_reject_malformed(struct api *api, const struct api_view *view, const struct http_request *head,
+                          const struct http_error *failure, struct bytes *out) {
   char *member_origin;
   const char *origin = cors_allowed_origin(api, view, head, &member_origin);
   const struct response r = {.api = api,

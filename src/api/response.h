@@ -30,7 +30,7 @@ struct response {
   uint64_t clock_ms;       /* the cluster's replicated clock, by which documents expire */
 };
 
-struct response response_for(struct api *, const struct api_view *, const struct api_call *,
+struct response response_new(struct api *, const struct api_view *, const struct api_call *,
                              struct bytes *out);
 
 /* ---- Whole responses ---- */
@@ -39,7 +39,8 @@ enum api_action respond_json(const struct response *, int status, struct bytes *
 enum api_action respond_empty(const struct response *, int status);
 __attribute__((format(printf, 3, 4))) enum api_action respond_problem(const struct response *, enum problem,
                                                                       const char *detail, ...);
-/* Responds with a body that the caller began with problem_open() and then extended by further fields. */
+/* Responds with a body that the caller began with problem_begin_body() and then extended by further fields.
+ */
 enum api_action respond_problem_body(const struct response *, enum problem, struct bytes *body);
 enum api_action respond_error(const struct response *, const struct error *);
 /* Like respond_problem(), but returns false, for functions that validate a request. */
@@ -48,10 +49,10 @@ __attribute__((format(printf, 3, 4))) bool reject_request(const struct exchange 
 
 /* ---- Responses in parts ---- */
 
-enum cache { CACHE_NO_CACHE, CACHE_NO_STORE }; /* the value of Cache-Control */
+enum cache_policy { CACHE_NO_CACHE, CACHE_NO_STORE }; /* the value of Cache-Control */
 
 /* Writes the status line, Server, Date, Cache-Control, and the Coracle-* and CORS headers. */
-void response_begin(const struct response *, int status, enum cache);
+void response_begin(const struct response *, int status, enum cache_policy);
 void response_end_json(const struct response *, struct bytes *body);
 void response_end_empty(const struct response *);
 /* Begins an error response. Adds Retry-After to 503 and 429, but not to 507, which may last indefinitely. */
@@ -59,8 +60,8 @@ void response_begin_problem(const struct response *, enum problem);
 /* Closes the JSON object in `body`, and ends the error response with it. */
 void response_end_problem(const struct response *, struct bytes *body);
 /* Ends the headers of a response whose body follows in chunks. */
-void response_stream(const struct response *, const char *media_type);
-void response_chunk(const struct response *, struct bytes *text);
+void response_begin_stream(const struct response *, const char *media_type);
+void response_write_chunk(const struct response *, struct bytes *text);
 enum api_action response_end_stream(const struct response *);
 
 /* Writes the ETag header. The tag is the revision in quotes, so it is the same on every node. */
@@ -72,7 +73,7 @@ void response_document_path(const struct response *, struct slice collection, st
                             struct bytes *);
 
 /* Returns a document's remaining time to live in seconds, rounded up, or 0 if it does not expire. */
-uint64_t expiry_left_s(const struct store_record *, uint64_t clock_ms);
+uint64_t seconds_until_expiry(const struct store_record *, uint64_t clock_ms);
 
 /* ---- JSON fields ----
  *
@@ -89,9 +90,9 @@ void field_string(struct bytes *, const char *name, struct slice value);
 /* Writes a C string, or null if `value` is NULL. */
 void field_text(struct bytes *, const char *name, const char *value);
 /* Writes the name and `bracket`, "{" or "[". The caller writes the content and the closing bracket. */
-void field_open(struct bytes *, const char *name, const char *bracket);
+void field_open_nested(struct bytes *, const char *name, const char *bracket);
 /* Opens an object as the next element of an array. */
-void element_open(struct bytes *);
+void array_begin_object(struct bytes *);
 void field_u64(struct bytes *, const char *name, uint64_t value);
 void field_bool(struct bytes *, const char *name, bool value);
 void field_null(struct bytes *, const char *name);

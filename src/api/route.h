@@ -59,7 +59,7 @@ enum media {
 };
 
 /* Which nodes may run an endpoint. */
-enum responder {
+enum serving_node {
   BY_ANY,    /* every node, at any time */
   BY_READER, /* a node whose store is as current as the request demands */
   BY_WRITER, /* a leader that accepts writes */
@@ -81,8 +81,8 @@ enum route_flag {
 struct route {
   const char *pattern; /* the URL path; a {placeholder} matches any one segment */
   enum http_method method;
-  enum responder responder;
-  enum need need; /* the right that the client must have */
+  enum serving_node responder;
+  enum required_right need; /* the right that the client must have */
   endpoint *run;
   const struct parameter *const *parameters; /* NULL-terminated list of parameter tables; may be NULL */
   unsigned produces;      /* enum media bits; 0 if the response does not depend on Accept */

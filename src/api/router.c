@@ -33,14 +33,14 @@ static bool path_matches(const char *pattern, struct exchange *x) {
 /* Detects a document request whose path ends in "COLLECTION/", without an id. An empty shell variable causes
  * this, and so does an id that starts with '#' or '?'. The request must not be treated as one for the whole
  * collection, because a DELETE would drop the collection. */
-static bool lacks_id(const char *pattern, const struct http_request *request) {
+static bool path_lacks_id(const char *pattern, const struct http_request *request) {
   const struct slice path = request->path;
   return path.at[path.n - 1] == '/' && strcmp(strrchr(pattern, '/'), "/{collection}") == 0 &&
          (request->method == HTTP_DELETE_ || request->method == HTTP_PUT_ || request->method == HTTP_PATCH_);
 }
 
 /* Responds to OPTIONS, or with 405 to a method that the path does not support. */
-static void respond_other_method(struct exchange *x, const char *pattern) {
+static void respond_options_or_405(struct exchange *x, const char *pattern) {
   const struct route *first = x->api->routes->all, *end = first + x->api->routes->n;
   const struct slice method = x->request->method_name;
   struct bytes allow = {0}, body = {0}; /* `allow` becomes the Allow header (RFC 9110, 10.2.1) */
@@ -60,9 +60,9 @@ static void respond_other_method(struct exchange *x, const char *pattern) {
     cors_preflight_headers(x, slice_of_bytes(&allow));
     response_end_empty(&x->response);
   } else {
-    problem_open(&body, PROBLEM_METHOD_NOT_ALLOWED,
-                 "The method %.*s is not allowed for this path; use one of %.*s.", (int)method.n, method.at,
-                 (int)allow.n, (char *)allow.data);
+    problem_begin_body(&body, PROBLEM_METHOD_NOT_ALLOWED,
+                       "The method %.*s is not allowed for this path; use one of %.*s.", (int)method.n,
+                       method.at, (int)allow.n, (char *)allow.data);
     response_begin_problem(&x->response, PROBLEM_METHOD_NOT_ALLOWED);
     http_response_header(x->response.out, "Allow", slice_of_bytes(&allow));
     response_end_problem(&x->response, &body);
@@ -85,7 +85,7 @@ const struct route *route_find(struct exchange *x) {
   }
   for (const struct route *route = first; route < end; route++) {
     if (!path_matches(route->pattern, x)) continue;
-    if (lacks_id(route->pattern, request)) {
+    if (path_lacks_id(route->pattern, request)) {
       respond_problem(&x->response, PROBLEM_INVALID_ID,
                       "The path %.*s has no document id after its last slash. Add the id, and write # as "
                       "%%23 and ? as %%3F.%s",
@@ -98,7 +98,7 @@ const struct route *route_find(struct exchange *x) {
     pattern = route->pattern;
   }
   if (pattern != NULL)
-    respond_other_method(x, pattern);
+    respond_options_or_405(x, pattern);
   else
     x->api->routes->not_found(x);
   return NULL;
@@ -129,14 +129,14 @@ const char *route_method_name(const struct route *route, bool head_only) {
   return head_only ? "HEAD" : names[route->method];
 }
 
-bool api_call_route(const struct api_call *call, const char **method, const char **pattern) {
+bool api_call_get_route(const struct api_call *call, const char **method, const char **pattern) {
   if (call->route == NULL) return false;
   *method = route_method_name(call->route, call->head_only);
   *pattern = call->route->pattern;
   return true;
 }
 
-bool api_call_is_prompt(const struct api_call *call) {
+bool api_call_is_short(const struct api_call *call) {
   if (call->route == NULL || call->streams || call->read.min_revision != 0) return false;
   return call->route->responder == BY_READER || call->route->responder == BY_WRITER;
 }

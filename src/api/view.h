@@ -149,7 +149,7 @@ struct api_view {
 };
 
 /* Returns true if this node is in a cluster, and has finished loading its store after a join or a restart. */
-static inline bool store_is_whole(const struct api_view *view) {
+static inline bool store_is_complete(const struct api_view *view) {
   return view->has_cluster && !view->incomplete;
 }
 

@@ -13,12 +13,12 @@ enum { REPLACEMENT_GROWTH = 1 }; /* bytes charged for a write that does not grow
 /* Returns true for a delete that would free nothing, but whose idempotency key would take memory. */
 static bool only_adds_a_key(const struct exchange *x, const struct command *command) {
   const struct store *store = replica_store(x->replica);
-  if (idempotency_once(x->call) == NULL) return false;
+  if (idempotency_record(x->call) == NULL) return false;
   return command->type == COMMAND_DROP ? store_count(store, command->collection) == 0
                                        : store_get(store, command->collection, command->id) == NULL;
 }
 
-uint64_t writes_growth(const struct exchange *x, const struct command *command) {
+uint64_t write_added_bytes(const struct exchange *x, const struct command *command) {
   if (command->type != COMMAND_PUT)
     return x->view->memory_full && only_adds_a_key(x, command) ? REPLACEMENT_GROWTH : 0;
   const struct store_record *current = store_get(replica_store(x->replica), command->collection, command->id);
@@ -31,7 +31,7 @@ uint64_t writes_growth(const struct exchange *x, const struct command *command) 
 /* The leader checks the limits before it proposes. They cannot be checked when the write is applied, because
  * all nodes must apply it in the same way, whatever their own limits. Pending writes count as if they all
  * succeed, so the limit is approximate. */
-bool writes_fit(const struct exchange *x, uint64_t growth_bytes) {
+bool write_has_space(const struct exchange *x, uint64_t growth_bytes) {
   if (x->view->disk_full != NULL || (x->view->memory_short != NULL && growth_bytes > 0)) return false;
   const uint64_t bytes = store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica);
   const uint64_t limit = x->api->data_bytes_max;
@@ -43,7 +43,7 @@ static bool sees_total_size(const struct exchange *x) {
   return x->call->grant != NULL && x->call->grant->collections.n == 0;
 }
 
-void writes_space_error(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
+void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, struct error *error) {
   if (x->view->disk_full != NULL)
     error_set(error, PROBLEM_DISK_FULL, "%s", x->view->disk_full);
   else if (x->view->memory_short != NULL && store_is_busy(replica_store(x->replica)))
@@ -68,8 +68,8 @@ void writes_space_error(const struct exchange *x, uint64_t growth_bytes, struct 
 bool writes_check_space(const struct exchange *x, uint64_t growth_bytes) {
   struct bytes body = {0};
   struct error error;
-  if (writes_fit(x, growth_bytes)) return true;
-  writes_space_error(x, growth_bytes, &error);
+  if (write_has_space(x, growth_bytes)) return true;
+  write_explain_no_space(x, growth_bytes, &error);
   error_write(&error, &body);
   if (error.problem == PROBLEM_STORE_FULL && sees_total_size(x)) {
     field_u64(&body, "data_bytes", store_bytes(replica_store(x->replica)));
@@ -174,18 +174,19 @@ static const struct {
 };
 _Static_assert(STORE_INDEXES_OF_ONE_MAX == 8 && STORE_INDEXES_MAX == 64, "the message states these limits");
 
-int outcome_status(enum store_outcome outcome) {
-  return outcomes[outcome].status != 0 ? outcomes[outcome].status : problem_status(outcome_problem(outcome));
+int outcome_http_status(enum store_outcome outcome) {
+  return outcomes[outcome].status != 0 ? outcomes[outcome].status
+                                       : problem_status(outcome_to_problem(outcome));
 }
 
-enum problem outcome_problem(enum store_outcome outcome) {
+enum problem outcome_to_problem(enum store_outcome outcome) {
   assert(outcome < sizeof outcomes / sizeof *outcomes && outcomes[outcome].detail != NULL);
   return outcomes[outcome].problem;
 }
 
-bool outcome_error(enum store_outcome outcome, const struct store_record *current, struct error *error) {
+bool outcome_to_error(enum store_outcome outcome, const struct store_record *current, struct error *error) {
   error_set(
-      error, outcome_problem(outcome), "%s",
+      error, outcome_to_problem(outcome), "%s",
       outcome == STORE_PRECONDITION_FAILED && current == NULL
           ? "The document does not exist, so If-Match fails. To create the document, leave the header out."
           : outcomes[outcome].detail);
@@ -197,7 +198,7 @@ bool outcome_error(enum store_outcome outcome, const struct store_record *curren
 enum store_outcome outcome_of_delete(const struct api_call *call, enum store_outcome outcome,
                                      const struct store_record *current) {
   const bool went = outcome == STORE_PRECONDITION_FAILED && current == NULL;
-  return went && idempotency_once(call) == NULL ? STORE_NOT_FOUND : outcome;
+  return went && idempotency_record(call) == NULL ? STORE_NOT_FOUND : outcome;
 }
 
 enum api_action respond_stored(const struct exchange *x, const struct store_result *result,
@@ -205,7 +206,7 @@ enum api_action respond_stored(const struct exchange *x, const struct store_resu
   const struct response *a = &x->response;
   const struct store_record *record = result->record;
   struct bytes location = {0};
-  response_begin(a, preferred_status(x->call, outcome_status(result->outcome)), CACHE_NO_STORE);
+  response_begin(a, preferred_status(x->call, outcome_http_status(result->outcome)), CACHE_NO_STORE);
   response_document_headers(a, record);
   if (with_location) {
     response_document_path(a, store_record_collection(record), store_record_id(record), &location);
@@ -228,16 +229,16 @@ enum api_action respond_not_applied(const struct response *a, enum replica_verdi
       a, PROBLEM_BUSY, "Too many writes are waiting to be committed, so this write was rejected; try again.");
 }
 
-enum api_action writes_complete(struct exchange *x, const struct replica_result *result) {
+enum api_action write_on_result(struct exchange *x, const struct replica_result *result) {
   const struct store_result *stored = &result->store;
   enum store_outcome outcome = stored->outcome;
   struct error error;
   if (result->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, result->verdict);
   if (replay_result(&x->response, x->call, stored)) return API_RESPONDED;
-  const int status = outcome_status(outcome);
+  const int status = outcome_http_status(outcome);
   if (status < 400 && stored->record == NULL) return respond_empty(&x->response, status);
   if (status < 400) return respond_stored(x, stored, x->route->method == HTTP_POST_);
   if (x->route->method == HTTP_DELETE_) outcome = outcome_of_delete(x->call, outcome, stored->record);
-  outcome_error(outcome, stored->record, &error);
+  outcome_to_error(outcome, stored->record, &error);
   return respond_error(&x->response, &error);
 }

@@ -30,7 +30,7 @@ const char *preconditions_of_operation(struct slice if_match, struct slice if_no
  * the missing document. Other commands are unchanged. preconditions_of_write() already calls this. */
 void preconditions_adjust_delete(const struct exchange *, struct command *);
 /* Rejects the request with `detail` if it has preconditions. Use this for resources without an ETag. */
-bool preconditions_forbid(struct exchange *, const char *detail);
+bool preconditions_reject_any(struct exchange *, const char *detail);
 /* Appends a list of ETags without the changes that proxies make to them, such as W/ or a -gzip suffix. */
 void etags_append_normalized(struct bytes *out, struct slice value);
 
@@ -55,13 +55,13 @@ void idempotency_skip_lost_create(struct exchange *);
 /* Copies the request's idempotency key, if it has one, into the command. */
 void idempotency_add_key(struct exchange *, struct command *);
 /* Returns the request's idempotency key and request hash, or NULL if it has no key. */
-const struct command_once *idempotency_once(const struct api_call *);
+const struct command_once *idempotency_record(const struct api_call *);
 /* Rejects the request with `detail` if it has an idempotency key. */
-bool idempotency_forbid(struct exchange *, const char *detail);
+bool idempotency_reject_key(struct exchange *, const char *detail);
 /* Removes the request's idempotency key from the table of keys in flight, when the request ends. */
 void idempotency_end(struct api_call *);
 /* Returns true, and sends the original outcome or a 422, if the idempotency key was used before. */
-bool replay_if_known(struct exchange *);
+bool replay_if_key_known(struct exchange *);
 /* If `result` shows a retry or a reused idempotency key, responds accordingly and returns true. */
 bool replay_result(const struct response *, const struct api_call *, const struct store_result *);
 
@@ -75,11 +75,11 @@ bool protocol_is_available(const struct exchange *, uint64_t version);
 bool protocol_check(const struct exchange *, uint64_t version, struct error *);
 /* Returns the number of bytes by which the command would grow the store. While memory is full, every PUT
  * counts as at least one byte, because the replaced document stays in memory for a while. */
-uint64_t writes_growth(const struct exchange *, const struct command *);
+uint64_t write_added_bytes(const struct exchange *, const struct command *);
 /* Returns true if the disk, the memory and --max-data-bytes let the store grow by `growth_bytes`. */
-bool writes_fit(const struct exchange *, uint64_t growth_bytes);
-/* Describes why writes_fit() returned false. */
-void writes_space_error(const struct exchange *, uint64_t growth_bytes, struct error *);
+bool write_has_space(const struct exchange *, uint64_t growth_bytes);
+/* Describes why write_has_space() returned false. */
+void write_explain_no_space(const struct exchange *, uint64_t growth_bytes, struct error *);
 /* Rejects a write that does not fit with 507, or with 503 if space will soon be free. */
 bool writes_check_space(const struct exchange *, uint64_t growth_bytes);
 /* Proposes the command with the request's idempotency key. Rejects the request if a member is too old for
@@ -91,12 +91,12 @@ bool writes_try_propose(struct exchange *, const struct command *, uint64_t grow
 /* ---- Turning the outcome of an applied command into a response: writes.c ---- */
 
 /* Returns the HTTP status for a store outcome. */
-int outcome_status(enum store_outcome);
+int outcome_http_status(enum store_outcome);
 /* Returns the API error code for a command that the store has rejected. */
-enum problem outcome_problem(enum store_outcome);
+enum problem outcome_to_problem(enum store_outcome);
 /* Fills in the error for an outcome that is a failure, and returns false. `current` is the document as it is
  * now, or NULL. */
-bool outcome_error(enum store_outcome, const struct store_record *current, struct error *);
+bool outcome_to_error(enum store_outcome, const struct store_record *current, struct error *);
 /* Returns the outcome of a DELETE for the client: a precondition that failed because the document is gone
  * becomes STORE_NOT_FOUND. With an idempotency key the outcome is kept, because a retry must get the same
  * response, and the key's record does not say whether the document existed. */
@@ -111,6 +111,6 @@ enum api_action respond_stored(const struct exchange *, const struct store_resul
 /* Responds with 503 or 504 to a write that was proposed but is not known to have been applied. */
 enum api_action respond_not_applied(const struct response *, enum replica_verdict);
 /* Responds to a simple write, one that did not start a job, when the result of its proposal arrives. */
-enum api_action writes_complete(struct exchange *, const struct replica_result *);
+enum api_action write_on_result(struct exchange *, const struct replica_result *);
 
 #endif

@@ -32,7 +32,7 @@ static void add_checksum(uint8_t bytes[TOKEN_RANDOM_BYTES + TOKEN_SUM_BYTES]) {
   memcpy(bytes + TOKEN_RANDOM_BYTES, hash, TOKEN_SUM_BYTES);
 }
 
-void token_write(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]) {
+void token_format(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]) {
   uint8_t bytes[TOKEN_RANDOM_BYTES + TOKEN_SUM_BYTES];
   memcpy(bytes, random, TOKEN_RANDOM_BYTES);
   add_checksum(bytes);
@@ -43,14 +43,14 @@ void token_write(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_
 
 enum { PREFIX_BYTES = sizeof TOKEN_PREFIX - 1 };
 
-bool token_is_ours(struct slice token) {
+bool token_has_prefix(struct slice token) {
   return token.n >= PREFIX_BYTES && memcmp(token.at, TOKEN_PREFIX, PREFIX_BYTES) == 0;
 }
 
-bool token_is_whole(struct slice token) {
+bool token_checksum_is_valid(struct slice token) {
   uint8_t bytes[TOKEN_RANDOM_BYTES + TOKEN_SUM_BYTES], sum[TOKEN_SUM_BYTES];
   size_t n;
-  if (token.n != TOKEN_TEXT_BYTES - 1 || !token_is_ours(token) ||
+  if (token.n != TOKEN_TEXT_BYTES - 1 || !token_has_prefix(token) ||
       sodium_base642bin(bytes, sizeof bytes, token.at + PREFIX_BYTES, token.n - PREFIX_BYTES, NULL, &n, NULL,
                         sodium_base64_VARIANT_URLSAFE_NO_PADDING) != 0 ||
       n != sizeof bytes)
@@ -82,7 +82,7 @@ void nonce_make(struct nonces *nonces, uint64_t now_ms, char text[NONCE_TEXT_BYT
   sodium_bin2hex(text, NONCE_TEXT_BYTES, bytes, sizeof bytes);
 }
 
-bool nonce_use(struct nonces *nonces, struct slice text, uint64_t now_ms) {
+bool nonce_consume(struct nonces *nonces, struct slice text, uint64_t now_ms) {
   uint8_t bytes[NONCE_BYTES], hash[NONCE_BYTES - NONCE_PLAIN_BYTES];
   size_t n;
   if (sodium_hex2bin(bytes, sizeof bytes, text.at, text.n, NULL, &n, NULL) != 0 || n != sizeof bytes)
@@ -105,13 +105,13 @@ bool token_name_is_valid(struct slice name) {
   return collection_name_is_valid(name) && name.n <= GRANT_NAME_BYTES_MAX;
 }
 
-bool token_pattern_is_valid(struct slice pattern) {
+bool collection_pattern_is_valid(struct slice pattern) {
   const bool is_prefix = pattern.n > 1 && pattern.at[pattern.n - 1] == '*';
   if (is_prefix) pattern.n--;
   return pattern.n > 0 && (collection_name_is_valid(pattern) || (is_prefix && slice_is(pattern, ".")));
 }
 
-bool names_next(struct slice *list, struct slice *name) {
+bool collection_list_next(struct slice *list, struct slice *name) {
   while (list->n > 0 && list->at[0] == ',') *list = (struct slice){list->at + 1, list->n - 1};
   if (list->n == 0) return false;
   const char *comma = memchr(list->at, ',', list->n);
@@ -168,10 +168,10 @@ bool grant_decode(struct slice record, struct grant *grant) {
   return true;
 }
 
-struct slice grant_from(const struct grant *grant, struct slice name) {
+struct slice grant_first_name_from(const struct grant *grant, struct slice name) {
   struct slice rest = slice_of_bytes(&grant->collections), pattern, first = {0};
   if (rest.n == 0) return name;
-  while (names_next(&rest, &pattern)) {
+  while (collection_list_next(&rest, &pattern)) {
     const bool is_prefix = pattern.at[pattern.n - 1] == '*';
     if (is_prefix) pattern.n--;
     if (is_prefix && name.n >= pattern.n && memcmp(name.at, pattern.at, pattern.n) == 0) return name;
@@ -182,10 +182,10 @@ struct slice grant_from(const struct grant *grant, struct slice name) {
 }
 
 /* `collection` may itself be a pattern. The grant must then allow every collection that it matches. */
-bool grant_sees(const struct grant *grant, struct slice collection) {
+bool grant_has_collection(const struct grant *grant, struct slice collection) {
   struct slice rest = slice_of_bytes(&grant->collections), pattern;
   if (rest.n == 0) return true;
-  while (names_next(&rest, &pattern)) {
+  while (collection_list_next(&rest, &pattern)) {
     const bool is_prefix = pattern.at[pattern.n - 1] == '*';
     if (is_prefix) pattern.n--;
     if ((is_prefix ? collection.n >= pattern.n : collection.n == pattern.n) &&
@@ -198,12 +198,12 @@ bool grant_sees(const struct grant *grant, struct slice collection) {
 bool grant_covers(const struct grant *grant, const struct grant *other) {
   struct slice rest = slice_of_bytes(&other->collections), pattern;
   if (grant->may < other->may || (rest.n == 0 && grant->collections.n > 0)) return false;
-  while (names_next(&rest, &pattern))
-    if (!grant_sees(grant, pattern)) return false;
+  while (collection_list_next(&rest, &pattern))
+    if (!grant_has_collection(grant, pattern)) return false;
   return true;
 }
 
-bool grant_allows(const struct grant *grant, enum need need, struct slice collection) {
+bool grant_allows(const struct grant *grant, enum required_right need, struct slice collection) {
   switch (need) {
   case NEED_NOTHING:
     return true;
@@ -214,7 +214,7 @@ bool grant_allows(const struct grant *grant, enum need need, struct slice collec
   case NEED_READ:
   case NEED_WRITE:
     return grant->may >= (need == NEED_READ ? RIGHT_READ : RIGHT_WRITE) &&
-           (collection.at == NULL || grant_sees(grant, collection));
+           (collection.at == NULL || grant_has_collection(grant, collection));
   case NEED_MANAGE:
     break;
   }
@@ -224,9 +224,9 @@ bool grant_allows(const struct grant *grant, enum need need, struct slice collec
 bool grant_next_collection(const struct grant *grant, const struct store *store, struct slice after,
                            struct slice *name, uint64_t *count) {
   bool is_there = store_collection_after(store, after, name, count);
-  while (is_there && !grant_sees(grant, *name)) {
+  while (is_there && !grant_has_collection(grant, *name)) {
     struct store_record *const *records;
-    const struct slice from = grant_from(grant, *name);
+    const struct slice from = grant_first_name_from(grant, *name);
     is_there = from.at != NULL && store_records_after(store, from, (struct slice){0}, &records) > 0;
     if (!is_there) break;
     *name = store_record_collection(records[0]);

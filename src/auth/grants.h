@@ -29,7 +29,7 @@ enum right { RIGHT_NOTHING, RIGHT_WATCH, RIGHT_READ, RIGHT_WRITE, RIGHT_MANAGE, 
 const char *right_name(enum right);
 
 /* The right that a route needs. */
-enum need {
+enum required_right {
   NEED_NOTHING,
   NEED_STATUS, /* any right except RIGHT_NOTHING */
   NEED_WATCH,  /* at least RIGHT_WATCH, and not limited to some collections */
@@ -66,14 +66,14 @@ void grant_encode(const struct grant *, struct bytes *out);
 MUST_CHECK bool grant_decode(struct slice record, struct grant *);
 
 /* Returns true if the grant is for all collections, or has a pattern that matches this one. */
-bool grant_sees(const struct grant *, struct slice collection);
+bool grant_has_collection(const struct grant *, struct slice collection);
 /* Returns the first collection name or prefix, in sort order from `name` on, that the grant allows; .at is
  * NULL if there is none. */
-struct slice grant_from(const struct grant *, struct slice name);
+struct slice grant_first_name_from(const struct grant *, struct slice name);
 /* Returns true if the grant allows everything that `other` allows. */
 bool grant_covers(const struct grant *, const struct grant *other);
 /* Returns true if the grant satisfies `need`. collection.at is NULL if the request names no collection. */
-bool grant_allows(const struct grant *, enum need, struct slice collection);
+bool grant_allows(const struct grant *, enum required_right, struct slice collection);
 
 /* Finds the next collection after `after` that the grant allows, and its number of documents. */
 bool grant_next_collection(const struct grant *, const struct store *, struct slice after, struct slice *name,
@@ -81,9 +81,9 @@ bool grant_next_collection(const struct grant *, const struct store *, struct sl
 
 bool token_name_is_valid(struct slice);
 /* Returns true for a collection name such as "items", or a prefix such as "carts-*". */
-bool token_pattern_is_valid(struct slice);
+bool collection_pattern_is_valid(struct slice);
 /* Removes the next name from a comma-separated list of collections. Returns false at the end of the list. */
-bool names_next(struct slice *list, struct slice *name);
+bool collection_list_next(struct slice *list, struct slice *name);
 
 struct token_entry;
 
@@ -113,11 +113,11 @@ struct grant *grants_find(const struct grants *, const uint8_t token[TOKEN_HASH_
 #define TOKEN_PREFIX "cor_"
 enum { TOKEN_TEXT_BYTES = 4 + 36 + 1 }; /* includes the NUL */
 
-void token_write(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]);
+void token_format(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]);
 /* Returns true if the text starts with TOKEN_PREFIX. */
-bool token_is_ours(struct slice);
+bool token_has_prefix(struct slice);
 /* Returns true if the text is a complete Coracle token with a valid checksum. */
-bool token_is_whole(struct slice);
+bool token_checksum_is_valid(struct slice);
 void token_hash(struct slice token, uint8_t hash[TOKEN_HASH_BYTES]);
 
 /* ---- Nonces, with which the CLI proves that it knows the cluster secret (http/authorization.h) ---- */
@@ -133,6 +133,6 @@ struct nonces {
 };
 void nonce_make(struct nonces *, uint64_t now_ms, char text[NONCE_TEXT_BYTES]);
 /* Marks the nonce as used. Returns false if it was used before, is too old, or is not from this node. */
-bool nonce_use(struct nonces *, struct slice text, uint64_t now_ms);
+bool nonce_consume(struct nonces *, struct slice text, uint64_t now_ms);
 
 #endif

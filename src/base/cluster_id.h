@@ -24,19 +24,19 @@ static inline bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_BYTES]) {
 }
 
 /* Writes the founding time into a random id. */
-static inline void cluster_id_stamp(uint8_t id[CLUSTER_ID_BYTES], uint64_t wall_ms) {
+static inline void cluster_id_set_time(uint8_t id[CLUSTER_ID_BYTES], uint64_t wall_ms) {
   for (size_t i = CLUSTER_ID_SIGNATURE_OFFSET; i-- > 0; wall_ms >>= 8) id[i] = (uint8_t)wall_ms;
 }
 
 /* Returns the founding time. Ids from the first release are entirely random, so their time is meaningless. */
-static inline uint64_t cluster_id_founded_ms(const uint8_t id[CLUSTER_ID_BYTES]) {
+static inline uint64_t cluster_id_created_ms(const uint8_t id[CLUSTER_ID_BYTES]) {
   uint64_t wall_ms = 0;
   for (size_t i = 0; i < CLUSTER_ID_SIGNATURE_OFFSET; i++) wall_ms = wall_ms << 8 | id[i];
   return wall_ms;
 }
 
 /* Writes the protocol version of the founding node into a random id. */
-static inline void cluster_id_sign(uint8_t id[CLUSTER_ID_BYTES], uint8_t protocol) {
+static inline void cluster_id_set_protocol(uint8_t id[CLUSTER_ID_BYTES], uint8_t protocol) {
   memcpy(id + CLUSTER_ID_SIGNATURE_OFFSET, CLUSTER_ID_SIGNATURE, sizeof CLUSTER_ID_SIGNATURE - 1);
   id[CLUSTER_ID_PROTOCOL_OFFSET] = protocol;
 }

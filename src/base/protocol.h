@@ -43,7 +43,7 @@ enum {
 };
 
 /* Returns true if this program supports the version, and a log command can raise the cluster to it. */
-static inline bool protocol_is_raisable(uint64_t version) {
+static inline bool protocol_is_valid_upgrade(uint64_t version) {
   return version >= PROTOCOL_RAISE && version <= PROTOCOL_VERSION;
 }
 

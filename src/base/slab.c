@@ -21,7 +21,7 @@ enum {
   ZONE_LINE_BYTES_MAX = 256,
 };
 
-uint64_t slab_free_huge_pages(const char *buddyinfo) {
+uint64_t slab_count_free_huge_pages(const char *buddyinfo) {
   char line[ZONE_LINE_BYTES_MAX];
   unsigned long blocks;
   uint64_t pages = 0;
@@ -43,10 +43,10 @@ uint64_t slab_free_huge_pages(const char *buddyinfo) {
  * If the kernel had no free huge page, it would compact memory during the page fault and stall the event
  * loop, so none is requested then. MADV_HUGEPAGE is revoked after the fault, because khugepaged would
  * otherwise refill slabs that were returned to the system. */
-static bool try_huge_page(uint8_t *at) {
+static bool request_huge_page(uint8_t *at) {
   const uint64_t spare =
       ((uint64_t)sysconf(_SC_PHYS_PAGES) >> HUGE_ORDER) / SPARE_MEMORY_DIVISOR + SPARE_HUGE_PAGES;
-  if (slab_free_huge_pages("/proc/buddyinfo") <= spare) return false;
+  if (slab_count_free_huge_pages("/proc/buddyinfo") <= spare) return false;
   if (madvise(at, HUGE_PAGE_BYTES, MADV_HUGEPAGE) != 0) return false; /* the kernel has no huge pages */
   /* The kernel may still use small pages. Touch them all, because the caller counts the range as resident. */
   for (size_t i = 0; i < HUGE_PAGE_BYTES; i += SMALL_PAGE_BYTES) ((volatile uint8_t *)at)[i] = 0;
@@ -70,14 +70,14 @@ enum {
   HUGE_FROM_SLABS = 4,
 };
 
-struct slot {
-  struct slot *next; /* the next slot in the slab's free list */
+struct free_slot {
+  struct free_slot *next; /* the next slot in the slab's free list */
 };
 
 /* The header at the start of a slab. The slots follow it. */
 struct slab {
   struct slab *next, *previous;        /* links in the list of its size class, or in a list of empty slabs */
-  _Alignas(16) struct slot *free_list; /* slots that were allocated and freed again */
+  _Alignas(16) struct free_slot *free_list; /* slots that were allocated and freed again */
   uint32_t slot_bytes;                 /* size of each slot */
   uint32_t slots_n;                    /* number of slots in the slab */
   uint32_t used_n;                     /* number of slots that are allocated now */
@@ -86,7 +86,7 @@ struct slab {
 };
 
 /* A range of mapped addresses that no slab has used yet. */
-struct reservation {
+struct address_reservation {
   uint8_t *at, *end;
   bool is_huge; /* `at` points into a huge page */
 };
@@ -100,7 +100,7 @@ struct size_class {
 static struct {
   struct size_class classes[SLAB_POOLS][SIZE_CLASSES];
   struct slab *returned[SLAB_POOLS]; /* empty slabs whose memory was returned, except for the header's page */
-  struct reservation small, huge;    /* unused addresses for slabs in small pages and in huge pages */
+  struct address_reservation small, huge; /* unused addresses for slabs in small pages and in huge pages */
   uint64_t used_bytes[SLAB_POOLS];   /* bytes in allocated slots */
   uint64_t touched_bytes;            /* bytes backed by physical memory: touched slots and whole huge pages */
   struct slab *waiting[SLAB_POOLS];  /* empty slabs whose memory is yet to be returned to the system */
@@ -155,7 +155,7 @@ static void slab_list_remove(struct slab **list, struct slab *slab) {
   *(slab->previous != NULL ? &slab->previous->next : list) = slab->next;
 }
 
-static void reserve_addresses(struct reservation *reservation) {
+static void reserve_addresses(struct address_reservation *reservation) {
   const size_t bytes = memory_has_mapping_limit() ? SLAB_BYTES : RESERVED_BYTES;
   const size_t alignment = memory_has_mapping_limit() ? SLAB_BYTES : HUGE_PAGE_BYTES;
   uint8_t *at = mmap(NULL, bytes + alignment, PROT_READ | PROT_WRITE,
@@ -181,10 +181,10 @@ static struct slab *new_slab(enum slab_pool pool, uint32_t slot_bytes, bool want
     *returned = slab->next;
     allocator.returned_bytes -= SLAB_BYTES;
   } else {
-    struct reservation *reservation = wants_huge ? &allocator.huge : &allocator.small;
+    struct address_reservation *reservation = wants_huge ? &allocator.huge : &allocator.small;
     if (reservation->at == reservation->end) reserve_addresses(reservation);
     if (wants_huge && (uintptr_t)reservation->at % HUGE_PAGE_BYTES == 0) {
-      reservation->is_huge = try_huge_page(reservation->at);
+      reservation->is_huge = request_huge_page(reservation->at);
       if (reservation->is_huge) allocator.touched_bytes += HUGE_PAGE_BYTES;
     }
     slab = (struct slab *)(void *)reservation->at;
@@ -198,7 +198,7 @@ static struct slab *new_slab(enum slab_pool pool, uint32_t slot_bytes, bool want
 }
 
 /* Returns the memory of an empty slab to the system, except for the page that holds its header. */
-static void return_to_system(enum slab_pool pool, struct slab *slab) {
+static void release_slab_memory(enum slab_pool pool, struct slab *slab) {
   const size_t page = (size_t)sysconf(_SC_PAGESIZE);
   uint8_t *rest = (uint8_t *)slab + page;
   allocator.touched_bytes -= slab->is_huge ? SLAB_BYTES : (uint64_t)slab->touched_n * slab->slot_bytes;
@@ -213,22 +213,22 @@ static void return_to_system(enum slab_pool pool, struct slab *slab) {
 }
 
 /* Returns the memory of one queued empty slab to the system. The result is false if none was queued. */
-static bool return_one_waiting_slab(void) {
+static bool release_one_empty_slab(void) {
   for (enum slab_pool pool = 0; pool < SLAB_POOLS; pool++) {
     struct slab *slab = allocator.waiting[pool];
     if (slab == NULL) continue;
     allocator.waiting[pool] = slab->next;
-    return_to_system(pool, slab);
+    release_slab_memory(pool, slab);
     return true;
   }
   return false;
 }
 
-bool slab_throttle_returns(void) {
+bool slab_release_empty_slabs(void) {
   enum { RETURNS_PER_TURN = 16 };
   allocator.is_throttled = true;
   allocator.returns_left = RETURNS_PER_TURN;
-  while (allocator.returns_left > 0 && return_one_waiting_slab()) allocator.returns_left--;
+  while (allocator.returns_left > 0 && release_one_empty_slab()) allocator.returns_left--;
   return allocator.waiting[SLAB_DOCUMENTS] != NULL || allocator.waiting[SLAB_LOG] != NULL;
 }
 
@@ -241,16 +241,16 @@ void *slab_alloc(enum slab_pool pool, size_t bytes) {
     const bool wants_huge = pool == SLAB_DOCUMENTS && !memory_has_mapping_limit() &&
                             allocator.used_bytes[pool] >= HUGE_FROM_BYTES &&
                             size_class->slabs_n >= HUGE_FROM_SLABS;
-    return_one_waiting_slab(); /* give back an empty slab before taking more memory */
+    release_one_empty_slab(); /* give back an empty slab before taking more memory */
     slab_list_push(&size_class->with_free_slots, new_slab(pool, slot_bytes, wants_huge));
     size_class->slabs_n++;
   }
   struct slab *slab = size_class->with_free_slots;
-  struct slot *slot = slab->free_list;
+  struct free_slot *slot = slab->free_list;
   if (slot != NULL) {
     slab->free_list = slot->next;
   } else {
-    slot = (struct slot *)(void *)((uint8_t *)(slab + 1) + (size_t)slab->touched_n++ * slot_bytes);
+    slot = (struct free_slot *)(void *)((uint8_t *)(slab + 1) + (size_t)slab->touched_n++ * slot_bytes);
     if (!slab->is_huge) allocator.touched_bytes += slot_bytes;
   }
   if (++slab->used_n == slab->slots_n) slab_list_remove(&size_class->with_free_slots, slab);
@@ -267,7 +267,7 @@ void slab_free(enum slab_pool pool, void *p, size_t bytes) {
   }
   struct size_class *size_class = &allocator.classes[pool][size_class_of(bytes, &slot_bytes)];
   struct slab *slab = (struct slab *)(void *)((uint8_t *)p - (uintptr_t)p % SLAB_BYTES);
-  struct slot *slot = p;
+  struct free_slot *slot = p;
   assert(slab->slot_bytes == slot_bytes && slab->used_n > 0);
   if (slab->used_n == slab->slots_n) slab_list_push(&size_class->with_free_slots, slab);
   slot->next = slab->free_list;
@@ -286,7 +286,7 @@ void slab_free(enum slab_pool pool, void *p, size_t bytes) {
     return;
   }
   allocator.returns_left -= allocator.is_throttled;
-  return_to_system(pool, slab);
+  release_slab_memory(pool, slab);
 }
 
 uint64_t slab_used_bytes(void) {
@@ -297,6 +297,6 @@ uint64_t slab_returned_bytes(void) {
   return allocator.returned_bytes;
 }
 
-uint64_t slab_free_bytes(void) {
+uint64_t slab_unused_bytes(void) {
   return allocator.touched_bytes - slab_used_bytes();
 }

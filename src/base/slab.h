@@ -27,17 +27,17 @@ void slab_free(enum slab_pool, void *, size_t bytes);
 /* Limits how many empty slabs are returned to the system until the next call. The event loop calls this in
  * every iteration, because returning a slab takes about 50 microseconds and a dropped collection can empty
  * thousands. Returns true if empty slabs are still waiting to be returned. */
-bool slab_throttle_returns(void);
+bool slab_release_empty_slabs(void);
 
 /* Returns the bytes in allocated slots. Objects that came from malloc are not counted. */
 uint64_t slab_used_bytes(void);
 /* Returns the bytes in free slots that are already backed by physical memory. */
-uint64_t slab_free_bytes(void);
+uint64_t slab_unused_bytes(void);
 /* Returns the bytes of slabs that were returned to the system, but whose addresses are still mapped. */
 uint64_t slab_returned_bytes(void);
 
 /* Returns how many huge pages the kernel can provide without compacting memory. `buddyinfo` is the path of a
  * file in the format of /proc/buddyinfo. Returns 0 if the file cannot be opened. */
-uint64_t slab_free_huge_pages(const char *buddyinfo);
+uint64_t slab_count_free_huge_pages(const char *buddyinfo);
 
 #endif

@@ -290,7 +290,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
       e->record = NULL;
     }
   }
-  response_chunk(&x->response, &text);
+  response_write_chunk(&x->response, &text);
   job->bytes = sizeof *e + e->names_bytes + e->best.capacity * sizeof(struct ranked) +
                e->sorted_n * sizeof(struct store_record *);
   if (e->error != NULL)
@@ -324,7 +324,7 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
     write_head(x, s, x->response.out);
     return API_RESPONDED;
   }
-  if (!slot_take(x, &export_slots)) return API_RESPONDED;
+  if (!job_slot_acquire(x, &export_slots)) return API_RESPONDED;
   struct csv_export *e = memory_zalloc(sizeof *e);
   write_head(x, s, &e->head);
   e->selection = s;

@@ -23,7 +23,7 @@ enum {
   COLLECTION_UNITS = 3 * DOCUMENT_UNITS, /* cost of finding the next collection, and counting it */
 };
 
-const struct slot_kind export_slots = {32, "exports"};
+const struct job_slot_kind export_slots = {32, "exports"};
 
 /* ---- Whole collections ---- */
 
@@ -65,7 +65,8 @@ static void begin_document(struct export *e, const struct store_record *record) 
 static const struct store_record *take_next(struct export *e) {
   if (e->run_n == 0) e->run_n = store_view_records(e->view, e->record, &e->run);
   while (e->run_n > 0) {
-    const struct slice collection = store_record_collection(*e->run), from = grant_from(e->grant, collection);
+    const struct slice collection = store_record_collection(*e->run),
+                       from = grant_first_name_from(e->grant, collection);
     if (from.at == NULL) return NULL;
     if (slice_equal(from, collection)) {
       e->run_n--;
@@ -99,7 +100,7 @@ static void append_some(struct export *e, size_t room, struct bytes *out) {
   const size_t rest = body.n - e->offset, n = rest < room ? rest : room;
   const char *at = body.at + e->offset;
   if (e->is_backup && e->offset == 0) {
-    const uint64_t expires_in = expiry_left_s(e->record, e->clock_ms);
+    const uint64_t expires_in = seconds_until_expiry(e->record, e->clock_ms);
     bytes_append_string(out, "{\"collection\":\""); /* no name of a collection needs to be escaped */
     bytes_append_slice(out, collection);
     bytes_append_string(out, "\"");
@@ -127,7 +128,7 @@ static void append_some(struct export *e, size_t room, struct bytes *out) {
 static void append_token(struct export *e, struct bytes *out) {
   const struct slice id = store_record_id(e->token), record = store_record_body(e->token);
   const size_t text_bytes = sodium_base64_encoded_len(record.n, sodium_base64_VARIANT_ORIGINAL);
-  const uint64_t expires_in = expiry_left_s(e->token, e->clock_ms);
+  const uint64_t expires_in = seconds_until_expiry(e->token, e->clock_ms);
   bytes_append_string(out, "{");
   field_string(out, "token", id);
   if (expires_in > 0) field_u64(out, "expires_in", expires_in);
@@ -145,11 +146,11 @@ static void append_token(struct export *e, struct bytes *out) {
 static bool count_some(struct export *e, size_t *budget) {
   struct store_record *const *records;
   while (*budget > 0) {
-    const struct slice from = grant_from(e->grant, slice_of(e->count_from));
+    const struct slice from = grant_first_name_from(e->grant, slice_of(e->count_from));
     if (from.at == NULL || store_view_records_after(e->view, from, (struct slice){0}, &records) == 0)
       return true;
     const struct slice collection = store_record_collection(records[0]);
-    if (grant_sees(e->grant, collection)) e->documents += store_view_count(e->view, collection);
+    if (grant_has_collection(e->grant, collection)) e->documents += store_view_count(e->view, collection);
     /* '-' is the first character that names may have, so no name lies between this one and it with a '-'. */
     snprintf(e->count_from, sizeof e->count_from, "%.*s-", (int)collection.n, collection.at);
     budget_spend(budget, COLLECTION_UNITS + 2 * e->grant->collections.n);
@@ -189,7 +190,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   const bool is_over = e->token == NULL && e->record == NULL;
   if (is_over && e->is_backup)
     bytes_printf(&text, "{\"end\":true,\"documents\":%" PRIu64 "}\n", e->documents);
-  response_chunk(&x->response, &text);
+  response_write_chunk(&x->response, &text);
   if (!is_over) return API_WORKING;
   return response_end_stream(&x->response);
 }
@@ -207,11 +208,11 @@ static const struct job_type export_type = {.step = step, .release = release};
 /* Writes the answer up to its body, and takes the view. NULL: the request is answered. */
 static struct export *begin(struct exchange *x, bool is_backup) {
   const struct response *a = &x->response;
-  if (!a->head_only && !slot_take(x, &export_slots)) return NULL;
+  if (!a->head_only && !job_slot_acquire(x, &export_slots)) return NULL;
   response_begin(a, 200, CACHE_NO_STORE);
   if (!is_backup)
     http_response_header_u64(a->out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));
-  response_stream(&x->response, media_name(MEDIA_NDJSON));
+  response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
   if (a->head_only) return NULL;
   struct export *e = memory_zalloc(sizeof *e);
   e->view = store_view_take(replica_store(x->replica));
@@ -243,7 +244,7 @@ const struct parameter backup_parameters[] = {
 };
 
 enum api_action backup_get(struct exchange *x) {
-  const bool with_tokens = parameter_is(x, "tokens", "true");
+  const bool with_tokens = parameter_equals(x, "tokens", "true");
   const struct store *store = replica_store(x->replica);
   struct store_index index;
   if (parameter_is_given(x, "limit") || parameter_text(x, "after").n > 0)
@@ -325,7 +326,7 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
     e->line.n = e->line_sent = 0;
     e->is_written = false;
   }
-  response_chunk(&x->response, &text);
+  response_write_chunk(&x->response, &text);
   job->bytes = e->line.capacity;
   if (!e->is_over) return API_WORKING;
   return response_end_stream(&x->response);
@@ -345,7 +346,7 @@ enum api_action selection_export(struct exchange *x, const struct selection *s) 
   /* The number of documents that meet conditions is not known before all of them have left. */
   if (!s->is_uncounted && !query_selects(&s->query))
     http_response_header_u64(a->out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));
-  response_stream(&x->response, media_name(MEDIA_NDJSON));
+  response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
   if (a->head_only) return API_RESPONDED;
   struct selected_export *e = memory_zalloc(sizeof *e);
   const uint64_t room = UINT64_MAX - s->offset;

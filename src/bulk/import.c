@@ -30,19 +30,19 @@
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
 
-static const struct slot_kind import_slots = {16, "imports"};
+static const struct job_slot_kind import_slots = {16, "imports"};
 
 /* ---- For imports and restores ---- */
 
 bool imports_begin(struct exchange *x, size_t line_bytes_max) {
-  if (!preconditions_forbid(
+  if (!preconditions_reject_any(
           x,
           "Preconditions apply to a single document; leave If-Match and If-None-Match out of an import.") ||
-      !idempotency_forbid(x,
-                          "An import does not support Idempotency-Key, because it consists of many writes. "
-                          "Give the documents ids, so that repeating the import creates no duplicates."))
+      !idempotency_reject_key(
+          x, "An import does not support Idempotency-Key, because it consists of many writes. "
+             "Give the documents ids, so that repeating the import creates no duplicates."))
     return false;
-  if (!slot_take(x, &import_slots)) return false;
+  if (!job_slot_acquire(x, &import_slots)) return false;
   /* The body is read to its end, so the next request can come behind it. */
   x->call->keep_alive = x->request->keep_alive;
   x->call->body_bytes_max = line_bytes_max + BODY_AHEAD_BYTES;
@@ -66,11 +66,11 @@ bool import_batch_put(struct exchange *x, struct import_batch *batch, uint64_t n
                       struct slice collection, const struct new_document *document, struct error *error) {
   const struct command put = {
       .type = COMMAND_PUT, .collection = collection, .id = document->id, .body = document->text};
-  const uint64_t growth = batch->growth_bytes + writes_growth(x, &put);
+  const uint64_t growth = batch->growth_bytes + write_added_bytes(x, &put);
   const struct store *store = replica_store(x->replica);
   struct store_index index;
-  if (!writes_fit(x, growth)) {
-    writes_space_error(x, growth, error);
+  if (!write_has_space(x, growth)) {
+    write_explain_no_space(x, growth, error);
     return false;
   }
   struct import_line *line = add_line(batch, number);
@@ -211,20 +211,20 @@ static void append_outcome(struct import *i, const struct import_line *line,
     else
       i->replaced++;
     if (minimal) return;
-    open_result(out, line->number, outcome_status(operation->outcome), id);
+    open_result(out, line->number, outcome_http_status(operation->outcome), id);
     bytes_append_string(out, ",\"revision\":");
     bytes_append_u64(out, operation->record->revision);
     bytes_append_string(out, "}\n");
     return;
   case STORE_EXISTS:
     if (merge_later(i, line)) return;
-    error_set(&error, outcome_problem(operation->outcome),
+    error_set(&error, outcome_to_problem(operation->outcome),
               "A document with this id exists and was not changed; import with existing=replace to replace "
               "it, or with existing=merge to update only the fields in this line.");
     break;
   default:
     if (operation->outcome == STORE_BASE_MOVED && merge_later(i, line)) return;
-    outcome_error(operation->outcome, NULL, &error);
+    outcome_to_error(operation->outcome, NULL, &error);
   }
   i->failed++;
   append_failure(out, line->number, id, &error);
@@ -236,7 +236,7 @@ static void begin_response(struct exchange *x, struct import *i) {
   response_begin(&x->response, 200, CACHE_NO_STORE);
   if (x->call->minimal)
     http_response_header(x->response.out, "Preference-Applied", slice_of("return=minimal"));
-  response_stream(&x->response, media_name(MEDIA_NDJSON));
+  response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
 }
 
 /* Answers the lines of the batch, and empties it. `result` has an operation for each put; or `all` says why
@@ -262,7 +262,7 @@ static void respond_batch(struct exchange *x, struct import *i, const struct sto
   }
   import_batch_empty(&i->batch);
   if (text.n > 0) begin_response(x, i);
-  response_chunk(&x->response, &text);
+  response_write_chunk(&x->response, &text);
 }
 
 /* ---- Lines ---- */
@@ -345,7 +345,7 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
     return;
   }
   bool is_taken =
-      new_document_take(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &error);
+      new_document_prepare(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &error);
   document.lasts_ms = i->lasts_ms;
   if (is_taken && i->merges && !document.has_generated_id)
     begin_merging(i, document.id, json_trim(json), 0);
@@ -458,7 +458,7 @@ static enum api_action finish(struct exchange *x, struct import *i) {
     field_u64(&text, "replaced", i->replaced);
     field_u64(&text, "failed", i->failed);
     bytes_append_string(&text, "}}\n");
-    response_chunk(&x->response, &text);
+    response_write_chunk(&x->response, &text);
   }
   return response_end_stream(&x->response);
 }
@@ -567,7 +567,7 @@ enum api_action collection_import(struct exchange *x) {
   struct error error;
   if (parameter_ttl_ms(x) > 0 && !protocol_check(x, PROTOCOL_EXPIRY, &error))
     return respond_error(&x->response, &error);
-  const bool is_table = content_is(x->request, API_TABLE_TYPE);
+  const bool is_table = content_type_is_one_of(x->request, API_TABLE_TYPE);
   struct import_table *table = is_table ? import_table_new(x) : NULL;
   if (is_table && table == NULL) return API_RESPONDED;
   if (!imports_begin(x, is_table ? API_TABLE_BYTES_MAX : x->api->document_bytes_max)) {
@@ -577,9 +577,9 @@ enum api_action collection_import(struct exchange *x) {
   struct import *i = memory_zalloc(sizeof *i);
   i->table = table;
   i->api = x->api;
-  i->replaces = parameter_is(x, "existing", "replace");
-  i->merges = parameter_is(x, "existing", "merge");
-  i->summarizes = parameter_is(x, "summary", "true");
+  i->replaces = parameter_equals(x, "existing", "replace");
+  i->merges = parameter_equals(x, "existing", "merge");
+  i->summarizes = parameter_equals(x, "summary", "true");
   i->lasts_ms = parameter_ttl_ms(x);
   bytes_append_slice(&i->collection, x->collection);
   x->call->streams = !is_table;

@@ -58,10 +58,10 @@ static void reject_size(const struct response *a) {
   respond_error(a, &error);
 }
 
-bool import_table_check(struct exchange *x) {
+bool csv_import_precheck(struct exchange *x) {
   const struct api_member *leader = x->view->leader;
   uint64_t bytes;
-  if (parameter_is_given(x, "rows") && !parameter_is(x, "dry_run", "true"))
+  if (parameter_is_given(x, "rows") && !parameter_equals(x, "dry_run", "true"))
     return reject_request(
         x, PROBLEM_INVALID_PARAMETER,
         "The parameter rows requires dry_run=true. To import only the first rows, use last=LINE.");
@@ -85,8 +85,8 @@ bool import_table_check(struct exchange *x) {
 static struct slice charset_of(const struct http_request *request) {
   struct slice rest = http_request_header(request, HTTP_CONTENT_TYPE);
   while (rest.n > 0) {
-    struct slice value = header_take(&rest, ';');
-    if (!slice_is_caseless(header_take(&value, '='), "charset")) continue;
+    struct slice value = header_split_off(&rest, ';');
+    if (!slice_is_caseless(header_split_off(&value, '='), "charset")) continue;
     if (value.n >= 2 && value.at[0] == '"') value = (struct slice){value.at + 1, value.n - 2};
     if (!slice_is_caseless(value, "us-ascii")) return value;
   }
@@ -109,7 +109,7 @@ struct import_table *import_table_new(struct exchange *x) {
   struct import_table *t = memory_zalloc(sizeof *t);
   t->options.is_request = true;
   memcpy(t->options.seed, x->api->secret, sizeof t->options.seed);
-  t->is_dry_run = parameter_is(x, "dry_run", "true");
+  t->is_dry_run = parameter_equals(x, "dry_run", "true");
   t->rows_left = parameter_number(x, "rows", DRY_RUN_ROWS);
   /* The options point into the values, which therefore must not move. */
   bytes_reserve(&t->values, x->request->target.n + charset.n + 1);
@@ -155,19 +155,19 @@ static void append_choice(const struct csv *csv, const struct csv_answer *answer
 }
 
 static void field_questions(struct bytes *out, const struct csv *csv) {
-  field_open(out, "questions", "[");
+  field_open_nested(out, "questions", "[");
   for (size_t q = 0; q < csv->questions_n; q++) {
     const struct csv_question *question = &csv->questions[q];
     struct bytes detail = {0};
     bytes_append_slice(&detail, slice_of_bytes(&question->sentence));
     bytes_append_string(&detail, ".");
     if (detail.data[0] >= 'a' && detail.data[0] <= 'z') detail.data[0] -= 'a' - 'A';
-    element_open(out);
+    array_begin_object(out);
     if (question->line > 0) field_u64(out, "line", question->line);
     field_string(out, "detail", slice_of_bytes(&detail));
-    field_open(out, "choices", "[");
+    field_open_nested(out, "choices", "[");
     for (size_t a = 0; a < question->answers_n; a++) {
-      element_open(out);
+      array_begin_object(out);
       append_choice(csv, &question->answers[a], out);
       bytes_append_string(out, "}");
     }
@@ -180,7 +180,8 @@ static void field_questions(struct bytes *out, const struct csv *csv) {
 static void reject_questions(const struct response *a, const struct csv *csv) {
   struct bytes body = {0}, all = {0};
   csv_explain(csv, &all);
-  problem_open(&body, PROBLEM_INVALID_TABLE, "Nothing was stored: %.*s", (int)all.n, (const char *)all.data);
+  problem_begin_body(&body, PROBLEM_INVALID_TABLE, "Nothing was stored: %.*s", (int)all.n,
+                     (const char *)all.data);
   field_questions(&body, csv);
   respond_problem_body(a, PROBLEM_INVALID_TABLE, &body);
   bytes_close(&all);
@@ -247,7 +248,7 @@ static enum api_action show(struct exchange *x, struct import_table *t, size_t *
     t->state = TABLE_SHOWING;
     x->call->streams = true;
     response_begin(&x->response, 200, CACHE_NO_STORE);
-    response_stream(&x->response, media_name(MEDIA_NDJSON));
+    response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
     append_report(&t->csv, &text);
   }
   while (t->rows_left > 0 && *budget > 0 && text.n < API_STREAM_BYTES) {
@@ -263,7 +264,7 @@ static enum api_action show(struct exchange *x, struct import_table *t, size_t *
     bytes_append_string(&text, "}\n");
   }
   budget_spend(budget, text.n);
-  response_chunk(&x->response, &text);
+  response_write_chunk(&x->response, &text);
   if (t->rows_left > 0 && found != IMPORT_END) return API_WORKING;
   return response_end_stream(&x->response);
 }

@@ -197,7 +197,7 @@ static enum api_action respond_over(struct exchange *x, const struct restore *r)
                  ? " Some documents may be stored; the next attempt needs existing=replace."
                  : " Nothing was stored.");
   x->call->keep_alive = x->response.keep_alive = x->call->keep_alive && x->call->body_ended;
-  problem_open(&body, error->problem, "%s%s%s", where, error->detail, what_is_stored);
+  problem_begin_body(&body, error->problem, "%s%s%s", where, error->detail, what_is_stored);
   if (r->error_line > 0) field_u64(&body, "line", r->error_line);
   if (error->has_offset) field_u64(&body, "offset", error->offset);
   field_u64(&body, "stored", stored);
@@ -248,7 +248,7 @@ static enum token_outcome decide_token(const struct exchange *x, struct restored
   if (current == NULL) return TOKEN_ADDED;
   /* Lifetimes are in whole seconds, and the cluster's clock falls a little behind the time of day. */
   const uint64_t slack_ms = 2000 + (saved_ms - token->lasts_ms) / 100;
-  const uint64_t left_ms = expiry_left_s(current, x->response.clock_ms) * 1000;
+  const uint64_t left_ms = seconds_until_expiry(current, x->response.clock_ms) * 1000;
   const bool expires_alike = (left_ms == 0) == (token->lasts_ms == 0) &&
                              left_ms < token->lasts_ms + slack_ms && token->lasts_ms < left_ms + slack_ms;
   return expires_alike && slice_equal(store_record_body(current), slice_of_bytes(&token->record))
@@ -325,7 +325,7 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
   field_u64(&body, "replaced", r->replaced);
   if (r->tokens_n > 0) {
     field_u64(&body, "tokens", r->tokens_n);
-    field_open(&body, "token_outcomes", "{");
+    field_open_nested(&body, "token_outcomes", "{");
     for (size_t i = 0; i < r->tokens_n; i++) {
       if (i > 0) bytes_append_string(&body, ",");
       json_append_string(&body, slice_of_bytes(&r->tokens[i].name));
@@ -384,7 +384,7 @@ static bool open_document(const struct exchange *x, struct restore *r, const str
 static bool add_index(const struct exchange *x, struct restore *r, const struct backup_line *line,
                       struct error *error) {
   struct json_error syntax;
-  if (r->indexes_n == STORE_INDEXES_MAX) return outcome_error(STORE_FULL, NULL, error);
+  if (r->indexes_n == STORE_INDEXES_MAX) return outcome_to_error(STORE_FULL, NULL, error);
   if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
   struct restored_index *index = &r->indexes[r->indexes_n++];
   bool is_valid = collection_name_is_valid(line->collection) &&
@@ -418,8 +418,8 @@ static bool read_token(const struct backup_line *line, struct restored_token *to
   is_valid = is_valid && token_name_is_valid(slice_of_bytes(&token->name)) &&
              grant_decode(slice_of_bytes(&token->record), grant);
   struct slice patterns = slice_of_bytes(&grant->collections);
-  while (is_valid && names_next(&patterns, &pattern))
-    is_valid = token_pattern_is_valid(pattern) && ++patterns_n <= GRANT_COLLECTIONS_MAX;
+  while (is_valid && collection_list_next(&patterns, &pattern))
+    is_valid = collection_pattern_is_valid(pattern) && ++patterns_n <= GRANT_COLLECTIONS_MAX;
   /* Without its record "anyone" may do everything, so it must not go by itself. */
   return is_valid && (token->lasts_ms == 0 || !slice_is(slice_of_bytes(&token->name), GRANT_ANYONE));
 }
@@ -531,7 +531,7 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
   } else {
     struct new_document document;
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
-    is_fine = new_document_take(x, json, own_id, collection, (struct slice){0}, &document, error);
+    is_fine = new_document_prepare(x, json, own_id, collection, (struct slice){0}, &document, error);
     document.lasts_ms = r->document.lasts_ms;
     is_fine = is_fine &&
               import_batch_put(x, &r->batches[r->filled], r->reader.number, collection, &document, error);
@@ -620,7 +620,7 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
     r->attempts = 0;
     if (awaited == AWAITS_INDEX) {
       r->declared_n++;
-      return of->store.outcome != STORE_FULL || outcome_error(STORE_FULL, NULL, error);
+      return of->store.outcome != STORE_FULL || outcome_to_error(STORE_FULL, NULL, error);
     }
     if (awaited == AWAITS_TOKENS) {
       r->tokens_done = r->tokens_proposed;
@@ -649,7 +649,7 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
   }
 }
 
-/* Once a token is stored, the client's rights may have ended, and api_work() would end the restore. */
+/* Once a token is stored, the client's rights may have ended, and api_step_job() would end the restore. */
 static enum api_action step_after_result(struct exchange *x, struct restore *r) {
   return r->tokens_done > 0 ? finish(x, r) : API_WORKING;
 }
@@ -741,7 +741,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct restore *r = CONTAINER_OF(job, struct restore, job);
   if (!r->has_looked) {
     r->awaited = AWAITS_LOOK;
-    return job_read(x, job);
+    return job_await_read(x, job);
   }
   const enum api_action action = take_lines(x, r, budget);
   import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
@@ -780,7 +780,7 @@ enum api_action backup_post(struct exchange *x) {
   if (!imports_begin(x, line_bytes_max(x->api))) return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
   r->api = x->api;
-  r->replaces = parameter_is(x, "existing", "replace");
-  r->skips_tokens = parameter_is(x, "tokens", "false");
+  r->replaces = parameter_equals(x, "existing", "replace");
+  r->skips_tokens = parameter_equals(x, "tokens", "false");
   return job_begin(x, &r->job, &type);
 }

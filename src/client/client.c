@@ -63,7 +63,7 @@ bool client_fail(struct client *client, const char *format, ...) {
   return false;
 }
 
-bool client_fail_file(struct client *client, const char *name, const char *text, int error) {
+bool client_fail_on_file(struct client *client, const char *name, const char *text, int error) {
   struct bytes shown = {0};
   options_show(name, &shown);
   client_fail(client, "%s %s%s%s", bytes_text(&shown), text, error != 0 ? ": " : "",
@@ -81,21 +81,22 @@ void client_print_error(struct client *client) {
   client->error[0] = '\0';
 }
 
-bool client_has_code(const struct http_client_reply *reply, const char *code) {
+bool reply_has_error_code(const struct http_client_reply *reply, const char *code) {
   json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
   const bool has_code = strcmp(string_field(problem, "code"), code) == 0;
   json_decref(problem);
   return has_code;
 }
 
-char *client_problem(const char *node, const struct http_client_reply *reply,
-                     const struct credentials *credentials) {
+char *reply_error_message(const char *node, const struct http_client_reply *reply,
+                          const struct credentials *credentials) {
   json_t *problem = json_loadb((const char *)reply->body.data, reply->body.n, 0, NULL);
   const char *detail = json_string_value(json_object_get(problem, "detail"));
-  const bool lacks_right = client_has_code(reply, "token_needed") || client_has_code(reply, "not_allowed");
+  const bool lacks_right =
+      reply_has_error_code(reply, "token_needed") || reply_has_error_code(reply, "not_allowed");
   /* Suggest https:// only if the node's message has such a URL. Without one, a proxy has removed the TLS. */
   const bool needs_tls =
-      client_has_code(reply, "https_required") && detail != NULL && strstr(detail, "https://") != NULL;
+      reply_has_error_code(reply, "https_required") && detail != NULL && strstr(detail, "https://") != NULL;
   char status[HTTP_CLIENT_TEXT_MAX];
   struct bytes text = {0};
   if (detail == NULL) detail = json_string_value(json_object_get(problem, "title"));
@@ -115,7 +116,7 @@ char *client_problem(const char *node, const struct http_client_reply *reply,
 /* ---- Requests ---- */
 
 /* Parses a node's address in any form that http_node_read() accepts. */
-static bool parse_node(const char *text, struct http_url *parsed) {
+static bool parse_node_address(const char *text, struct http_url *parsed) {
   char node[HTTP_NODE_MAX];
   struct bytes url = {0};
   if (!http_node_read(text, node)) return false;
@@ -126,17 +127,17 @@ static bool parse_node(const char *text, struct http_url *parsed) {
   return is_parsed;
 }
 
-static bool has_authority(const char *node, const struct http_url *url) {
+static bool is_same_host_and_port(const char *node, const struct http_url *url) {
   struct http_url parsed;
-  return parse_node(node, &parsed) && strcasecmp(parsed.authority, url->authority) == 0;
+  return parse_node_address(node, &parsed) && strcasecmp(parsed.authority, url->authority) == 0;
 }
 
 /* Credentials follow a redirect only to a member of the same cluster, or to the same host over TLS. A proxy
  * in front of the cluster may redirect elsewhere, for example to a login page. */
 static bool may_send_credentials(struct client *client, const struct http_url *next) {
   struct http_url previous;
-  if (!credentials_exist(&client->credentials) || has_authority(client->current, next)) return true;
-  if (next->is_encrypted && parse_node(client->current, &previous) &&
+  if (!credentials_exist(&client->credentials) || is_same_host_and_port(client->current, next)) return true;
+  if (next->is_encrypted && parse_node_address(client->current, &previous) &&
       strcasecmp(previous.host, next->host) == 0)
     return true;
 
@@ -148,17 +149,17 @@ static bool may_send_credentials(struct client *client, const struct http_url *n
       .method = "GET", .url = (const char *)url.data, .timeout_ms = READ_TIMEOUT_MS};
   credentials_ask(&client->credentials, client->http, &call, &reply);
   const bool has_view = reply.status == 200 && cluster_view_parse(&view, slice_of_bytes(&reply.body)) == 0;
-  bool is_member = has_view && has_authority(view.leader_url, next);
+  bool is_member = has_view && is_same_host_and_port(view.leader_url, next);
   for (size_t i = 0; has_view && i < view.members_n; i++)
-    is_member = is_member || has_authority(view.members[i].http, next);
+    is_member = is_member || is_same_host_and_port(view.members[i].http, next);
   cluster_view_close(&view);
   http_client_reply_close(&reply);
   bytes_close(&url);
   return is_member;
 }
 
-static bool request(struct client *client, const char *method, const char *path, const char *json,
-                    const struct http_client_stream *stream) {
+static bool send_request(struct client *client, const char *method, const char *path, const char *json,
+                         const struct http_client_stream *stream) {
   struct http_client_reply *reply = &client->reply;
   const bool is_read = strcmp(method, "GET") == 0 && stream == NULL;
   bool is_final = false;
@@ -217,24 +218,24 @@ static bool request(struct client *client, const char *method, const char *path,
   if (reply->status == 0) return client_fail(client, "%s", reply->error);
   if (reply->status / 100 == 2) return true;
 
-  if (client_has_code(reply, "not_found")) return client_fail_too_old(client, "this command");
-  char *text = client_problem(client->current, reply, &client->credentials);
+  if (reply_has_error_code(reply, "not_found")) return client_fail_too_old(client, "this command");
+  char *text = reply_error_message(client->current, reply, &client->credentials);
   client_fail(client, "%s", text);
   free(text);
   return false;
 }
 
 bool client_request(struct client *client, const char *method, const char *path, const char *json) {
-  return request(client, method, path, json, NULL);
+  return send_request(client, method, path, json, NULL);
 }
 
 bool client_stream(struct client *client, const char *method, const char *path,
                    const struct http_client_stream *stream) {
-  return request(client, method, path, NULL, stream);
+  return send_request(client, method, path, NULL, stream);
 }
 
-bool client_request_view(struct client *client, const char *method, const char *path, const char *json,
-                         struct cluster_view *view) {
+bool client_request_cluster_view(struct client *client, const char *method, const char *path,
+                                 const char *json, struct cluster_view *view) {
   *view = (struct cluster_view){0};
   if (!client_request(client, method, path, json)) return false;
   return cluster_view_parse(view, slice_of_bytes(&client->reply.body)) == 0 ||
@@ -245,10 +246,10 @@ bool client_request_view(struct client *client, const char *method, const char *
 static bool find_leader(struct client *client, struct cluster_view *view) {
   struct cluster_view leader_view;
   char leader[HTTP_NODE_MAX], previous[HTTP_NODE_MAX];
-  bool has_view = client_request_view(client, "GET", CLUSTER_PATH, NULL, view);
+  bool has_view = client_request_cluster_view(client, "GET", CLUSTER_PATH, NULL, view);
   if (!has_view && strcmp(client->current, client->node) != 0) {
     memcpy(client->current, client->node, sizeof client->current);
-    has_view = client_request_view(client, "GET", CLUSTER_PATH, NULL, view);
+    has_view = client_request_cluster_view(client, "GET", CLUSTER_PATH, NULL, view);
   }
   if (!has_view) return false;
   if (cluster_view_is_leaders(view) || !http_node_read(view->leader_url, leader)) return true;
@@ -259,7 +260,7 @@ static bool find_leader(struct client *client, struct cluster_view *view) {
   memcpy(client->current, leader, sizeof client->current);
   /* Compare the cluster id and the node id, because the leader's address may lead to a different cluster from
    * here. For example, 127.0.0.1 means another host when the user connects through a tunnel. */
-  if (client_request_view(client, "GET", CLUSTER_PATH, NULL, &leader_view) &&
+  if (client_request_cluster_view(client, "GET", CLUSTER_PATH, NULL, &leader_view) &&
       strcmp(view->cluster_id, leader_view.cluster_id) == 0 && strcmp(view->leader, leader_view.self) == 0) {
     cluster_view_close(view);
     *view = leader_view;

@@ -91,8 +91,8 @@ bool client_request(struct client *, const char *method, const char *path, const
 bool client_stream(struct client *, const char *method, const char *path, const struct http_client_stream *);
 /* Like client_request(), for a response that describes the cluster. The caller closes the view, also after an
  * error. */
-bool client_request_view(struct client *, const char *method, const char *path, const char *json,
-                         struct cluster_view *);
+bool client_request_cluster_view(struct client *, const char *method, const char *path, const char *json,
+                                 struct cluster_view *);
 
 /* Sends later requests to the leader, and fetches the cluster's state from it. If the leader is unreachable,
  * the current node is used instead. Fails only if no node responds. The view may be NULL; otherwise the
@@ -106,15 +106,15 @@ const struct cluster_member *client_find_member(struct client *, const struct cl
 /* ---- Errors ---- */
 
 /* Tells whether the response is a problem (RFC 9457) with the given code, such as "not_found". */
-bool client_has_code(const struct http_client_reply *, const char *code);
+bool reply_has_error_code(const struct http_client_reply *, const char *code);
 /* Returns the message for an error response from `node`: the problem's detail, or advice on credentials if
  * the request lacked a right. The caller frees it. */
-char *client_problem(const char *node, const struct http_client_reply *, const struct credentials *);
+char *reply_error_message(const char *node, const struct http_client_reply *, const struct credentials *);
 
 /* Sets client->error, without tokens or control characters. Always returns false. */
 __attribute__((format(printf, 2, 3))) bool client_fail(struct client *, const char *format, ...);
 /* Like client_fail(), with the message "NAME TEXT: strerror(error)". An `error` of 0 is left out. */
-bool client_fail_file(struct client *, const char *name, const char *text, int error);
+bool client_fail_on_file(struct client *, const char *name, const char *text, int error);
 /* Like client_fail(), for a feature that the node's version lacks. */
 bool client_fail_too_old(struct client *, const char *feature);
 /* Prints client->error, if there is one, to standard error and clears it. */

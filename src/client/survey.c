@@ -101,11 +101,11 @@ static void *ask_node(void *argument) {
   if (!ask(&inquiry, "/v1/cluster", CONNECT_MS))
     node->fault = printable_copy(reply->error);
   else if (reply->status != 200)
-    node->fault = client_problem(node->address.text, reply, &inquiry.credentials);
+    node->fault = reply_error_message(node->address.text, reply, &inquiry.credentials);
   else if (cluster_view_parse(&node->view, slice_of_bytes(&reply->body)) != 0)
     node->fault = printable_copy("the response is not from a Coracle node");
   node->is_unresolved = reply->unresolved;
-  node->says_remedy = reply->says_remedy || client_has_code(reply, "https_required");
+  node->says_remedy = reply->says_remedy || reply_has_error_code(reply, "https_required");
   node->is_refused = reply->nonce[0] != '\0' || inquiry.credentials.fault[0] != '\0';
   if (node->fault != NULL) goto done;
 
@@ -124,7 +124,7 @@ static void *ask_node(void *argument) {
   if (!ask(&inquiry, "/readyz", NODE_MS))
     node->unready = printable_copy(reply->error);
   else if (reply->status != 200)
-    node->unready = client_problem(node->address.text, reply, &inquiry.credentials);
+    node->unready = reply_error_message(node->address.text, reply, &inquiry.credentials);
 
   /* A node hides its size from a client that sees only some collections. The secret shows all of them. */
   if (!node->view.data_bytes.known) inquiry.credentials.is_needed = true;

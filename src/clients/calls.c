@@ -59,7 +59,7 @@ static void timing_end(struct clients *c, struct call *call) {
   const char *method, *pattern;
   api_requests_count(c->numbers.requests, &call->api, call->status, took_us);
   if (took_us < SLOW_MS * 1000 || took_us < slow_ms(c) * 1000) return;
-  if (!api_call_is_prompt(&call->api) || call->body_streams) return;
+  if (!api_call_is_short(&call->api) || call->body_streams) return;
   log_slow_rest(c);
   if (c->slow_told == 0) c->slow_until_ms = c->outbox->now_ms + SLOW_SPAN_MS;
   if (c->slow_told == TOLD_MAX) {
@@ -86,7 +86,7 @@ static void timing_end(struct clients *c, struct call *call) {
     else
       bytes_append_string(&why, "this node's own disk has not written it yet");
   }
-  api_call_route(&call->api, &method, &pattern);
+  api_call_get_route(&call->api, &method, &pattern);
   outbox_log(c->outbox, NODE_LOG_WARN, "%s %s took %" PRIu64 " ms, with status %d%.*s", method, pattern,
              took_us / 1000, call->status, (int)why.n, why.n > 0 ? (const char *)why.data : "");
   bytes_close(&why);
@@ -155,7 +155,7 @@ void turn_spend(struct clients *c, struct call *call, size_t units, size_t answe
 }
 
 bool turn_is_spent(struct clients *c, struct client *client) {
-  const size_t units_max = client->rank == RANK_STRANGER ? STRANGERS_UNITS : NODE_TURN_UNITS;
+  const size_t units_max = client->rank == RANK_UNAUTHENTICATED ? UNAUTHENTICATED_UNITS : NODE_TURN_UNITS;
   if (c->numbers.turn_units < units_max) return false;
   if (!list_is_linked(&client->put_off)) list_append(&c->put_off[client->rank], &client->put_off);
   return true;
@@ -376,7 +376,7 @@ static void put_out(struct clients *c, struct call *call) {
   if (!call->begun) {
     call->status = call_status(call);
     call->begun = true;
-    strangers_note(c, call->client, call);
+    unauthenticated_note(c, call->client, call);
   }
   if (out->n == 0 && call->answer.n > ANSWER_KEPT_BYTES) { /* too much to copy */
     bytes_close(out);
@@ -400,7 +400,7 @@ void calls_release(struct clients *c, struct client *client) {
     const bool is_done = call->state == CALL_IS_DONE;
     /* The answer of a second leader need not hold for the first attempt. */
     if (is_done && call->in_doubt && !call->begun && call->request != NULL && call->answer.n > 0 &&
-        !api_forward_is_decided(&call->api, slice_of_bytes(&call->answer))) {
+        !api_forward_is_final(&call->api, slice_of_bytes(&call->answer))) {
       call->answer.n = 0;
       forward_fail(c, call);
     }
@@ -445,7 +445,7 @@ void clients_begin_turn(struct clients *c, const struct api_view *view) {
   api_poll_leader(c->api, view);
   log_openness(c);
   continue_put_off(c, RANK_FIRST, NODE_TURN_UNITS);
-  continue_put_off(c, RANK_STRANGER, STRANGERS_UNITS);
+  continue_put_off(c, RANK_UNAUTHENTICATED, UNAUTHENTICATED_UNITS);
   accounts_resume(c);
   continue_put_off(c, RANK_USUAL, NODE_TURN_UNITS);
   waiting_try(c);
@@ -457,9 +457,9 @@ bool clients_work(struct clients *c, const struct api_view *view) {
   bool any = waiting_try(c);
   accounts_resume(c);
   accounts_enforce(c);
-  if (api_changes_are_due(c->api, c->replica, c->outbox->now_ms)) {
-    api_poll_changes(c->api, view, c->replica);
-    for (struct call *call; (call = api_next_awake(c->api)) != NULL;) {
+  if (api_watchers_are_due(c->api, c->replica, c->outbox->now_ms)) {
+    api_poll_watchers(c->api, view, c->replica);
+    for (struct call *call; (call = api_next_woken_job(c->api)) != NULL;) {
       call->state = CALL_WORKS;
       call_wake(c, call);
     }
@@ -471,7 +471,7 @@ bool clients_work(struct clients *c, const struct api_view *view) {
     const size_t before = call->answer.n;
     list_remove(&call->runnable);
     if (!is_runnable(call) || lacks_memory(c, call)) continue;
-    call_went_on(call, api_work(c->api, view, c->replica, &call->api, call, &left, &call->answer));
+    call_went_on(call, api_step_job(c->api, view, c->replica, &call->api, call, &left, &call->answer));
     call_tell(c, call);
     turn_spend(c, call, CALL_UNITS + SLICE_UNITS - left, call->answer.n - before);
     c->turn_worked = true;
@@ -483,7 +483,7 @@ bool clients_work(struct clients *c, const struct api_view *view) {
     accounts_enforce(c);
     any = true;
   }
-  places_end_turn(c);
+  connection_slots_end_turn(c);
   return any;
 }
 
@@ -491,7 +491,7 @@ bool clients_have_work(const struct clients *c) {
   for (size_t i = 0; i < RANKS_N; i++)
     if (!list_is_empty(&c->put_off[i])) return true;
   return c->may_resume || !list_is_empty(&c->runnable) || !list_is_empty(&c->newcomers) ||
-         api_changes_are_due(c->api, c->replica, c->outbox->now_ms);
+         api_watchers_are_due(c->api, c->replica, c->outbox->now_ms);
 }
 
 /* ---- The end ---- */
@@ -506,7 +506,7 @@ static void abandon(struct clients *c, struct client *client) {
     if (can_go_on && call->api.is_watching && c->view->is_stopping) { /* it gets a proper end */
       size_t left = SLICE_UNITS;
       call->api.must_finish = true;
-      call_went_on(call, api_work(c->api, c->view, c->replica, &call->api, call, &left, &call->answer));
+      call_went_on(call, api_step_job(c->api, c->view, c->replica, &call->api, call, &left, &call->answer));
     }
     /* An answer of which some has left can only be cut off, which its client sees. */
     if ((call->state == CALL_WORKS || call->state == CALL_STARVES || call->state == CALL_SLEEPS) &&

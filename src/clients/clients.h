@@ -28,13 +28,14 @@ enum {
   CLIENT_BYTES_SPARED = 64 * 1024,          /* of buffers that an idle connection keeps while there is room */
   HELD_ANSWER_BYTES_MAX = 4 * 1024 * 1024,  /* results that wait for the end of an import's body */
   ANSWER_KEPT_BYTES = 2 * API_STREAM_BYTES, /* larger buffers of answers are released at once */
-  STRANGERS_UNITS = NODE_TURN_UNITS / 4,    /* of a turn, for requests without a token, where one is needed */
-  SLICE_UNITS = 32 * 1024,                  /* for one call of api_work(), before the next request's turn */
-  REQUEST_UNITS = 512,                      /* that any request takes */
-  CALL_UNITS = 128,                         /* that any other call of api/ takes */
-  READ_PER_UNIT = 4,                        /* bytes of requests, as they come */
-  COPIED_PER_UNIT = 16,                     /* bytes of answers, which are only copied */
-  FORWARDED_MAX = 16 * 1024,                /* unanswered requests at the leader */
+  UNAUTHENTICATED_UNITS =
+      NODE_TURN_UNITS / 4,   /* of a turn, for requests without a token, where one is needed */
+  SLICE_UNITS = 32 * 1024,   /* for one call of api_step_job(), before the next request's turn */
+  REQUEST_UNITS = 512,       /* that any request takes */
+  CALL_UNITS = 128,          /* that any other call of api/ takes */
+  READ_PER_UNIT = 4,         /* bytes of requests, as they come */
+  COPIED_PER_UNIT = 16,      /* bytes of answers, which are only copied */
+  FORWARDED_MAX = 16 * 1024, /* unanswered requests at the leader */
   KEPT_REQUEST_BYTES_MAX = 64 * 1024 * 1024, /* copies of these; beyond it none are made */
   RELAYS_MAX = 64,                           /* imports that are passed on to the leader */
   RELAYED_BYTES_MAX = 256 * 1024, /* of one import, each way: beyond it the faster side is not read */

@@ -225,7 +225,7 @@ void slots_limit_memory(struct clients *c, uint64_t bytes) {
     while (count_taken(c) > c->slots_max && make_room(c)) continue;
 }
 
-void places_end_turn(struct clients *c) {
+void connection_slots_end_turn(struct clients *c) {
   for (struct list_link *at = list_first(&c->newcomers); at != NULL; at = list_next(&c->newcomers, at)) {
     struct client *client = CONTAINER_OF(at, struct client, idle);
     if (client->is_guest && (slots_are_free(c) || make_room(c))) slots_take(c, client);

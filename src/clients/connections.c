@@ -111,7 +111,7 @@ static enum rank rank_of(const struct clients *c, const struct client *client) {
   if (request->upgrade || slice_is(request->path, "/livez") || slice_is(request->path, "/readyz"))
     return RANK_FIRST;
   const bool is_known = client->has_token || client->is_follower || !api_is_closed(c->api);
-  return is_known || api_knows_token(c->api, request) ? RANK_USUAL : RANK_STRANGER;
+  return is_known || api_knows_token(c->api, request) ? RANK_USUAL : RANK_UNAUTHENTICATED;
 }
 
 static struct api_arrival arrival_of(struct clients *c, const struct client *client) {
@@ -263,7 +263,7 @@ static void answer_malformed(struct clients *c, struct client *client, const str
     call = NULL; /* some of an answer has left, or may come: the end of the connection has to say it */
   if (call != NULL) {
     http_parser_headers(client->parser, client->request);
-    api_malformed(c->api, c->view, client->request, error, &call->answer);
+    api_reject_malformed(c->api, c->view, client->request, error, &call->answer);
     call_done(call);
   }
   client->last_request = true;

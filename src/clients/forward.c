@@ -118,7 +118,7 @@ bool forward_submit(struct clients *c, struct call *call, const struct http_requ
                                             "request with so many headers; leave some out."};
     out->n = before;
     if (call->in_doubt) return false;
-    api_malformed(c->api, c->view, request, &error, &call->answer);
+    api_reject_malformed(c->api, c->view, request, &error, &call->answer);
     call->api.keep_alive = false;
     call_done(call);
     return true;
@@ -198,7 +198,7 @@ static void fail_all(struct clients *c, struct forward *f) {
     struct call *call = *first;
     queue_pop(&f->calls);
     if (f->connected) call->in_doubt = true;
-    const bool may_repeat = !f->connected || (call->request != NULL && idempotency_is_asked(call->request));
+    const bool may_repeat = !f->connected || (call->request != NULL && idempotency_has_key(call->request));
     if (may_repeat && resend_later(c, call)) continue;
     forward_fail(c, call);
     call_complete(c, call);

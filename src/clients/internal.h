@@ -61,7 +61,7 @@ struct call {
 enum rank {
   RANK_FIRST, /* probes, and streams between nodes: a node that answers late is taken for one that does not */
   RANK_USUAL,
-  RANK_STRANGER, /* without a good token, where one is needed: a part of the turn */
+  RANK_UNAUTHENTICATED, /* without a good token, where one is needed: a part of the turn */
   RANKS_N,
 };
 
@@ -212,7 +212,7 @@ struct clients {
   uint64_t cut_off_told_ms; /* when the log last said that it was too much; 0: never */
 
   /* The turn. */
-  bool turn_worked;             /* some of the turn's units were taken by api_work() */
+  bool turn_worked;             /* some of the turn's units were taken by api_step_job() */
   struct list runnable;         /* of struct call, in the order in which they are worked at */
   struct list put_off[RANKS_N]; /* of struct client: the next request or answer waits for a turn with room */
   struct list upgraded;         /* of struct client: replication streams, to be taken over */
@@ -320,7 +320,7 @@ bool slots_admit(struct clients *, struct client *);
 /* Counts the client among the guests no more, if it is one. */
 void slots_end_guest(struct clients *, struct client *);
 /* Gives slots to the newcomers of this turn, and closes idle clients for that. */
-void places_end_turn(struct clients *);
+void connection_slots_end_turn(struct clients *);
 /* The client waits for nothing but a next request, or the rest of it, and may make room for others. */
 void slots_rest(struct clients *, struct client *);
 /* The client is a guest whose first request is not here yet. */
@@ -339,7 +339,7 @@ struct client *unauthenticated_find(struct clients *);
  * turned away. */
 bool unauthenticated_are_turned_away(struct clients *, const struct client *);
 /* The call's answer has begun. */
-void strangers_note(struct clients *, struct client *, const struct call *);
+void unauthenticated_note(struct clients *, struct client *, const struct call *);
 
 /* calls.c */
 struct call *call_new(struct client *);

@@ -104,7 +104,7 @@ bool unauthenticated_are_turned_away(struct clients *c, const struct client *cli
   return s != NULL && s->forgotten_ms >= now_ms + REFUSED_SPAN_MS && !is_command(client);
 }
 
-void strangers_note(struct clients *c, struct client *client, const struct call *call) {
+void unauthenticated_note(struct clients *c, struct client *client, const struct call *call) {
   enum { EACH_MS = REFUSED_SPAN_MS / REFUSED_MAX };
   const uint64_t now_ms = c->outbox->now_ms;
   if (client->is_follower) return;

@@ -53,7 +53,7 @@ static bool is_last(struct slice line) {
   return is;
 }
 
-void backup_text_pass(struct backup_text *text, struct slice piece) {
+void backup_text_feed(struct backup_text *text, struct slice piece) {
   static const char last[] = "{\"end\"";
   text->bytes += piece.n;
   while (piece.n > 0) {
@@ -74,12 +74,12 @@ void backup_text_pass(struct backup_text *text, struct slice piece) {
   }
 }
 
-uint64_t backup_text_documents(const struct backup_text *text) {
+uint64_t backup_text_document_count(const struct backup_text *text) {
   const uint64_t others = 1 + text->is_whole;
   return text->lines > others ? text->lines - others : 0;
 }
 
-const char *backup_text_fault(int fd, uint64_t size) {
+const char *backup_file_validate(int fd, uint64_t size) {
   char bytes[2 * BACKUP_TEXT_LINE_MAX];
   struct backup_text ignored = {0};
   const ssize_t begin_n = pread(fd, bytes, sizeof bytes, 0);
@@ -147,20 +147,20 @@ static bool open_file(struct client *client, struct file *file, const char *name
   struct stat there;
   *file = (struct file){.fd = -1, .overwrites = overwrites, .name = name};
   if (lstat(name, &there) != 0) {
-    if (errno != ENOENT) return client_fail_file(client, name, "cannot be accessed", errno);
+    if (errno != ENOENT) return client_fail_on_file(client, name, "cannot be accessed", errno);
   } else if (!S_ISREG(there.st_mode)) {
-    return client_fail_file(
+    return client_fail_on_file(
         client, name, "exists and is not a regular file; choose another name, or write to standard output",
         0);
   } else if (!overwrites) {
-    return client_fail_file(client, name, "already exists; choose another name, or pass --overwrite", 0);
+    return client_fail_on_file(client, name, "already exists; choose another name, or pass --overwrite", 0);
   }
 
   catch_interrupt_once(remove_and_end);
   if (asprintf(&file->temporary, "%s.XXXXXX", name) < 0) memory_exhausted();
   file->fd = mkostemp(file->temporary, O_CLOEXEC); /* mode 0600 */
   if (file->fd < 0) {
-    client_fail_file(client, name, "cannot be written", errno);
+    client_fail_on_file(client, name, "cannot be written", errno);
     drop_file(file);
     return false;
   }
@@ -189,7 +189,7 @@ static bool keep_file(struct client *client, struct file *file) {
   if (is_kept) unfinished = NULL;
   const int error = is_kept ? files_sync_directory_of(file->name) : errno;
   is_kept = is_kept && (error == 0 || error == EINVAL); /* some file systems cannot sync a directory */
-  if (!is_kept) client_fail_file(client, file->name, "cannot be written", error);
+  if (!is_kept) client_fail_on_file(client, file->name, "cannot be written", error);
   drop_file(file);
   return is_kept;
 }
@@ -202,7 +202,7 @@ static bool keep_file(struct client *client, struct file *file) {
 static bool find_whether_partial(struct client *client, struct backup_text *text) {
   struct cluster_view view;
   if (text->is_partial || text->version != BACKUP_TEXT_VERSION_LIMITED) return text->is_partial;
-  const bool is_answered = client_request_view(client, "GET", "/v1/cluster", NULL, &view);
+  const bool is_answered = client_request_cluster_view(client, "GET", "/v1/cluster", NULL, &view);
   text->is_partial = is_answered && !view.data_bytes.known;
   cluster_view_close(&view);
   return text->is_partial || !is_answered;
@@ -310,10 +310,10 @@ struct sink {
 
 static bool write_piece(void *context, struct slice piece) {
   struct sink *sink = context;
-  backup_text_pass(&sink->text, piece);
+  backup_text_feed(&sink->text, piece);
   sink->error = files_write_all(sink->fd, piece.at, piece.n);
   if (sink->error != 0) return false;
-  progress_show(&sink->progress, backup_text_documents(&sink->text), sink->text.documents);
+  progress_show(&sink->progress, backup_text_document_count(&sink->text), sink->text.documents);
   return true;
 }
 

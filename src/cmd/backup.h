@@ -24,13 +24,13 @@ struct backup_text {
   char kept[BACKUP_TEXT_LINE_MAX]; /* the first kept_n bytes of the current line */
 };
 
-void backup_text_pass(struct backup_text *, struct slice piece);
+void backup_text_feed(struct backup_text *, struct slice piece);
 /* Returns the number of documents so far: all lines except the first and the end marker. */
-uint64_t backup_text_documents(const struct backup_text *);
+uint64_t backup_text_document_count(const struct backup_text *);
 
 /* Checks the first and last bytes of a file. Returns NULL if it looks like a complete backup, or else a
  * static text such as "is empty". */
-const char *backup_text_fault(int fd, uint64_t size);
+const char *backup_file_validate(int fd, uint64_t size);
 /* Tells whether a backup contains tokens. Returns false for a pipe, which can be read only once. */
 bool backup_file_has_tokens(const char *name);
 

@@ -20,8 +20,8 @@ struct lead_options {
 
 /* Finds the member that is to lead, by name or id; without a name *next is left unchanged. Returns false,
  * with client->error, if the transfer cannot succeed. */
-static bool find_target(struct client *client, const struct cluster_view *view, const char *name,
-                        const struct cluster_member **next) {
+static bool find_next_leader(struct client *client, const struct cluster_view *view, const char *name,
+                             const struct cluster_member **next) {
   if (view->leader[0] == '\0')
     return client_fail(
         client, "the cluster has no leader, so leadership cannot be transferred; see 'coracle status'");
@@ -99,7 +99,8 @@ static bool transfer_leadership(struct client *client, const void *values) {
   const struct lead_options *options = values;
   const struct cluster_member *next = NULL;
   struct cluster_view before, after = {0};
-  bool is_done = client_find_leader(client, &before) && find_target(client, &before, options->name, &next);
+  bool is_done =
+      client_find_leader(client, &before) && find_next_leader(client, &before, options->name, &next);
   if (is_done && next != NULL && next->leads) {
     print_leader(options, &before, 0, false);
   } else if (is_done) {

@@ -67,7 +67,7 @@ static const struct option CHANGE_OPTIONS[] = {
     },
 };
 
-struct change {
+struct membership_change {
   const struct membership_options *options;
   struct cluster_view view; /* the newest view of the cluster */
   struct bytes awaited;     /* the last line printed about pending promotions and demotions */
@@ -75,7 +75,7 @@ struct change {
 
 /* Replaces change->view by the newer `view`, and takes ownership of it. Prints what has changed and what is
  * still pending, so a user who interrupts the command knows where the change stands. */
-static void print_progress(struct change *change, struct cluster_view *view) {
+static void print_progress(struct membership_change *change, struct cluster_view *view) {
   struct bytes text = {0}, awaited = {0};
   cluster_text_changes(&change->view, view, &text);
   cluster_text_awaited(view, &awaited);
@@ -91,7 +91,7 @@ static void print_progress(struct change *change, struct cluster_view *view) {
 
 /* Waits until the number of voters equals the cluster's size. A failed request is retried, because the change
  * may demote the leader itself. */
-static bool wait_for_voters(struct client *client, struct change *change) {
+static bool wait_for_voters(struct client *client, struct membership_change *change) {
   const uint64_t begin_ms = clock_now_ms(), wait_ms = change->options->wait_ms;
   while (change->awaited.n > 0) {
     const bool has_no_candidate = !cluster_text_is_under_way(&change->view) && wait_ms > NO_CANDIDATE_WAIT_MS;
@@ -117,13 +117,13 @@ static bool change_members(struct client *client, const struct membership_option
                            change_precheck *precheck, const char *method, const char *path,
                            const char *json) {
   struct cluster_view view = {0};
-  struct change change = {.options = options};
+  struct membership_change change = {.options = options};
   struct bytes text = {0};
   /* Fetch the membership before the change, so that the differences can be printed afterwards. */
   const bool is_accepted = client_find_leader(client, &change.view) &&
                            precheck(client, options, &change.view, &text) &&
                            (text.n == 0 || options->yes || client_confirm(client, bytes_text(&text))) &&
-                           client_request_view(client, method, path, json, &view);
+                           client_request_cluster_view(client, method, path, json, &view);
   if (is_accepted) {
     text.n = 0;
     print_progress(&change, &view);
@@ -199,14 +199,14 @@ int remove_command(int argc, char **argv) {
   return client_run(&command, argc, argv, &(struct membership_options){0}, remove_member);
 }
 
-static bool read_size(const char *text, uint64_t *size) {
+static bool parse_cluster_size(const char *text, uint64_t *size) {
   return slice_to_u64(slice_of(text), size) && *size >= 1 && *size <= VOTERS_MAX;
 }
 
 static bool check_resize(const void *values, struct bytes *why) {
   const struct membership_options *options = values;
   uint64_t size;
-  if (read_size(options->argument, &size)) return true;
+  if (parse_cluster_size(options->argument, &size)) return true;
   options_show(options->argument, why);
   bytes_printf(why, " is not a number from 1 to %d", VOTERS_MAX);
   return false;
@@ -217,7 +217,7 @@ static bool precheck_resize(struct client *client, const struct membership_optio
   uint64_t size = 0, working = 0;
   (void)client;
   for (size_t i = 0; i < view->members_n; i++) working += view->members[i].counts;
-  if (!read_size(options->argument, &size) || size >= working) return true;
+  if (!parse_cluster_size(options->argument, &size) || size >= working) return true;
   const uint64_t demoted = working - size, may_fail = (size - 1) / 2;
   bytes_printf(text,
                "This demotes %" PRIu64 " working voter%s. %" PRIu64 " may fail now, and %" PRIu64
@@ -230,7 +230,7 @@ static bool resize(struct client *client, const void *values) {
   const struct membership_options *options = values;
   uint64_t size = 0;
   char json[40];
-  (void)read_size(options->argument, &size); /* cannot fail: the argument was validated */
+  (void)parse_cluster_size(options->argument, &size); /* cannot fail: the argument was validated */
   snprintf(json, sizeof json, "{\"size\":%" PRIu64 "}", size);
   return change_members(client, options, precheck_resize, "PUT", "/v1/cluster/size", json);
 }

@@ -61,7 +61,7 @@ struct loaded_data {
   struct store_view *view; /* the documents at the requested revision */
 };
 
-static void release(struct loaded_data *loaded_data) {
+static void free_loaded_data(struct loaded_data *loaded_data) {
   store_view_free(loaded_data->view);
   store_free(loaded_data->store);
   disk_free(loaded_data->disk);
@@ -69,9 +69,9 @@ static void release(struct loaded_data *loaded_data) {
 
 /* Builds the documents at the requested revision. Then replays the rest of the log, to find the changes that
  * the recovery will undo. */
-static int build(const struct disk_found *found, const struct recovery_request *request,
-                 const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
-                 struct loaded_data *loaded_data, struct disk_fault *fault) {
+static int build_recovery(const struct disk_found *found, const struct recovery_request *request,
+                          const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
+                          struct loaded_data *loaded_data, struct disk_fault *fault) {
   int error = state_build(found, recovery->until, key, &loaded_data->store, fault);
   if (error != 0) return error;
   loaded_data->view = store_view_take(loaded_data->store);
@@ -94,9 +94,10 @@ static int build(const struct disk_found *found, const struct recovery_request *
 }
 
 /* Reads the directory and builds the requested revision. On success the caller releases *loaded_data. */
-static int load_once(const struct files *files, const struct recovery_request *request,
-                     const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
-                     struct recovery *recovery, struct loaded_data *loaded_data, struct disk_fault *fault) {
+static int try_load_data(const struct files *files, const struct recovery_request *request,
+                         const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
+                         struct recovery *recovery, struct loaded_data *loaded_data,
+                         struct disk_fault *fault) {
   struct disk_found found;
   *loaded_data = (struct loaded_data){0};
   int error = disk_read(files, options, &loaded_data->disk, &found, fault);
@@ -116,21 +117,21 @@ static int load_once(const struct files *files, const struct recovery_request *r
       break;
   }
   error = check_recoverable(&found, request, &recovery->configuration, fault);
-  if (error == 0) error = build(&found, request, key, recovery, loaded_data, fault);
+  if (error == 0) error = build_recovery(&found, request, key, recovery, loaded_data, fault);
   disk_found_close(&found);
-  if (error != 0) release(loaded_data);
+  if (error != 0) free_loaded_data(loaded_data);
   return error;
 }
 
-/* Like load_once(), but retries if a node is running, because that node may delete segments and snapshots
+/* Like try_load_data(), but retries if a node is running, because that node may delete segments and snapshots
  * while they are read. */
-static int load(const struct files *files, const struct recovery_request *request,
-                const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
-                struct recovery *recovery, struct loaded_data *loaded_data, struct disk_fault *fault) {
+static int load_data(const struct files *files, const struct recovery_request *request,
+                     const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
+                     struct recovery *recovery, struct loaded_data *loaded_data, struct disk_fault *fault) {
   enum { TRIES = 5 };
   int error = CORACLE_EIO;
   for (int i = 0; i < (request->in_use ? TRIES : 1); i++) {
-    error = load_once(files, request, options, key, recovery, loaded_data, fault);
+    error = try_load_data(files, request, options, key, recovery, loaded_data, fault);
     if (error != CORACLE_EIO && error != CORACLE_EDAMAGED) break;
   }
   return error;
@@ -141,20 +142,20 @@ int recovery_plan(const struct files *files, const struct recovery_request *requ
                   struct disk_fault *fault) {
   const struct disk_options options = {.fresh_id = 1};
   struct loaded_data loaded_data;
-  const int error = load(files, request, &options, key, recovery, &loaded_data, fault);
-  if (error == 0) release(&loaded_data);
+  const int error = load_data(files, request, &options, key, recovery, &loaded_data, fault);
+  if (error == 0) free_loaded_data(&loaded_data);
   return error;
 }
 
 /* ---- The new cluster ---- */
 
-struct image {
+struct snapshot_source {
   struct image_encoder *encoder;
   uint64_t offset;
 };
 
 static size_t read_image(void *argument, uint8_t *out, size_t n) {
-  struct image *image = argument;
+  struct snapshot_source *image = argument;
   const size_t got = image_encoder_read(image->encoder, image->offset, out, n);
   image->offset += got;
   return got;
@@ -163,8 +164,8 @@ static size_t read_image(void *argument, uint8_t *out, size_t n) {
 /* Describes the snapshot that the node would have taken after leading the next term alone and appending a
  * configuration with itself as the only voter. Revisions continue after the old cluster's last one, because
  * clients may remember rolled-back revisions, which must not be reused. */
-static struct coracle_raft_snapshot snapshot_of(const struct recovery *recovery, uint64_t id,
-                                                const struct image *image) {
+static struct coracle_raft_snapshot describe_snapshot(const struct recovery *recovery, uint64_t id,
+                                                      const struct snapshot_source *image) {
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
   struct coracle_raft_snapshot snapshot = {.index = recovery->last_index + 1,
                                            .term = recovery->term + 1,
@@ -186,7 +187,7 @@ static struct coracle_raft_snapshot snapshot_of(const struct recovery *recovery,
 /* Writes the new cluster to an empty directory, as a joining node installs its leader's snapshot. */
 static int create_in_new_directory(const struct files *into, const struct disk_options *options,
                                    const struct coracle_raft_snapshot *snapshot,
-                                   const struct recovery_identity *identity, struct image *image,
+                                   const struct recovery_identity *identity, struct snapshot_source *image,
                                    struct disk_fault *fault) {
   enum { PIECE_BYTES = 256 * 1024 }; /* bytes of the snapshot per write */
   struct coracle_raft_persist persist = {
@@ -226,10 +227,10 @@ int recovery_execute(const struct files *files, const struct recovery_request *r
       .fresh_id = identity->id, .salt_seed = identity->salt_seed, .start_min = identity->start_min};
   struct recovery recovery;
   struct loaded_data loaded_data;
-  int error = load(files, request, &options, key, &recovery, &loaded_data, fault);
+  int error = load_data(files, request, &options, key, &recovery, &loaded_data, fault);
   if (error != 0) return error;
-  struct image image = {.encoder = image_encoder_new(loaded_data.view)};
-  const struct coracle_raft_snapshot snapshot = snapshot_of(&recovery, identity->id, &image);
+  struct snapshot_source image = {.encoder = image_encoder_new(loaded_data.view)};
+  const struct coracle_raft_snapshot snapshot = describe_snapshot(&recovery, identity->id, &image);
   if (request->uses_new_directory) {
     error = create_in_new_directory(request->into, &options, &snapshot, identity, &image, fault);
   } else {
@@ -244,7 +245,7 @@ int recovery_execute(const struct files *files, const struct recovery_request *r
     if (error == 0) error = disk_replace(loaded_data.disk, &replacement, fault);
   }
   image_encoder_free(image.encoder);
-  release(&loaded_data);
+  free_loaded_data(&loaded_data);
   if (error != 0) return error;
 
   /* Open the result once, as a starting node would: that removes leftovers and verifies the files. */
@@ -260,8 +261,8 @@ int recovery_execute(const struct files *files, const struct recovery_request *r
 
 /* ---- The description for the user ---- */
 
-static void append_contents(const struct recover_options *options, const struct recovery *recovery,
-                            struct bytes *out) {
+static void append_data_summary(const struct recover_options *options, const struct recovery *recovery,
+                                struct bytes *out) {
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
   char cluster[CLUSTER_ID_TEXT_BYTES];
@@ -352,7 +353,7 @@ static void append_consequences(const struct recovery *recovery, struct bytes *o
 
 void recovery_text(const struct recover_options *options, const struct recovery *recovery,
                    struct bytes *out) {
-  append_contents(options, recovery, out);
+  append_data_summary(options, recovery, out);
   append_differences(recovery, out);
   if (options->into == NULL)
     append_consequences(recovery, out);
@@ -367,7 +368,7 @@ void recovery_text(const struct recover_options *options, const struct recovery 
 
 enum { MESSAGE_BYTES_MAX = 8 * 1024 };
 
-static bool confirm(const struct recover_options *options) {
+static bool ask_confirmation(const struct recover_options *options) {
   char answer[16];
   if (options->yes || options->into != NULL) return true; /* --into overwrites nothing, so do not ask */
   if (!isatty(STDIN_FILENO)) {
@@ -394,7 +395,7 @@ static struct recovery_identity new_identity(void) {
   while (identity.id == 0);
   randombytes_buf(identity.cluster, sizeof identity.cluster);
   /* The timestamp in the id marks the cluster as newly founded, so it waits for other nodes to join. */
-  cluster_id_stamp(identity.cluster, (uint64_t)time(NULL) * 1000);
+  cluster_id_set_time(identity.cluster, (uint64_t)time(NULL) * 1000);
   randombytes_buf(&identity.salt_seed, sizeof identity.salt_seed);
   clock_gettime(CLOCK_REALTIME, &now);
   identity.start_min = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
@@ -402,9 +403,10 @@ static struct recovery_identity new_identity(void) {
 }
 
 /* Creates the new cluster in options->into. After a failure that directory may be incomplete. */
-static int execute_into(const struct files *files, struct recovery_request *request,
-                        const struct recover_options *options, const struct recovery_identity *identity,
-                        const uint8_t key[STORE_HASH_KEY_BYTES], struct disk_fault *fault) {
+static int recover_into_directory(const struct files *files, struct recovery_request *request,
+                                  const struct recover_options *options,
+                                  const struct recovery_identity *identity,
+                                  const uint8_t key[STORE_HASH_KEY_BYTES], struct disk_fault *fault) {
   char message[MESSAGE_BYTES_MAX];
   struct files into;
   const int lock = data_dir_open(options->into, message, sizeof message);
@@ -448,11 +450,12 @@ static int plan_and_execute(const struct files *files, const struct recover_opti
   recovery_text(options, &recovery, &text);
   client_print(&text);
   text.n = 0;
-  if (!confirm(options)) goto done; /* confirm() has printed the reason */
+  if (!ask_confirmation(options)) goto done; /* ask_confirmation() has printed the reason */
 
   const struct recovery_identity identity = new_identity();
-  error = request.uses_new_directory ? execute_into(files, &request, options, &identity, key, &fault)
-                                     : recovery_execute(files, &request, &identity, key, &fault);
+  error = request.uses_new_directory
+              ? recover_into_directory(files, &request, options, &identity, key, &fault)
+              : recovery_execute(files, &request, &identity, key, &fault);
   if (error != 0) goto done;
   bytes_printf(&text, "\nNode %016" PRIx64 " is the only voter of cluster %s.\n", identity.id,
                cluster_id_text(identity.cluster, cluster));
@@ -472,7 +475,7 @@ done:
   return status;
 }
 
-static int is_foreign_entry(void *argument, const char *name) {
+static int is_unexpected_file(void *argument, const char *name) {
   (void)argument;
   return !files_is_system_name(name);
 }
@@ -483,7 +486,7 @@ static bool is_empty_or_missing(const char *path) {
   int error = files_open(path, &files);
   if (error == -ENOENT) return true;
   if (error == 0) {
-    error = files.list(files.context, "", is_foreign_entry, NULL);
+    error = files.list(files.context, "", is_unexpected_file, NULL);
     files_close(&files);
   }
   if (error == 0) return true;
@@ -526,7 +529,7 @@ static int lock_and_recover(const struct files *files, const struct recover_opti
 /* If the command runs as root, makes the owner of the data directory own the new files, so that the node can
  * read them. The secure bit keeps root's capabilities, which setfsuid(2) would drop. A new --into directory
  * gets the owner of the old one. */
-static void make_files_as_owner(const struct recover_options *options) {
+static void switch_to_directory_owner(const struct recover_options *options) {
   struct stat about;
   const int bits = prctl(PR_GET_SECUREBITS);
   if (geteuid() != 0 || bits < 0) return;
@@ -547,7 +550,7 @@ static int recover(const struct recover_options *options) {
     fprintf(stderr, "coracle recover: cannot open %s: %s\n", options->path, strerror(-error));
     return 1;
   }
-  make_files_as_owner(options);
+  switch_to_directory_owner(options);
   const int status = lock_and_recover(&files, options);
   files_close(&files);
   return status;

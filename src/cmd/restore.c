@@ -16,11 +16,11 @@ enum {
   NEXT_LEADER_MS = 1000, /* pause before the next attempt, so that a leader can be elected */
 };
 
-enum existing { EXISTING_FAIL, EXISTING_REPLACE };
+enum existing_policy { EXISTING_FAIL, EXISTING_REPLACE };
 
 struct restore_options {
   struct client_options client;
-  enum existing existing;
+  enum existing_policy existing;
   bool without_tokens;
   bool yes;
   const char *file;
@@ -59,7 +59,7 @@ static const struct option_command COMMAND = {
 /* ---- Reading the backup ---- */
 
 /* The file or pipe from which the backup is read while it is uploaded. */
-struct source {
+struct backup_source {
   int fd;
   int error; /* errno of a failed read, or 0 */
   bool is_file;
@@ -68,7 +68,7 @@ struct source {
 };
 
 static bool rewind_source(void *context) {
-  struct source *source = context;
+  struct backup_source *source = context;
   const bool is_at_begin =
       source->text.bytes == 0 || (source->is_file && lseek(source->fd, 0, SEEK_SET) == 0);
   source->text = (struct backup_text){0};
@@ -76,37 +76,38 @@ static bool rewind_source(void *context) {
 }
 
 static ssize_t read_source(void *context, void *to, size_t n) {
-  struct source *source = context;
+  struct backup_source *source = context;
   ssize_t got;
   do got = read(source->fd, to, n);
   while (got < 0 && errno == EINTR);
   if (got < 0) source->error = errno;
-  if (got > 0) backup_text_pass(&source->text, (struct slice){to, (size_t)got});
-  progress_show(&source->progress, backup_text_documents(&source->text), source->text.documents);
+  if (got > 0) backup_text_feed(&source->text, (struct slice){to, (size_t)got});
+  progress_show(&source->progress, backup_text_document_count(&source->text), source->text.documents);
   return got;
 }
 
 /* Opens the backup, and rejects an incomplete file before anything is sent. */
-static bool open_source(struct client *client, const char *file, struct source *source) {
+static bool open_source(struct client *client, const char *file, struct backup_source *source) {
   struct stat status;
-  *source = (struct source){.fd = STDIN_FILENO};
+  *source = (struct backup_source){.fd = STDIN_FILENO};
   if (strcmp(file, "-") == 0)
     return !isatty(STDIN_FILENO) ||
            client_fail(client, "standard input is a terminal; give a file name, or pipe a backup in");
   source->fd = open(file, O_RDONLY | O_CLOEXEC);
   if (source->fd < 0 || fstat(source->fd, &status) != 0)
-    return client_fail_file(client, file, "cannot be read", errno);
-  if (S_ISDIR(status.st_mode)) return client_fail_file(client, file, "is a directory, not a backup file", 0);
+    return client_fail_on_file(client, file, "cannot be read", errno);
+  if (S_ISDIR(status.st_mode))
+    return client_fail_on_file(client, file, "is a directory, not a backup file", 0);
   if (!S_ISREG(status.st_mode)) return true; /* a pipe cannot be checked in advance */
   source->is_file = true;
-  const char *fault = backup_text_fault(source->fd, (uint64_t)status.st_size);
-  return fault == NULL || client_fail_file(client, file, fault, 0);
+  const char *fault = backup_file_validate(source->fd, (uint64_t)status.st_size);
+  return fault == NULL || client_fail_on_file(client, file, fault, 0);
 }
 
 /* ---- Sending the backup to the cluster ---- */
 
 /* Asks the user before documents are overwritten. */
-static bool is_wanted(const struct restore_options *options, struct client *client) {
+static bool confirm_overwrite(const struct restore_options *options, struct client *client) {
   struct bytes text = {0};
   if (options->existing != EXISTING_REPLACE || options->yes || strcmp(options->file, "-") == 0) return true;
   bytes_printf(
@@ -115,12 +116,13 @@ static bool is_wanted(const struct restore_options *options, struct client *clie
   if (!options->without_tokens && backup_file_has_tokens(options->file))
     bytes_append_string(
         &text, "Tokens and their rights will be overwritten too, unless you pass --without-tokens.\n");
-  const bool is_wanted = client_confirm(client, bytes_text(&text));
+  const bool confirm_overwrite = client_confirm(client, bytes_text(&text));
   bytes_close(&text);
-  return is_wanted;
+  return confirm_overwrite;
 }
 
-static bool send_backup(struct client *client, struct source *source, const struct restore_options *options) {
+static bool send_backup(struct client *client, struct backup_source *source,
+                        const struct restore_options *options) {
   const bool replaces = options->existing == EXISTING_REPLACE;
   char path[64];
   snprintf(path, sizeof path, "/v1/collections%s%s%s", replaces ? "?existing=replace" : "",
@@ -136,7 +138,8 @@ static bool send_backup(struct client *client, struct source *source, const stru
 }
 
 /* Sends the backup. If a leader failure interrupts the upload, sends it again where that is safe. */
-static bool restore_all(struct client *client, struct source *source, const struct restore_options *options) {
+static bool restore_all(struct client *client, struct backup_source *source,
+                        const struct restore_options *options) {
   /* A retry overwrites what the failed attempt stored, so it needs --existing replace and a seekable file. */
   const bool may_repeat = source->is_file && options->existing == EXISTING_REPLACE;
   bool is_stored = send_backup(client, source, options);
@@ -153,7 +156,7 @@ static bool restore_all(struct client *client, struct source *source, const stru
     return client_fail(client, "cannot read the backup: %s; some documents may already be stored",
                        strerror(source->error));
   if (client->reply.status == 405) return client_fail_too_old(client, "this command");
-  if (options->without_tokens && client_has_code(&client->reply, "invalid_parameter"))
+  if (options->without_tokens && reply_has_error_code(&client->reply, "invalid_parameter"))
     return client_fail(client, "the leader is too old for --without-tokens; use this instead: grep -v "
                                "'^{\"token\"' FILE | coracle restore -");
   client_print_error(client);
@@ -163,7 +166,7 @@ static bool restore_all(struct client *client, struct source *source, const stru
 }
 
 /* Appends one line per outcome (added, replaced, ...) with the names of the tokens that had it. */
-static void append_tokens(json_t *outcomes, struct bytes *out) {
+static void append_token_outcomes(json_t *outcomes, struct bytes *out) {
   static const struct {
     const char *outcome, *heading;
   } kinds[] = {
@@ -206,7 +209,7 @@ static void print_summary(const struct client *client, enum client_output output
   if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* old leaders omit the outcomes */
     bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
   bytes_append_string(&line, "\n");
-  append_tokens(outcomes, &line);
+  append_token_outcomes(outcomes, &line);
   client_print(&line);
   bytes_close(&line);
   json_decref(answer);
@@ -214,9 +217,9 @@ static void print_summary(const struct client *client, enum client_output output
 
 static bool restore(struct client *client, const void *values) {
   const struct restore_options *options = values;
-  struct source source;
+  struct backup_source source;
   if (!open_source(client, options->file, &source) || !client_find_leader(client, NULL) ||
-      !is_wanted(options, client) || !restore_all(client, &source, options))
+      !confirm_overwrite(options, client) || !restore_all(client, &source, options))
     return false;
   if (source.text.is_partial)
     fputs("coracle restore: this backup is partial: it has only the collections that its token could read\n",

@@ -48,7 +48,7 @@ static const char *refuse_peers(const void *field) {
 }
 
 static const char *refuse_origins(const void *field) {
-  return api_origins_fault(*(const char *const *)field);
+  return api_origins_validate(*(const char *const *)field);
 }
 
 #define FIELD(name) offsetof(struct serve_options, name)

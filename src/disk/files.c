@@ -313,7 +313,7 @@ int io_remove(const struct files *files, const char *name, struct disk_fault *fa
 
 /* ---- Folders whose files have numbers for names ---- */
 
-struct listing {
+struct list_parameters {
   const char *folder, *other, *is; /* as numbered_list() has them */
   uint64_t *numbers;               /* owned */
   size_t n;
@@ -342,7 +342,7 @@ void numbered_name(const char *folder, uint64_t number, char name[FILES_NAME_BYT
 }
 
 static int list_entry(void *argument, const char *name) {
-  struct listing *listing = argument;
+  struct list_parameters *listing = argument;
   const bool has_digits = strlen(name) == 16 && strspn(name, "0123456789abcdef") == 16;
   const uint64_t number = has_digits ? strtoull(name, NULL, 16) : 0;
   if (number != 0) {
@@ -362,7 +362,7 @@ static int by_number(const void *a, const void *b) {
 
 int numbered_list(const struct files *files, const char *folder, const char *other, const char *is,
                   uint64_t **numbers, size_t *n, struct disk_fault *fault) {
-  struct listing listing = {.folder = folder, .other = other, .is = is, .fault = fault};
+  struct list_parameters listing = {.folder = folder, .other = other, .is = is, .fault = fault};
   const int result = files->list(files->context, folder, list_entry, &listing);
   if (result == 0 || result == -ENOENT) {
     if (listing.n > 0) qsort(listing.numbers, listing.n, sizeof listing.numbers[0], by_number);

@@ -92,8 +92,8 @@ const struct parameter changes_parameters[] = {
 };
 
 static size_t *streams_counter(struct api *api) {
-  static const struct state_type type = {.bytes = sizeof(size_t)};
-  return api_state(api, &type);
+  static const struct endpoint_state_type type = {.bytes = sizeof(size_t)};
+  return api_endpoint_state(api, &type);
 }
 
 size_t changes_streams_n(struct api *api) {
@@ -107,7 +107,7 @@ static uint32_t scope_of(const struct grant *grant) {
   struct slice rest = slice_of_bytes(&grant->collections), pattern;
   uint32_t scope = 0;
   if (rest.n == 0) return 0;
-  while (names_next(&rest, &pattern)) {
+  while (collection_list_next(&rest, &pattern)) {
     uint8_t hash[crypto_generichash_BYTES_MIN];
     crypto_generichash(hash, sizeof hash, (const uint8_t *)pattern.at, pattern.n, NULL, 0);
     struct reader r = reader_of(hash, sizeof hash);
@@ -293,14 +293,14 @@ static enum tail_result write_changes(struct exchange *x, struct feed *f, struct
 static void begin_response(const struct exchange *x, const struct feed *f) {
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_header(x->response.out, "X-Accel-Buffering", slice_of("no")); /* nginx would keep it */
-  response_stream(&x->response, media_name(f->media));
+  response_begin_stream(&x->response, media_name(f->media));
   x->call->streams = true;
 }
 
 /* Sends the text, and releases it. The head of a long poll's answer leaves with the first change. */
 static void send_text(struct exchange *x, const struct feed *f, struct bytes *text) {
   if (text->n > 0 && !x->call->streams) begin_response(x, f);
-  response_chunk(&x->response, text);
+  response_write_chunk(&x->response, text);
 }
 
 static enum api_action end_poll(struct exchange *x, struct feed *f, const uint8_t cluster[CLUSTER_ID_BYTES],
@@ -369,7 +369,7 @@ static enum api_action wait_for_node(struct exchange *x, struct feed *f) {
     f->told_ms = now_ms;
   }
   f->watcher.owner = x->waiter;
-  watchers_add_behind(f->api->watchers, &f->watcher, index, until_ms);
+  watchers_await_apply(f->api->watchers, &f->watcher, index, until_ms);
   return API_SLEEPING;
 }
 
@@ -403,26 +403,26 @@ static enum api_action wait_for_changes(struct exchange *x, struct feed *f, stru
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct feed *f = CONTAINER_OF(job, struct feed, job);
   struct bytes text = {0};
-  if (watcher_is_in(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher); /* call->must_finish */
+  if (watcher_is_queued(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher); /* call->must_finish */
   if (x->view->is_stopping && f->is_stream) return response_end_stream(&x->response);
-  if (!store_is_whole(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
+  if (!store_is_complete(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
   follow_grant(x, f);
   const enum tail_result result = write_changes(x, f, &text, budget);
-  tail_rest(&f->tail);
+  tail_drop_pointers(&f->tail);
   if (result == TAIL_END) return wait_for_changes(x, f, &text);
   send_text(x, f, &text);
   if (result == TAIL_MORE) return API_WORKING;
   /* The changes are there, so a long poll waits for them even if its time is up. */
   replica_want_entry(x->replica, f->tail.index + 1);
   f->watcher.owner = x->waiter;
-  watchers_add_loading(f->api->watchers, &f->watcher, x->view->now_ms + LOOK_AGAIN_MS);
+  watchers_await_log_load(f->api->watchers, &f->watcher, x->view->now_ms + LOOK_AGAIN_MS);
   return API_SLEEPING;
 }
 
 static void release(struct job *job) {
   struct feed *f = CONTAINER_OF(job, struct feed, job);
-  if (watcher_is_in(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher);
-  watchers_leave(f->api->watchers, &f->watcher);
+  if (watcher_is_queued(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher);
+  watchers_unregister(f->api->watchers, &f->watcher);
   if (f->reads) tail_close(&f->tail);
   end_document(f);
   if (f->choice != NULL) judge_close(&f->choice->judge);
@@ -506,7 +506,7 @@ enum api_action changes_get(struct exchange *x) {
   struct feed *f = memory_zalloc(sizeof *f);
   f->api = x->api;
   ++*streams_counter(f->api);
-  f->selection = listing_of(x) != NULL ? &listing_of(x)->selection : NULL;
+  f->selection = list_parameters_of(x) != NULL ? &list_parameters_of(x)->selection : NULL;
   f->since = since;
   f->media = x->media;
   f->is_stream = x->media != MEDIA_JSON;

@@ -31,7 +31,7 @@ enum api_action root_get(struct exchange *x) {
   field_role(&body, x->view);
   field_u64(&body, "term", x->view->term);
   field_leader(&body, x->view);
-  field_open(&body, "links", "{");
+  field_open_nested(&body, "links", "{");
   for (size_t i = 0; i < sizeof links / sizeof *links; i++) {
     struct bytes path = {0};
     bytes_append_slice(&path, x->response.prefix);
@@ -69,7 +69,7 @@ static void field_storage(struct bytes *out, enum storage_condition storage) {
 
 static void append_member(struct bytes *out, const struct api_member *member, const char *voteless) {
   const enum api_voter_state state = member->voter_state;
-  element_open(out);
+  array_begin_object(out);
   field_node_id(out, "id", member->id);
   field_text(out, "name", member->name);
   field_url(out, "http", member);
@@ -87,10 +87,10 @@ static void append_member(struct bytes *out, const struct api_member *member, co
 }
 
 /* Returns why this leader would reject a new document, or could not store it on a majority; else NULL. */
-static const char *why_writes_fail(const struct exchange *x, struct error *error) {
+static const char *writes_refused_reason(const struct exchange *x, struct error *error) {
   if (!leader_can_write(x->view, error)) return error->detail;
-  if (writes_fit(x, 1)) return x->view->report.writes_stalled;
-  writes_space_error(x, 1, error);
+  if (write_has_space(x, 1)) return x->view->report.writes_stalled;
+  write_explain_no_space(x, 1, error);
   return error->detail;
 }
 
@@ -99,7 +99,7 @@ static const char *why_writes_fail(const struct exchange *x, struct error *error
 static void field_options(struct bytes *out, const struct exchange *x) {
   const struct origins *origins = &x->api->origins;
   const char *origin = (const char *)origins->text.data, *end = origin + origins->text.n;
-  field_open(out, "options", "{");
+  field_open_nested(out, "options", "{");
   field_u64(out, "heartbeat_ms", x->view->heartbeat_ms);
   field_u64(out, "election_timeout_ms", x->view->election_timeout_ms);
   field_u64(out, "max_document_bytes", x->api->document_bytes_max);
@@ -120,7 +120,7 @@ static uint64_t next_token_expiry_s(const struct exchange *x) {
   for (size_t i = 0; i < grants->n; i++) {
     const struct store_record *record =
         store_get(store, slice_of(TOKENS_COLLECTION), slice_of(grants->all[i]->name));
-    const uint64_t left_s = record != NULL ? expiry_left_s(record, x->response.clock_ms) : 0;
+    const uint64_t left_s = record != NULL ? seconds_until_expiry(record, x->response.clock_ms) : 0;
     if (left_s > 0 && (next_s == 0 || left_s < next_s)) next_s = left_s;
   }
   return next_s;
@@ -132,7 +132,7 @@ enum api_action cluster_get(struct exchange *x) {
   char cluster[CLUSTER_ID_TEXT_BYTES];
   struct error error;
   const bool leads = view->role == CORACLE_RAFT_LEADER, sees_all = x->call->grant->collections.n == 0;
-  const struct health_facts facts = {.writes_refused = leads ? why_writes_fail(x, &error) : NULL,
+  const struct health_facts facts = {.writes_refused = leads ? writes_refused_reason(x, &error) : NULL,
                                      .data_bytes = sees_all ? store_bytes(replica_store(x->replica)) : 0,
                                      .data_bytes_max = x->api->data_bytes_max,
                                      .token_expiry_s = next_token_expiry_s(x),
@@ -147,7 +147,7 @@ enum api_action cluster_get(struct exchange *x) {
   field_node_id(&body, "self", view->id);
   field_u64_if(&body, "size", view->has_cluster, view->report.size);
   field_u64_if(&body, "protocol_version", view->has_cluster, replica_protocol(x->replica));
-  field_open(&body, "members", "[");
+  field_open_nested(&body, "members", "[");
   for (size_t i = 0; i < view->members_n; i++)
     append_member(&body, &view->members[i], view->report.no_vote_reason);
   bytes_append_string(&body, "]");
@@ -174,7 +174,7 @@ enum api_action cluster_get(struct exchange *x) {
 
 /* Responds to a follower that has lost its data directory, and asks how many voters may fail before it exits.
  * The follower authenticates with a token that travels unencrypted, so nothing else is revealed. */
-bool cluster_respond_to_member(struct exchange *x) {
+bool respond_with_may_fail(struct exchange *x) {
   struct bytes body = {0};
   if (!x->view->report.may_fail_known) return false;
   bytes_append_string(&body, "{");
@@ -198,11 +198,11 @@ enum api_action events_get(struct exchange *x) {
   const uint64_t after = parameter_number(x, "after", 0);
   bytes_append_string(&body, "{");
   field_text(&body, "node", x->api->name);
-  field_open(&body, "events", "[");
+  field_open_nested(&body, "events", "[");
   for (uint64_t i = n > API_EVENTS_MAX ? n - API_EVENTS_MAX : 0; i < n; i++) {
     const struct api_event *event = &events->ring[i % API_EVENTS_MAX];
     if (event->number <= after) continue;
-    element_open(&body);
+    array_begin_object(&body);
     field_u64(&body, "number", event->number);
     field_time(&body, "time", event->wall_ms);
     field_text(&body, "name", event->name);
@@ -244,7 +244,7 @@ static enum api_action respond_ready(struct exchange *x) {
 }
 
 /* Responds with 503, and says whether the node is catching up or the leader did not confirm in time. */
-static enum api_action respond_behind(const struct exchange *x) {
+static enum api_action respond_lagging(const struct exchange *x) {
   const struct api_view *view = x->view;
   char why[120];
   if (view->snapshot_bytes > 0 || view->applied < known_commit_index(view))
@@ -255,13 +255,13 @@ static enum api_action respond_behind(const struct exchange *x) {
 }
 
 /* Responds with 503 and returns true if a read is sure to fail, so that the leader need not be asked. */
-static bool is_out_of_question(const struct exchange *x) {
+static bool respond_if_unreadable(const struct exchange *x) {
   const struct api_view *view = x->view;
   if (x->consistency.stale && !view->is_stopping) return false;
   if (view->is_stopping)
     respond_not_ready(&x->response, "This node is stopping; ask another node.");
   else if (view->snapshot_bytes > 0)
-    respond_behind(x);
+    respond_lagging(x);
   else if (view->leader == NULL)
     respond_not_leader(&x->response);
   else if (view->role == CORACLE_RAFT_LEADER && !view->committed_own_term)
@@ -275,18 +275,18 @@ static bool is_out_of_question(const struct exchange *x) {
   return true;
 }
 
-static enum api_action reject_ready(const struct exchange *x, enum replica_verdict verdict) {
-  if (is_out_of_question(x)) return API_RESPONDED;
-  return verdict == REPLICA_BUSY ? respond_read_failed(x, verdict) : respond_behind(x);
+static enum api_action reject_readiness_probe(const struct exchange *x, enum replica_verdict verdict) {
+  if (respond_if_unreadable(x)) return API_RESPONDED;
+  return verdict == REPLICA_BUSY ? respond_read_failed(x, verdict) : respond_lagging(x);
 }
 
 enum api_action readyz_get(struct exchange *x) {
   const uint64_t ms = READY_WAIT_HEARTBEATS * x->view->heartbeat_ms;
   x->response.stale = x->consistency.stale;
-  if (is_out_of_question(x)) return API_RESPONDED;
-  if (x->consistency.stale) return reads_begin(x, respond_ready);
+  if (respond_if_unreadable(x)) return API_RESPONDED;
+  if (x->consistency.stale) return read_begin(x, respond_ready);
   x->consistency.wait_ms = ms < READY_WAIT_MIN_MS   ? READY_WAIT_MIN_MS
                            : ms > READY_WAIT_MAX_MS ? READY_WAIT_MAX_MS
                                                     : ms;
-  return reads_wait(x, respond_ready, reject_ready);
+  return reads_wait(x, respond_ready, reject_readiness_probe);
 }

@@ -1,6 +1,6 @@
 /* GET, PUT, POST and DELETE of one document, and DELETE of a whole collection. PATCH is in transactions.c.
  *
- * A read copies the document's bytes without parsing them. A write proposes a command, and writes_complete()
+ * A read copies the document's bytes without parsing them. A write proposes a command, and write_on_result()
  * responds when the command has been applied. */
 #include "api/access.h"
 #include "api/content.h"
@@ -24,7 +24,7 @@ enum api_action document_get(struct exchange *x) {
   case PRECONDITIONS_INVALID:
     break;
   case PRECONDITIONS_FAILED:
-    outcome_error(STORE_PRECONDITION_FAILED, record, &error);
+    outcome_to_error(STORE_PRECONDITION_FAILED, record, &error);
     respond_error(a, &error);
     break;
   case PRECONDITIONS_NOT_MODIFIED:
@@ -43,9 +43,9 @@ enum api_action document_get(struct exchange *x) {
 /* ---- Writes ---- */
 
 /* Proposes the write to Raft, unless the request is a retry of an earlier one or there is no space for it. */
-static enum api_action propose(struct exchange *x, const struct command *command) {
-  const uint64_t growth = writes_growth(x, command);
-  if (replay_if_known(x)) return API_RESPONDED;
+static enum api_action propose_write(struct exchange *x, const struct command *command) {
+  const uint64_t growth = write_added_bytes(x, command);
+  if (replay_if_key_known(x)) return API_RESPONDED;
   if (!writes_check_space(x, growth)) return API_RESPONDED;
   return writes_propose(x, command, growth) ? API_WAITING : API_RESPONDED;
 }
@@ -57,7 +57,7 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
   struct error error;
   enum api_action action = API_RESPONDED;
   if (!body_require_json(x)) return API_RESPONDED;
-  if (!new_document_take(x, json_trim(x->body), x->body_id, x->collection, id, &document, &error)) {
+  if (!new_document_prepare(x, json_trim(x->body), x->body_id, x->collection, id, &document, &error)) {
     body_reject(x, &error);
   } else {
     struct command command = {.type = COMMAND_PUT,
@@ -68,7 +68,7 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
                               .lasts_ms = parameter_ttl_ms(x)};
     if (preconditions_of_write(x, &command) && idempotency_begin(x, NULL)) {
       if (is_post) idempotency_set_location(x, document.id, document.has_generated_id);
-      action = propose(x, &command);
+      action = propose_write(x, &command);
     }
   }
   new_document_close(&document);
@@ -79,18 +79,18 @@ enum api_action document_put(struct exchange *x) {
   return store_document(x, x->id);
 }
 
-bool document_post_check(struct exchange *x) {
-  return !content_is(x->request, API_TABLE_TYPE) || import_table_check(x);
+bool document_post_validate(struct exchange *x) {
+  return !content_type_is_one_of(x->request, API_TABLE_TYPE) || csv_import_precheck(x);
 }
 
 enum api_action document_post(struct exchange *x) {
-  if (content_is(x->request, API_STREAMED_TYPES)) return collection_import(x);
+  if (content_type_is_one_of(x->request, API_STREAMED_TYPES)) return collection_import(x);
   return store_document(x, (struct slice){0});
 }
 
 /* Returns true if the body of a DELETE seems to hold a condition, or to select part of the document. Other
  * bodies are allowed, because many clients send the document itself or a comment there. */
-static bool restricts_delete(struct exchange *x, struct slice body) {
+static bool body_limits_delete(struct exchange *x, struct slice body) {
   static const char *const names[] = {"\"if_match\"", "\"ifMatch\"", "\"If-Match\"", "\"etag\"",
                                       "\"_rev\"",     "\"rev\"",     "\"revision\"", "\"fields\"",
                                       "\"field\"",    "\"op\"",      "\"$unset\"",   "\"$pull\""};
@@ -107,8 +107,8 @@ static bool restricts_delete(struct exchange *x, struct slice body) {
   return false;
 }
 
-bool document_delete_check(struct exchange *x) {
-  return body_is_blank(x) || !restricts_delete(x, json_trim(x->body)) ||
+bool document_delete_validate(struct exchange *x) {
+  return body_is_blank(x) || !body_limits_delete(x, json_trim(x->body)) ||
          reject_request(
              x, PROBLEM_MALFORMED_REQUEST,
              "This request would ignore its body and delete the whole document. Send a condition as "
@@ -119,7 +119,7 @@ enum api_action document_delete(struct exchange *x) {
   struct command command = {
       .type = COMMAND_DELETE, .condition = COMMAND_ALWAYS, .collection = x->collection, .id = x->id};
   if (!preconditions_of_write(x, &command) || !idempotency_begin(x, NULL)) return API_RESPONDED;
-  return propose(x, &command);
+  return propose_write(x, &command);
 }
 
 /* A DELETE of a collection with an unknown parameter is probably meant as a filter, but would drop all
@@ -151,7 +151,7 @@ const struct parameter drop_parameters[] = {
 };
 
 /* Rejects a collection DELETE with a body, even "": the client may have meant to name the ids to delete. */
-bool collection_drop_check(struct exchange *x) {
+bool collection_drop_validate(struct exchange *x) {
   return (body_is_blank(x) && !slice_is(json_trim(x->body), "\"\"")) ||
          reject_request(
              x, PROBLEM_INVALID_ID,
@@ -161,11 +161,11 @@ bool collection_drop_check(struct exchange *x) {
 
 enum api_action collection_drop(struct exchange *x) {
   const struct command command = {.type = COMMAND_DROP, .collection = x->collection};
-  if (!preconditions_forbid(
+  if (!preconditions_reject_any(
           x, "A collection has no ETag; leave If-Match and If-None-Match out, or delete documents one "
              "by one.") ||
       !idempotency_begin(x, NULL))
     return API_RESPONDED;
   access_audit(x, "drops the collection %.*s", (int)x->collection.n, x->collection.at);
-  return propose(x, &command);
+  return propose_write(x, &command);
 }

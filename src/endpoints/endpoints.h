@@ -7,8 +7,8 @@
 
 /* Single documents, and dropping a collection: documents.c */
 endpoint document_get, document_post, document_put, document_delete, collection_drop;
-bool document_post_check(struct exchange *), document_delete_check(struct exchange *);
-bool collection_drop_check(struct exchange *);
+bool document_post_validate(struct exchange *), document_delete_validate(struct exchange *);
+bool collection_drop_validate(struct exchange *);
 extern const struct parameter drop_parameters[];
 
 /* PATCH and transactions: transactions.c */
@@ -20,7 +20,7 @@ endpoint collections_get, collection_get;
 
 /* Secondary indexes: indexes.c */
 endpoint index_put, index_get, index_delete, indexes_get;
-bool index_path_check(struct exchange *);
+bool index_path_validate(struct exchange *);
 
 /* The change feed: changes.c */
 endpoint changes_get;
@@ -34,11 +34,11 @@ endpoint tokens_get, token_add, token_set, token_renew, token_remove, token_remo
 
 /* The status of the node and the cluster: cluster.c */
 endpoint root_get, livez_get, readyz_get, cluster_get, events_get;
-bool cluster_respond_to_member(struct exchange *);
+bool respond_with_may_fail(struct exchange *);
 extern const struct parameter events_parameters[];
 
 /* Membership changes, metrics and the web console: membership.c, metrics.c and console.c */
-endpoint leader_post, member_delete, size_put, replication_get;
+endpoint leader_transfer_post, member_delete, cluster_size_put, replication_upgrade_get;
 endpoint metrics_get;
 endpoint openapi_get, page_get, page_file_get;
 
@@ -49,18 +49,18 @@ enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* lists in these media types
 extern const struct parameter paging_parameters[], order_parameters[], filter_parameters[];
 
 /* The parsed parameters of a list request that filters, sorts or picks fields. Other requests have none. */
-struct listing {
-  struct attachment attachment;
+struct list_parameters {
+  struct request_attachment attachment;
   struct selection selection;
   struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
   struct bytes link_after;   /* the `after` parameter as it was sent; owned */
   bool has_json_server_page; /* the client pages like json-server: _start, _end, _page or _limit */
 };
 
-/* Rejects conflicting list parameters, and stores the paging and sort order in the struct listing. */
-bool listing_check(struct exchange *);
+/* Rejects conflicting list parameters, and stores the paging and sort order in the struct list_parameters. */
+bool list_parse_parameters(struct exchange *);
 /* Returns the request's parsed filters, sort order and fields, or NULL if it has no such parameters. */
-const struct listing *listing_of(const struct exchange *);
+const struct list_parameters *list_parameters_of(const struct exchange *);
 /* Returns the value of ?limit=, or its default for the response's media type. */
 uint64_t list_limit(const struct exchange *);
 

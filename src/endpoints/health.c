@@ -46,7 +46,7 @@ const char *health_problem_code(enum api_voter_state state) {
   return problems[state].code;
 }
 
-static const char *plural(uint64_t n) {
+static const char *plural_suffix(uint64_t n) {
   return n == 1 ? "" : "s";
 }
 
@@ -54,7 +54,7 @@ static const char *plural(uint64_t n) {
 static void append_summary(struct bytes *out, const struct api_view *view, uint32_t voters) {
   uint32_t unavailable = 0, silent = 0;
   if (view->has_cluster) bytes_printf(out, "size %" PRIu32 ", ", view->report.size);
-  bytes_printf(out, "%" PRIu32 " voter%s", voters, plural(voters));
+  bytes_printf(out, "%" PRIu32 " voter%s", voters, plural_suffix(voters));
   for (size_t state = API_VOTER_OUT_OF_CONTACT; state < sizeof problems / sizeof *problems; state++) {
     uint32_t n = 0;
     for (size_t i = 0; i < view->members_n; i++) n += view->members[i].voter_state == state;
@@ -88,7 +88,7 @@ __attribute__((format(printf, 5, 6))) static void add_finding(struct bytes *out,
   va_start(arguments, format);
   vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
-  element_open(out);
+  array_begin_object(out);
   field_text(out, "code", code);
   field_text(out, "severity", severity);
   if (node != NULL) field_text(out, "node", node);
@@ -120,16 +120,17 @@ static void add_size_finding(struct bytes *out, const struct api_view *view, uin
   char advice[80] = "A learner gets its vote when it has caught up.";
   if (view->members_n < view->report.size)
     snprintf(advice, sizeof advice, "Start %zu more node%s, or run 'coracle resize'.",
-             view->report.size - view->members_n, plural(view->report.size - view->members_n));
+             view->report.size - view->members_n, plural_suffix(view->report.size - view->members_n));
   const bool has_too_few = voters < view->report.size;
   add_finding(out, has_too_few ? "too_few_voters" : "too_many_voters", has_too_few ? WARNING : INFO, NULL,
-              "The cluster has %" PRIu32 " voter%s, but should have %" PRIu32 ". %s", voters, plural(voters),
-              view->report.size, has_too_few ? advice : "The leader turns the extra voters into learners.");
+              "The cluster has %" PRIu32 " voter%s, but should have %" PRIu32 ". %s", voters,
+              plural_suffix(voters), view->report.size,
+              has_too_few ? advice : "The leader turns the extra voters into learners.");
 }
 
 /* Adds the findings that only this node can make, because they concern its options and its counters. */
-static void add_own_findings(struct bytes *out, const struct api_view *view,
-                             const struct health_facts *facts) {
+static void add_local_findings(struct bytes *out, const struct api_view *view,
+                               const struct health_facts *facts) {
   static const char *const permissions[RIGHTS_N] = {[RIGHT_WATCH] = "see the cluster's status",
                                                     [RIGHT_READ] = "read documents",
                                                     [RIGHT_WRITE] = "read and write documents",
@@ -138,7 +139,7 @@ static void add_own_findings(struct bytes *out, const struct api_view *view,
     add_finding(out, "secret_differs", WARNING, view->name,
                 "Node %s has dropped %" PRIu64 " datagram%s encrypted with a different secret. Give all "
                 "nodes the same secret file, and restart the nodes whose file you changed.",
-                view->name, view->report.undecrypted_n, plural(view->report.undecrypted_n));
+                view->name, view->report.undecrypted_n, plural_suffix(view->report.undecrypted_n));
   /* Check --max-data-bytes only on a follower. A leader over its limit already reports writes_refused. */
   if (view->role != CORACLE_RAFT_LEADER && facts->data_bytes_max > 0 &&
       facts->data_bytes > facts->data_bytes_max)
@@ -158,11 +159,11 @@ void health_append(struct bytes *out, const struct api_view *view, const struct 
   uint32_t voters = 0;
   for (size_t i = 0; i < view->members_n; i++) voters += view->members[i].voter;
   append_summary(&summary, view, voters);
-  field_open(out, "health", "{");
+  field_open_nested(out, "health", "{");
   field_string(out, "summary", slice_of_bytes(&summary));
   bytes_close(&summary);
 
-  field_open(out, "findings", "[");
+  field_open_nested(out, "findings", "[");
   if (facts->writes_refused != NULL)
     add_finding(out, "writes_refused", CRITICAL, NULL, "%s", facts->writes_refused);
   else if (view->leader == NULL)
@@ -173,11 +174,11 @@ void health_append(struct bytes *out, const struct api_view *view, const struct 
   add_size_finding(out, view, voters);
   if (view->report.handover_failure != NULL)
     add_finding(out, "handover_failed", INFO, view->name, "%s", view->report.handover_failure);
-  add_own_findings(out, view, facts);
+  add_local_findings(out, view, facts);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
   if (days > 0 && days <= TOKEN_NOTICE_DAYS)
     add_finding(out, "token_expires", INFO, NULL,
                 "A token expires within %" PRIu64 " day%s. Run 'coracle token list' to see which one.", days,
-                plural(days));
+                plural_suffix(days));
   bytes_append_string(out, "]}");
 }

@@ -12,7 +12,7 @@
 #include "write/index.h"
 #include "json/paths.h"
 
-bool index_path_check(struct exchange *x) {
+bool index_path_validate(struct exchange *x) {
   struct json_paths paths = {0};
   const struct slice member = x->id;
   if (index_member_is_valid(member))
@@ -34,7 +34,7 @@ bool index_path_check(struct exchange *x) {
 /* ---- Showing indexes ---- */
 
 static void append_index(struct bytes *out, const struct store_index *index) {
-  element_open(out);
+  array_begin_object(out);
   field_string(out, "collection", index->collection);
   field_string(out, "member", index->member);
   const char *state = index->is_ready ? "ready" : index->lacks_memory ? "memory_short" : "building";
@@ -129,7 +129,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   case STORE_NOT_FOUND:
     return respond_not_found(x);
   default:
-    outcome_error(of->store.outcome, NULL, &error);
+    outcome_to_error(of->store.outcome, NULL, &error);
     return respond_error(&x->response, &error);
   }
 }
@@ -140,9 +140,9 @@ static void release(struct job *job) {
   free(c);
 }
 
-static enum api_action begin(struct exchange *x, enum command_type type) {
+static enum api_action begin_index_change(struct exchange *x, enum command_type type) {
   static const struct job_type job_type = {job_step_read, result, release};
-  if (!preconditions_forbid(x, "An index has no ETag; leave If-Match and If-None-Match out."))
+  if (!preconditions_reject_any(x, "An index has no ETag; leave If-Match and If-None-Match out."))
     return API_RESPONDED;
   struct index_change *c = memory_zalloc(sizeof *c);
   bytes_append_slice(&c->names, x->collection);
@@ -154,9 +154,9 @@ static enum api_action begin(struct exchange *x, enum command_type type) {
 }
 
 enum api_action index_put(struct exchange *x) {
-  return begin(x, COMMAND_DECLARE_INDEX);
+  return begin_index_change(x, COMMAND_DECLARE_INDEX);
 }
 
 enum api_action index_delete(struct exchange *x) {
-  return begin(x, COMMAND_REMOVE_INDEX);
+  return begin_index_change(x, COMMAND_REMOVE_INDEX);
 }

@@ -1,6 +1,6 @@
-/* Parses the query parameters that filter, sort and page a list into a struct listing. The changes endpoint
- * takes the same filters. Parameters that start with an underscore are those of json-server 0.17, which some
- * front-end libraries send. */
+/* Parses the query parameters that filter, sort and page a list into a struct list_parameters. The changes
+ * endpoint takes the same filters. Parameters that start with an underscore are those of json-server 0.17,
+ * which some front-end libraries send. */
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -12,26 +12,27 @@
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, JSON_SERVER_LIMIT_DEFAULT = 10 };
 
-static void listing_release(struct attachment *attachment) {
-  struct listing *listing = CONTAINER_OF(attachment, struct listing, attachment);
+static void listing_release(struct request_attachment *attachment) {
+  struct list_parameters *listing = CONTAINER_OF(attachment, struct list_parameters, attachment);
   selection_close(&listing->selection);
   bytes_close(&listing->link);
   bytes_close(&listing->link_after);
   free(listing);
 }
 
-const struct listing *listing_of(const struct exchange *x) {
-  return x->call->attachment != NULL ? CONTAINER_OF(x->call->attachment, struct listing, attachment) : NULL;
+const struct list_parameters *list_parameters_of(const struct exchange *x) {
+  return x->call->attachment != NULL ? CONTAINER_OF(x->call->attachment, struct list_parameters, attachment)
+                                     : NULL;
 }
 
 /* Returns the struct for the request's parsed list parameters, and creates it on first use. */
-static struct listing *listing_ensure(struct exchange *x) {
+static struct list_parameters *listing_get_or_create(struct exchange *x) {
   if (x->call->attachment == NULL) {
-    struct listing *listing = memory_zalloc(sizeof *listing);
+    struct list_parameters *listing = memory_zalloc(sizeof *listing);
     listing->attachment.release = listing_release;
     x->call->attachment = &listing->attachment;
   }
-  return CONTAINER_OF(x->call->attachment, struct listing, attachment);
+  return CONTAINER_OF(x->call->attachment, struct list_parameters, attachment);
 }
 
 uint64_t list_limit(const struct exchange *x) {
@@ -40,13 +41,13 @@ uint64_t list_limit(const struct exchange *x) {
 
 /* ---- Parsing each parameter ---- */
 
-static bool reject(const struct exchange *x, const char *message) {
+static bool reject_parameter(const struct exchange *x, const char *message) {
   return reject_request(x, PROBLEM_INVALID_PARAMETER, "%s", message);
 }
 
 /* Returns `is_valid`. If it is false, rejects the request with `message`. Frees `message` in either case. */
 static bool reject_unless(const struct exchange *x, bool is_valid, struct bytes *message) {
-  if (!is_valid) reject(x, bytes_text(message));
+  if (!is_valid) reject_parameter(x, bytes_text(message));
   bytes_close(message);
   return is_valid;
 }
@@ -59,9 +60,10 @@ static bool read_limit(struct exchange *x, struct slice name, struct slice value
          parameter_reject_value(x, name, value, is_export ? "a number from 1 on" : "a number from 1 to 1000");
 }
 
-/* Parses ?sort=, ?fields= or ?q= into the struct listing. listing_check() reads the other options. */
+/* Parses ?sort=, ?fields= or ?q= into the struct list_parameters. list_parse_parameters() reads the other
+ * options. */
 static bool read_option(struct exchange *x, struct slice name, struct slice value) {
-  struct query *query = &listing_ensure(x)->selection.query;
+  struct query *query = &listing_get_or_create(x)->selection.query;
   struct bytes message = {0};
   if (slice_is(name, "sort")) return reject_unless(x, query_set_order(query, value, &message), &message);
   if (slice_is(name, "fields")) return reject_unless(x, query_set_fields(query, value, &message), &message);
@@ -76,7 +78,7 @@ static bool has_json_server_page(const struct exchange *x) {
 
 /* Splits where=left:lt=5 into the name and value of left:lt=5. Generated clients need this form, since they
  * can only send parameters with fixed names. Any other value is left alone: a field may be called "where". */
-static void unwrap_where(struct slice *name, struct slice *value) {
+static void parse_where_parameter(struct slice *name, struct slice *value) {
   const char *equals = value->n > 0 ? memchr(value->at, '=', value->n) : NULL, *op = equals;
   if (equals == NULL) return;
   while (op > value->at && isalpha((unsigned char)op[-1])) op--;
@@ -90,16 +92,16 @@ static void unwrap_where(struct slice *name, struct slice *value) {
  * too. */
 static bool read_filter(struct exchange *x, struct slice name, struct slice value) {
   struct bytes message = {0};
-  if (slice_is(name, "where")) unwrap_where(&name, &value);
+  if (slice_is(name, "where")) parse_where_parameter(&name, &value);
   if (name.n > 0 && memchr(name.at, ':', name.n) != NULL)
-    return reject_unless(x, query_add_condition(&listing_ensure(x)->selection.query, name, value, &message),
-                         &message);
+    return reject_unless(
+        x, query_add_condition(&listing_get_or_create(x)->selection.query, name, value, &message), &message);
   if (slice_is(name, "id") ||
       (name.n > 0 && name.at[0] != '_' && (has_json_server_page(x) || parameter_is_given(x, "_sort"))))
-    return reject_unless(x, query_add_plain(&listing_ensure(x)->selection.query, name, value, &message),
-                         &message);
+    return reject_unless(
+        x, query_add_plain(&listing_get_or_create(x)->selection.query, name, value, &message), &message);
   if (slice_is(name, "where"))
-    return reject(x, "The parameter where takes one filter, as in where=left:lt=5.");
+    return reject_parameter(x, "The parameter where takes one filter, as in where=left:lt=5.");
   if (x->collection.at == NULL)
     return parameter_reject_unknown(
         x, name, "Use since, collection, wait_ms, fields, q, or a filter such as left:lt=5.");
@@ -146,11 +148,12 @@ static bool read_json_server_page(const struct exchange *x, struct selection *s)
   const bool has_page = parameter_is_given(x, "_page"), has_limit = parameter_is_given(x, "_limit"),
              has_end = parameter_is_given(x, "_end");
   if (parameter_is_given(x, "limit") || parameter_is_given(x, "offset") || parameter_is_given(x, "after"))
-    return reject(
+    return reject_parameter(
         x, "The parameters _start, _end, _page and _limit cannot be combined with limit, offset or after.");
   if ((has_page && (has_end || parameter_is_given(x, "_start"))) || (has_limit && has_end))
-    return reject(x, "Choose a page with only one pair of parameters: _start and _end, _start and _limit, or "
-                     "_page and _limit.");
+    return reject_parameter(
+        x, "Choose a page with only one pair of parameters: _start and _end, _start and _limit, or "
+           "_page and _limit.");
   s->offset = parameter_number(x, "_start", 0);
   if (has_page || has_limit) {
     const uint64_t page = parameter_number(x, "_page", 1);
@@ -172,7 +175,7 @@ static bool read_json_server_page(const struct exchange *x, struct selection *s)
 
 /* Saves the request's URL without its paging parameters, for the Link header. The non-empty pieces of the
  * query string correspond to the parsed parameters, in the same order. */
-static void save_link(const struct http_request *request, struct listing *listing) {
+static void save_query_for_link(const struct http_request *request, struct list_parameters *listing) {
   static const char *const paging[] = {"limit", "offset", "_start", "_end", "_page", "_limit", "_"};
   const char *at = request->target.at + request->path.n + 1, *end = request->target.at + request->target.n;
   bytes_append_slice(&listing->link, request->path);
@@ -199,7 +202,7 @@ static void save_link(const struct http_request *request, struct listing *listin
 }
 
 /* Returns an upper bound of the memory that the listing and the evaluation of its filters take. */
-static size_t listing_bytes(const struct listing *listing) {
+static size_t listing_bytes(const struct list_parameters *listing) {
   enum { BYTES_PER_URL_BYTE = 32, OPERAND_BYTES = 256 };
   const struct selection *s = &listing->selection;
   size_t bytes = sizeof *listing + sizeof(struct judge) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
@@ -208,31 +211,33 @@ static size_t listing_bytes(const struct listing *listing) {
   return bytes;
 }
 
-bool listing_check(struct exchange *x) {
+bool list_parse_parameters(struct exchange *x) {
   if (!body_is_blank(x))
     return reject_request(x, PROBLEM_MALFORMED_REQUEST,
                           "A GET request cannot have a body. Put filters and options into the URL, such as "
                           "?name:eq=Ada, and leave the body out.");
-  if (listing_of(x) == NULL && x->media != MEDIA_CSV) return true; /* no filters to check, and not CSV */
-  struct listing *listing = listing_ensure(x);
+  if (list_parameters_of(x) == NULL && x->media != MEDIA_CSV)
+    return true; /* no filters to check, and not CSV */
+  struct list_parameters *listing = listing_get_or_create(x);
   struct selection *s = &listing->selection;
   s->offset = parameter_number(x, "offset", 0);
   s->limit = list_limit(x);
-  s->is_uncounted = parameter_is(x, "count", "false");
-  s->with_revision = parameter_is(x, "with", "revision");
+  s->is_uncounted = parameter_equals(x, "count", "false");
+  s->with_revision = parameter_equals(x, "with", "revision");
 
   const struct slice sort_fields = parameter_text(x, "_sort"), directions = parameter_text(x, "_order");
   struct bytes message = {0};
   if (sort_fields.at != NULL && parameter_is_given(x, "sort"))
-    return reject(x, "The parameters sort and _sort cannot be combined. Use only one of them.");
+    return reject_parameter(x, "The parameters sort and _sort cannot be combined. Use only one of them.");
   if (sort_fields.at == NULL && directions.at != NULL)
-    return reject(x, "The parameter _order requires _sort, as in _sort=price&_order=desc.");
+    return reject_parameter(x, "The parameter _order requires _sort, as in _sort=price&_order=desc.");
   if (sort_fields.at != NULL &&
       !reject_unless(x, query_set_plain_order(&s->query, sort_fields, directions, &message), &message))
     return false;
   if (x->media == MEDIA_NDJSON && s->query.keys_n > 0)
-    return reject(x, "An NDJSON export is always in id order. Leave out sort, or request pages with Accept: "
-                     "application/json.");
+    return reject_parameter(
+        x, "An NDJSON export is always in id order. Leave out sort, or request pages with Accept: "
+           "application/json.");
 
   listing->has_json_server_page = has_json_server_page(x);
   if (listing->has_json_server_page) {
@@ -241,10 +246,10 @@ bool listing_check(struct exchange *x) {
     s->limit = LIMIT_MAX; /* a filter by ids should return all those documents in one page */
   }
   if (!selection_set_after(s, parameter_text(x, "after")))
-    return reject(x,
-                  "In a sorted list, the parameter after must hold a document's sort values and id, such as "
-                  "after=[12.5,\"grace\"]. Request the first page without it, then follow the Link header.");
-  save_link(x->request, listing);
+    return reject_parameter(
+        x, "In a sorted list, the parameter after must hold a document's sort values and id, such as "
+           "after=[12.5,\"grace\"]. Request the first page without it, then follow the Link header.");
+  save_query_for_link(x->request, listing);
   listing->attachment.bytes = listing_bytes(listing);
   return true;
 }

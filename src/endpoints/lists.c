@@ -19,7 +19,7 @@ enum {
   LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32, /* longest URL that a node accepts */
 };
 
-static const struct slot_kind list_slots = {64, "filtered or sorted lists"};
+static const struct job_slot_kind list_slots = {64, "filtered or sorted lists"};
 
 static enum api_action selection_page(struct exchange *, const struct selection *);
 
@@ -38,7 +38,7 @@ static void write_link(const struct response *a, struct bytes *next) {
 
 /* Links to the page after the entry `last`. The link repeats the consistency parameters, so that all pages
  * are read in the same way. */
-static void link_plain_page(struct exchange *x, struct slice last) {
+static void link_next_plain_page(struct exchange *x, struct slice last) {
   const struct consistency *wanted = &x->consistency;
   struct bytes link = {0};
   bytes_append_slice(&link, x->request->path);
@@ -54,11 +54,11 @@ static void link_plain_page(struct exchange *x, struct slice last) {
 }
 
 enum api_action collection_get(struct exchange *x) {
-  const struct listing *listing = listing_of(x);
+  const struct list_parameters *listing = list_parameters_of(x);
   if (listing != NULL) {
     const struct selection *s = &listing->selection;
     if (x->media == MEDIA_CSV) return csv_export(x, s);
-    if (!slot_take(x, &list_slots)) return API_RESPONDED;
+    if (!job_slot_acquire(x, &list_slots)) return API_RESPONDED;
     return x->media == MEDIA_NDJSON ? selection_export(x, s) : selection_page(x, s);
   }
   const uint64_t limit = list_limit(x);
@@ -78,7 +78,7 @@ enum api_action collection_get(struct exchange *x) {
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_header_u64(x->response.out, "X-Total-Count", store_count(store, x->collection));
-  if (record != NULL) link_plain_page(x, last);
+  if (record != NULL) link_next_plain_page(x, last);
   response_end_json(&x->response, &body);
   return API_RESPONDED;
 }
@@ -93,7 +93,7 @@ enum api_action collections_get(struct exchange *x) {
                                     &name, &count);
   bytes_append_string(&body, "[");
   for (uint64_t n = 0; more && n < limit; n++) {
-    element_open(&body);
+    array_begin_object(&body);
     field_string(&body, "name", name);
     field_u64(&body, "count", count);
     bytes_append_string(&body, "}");
@@ -103,14 +103,14 @@ enum api_action collections_get(struct exchange *x) {
   }
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
-  if (more) link_plain_page(x, last);
+  if (more) link_next_plain_page(x, last);
   response_end_json(&x->response, &body);
   return API_RESPONDED;
 }
 
 /* ---- Pages with filters, a sort order or an offset ---- */
 
-struct page {
+struct page_job {
   struct job job;
   struct bytes head; /* the response headers, written when the scan began so that they show its revision */
   enum { PAGE_SCANS, PAGE_SORTS, PAGE_WRITES } stage;
@@ -127,7 +127,7 @@ struct page {
 };
 
 /* Scans until the page and the total count are known. Returns false if the turn's work budget runs out. */
-static bool find_matches(struct page *p, size_t *budget) {
+static bool find_matches(struct page_job *p, size_t *budget) {
   const struct selection *s = p->scan.selection;
   for (;;) {
     const enum scan_result found = scan_next(&p->scan, budget);
@@ -151,7 +151,7 @@ static bool find_matches(struct page *p, size_t *budget) {
 
 /* Fills p->rows in sort order from the heap, which yields the last document first. Returns false if this
  * turn's work budget runs out. */
-static bool sort_rows(struct page *p, size_t *budget) {
+static bool sort_rows(struct page_job *p, size_t *budget) {
   const uint64_t offset = p->scan.selection->offset;
   if (p->best.n <= offset) return true;
   if (p->rows_n == 0) p->rows_n = p->best.n - (size_t)offset;
@@ -163,7 +163,7 @@ static bool sort_rows(struct page *p, size_t *budget) {
   return true;
 }
 
-static bool write_rows(struct page *p, size_t *budget) {
+static bool write_rows(struct page_job *p, size_t *budget) {
   while (p->written_n < p->rows_n && (p->row.has_begun || p->body.n < PAGE_BYTES_MAX)) {
     if (*budget == 0) return false;
     if (!p->row.has_begun) bytes_append_string(&p->body, p->written_n == 0 ? "[" : ",");
@@ -176,7 +176,8 @@ static bool write_rows(struct page *p, size_t *budget) {
 }
 
 /* Links to the next page by a cursor, or by an offset if the cursor would make the URL too long. */
-static void link_next_page(const struct page *p, const struct listing *listing, const struct response *a) {
+static void link_next_page(const struct page_job *p, const struct list_parameters *listing,
+                           const struct response *a) {
   const struct selection *s = p->scan.selection;
   const uint64_t next = s->offset + p->written_n;
   const struct place *last = &p->rows[p->written_n - 1].place;
@@ -203,8 +204,8 @@ static void link_next_page(const struct page *p, const struct listing *listing, 
   write_link(a, &link);
 }
 
-static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
-  struct page *p = CONTAINER_OF(job, struct page, job);
+static enum api_action page_job_step(struct exchange *x, struct job *job, size_t *budget) {
+  struct page_job *p = CONTAINER_OF(job, struct page_job, job);
   const struct selection *s = p->scan.selection;
   struct bytes *out = x->response.out;
   job->bytes = (p->best.capacity + (size_t)s->limit) * sizeof *p->rows + p->body.capacity;
@@ -220,13 +221,13 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   bytes_append_slice(out, slice_of_bytes(&p->head));
   if (!s->is_uncounted) http_response_header_u64(out, "X-Total-Count", p->total);
   if (p->written_n > 0 && p->after_cursor_n > s->offset + p->written_n)
-    link_next_page(p, listing_of(x), &x->response);
+    link_next_page(p, list_parameters_of(x), &x->response);
   response_end_json(&x->response, &p->body);
   return API_RESPONDED;
 }
 
 static void release(struct job *job) {
-  struct page *p = CONTAINER_OF(job, struct page, job);
+  struct page_job *p = CONTAINER_OF(job, struct page_job, job);
   job_release_view(job, scan_close(&p->scan));
   best_close(&p->best);
   free(p->rows);
@@ -236,7 +237,7 @@ static void release(struct job *job) {
 }
 
 static enum api_action selection_page(struct exchange *x, const struct selection *s) {
-  static const struct job_type type = {.step = step, .release = release};
+  static const struct job_type type = {.step = page_job_step, .release = release};
   const bool is_sorted = s->query.keys_n > 0, selects = query_selects(&s->query);
   const uint64_t total = store_count(replica_store(x->replica), x->collection);
   /* Sorting keeps offset + limit documents in memory, or just one if the offset is past the end. */
@@ -247,7 +248,7 @@ static enum api_action selection_page(struct exchange *x, const struct selection
         "Paging by offset reaches only the first %d documents of a sorted list, but this page ends at "
         "%" PRIu64 ". Follow the Link header from page to page, which has no such limit, or add filters.",
         SELECTION_SORTED_MAX, kept);
-  struct page *p = memory_zalloc(sizeof *p);
+  struct page_job *p = memory_zalloc(sizeof *p);
   p->counts_matches = selects && !s->is_uncounted;
   p->total = p->counts_matches ? 0 : total;
   p->best = (struct best){.query = &s->query, .max = (size_t)kept};

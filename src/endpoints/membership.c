@@ -17,14 +17,14 @@
  * because every applied log entry also wakes the request. */
 enum { LEADER_LOOK_MS = 100, MEMBERS_LOOK_MS = 50 };
 
-static const struct api_member *member_named(const struct api_view *view, struct slice name) {
+static const struct api_member *find_member_by_name(const struct api_view *view, struct slice name) {
   for (size_t i = 0; i < view->members_n; i++)
     if (slice_is(name, view->members[i].name)) return &view->members[i];
   return NULL;
 }
 
 /* Gets the field `name` of a JSON object, if present. Returns false for a non-object or any other field. */
-static bool read_only_member(struct slice body, const char *name, struct slice *value) {
+static bool parse_single_field(struct slice body, const char *name, struct slice *value) {
   const struct slice object = json_trim(body);
   struct slice member;
   if (json_type(object) != JSON_OBJECT) return false;
@@ -35,7 +35,7 @@ static bool read_only_member(struct slice body, const char *name, struct slice *
 }
 
 /* Checks the change's progress again, after a log entry was applied or the polling interval has passed. */
-static enum api_action look_again(struct exchange *x, struct job *job, struct replica_result *of) {
+static enum api_action resume_after_wait(struct exchange *x, struct job *job, struct replica_result *of) {
   (void)of;
   return job->type->step(x, job, NULL);
 }
@@ -45,7 +45,7 @@ static enum api_action look_again(struct exchange *x, struct job *job, struct re
  * The leader hands leadership to another voter (Raft dissertation, section 3.10). It responds once it knows
  * the new leader, or that the transfer has failed. */
 
-struct transfer {
+struct leader_transfer {
   struct job job;
   uint64_t deadline_ms;
 };
@@ -61,7 +61,7 @@ static enum api_action respond_leader(struct exchange *x) {
 
 static enum api_action transfer_step(struct exchange *x, struct job *job, size_t *budget) {
   (void)budget;
-  struct transfer *t = CONTAINER_OF(job, struct transfer, job);
+  struct leader_transfer *t = CONTAINER_OF(job, struct leader_transfer, job);
   const struct api_view *view = x->view;
   const bool leads = view->role == CORACLE_RAFT_LEADER;
   if (!leads && view->leader != NULL) return respond_leader(x);
@@ -75,12 +75,12 @@ static enum api_action transfer_step(struct exchange *x, struct job *job, size_t
 }
 
 static void transfer_release(struct job *job) {
-  free(CONTAINER_OF(job, struct transfer, job));
+  free(CONTAINER_OF(job, struct leader_transfer, job));
 }
 
 /* Returns why writes would fail if this voter became leader, or NULL. Low memory is a reason only if the
  * current leader has enough: all nodes hold the same documents, so they often run low together. */
-static const char *lack_for_leading(const struct api_view *view, const struct api_member *member) {
+static const char *why_unfit_to_lead(const struct api_view *view, const struct api_member *member) {
   const bool is_short =
       member->voter_state == API_VOTER_MEMORY_SHORT || member->storage == STORAGE_MEMORY_SHORT;
   if (member->voter_state == API_VOTER_DISK_FULL) return "has a full disk";
@@ -90,21 +90,22 @@ static const char *lack_for_leading(const struct api_view *view, const struct ap
 }
 
 /* Sets *id to the named member, or to 0 (Raft chooses) for an empty name. Fails if it cannot lead. */
-static bool choose_leader(const struct api_view *view, struct slice name, uint64_t *id, struct error *error) {
+static bool find_transfer_target(const struct api_view *view, struct slice name, uint64_t *id,
+                                 struct error *error) {
   *id = 0;
   if (name.n == 0) {
     const struct api_member *lacking = NULL;
     for (size_t i = 0; i < view->members_n; i++) {
       if (view->members[i].self || !view->members[i].voter || !view->members[i].up) continue;
       lacking = &view->members[i];
-      if (lack_for_leading(view, lacking) == NULL) return true;
+      if (why_unfit_to_lead(view, lacking) == NULL) return true;
     }
     if (lacking != NULL)
       return error_set(error, PROBLEM_CANNOT_LEAD, "No other voter could take writes: %s %s. Fix that first.",
-                       lacking->name, lack_for_leading(view, lacking));
+                       lacking->name, why_unfit_to_lead(view, lacking));
     return error_set(error, PROBLEM_CANNOT_LEAD, "No other voter is in contact with the leader; start one.");
   }
-  const struct api_member *member = member_named(view, name);
+  const struct api_member *member = find_member_by_name(view, name);
   if (member == NULL)
     return error_set(error, PROBLEM_MEMBER_NOT_FOUND,
                      "The cluster has no member \"%.*s\"; GET /v1/cluster lists the members.", (int)name.n,
@@ -116,24 +117,24 @@ static bool choose_leader(const struct api_view *view, struct slice name, uint64
   if (!member->up)
     return error_set(error, PROBLEM_CANNOT_LEAD,
                      "%s is not in contact with the leader; start it, or choose another node.", member->name);
-  const char *lack = lack_for_leading(view, member);
+  const char *lack = why_unfit_to_lead(view, member);
   return lack == NULL || error_set(error, PROBLEM_CANNOT_LEAD,
                                    "%s %s; fix that first, or choose another node.", member->name, lack);
 }
 
-enum api_action leader_post(struct exchange *x) {
-  static const struct job_type type = {transfer_step, look_again, transfer_release};
+enum api_action leader_transfer_post(struct exchange *x) {
+  static const struct job_type type = {transfer_step, resume_after_wait, transfer_release};
   struct slice value = {0};
   struct bytes name = {0};
   struct error error;
   uint64_t id;
   bool is_chosen = false;
   if (x->body.n > 0 && !body_require_json(x)) return API_RESPONDED;
-  const bool is_right = x->body.n == 0 || (read_only_member(x->body, "\"name\"", &value) &&
+  const bool is_right = x->body.n == 0 || (parse_single_field(x->body, "\"name\"", &value) &&
                                            (value.at == NULL || json_type(value) == JSON_STRING));
   if (is_right && value.at != NULL) json_decode(value, &name);
   if (is_right)
-    is_chosen = choose_leader(x->view, slice_of_bytes(&name), &id, &error);
+    is_chosen = find_transfer_target(x->view, slice_of_bytes(&name), &id, &error);
   else
     error_set(&error, PROBLEM_INVALID_LEADER,
               "Send the name of the new leader, as in {\"name\": \"b\"}, or send no body to let the cluster "
@@ -144,7 +145,7 @@ enum api_action leader_post(struct exchange *x) {
   if (x->view->is_transferring)
     return respond_problem(&x->response, PROBLEM_BUSY,
                            "A leadership transfer is already in progress; try again.");
-  struct transfer *t = memory_zalloc(sizeof *t);
+  struct leader_transfer *t = memory_zalloc(sizeof *t);
   t->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
   access_audit(x, "requests a leadership transfer");
   replica_transfer(x->replica, id);
@@ -161,7 +162,7 @@ struct members_change {
   uint64_t deadline_ms;
 };
 
-static enum api_action order_step(struct exchange *x, struct job *job, size_t *budget) {
+static enum api_action members_change_step(struct exchange *x, struct job *job, size_t *budget) {
   (void)budget;
   struct members_change *c = CONTAINER_OF(job, struct members_change, job);
   switch (c->order.state) {
@@ -181,14 +182,14 @@ static enum api_action order_step(struct exchange *x, struct job *job, size_t *b
       "The outcome of the membership change is not known yet; check GET /v1/cluster, and try again.");
 }
 
-static void order_release(struct job *job) {
+static void members_change_release(struct job *job) {
   struct members_change *c = CONTAINER_OF(job, struct members_change, job);
   if (job->replica != NULL) replica_take_order_back(job->replica, &c->order);
   free(c);
 }
 
-static enum api_action give_order(struct exchange *x, const struct replica_order *order) {
-  static const struct job_type type = {order_step, look_again, order_release};
+static enum api_action begin_members_change(struct exchange *x, const struct replica_order *order) {
+  static const struct job_type type = {members_change_step, resume_after_wait, members_change_release};
   struct members_change *c = memory_zalloc(sizeof *c);
   c->order = *order;
   c->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
@@ -200,7 +201,7 @@ static enum api_action give_order(struct exchange *x, const struct replica_order
 enum api_action member_delete(struct exchange *x) {
   enum { NODE_ID_DIGITS = 16 };
   const struct api_view *view = x->view;
-  const struct api_member *member = member_named(view, x->id);
+  const struct api_member *member = find_member_by_name(view, x->id);
   for (size_t i = 0; member == NULL && i < view->members_n; i++) {
     char id[NODE_ID_DIGITS + 1];
     snprintf(id, sizeof id, "%0*" PRIx64, NODE_ID_DIGITS, view->members[i].id);
@@ -208,21 +209,21 @@ enum api_action member_delete(struct exchange *x) {
   }
   if (member != NULL) {
     access_audit(x, "removes the node %s", member->name);
-    return give_order(x, &(struct replica_order){.remove = member->id});
+    return begin_members_change(x, &(struct replica_order){.remove = member->id});
   }
   return respond_problem(&x->response, PROBLEM_MEMBER_NOT_FOUND,
                          "The cluster has no member \"%.*s\"; GET /v1/cluster lists the members.",
                          (int)x->id.n, x->id.at);
 }
 
-enum api_action size_put(struct exchange *x) {
+enum api_action cluster_size_put(struct exchange *x) {
   struct slice value = {0};
   uint64_t size;
   if (!body_require_json(x)) return API_RESPONDED;
-  if (read_only_member(x->body, "\"size\"", &value) && value.at != NULL && slice_to_u64(value, &size) &&
+  if (parse_single_field(x->body, "\"size\"", &value) && value.at != NULL && slice_to_u64(value, &size) &&
       size >= 1 && size <= CORACLE_RAFT_MEMBERS_MAX) {
     access_audit(x, "sets the size of the cluster to %" PRIu64, size);
-    return give_order(x, &(struct replica_order){.size = (uint32_t)size});
+    return begin_members_change(x, &(struct replica_order){.size = (uint32_t)size});
   }
   _Static_assert(CORACLE_RAFT_MEMBERS_MAX == 16, "the sentence says so");
   return respond_problem(&x->response, PROBLEM_INVALID_SIZE,
@@ -234,7 +235,7 @@ enum api_action size_put(struct exchange *x) {
  * The leader upgrades a connection to this node's HTTP port into its replication stream, or into a stream
  * over which this node forwards writes. */
 
-enum api_action replication_get(struct exchange *x) {
+enum api_action replication_upgrade_get(struct exchange *x) {
   const struct response *a = &x->response;
   const struct http_request *request = x->request;
   const char *protocol = NULL;
@@ -246,9 +247,10 @@ enum api_action replication_get(struct exchange *x) {
     if (slice_is(asked, WRITES_PROTOCOL)) protocol = WRITES_PROTOCOL;
   }
   if (protocol == NULL) { /* a 426 must have an Upgrade header (RFC 9110, 15.5.22) */
-    problem_open(&body, PROBLEM_UPGRADE_REQUIRED,
-                 "This path is only for replication between nodes. It needs a GET with Connection: Upgrade "
-                 "and Upgrade: " REPLICATION_PROTOCOL ".");
+    problem_begin_body(
+        &body, PROBLEM_UPGRADE_REQUIRED,
+        "This path is only for replication between nodes. It needs a GET with Connection: Upgrade "
+        "and Upgrade: " REPLICATION_PROTOCOL ".");
     response_begin_problem(a, PROBLEM_UPGRADE_REQUIRED);
     http_response_header(a->out, "Upgrade", slice_of(REPLICATION_PROTOCOL));
     http_response_header(a->out, "Connection", slice_of("Upgrade"));
@@ -257,7 +259,8 @@ enum api_action replication_get(struct exchange *x) {
   }
   switch (authorization_of(x->api, request)) {
   case AUTHORIZATION_MISSING:
-    problem_open(&body, PROBLEM_TOKEN_MISSING, "Send this node's write token: Authorization: Bearer TOKEN.");
+    problem_begin_body(&body, PROBLEM_TOKEN_MISSING,
+                       "Send this node's write token: Authorization: Bearer TOKEN.");
     response_begin_problem(a, PROBLEM_TOKEN_MISSING);
     http_response_header(a->out, "WWW-Authenticate", slice_of("Bearer"));
     response_end_problem(a, &body);

@@ -13,7 +13,7 @@
  *
  * A metric without labels is one call:
  *
- *     gauge(out, "coracle_term", "Raft's term, as this node knows it.", 7);
+ *     append_gauge(out, "coracle_term", "Raft's term, as this node knows it.", 7);
  *
  * A metric with labels needs a header, and then one line for each set of labels:
  *
@@ -41,8 +41,8 @@ static void append_label(struct bytes *labels, const char *name, struct slice va
 }
 
 /* Appends a sample's name and labels. Only histograms use `suffix` ("_bucket") and `bound` (the le label). */
-static void begin_line(struct bytes *out, const char *name, const char *suffix, struct slice labels,
-                       struct slice bound) {
+static void begin_sample(struct bytes *out, const char *name, const char *suffix, struct slice labels,
+                         struct slice bound) {
   bytes_append_string(out, name);
   bytes_append_string(out, suffix);
   if (labels.n + bound.n > 0) {
@@ -56,13 +56,13 @@ static void begin_line(struct bytes *out, const char *name, const char *suffix, 
 }
 
 static void append_value(struct bytes *out, const char *name, struct slice labels, uint64_t value) {
-  begin_line(out, name, "", labels, no_labels);
+  begin_sample(out, name, "", labels, no_labels);
   bytes_append_u64(out, value);
   bytes_append_string(out, "\n");
 }
 
 /* Appends microseconds as decimal seconds, without trailing zeros. */
-static void append_us(struct bytes *out, uint64_t us) {
+static void append_us_as_seconds(struct bytes *out, uint64_t us) {
   enum { DECIMALS = 6 };
   char decimals[DECIMALS];
   size_t n = DECIMALS;
@@ -75,8 +75,8 @@ static void append_us(struct bytes *out, uint64_t us) {
 }
 
 static void append_seconds(struct bytes *out, const char *name, struct slice labels, uint64_t us) {
-  begin_line(out, name, "", labels, no_labels);
-  append_us(out, us);
+  begin_sample(out, name, "", labels, no_labels);
+  append_us_as_seconds(out, us);
   bytes_append_string(out, "\n");
 }
 
@@ -88,41 +88,42 @@ static void append_histogram(struct bytes *out, const char *name, struct slice l
     bound.n = 0;
     bytes_append_string(&bound, "le=\"");
     if (i < HISTOGRAM_BUCKETS)
-      append_us(&bound, histogram_bound_us(i));
+      append_us_as_seconds(&bound, histogram_bound_us(i));
     else
       bytes_append_string(&bound, "+Inf");
     bytes_append_string(&bound, "\"");
     n += histogram->counts[i];
-    begin_line(out, name, "_bucket", labels, slice_of_bytes(&bound));
+    begin_sample(out, name, "_bucket", labels, slice_of_bytes(&bound));
     bytes_append_u64(out, n);
     bytes_append_string(out, "\n");
   }
   bytes_close(&bound);
-  begin_line(out, name, "_sum", labels, no_labels);
-  append_us(out, histogram->sum_us);
+  begin_sample(out, name, "_sum", labels, no_labels);
+  append_us_as_seconds(out, histogram->sum_us);
   bytes_append_string(out, "\n");
-  begin_line(out, name, "_count", labels, no_labels);
+  begin_sample(out, name, "_count", labels, no_labels);
   bytes_append_u64(out, n);
   bytes_append_string(out, "\n");
 }
 
-static void gauge(struct bytes *out, const char *name, const char *help, uint64_t value) {
+static void append_gauge(struct bytes *out, const char *name, const char *help, uint64_t value) {
   begin_metric(out, name, "gauge", help);
   append_value(out, name, no_labels, value);
 }
 
-static void counter(struct bytes *out, const char *name, const char *help, uint64_t value) {
+static void append_counter(struct bytes *out, const char *name, const char *help, uint64_t value) {
   begin_metric(out, name, "counter", help);
   append_value(out, name, no_labels, value);
 }
 
-static void seconds(struct bytes *out, const char *name, const char *type, const char *help, uint64_t us) {
+static void append_time_metric(struct bytes *out, const char *name, const char *type, const char *help,
+                               uint64_t us) {
   begin_metric(out, name, type, help);
   append_seconds(out, name, no_labels, us);
 }
 
-static void durations(struct bytes *out, const char *name, const char *help,
-                      const struct histogram *histogram) {
+static void append_duration_metric(struct bytes *out, const char *name, const char *help,
+                                   const struct histogram *histogram) {
   begin_metric(out, name, "histogram", help);
   append_histogram(out, name, no_labels, histogram);
 }
@@ -136,7 +137,7 @@ static const char *const texts[] = {[STATUS_OTHER] = "other",
 };
 
 /* Sets the route and method labels for counter row `i`. Returns false if the row has counted no request. */
-static bool begin_row(const struct api_requests *requests, size_t i, struct bytes *labels) {
+static bool append_route_labels(const struct api_requests *requests, size_t i, struct bytes *labels) {
   const struct route *route = i > 0 ? &requests->routes->all[(i - 1) / 2] : NULL;
   const uint64_t *counts = requests->rows[i].durations.counts;
   size_t bucket = 0;
@@ -158,12 +159,12 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
     if (requests->routes->all[i].responder == BY_WRITER)
       failed_writes += responses[STATUS_503] + responses[STATUS_504];
   }
-  counter(out, "coracle_proposals_failed_total",
-          "Writes that this node answered with 503 or 504 because there was no leader or no majority.",
-          failed_writes);
+  append_counter(out, "coracle_proposals_failed_total",
+                 "Writes that this node answered with 503 or 504 because there was no leader or no majority.",
+                 failed_writes);
   begin_metric(out, total, "counter", "HTTP requests that this node has answered.");
   for (size_t i = 0; i < requests->rows_n; i++) {
-    if (!begin_row(requests, i, &labels)) continue;
+    if (!append_route_labels(requests, i, &labels)) continue;
     const size_t before = labels.n;
     for (size_t status = 0; status < STATUSES_N; status++) {
       const uint64_t responses = requests->rows[i].responses[status];
@@ -175,7 +176,7 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
   }
   begin_metric(out, duration, "histogram", "Time from receiving a complete HTTP request to its response.");
   for (size_t i = 0; i < requests->rows_n; i++)
-    if (begin_row(requests, i, &labels))
+    if (append_route_labels(requests, i, &labels))
       append_histogram(out, duration, slice_of_bytes(&labels), &requests->rows[i].durations);
   bytes_close(&labels);
 }
@@ -185,26 +186,29 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
 static void expose_consensus(const struct api_view *view, struct bytes *out) {
   const struct api_progress *progress = view->report.progress;
   const uint64_t known = known_commit_index(view);
-  gauge(out, "coracle_has_leader", "Whether this node is in contact with a leader.", view->leader != NULL);
-  gauge(out, "coracle_is_leader", "Whether this node is the leader.", view->role == CORACLE_RAFT_LEADER);
-  gauge(out, "coracle_term", "The current Raft term on this node.", view->term);
+  append_gauge(out, "coracle_has_leader", "Whether this node is in contact with a leader.",
+               view->leader != NULL);
+  append_gauge(out, "coracle_is_leader", "Whether this node is the leader.",
+               view->role == CORACLE_RAFT_LEADER);
+  append_gauge(out, "coracle_term", "The current Raft term on this node.", view->term);
   if (view->report.may_fail_known)
-    gauge(out, "coracle_voters_may_fail",
-          "Number of voters that can fail without stopping writes, as seen by this leader.",
-          view->report.may_fail);
+    append_gauge(out, "coracle_voters_may_fail",
+                 "Number of voters that can fail without stopping writes, as seen by this leader.",
+                 view->report.may_fail);
   if (progress == NULL) return;
-  counter(out, "coracle_leader_changes_seen_total", "Leader changes that this node has seen.",
-          progress->leaders_seen);
-  counter(out, "coracle_proposals_committed_total", "Log entries committed.",
-          progress->committed_before + view->commit);
-  counter(out, "coracle_proposals_applied_total", "Log entries applied to the documents of this node.",
-          progress->committed_before + view->applied);
-  gauge(out, "coracle_proposals_pending",
-        "Log entries that this leader has proposed and that are not committed yet.", progress->pending);
-  gauge(out, "coracle_lag_entries", "Committed log entries that this node has not applied yet.",
-        known > view->applied ? known - view->applied : 0);
-  durations(out, "coracle_commit_duration_seconds",
-            "Time from this leader's proposal of a write until its commit.", &progress->commits);
+  append_counter(out, "coracle_leader_changes_seen_total", "Leader changes that this node has seen.",
+                 progress->leaders_seen);
+  append_counter(out, "coracle_proposals_committed_total", "Log entries committed.",
+                 progress->committed_before + view->commit);
+  append_counter(out, "coracle_proposals_applied_total", "Log entries applied to the documents of this node.",
+                 progress->committed_before + view->applied);
+  append_gauge(out, "coracle_proposals_pending",
+               "Log entries that this leader has proposed and that are not committed yet.",
+               progress->pending);
+  append_gauge(out, "coracle_lag_entries", "Committed log entries that this node has not applied yet.",
+               known > view->applied ? known - view->applied : 0);
+  append_duration_metric(out, "coracle_commit_duration_seconds",
+                         "Time from this leader's proposal of a write until its commit.", &progress->commits);
 }
 
 static void expose_peers(const struct api_view *view, struct bytes *out) {
@@ -252,27 +256,28 @@ static void expose_peers(const struct api_view *view, struct bytes *out) {
 
 /* ---- Access control ---- */
 
-static void expose_rights(const struct exchange *x, struct bytes *out) {
+static void expose_access_metrics(const struct exchange *x, struct bytes *out) {
   static const char refused[] = "coracle_requests_refused_total",
                     expires[] = "coracle_token_expires_in_seconds";
   const struct api *api = x->api;
   struct bytes labels = {0};
-  gauge(out, "coracle_open", "Whether other hosts may do everything here without a token.", api_is_open(api));
+  append_gauge(out, "coracle_open", "Whether other hosts may do everything here without a token.",
+               api_is_unprotected(api));
   begin_metric(out, refused, "counter",
                "Requests rejected because they lacked a valid token or a permission.");
   append_value(out, refused, slice_of("reason=\"token_needed\""), api->rejected_n[0]);
   append_value(out, refused, slice_of("reason=\"not_allowed\""), api->rejected_n[1]);
   append_value(out, refused, slice_of("reason=\"too_many_requests\""), api->rejected_n[2]);
   if (x->view->report.requests != NULL)
-    counter(out, "coracle_requests_without_token_total",
-            "Requests that were allowed without a token although the cluster has tokens.",
-            x->view->report.requests->without_token);
+    append_counter(out, "coracle_requests_without_token_total",
+                   "Requests that were allowed without a token although the cluster has tokens.",
+                   x->view->report.requests->without_token);
   begin_metric(out, expires, "gauge", "Time until the token expires.");
   for (size_t i = 0; i < api->grants.n; i++) {
     const struct slice name = slice_of(api->grants.all[i]->name);
     const struct store_record *record =
         store_get(replica_store(x->replica), slice_of(TOKENS_COLLECTION), name);
-    const uint64_t expires_in = record != NULL ? expiry_left_s(record, x->response.clock_ms) : 0;
+    const uint64_t expires_in = record != NULL ? seconds_until_expiry(record, x->response.clock_ms) : 0;
     if (expires_in == 0) continue;
     labels.n = 0;
     append_label(&labels, "name", name);
@@ -287,26 +292,26 @@ static void expose_documents(const struct exchange *x, struct bytes *out) {
   const struct store *store = replica_store(x->replica);
   const struct api_view *view = x->view;
   const struct measures *measures = view->measures;
-  gauge(out, "coracle_documents", "Number of documents stored on this node.",
-        store_documents(store) - store_count(store, slice_of(TOKENS_COLLECTION)));
-  gauge(out, "coracle_documents_bytes",
-        "Total size of all documents, including their ids and collection names.", store_bytes(store));
+  append_gauge(out, "coracle_documents", "Number of documents stored on this node.",
+               store_documents(store) - store_count(store, slice_of(TOKENS_COLLECTION)));
+  append_gauge(out, "coracle_documents_bytes",
+               "Total size of all documents, including their ids and collection names.", store_bytes(store));
   if (x->api->data_bytes_max > 0)
-    gauge(out, "coracle_documents_limit_bytes",
-          "Limit on the total size of all documents (--max-data-bytes).", x->api->data_bytes_max);
+    append_gauge(out, "coracle_documents_limit_bytes",
+                 "Limit on the total size of all documents (--max-data-bytes).", x->api->data_bytes_max);
   if (view->storage == STORAGE_IN_MEMORY) return;
-  gauge(out, "coracle_disk_full", "Whether the disk is too full for more writes.",
-        view->storage == STORAGE_FULL);
-  gauge(out, "coracle_disk_hangs", "Whether a disk write has been stuck for several seconds.",
-        view->storage == STORAGE_HANGS);
+  append_gauge(out, "coracle_disk_full", "Whether the disk is too full for more writes.",
+               view->storage == STORAGE_FULL);
+  append_gauge(out, "coracle_disk_hangs", "Whether a disk write has been stuck for several seconds.",
+               view->storage == STORAGE_HANGS);
   if (measures == NULL) return;
-  durations(out, "coracle_disk_wal_fsync_duration_seconds",
-            "Time to write a batch to the log and sync it (fdatasync).", &measures->disk_writes);
+  append_duration_metric(out, "coracle_disk_wal_fsync_duration_seconds",
+                         "Time to write a batch to the log and sync it (fdatasync).", &measures->disk_writes);
   if (measures->disk_bytes == 0) return;
-  gauge(out, "coracle_disk_size_bytes", "Size of the file system that holds the data directory.",
-        measures->disk_bytes);
-  gauge(out, "coracle_disk_free_bytes", "Disk space available to this process in the data directory.",
-        measures->disk_free_bytes);
+  append_gauge(out, "coracle_disk_size_bytes", "Size of the file system that holds the data directory.",
+               measures->disk_bytes);
+  append_gauge(out, "coracle_disk_free_bytes", "Disk space available to this process in the data directory.",
+               measures->disk_free_bytes);
 }
 
 /* The metrics named process_* use the standard names of the Prometheus client libraries. */
@@ -314,29 +319,35 @@ static void expose_process(const struct api_view *view, struct bytes *out) {
   const struct measures *measures = view->measures;
   const uint64_t now_s = view->wall_ms / 1000, until_s = measures->certificate_until_s;
   if (until_s != 0) {
-    gauge(out, "coracle_certificate_expires_in_seconds",
-          "Time until the TLS certificate of the HTTP port expires.", until_s > now_s ? until_s - now_s : 0);
-    gauge(out, "coracle_certificate_lifetime_seconds", "Total validity period of the TLS certificate.",
-          measures->certificate_life_s);
+    append_gauge(out, "coracle_certificate_expires_in_seconds",
+                 "Time until the TLS certificate of the HTTP port expires.",
+                 until_s > now_s ? until_s - now_s : 0);
+    append_gauge(out, "coracle_certificate_lifetime_seconds", "Total validity period of the TLS certificate.",
+                 measures->certificate_life_s);
   }
   const uint64_t *longest_us = measures->turn_longest_us;
-  gauge(out, "coracle_memory_limit_bytes", "Memory limit of this process.", measures->memory_max_bytes);
-  gauge(out, "coracle_memory_free_bytes",
-        "Memory that this process can still use before it reaches its limit.", measures->memory_left_bytes);
-  durations(out, "coracle_loop_turn_duration_seconds", "Duration of one iteration of the event loop.",
-            &measures->turns);
-  seconds(out, "coracle_loop_turn_longest_seconds", "gauge",
-          "Longest iteration of the event loop in the last one to two minutes.",
-          longest_us[0] > longest_us[1] ? longest_us[0] : longest_us[1]);
-  seconds(out, "process_cpu_seconds_total", "counter", "User and system CPU time that this process has used.",
-          measures->cpu_us);
-  seconds(out, "process_start_time_seconds", "gauge",
-          "Start time of the process, in seconds since the Unix epoch.", measures->started_wall_ms * 1000);
-  gauge(out, "process_resident_memory_bytes", "Resident memory size of this process.",
-        measures->resident_bytes);
-  gauge(out, "process_virtual_memory_bytes", "Virtual memory size of this process.", measures->virtual_bytes);
-  gauge(out, "process_open_fds", "Number of open file descriptors, including sockets.", measures->open_files);
-  gauge(out, "process_max_fds", "Maximum number of open file descriptors.", measures->open_files_max);
+  append_gauge(out, "coracle_memory_limit_bytes", "Memory limit of this process.",
+               measures->memory_max_bytes);
+  append_gauge(out, "coracle_memory_free_bytes",
+               "Memory that this process can still use before it reaches its limit.",
+               measures->memory_left_bytes);
+  append_duration_metric(out, "coracle_loop_turn_duration_seconds",
+                         "Duration of one iteration of the event loop.", &measures->turns);
+  append_time_metric(out, "coracle_loop_turn_longest_seconds", "gauge",
+                     "Longest iteration of the event loop in the last one to two minutes.",
+                     longest_us[0] > longest_us[1] ? longest_us[0] : longest_us[1]);
+  append_time_metric(out, "process_cpu_seconds_total", "counter",
+                     "User and system CPU time that this process has used.", measures->cpu_us);
+  append_time_metric(out, "process_start_time_seconds", "gauge",
+                     "Start time of the process, in seconds since the Unix epoch.",
+                     measures->started_wall_ms * 1000);
+  append_gauge(out, "process_resident_memory_bytes", "Resident memory size of this process.",
+               measures->resident_bytes);
+  append_gauge(out, "process_virtual_memory_bytes", "Virtual memory size of this process.",
+               measures->virtual_bytes);
+  append_gauge(out, "process_open_fds", "Number of open file descriptors, including sockets.",
+               measures->open_files);
+  append_gauge(out, "process_max_fds", "Maximum number of open file descriptors.", measures->open_files_max);
 }
 
 enum api_action metrics_get(struct exchange *x) {
@@ -350,13 +361,13 @@ enum api_action metrics_get(struct exchange *x) {
                CORACLE_VERSION, CORACLE_COMMIT, x->api->level);
   expose_consensus(view, &text);
   expose_peers(view, &text);
-  expose_rights(x, &text);
+  expose_access_metrics(x, &text);
   expose_documents(x, &text);
-  gauge(&text, "coracle_connections", "Number of open client connections.", view->report.connections);
-  gauge(&text, "coracle_connections_limit", "Maximum number of client connections (--max-connections).",
-        view->connections_max);
-  gauge(&text, "coracle_change_streams", "Number of open change streams (GET /v1/changes).",
-        changes_streams_n(x->api));
+  append_gauge(&text, "coracle_connections", "Number of open client connections.", view->report.connections);
+  append_gauge(&text, "coracle_connections_limit",
+               "Maximum number of client connections (--max-connections).", view->connections_max);
+  append_gauge(&text, "coracle_change_streams", "Number of open change streams (GET /v1/changes).",
+               changes_streams_n(x->api));
   if (view->report.requests != NULL) expose_requests(view->report.requests, &text);
   if (view->measures != NULL) expose_process(view, &text);
   response_begin(&x->response, 200, CACHE_NO_STORE);

@@ -49,8 +49,8 @@ static void token_state_init(const struct api *api, void *state) {
 }
 
 static struct token_state *token_state_of(struct api *api) {
-  static const struct state_type type = {sizeof(struct token_state), token_state_init};
-  return api_state(api, &type);
+  static const struct endpoint_state_type type = {sizeof(struct token_state), token_state_init};
+  return api_endpoint_state(api, &type);
 }
 
 /* ---- Showing ---- */
@@ -58,14 +58,14 @@ static struct token_state *token_state_of(struct api *api) {
 /* Appends an entry without its closing brace. `record`: of the grant; NULL: there is none. */
 static void append_grant(struct bytes *out, const struct grant *grant, const struct store_record *record,
                          uint64_t clock_ms) {
-  const uint64_t expires_in = record != NULL ? expiry_left_s(record, clock_ms) : 0;
+  const uint64_t expires_in = record != NULL ? seconds_until_expiry(record, clock_ms) : 0;
   struct slice rest = slice_of_bytes(&grant->collections), pattern;
   bytes_append_string(out, "{");
   field_text(out, "name", grant->name);
   field_text(out, "may", right_name(grant->may));
   if (rest.n > 0) {
     field_name(out, "collections");
-    for (const char *separator = "["; names_next(&rest, &pattern); separator = ",") {
+    for (const char *separator = "["; collection_list_next(&rest, &pattern); separator = ",") {
       bytes_append_string(out, separator);
       json_append_string(out, pattern);
     }
@@ -121,7 +121,7 @@ static bool read_collections(struct slice value, bool is_patch, struct bytes *co
     if (!is_fine) break;
     pattern.n = 0;
     json_decode(element, &pattern);
-    is_fine = token_pattern_is_valid(slice_of_bytes(&pattern));
+    is_fine = collection_pattern_is_valid(slice_of_bytes(&pattern));
     if (collections->n > 0) bytes_append_string(collections, ",");
     bytes_append_slice(collections, slice_of_bytes(&pattern));
   }
@@ -143,7 +143,7 @@ static bool read_token(struct slice value, struct grant *wanted, struct error *e
   if (is_fine) json_decode(value, &token);
   const struct slice text = slice_of_bytes(&token);
   is_fine = is_fine && text.n >= HTTP_TOKEN_BYTES_MIN && text.n <= HTTP_TOKEN_BYTES_MAX &&
-            (!token_is_ours(text) || token_is_whole(text)); /* else a part of one */
+            (!token_has_prefix(text) || token_checksum_is_valid(text)); /* else a part of one */
   for (size_t i = 0; i < text.n && is_fine; i++) {
     const char c = text.at[i];
     is_fine = c != '\0' && strchr(HTTP_TOKEN_CHARACTERS, c) != NULL;
@@ -383,7 +383,7 @@ static void make_token(struct api *api, struct token_change *c) {
   const uint64_t number = ++token_state_of(api)->created_n;
   crypto_generichash(random, sizeof random, (const uint8_t *)&number, sizeof number, api->token_key,
                      sizeof api->token_key);
-  token_write(random, c->token);
+  token_format(random, c->token);
   token_hash(slice_of(c->token), c->wanted.tokens[0]);
   c->wanted.tokens_n = 1;
   sodium_memzero(random, sizeof random);
@@ -396,8 +396,9 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
   struct error error;
   /* Proxies may give keys to PUT and DELETE, which can be sent twice anyway. */
   const bool makes_token = kind == TOKEN_ADDED || kind == TOKEN_RENEWED;
-  if (!preconditions_forbid(x, "A token has no ETag; leave If-Match and If-None-Match out.") ||
-      (makes_token && !idempotency_forbid(x, "Token requests do not support Idempotency-Key; leave it out.")))
+  if (!preconditions_reject_any(x, "A token has no ETag; leave If-Match and If-None-Match out.") ||
+      (makes_token &&
+       !idempotency_reject_key(x, "Token requests do not support Idempotency-Key; leave it out.")))
     return API_RESPONDED;
   if ((object.n > 0 || kind == TOKEN_ADDED || kind == TOKEN_SET) && has_body && !body_require_json(x))
     return API_RESPONDED;

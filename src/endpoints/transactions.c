@@ -42,15 +42,15 @@ struct operation {
   struct bytes patched;      /* the document after the patch; owned */
 };
 
-enum awaited { AWAITED_READ, AWAITED_OTHER, AWAITED_OUTCOME };
+enum wait_reason { AWAITED_READ, AWAITED_OTHER, AWAITED_OUTCOME };
 
-struct change {
+struct transaction {
   struct job job;
   struct bytes text;       /* a copy of the request body; owned */
   bool is_transaction;     /* false for a PATCH, which has one operation */
   struct json_cursor left; /* the operations that are not parsed yet */
   bool is_parsed;          /* all operations are parsed */
-  enum awaited awaited;    /* what the job waits for: a read, another patch, or its own proposal */
+  enum wait_reason awaited; /* what the job waits for: a read, another patch, or its own proposal */
   unsigned attempts;       /* how often a conflicting write has forced the patches to be redone */
   size_t at;               /* index of the operation being patched */
   size_t patched_bytes;    /* total size of the documents patched so far */
@@ -64,7 +64,7 @@ struct change {
  *
  *     {"method": "put", "path": "items/1", "if_match": "17", "expires_in": 30, "body": {...}} */
 
-enum field {
+enum operation_field {
   FIELD_METHOD,
   FIELD_PATH,
   FIELD_IF_MATCH,
@@ -151,7 +151,7 @@ static bool read_path(struct slice value, bool has_id, struct operation *op, str
 
 static bool read_conditions(const struct slice fields[FIELDS_N], struct command *command,
                             struct error *error) {
-  static const enum field names[] = {FIELD_IF_MATCH, FIELD_IF_NONE_MATCH};
+  static const enum operation_field names[] = {FIELD_IF_MATCH, FIELD_IF_NONE_MATCH};
   struct bytes texts[2] = {{0}, {0}};
   struct slice values[2] = {{0}, {0}};
   for (size_t i = 0; i < 2; i++) {
@@ -227,7 +227,8 @@ static bool read_body(struct exchange *x, struct slice value, enum method method
                      "The body of a patch must be an object (a merge patch) or an array (a JSON patch).");
   }
   const struct slice id = method == METHOD_POST ? (struct slice){0} : op->command.id;
-  if (!new_document_take(x, value, document_find_id(value), op->command.collection, id, &op->document, error))
+  if (!new_document_prepare(x, value, document_find_id(value), op->command.collection, id, &op->document,
+                            error))
     return false;
   op->command.id = op->document.id;
   op->command.body = op->document.text;
@@ -271,7 +272,7 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
   return read_body(x, fields[FIELD_BODY], (enum method)method, op, error);
 }
 
-static bool are_on_one_document(const struct operation *a, const struct operation *b) {
+static bool target_same_document(const struct operation *a, const struct operation *b) {
   return slice_equal(a->command.id, b->command.id) &&
          slice_equal(a->command.collection, b->command.collection);
 }
@@ -279,7 +280,7 @@ static bool are_on_one_document(const struct operation *a, const struct operatio
 /* ---- Responses ---- */
 
 /* Responds with an error about an invalid operation, and gives its index in a transaction. */
-static enum api_action reject_operation(struct exchange *x, const struct change *c, size_t operation,
+static enum api_action reject_operation(struct exchange *x, const struct transaction *c, size_t operation,
                                         struct error *error) {
   if (c->is_transaction) {
     error->has_operation = true;
@@ -289,7 +290,7 @@ static enum api_action reject_operation(struct exchange *x, const struct change 
 }
 
 /* Responds to an operation that failed. A transaction gets 409, which embeds the operation's own problem. */
-static enum api_action fail_operation(struct exchange *x, const struct change *c, size_t operation,
+static enum api_action fail_operation(struct exchange *x, const struct transaction *c, size_t operation,
                                       struct error *error) {
   const struct response *a = &x->response;
   struct bytes body = {0}, inner = {0};
@@ -298,10 +299,11 @@ static enum api_action fail_operation(struct exchange *x, const struct change *c
   error_write(error, &inner);
   if (error->current != NULL) field_etag(&inner, error->current->revision);
   bytes_append_string(&inner, "}");
-  problem_open(&body, PROBLEM_TRANSACTION_FAILED,
-               "Operation %zu (the first is 0) failed, so no operation took effect. The field \"problem\" "
-               "has the reason.",
-               operation);
+  problem_begin_body(
+      &body, PROBLEM_TRANSACTION_FAILED,
+      "Operation %zu (the first is 0) failed, so no operation took effect. The field \"problem\" "
+      "has the reason.",
+      operation);
   field_u64(&body, "operation", operation);
   field_name(&body, "problem");
   bytes_append_slice(&body, slice_of_bytes(&inner));
@@ -310,7 +312,7 @@ static enum api_action fail_operation(struct exchange *x, const struct change *c
 }
 
 /* Responds with 413 when the documents do not fit into one log entry. */
-static enum api_action reject_size(struct exchange *x) {
+static enum api_action reject_too_large(struct exchange *x) {
   struct error error;
   error_set(&error, PROBLEM_TRANSACTION_TOO_LARGE,
             "The documents of one transaction can have about %d bytes together; split it.",
@@ -326,8 +328,8 @@ static void append_operation_result(struct bytes *body, const struct command *co
   percent_encode(&path, command->collection);
   bytes_append_string(&path, "/");
   percent_encode(&path, command->id);
-  element_open(body);
-  field_u64(body, "status", (uint64_t)outcome_status(done->outcome));
+  array_begin_object(body);
+  field_u64(body, "status", (uint64_t)outcome_http_status(done->outcome));
   field_string(body, "path", slice_of_bytes(&path));
   if (done->record != NULL) {
     field_etag(body, done->record->revision);
@@ -339,7 +341,7 @@ static void append_operation_result(struct bytes *body, const struct command *co
 }
 
 /* Responds when all operations have taken effect. */
-static enum api_action respond_success(struct exchange *x, const struct change *c,
+static enum api_action respond_success(struct exchange *x, const struct transaction *c,
                                        const struct store_result *result) {
   const struct response *a = &x->response;
   struct bytes body = {0};
@@ -376,34 +378,34 @@ static uint64_t revision_of(const struct store_record *record) {
 
 enum { PROPOSED_BUCKETS = 256 };
 
-static void buckets_init(const struct api *api, void *state) {
+static void patch_table_init(const struct api *api, void *state) {
   (void)api;
   for (size_t i = 0; i < PROPOSED_BUCKETS; i++) list_init((struct list *)state + i);
 }
 
 /* Returns the bucket for the operation's document in the hash table of proposed, unapplied patches. */
-static struct list *bucket_of(struct api *api, const struct operation *op) {
-  static const struct state_type type = {PROPOSED_BUCKETS * sizeof(struct list), buckets_init};
-  struct list *buckets = api_state(api, &type);
-  return &buckets[secret_hash(api, op->names.data, op->names.n) % PROPOSED_BUCKETS];
+static struct list *patch_table_bucket(struct api *api, const struct operation *op) {
+  static const struct endpoint_state_type type = {PROPOSED_BUCKETS * sizeof(struct list), patch_table_init};
+  struct list *buckets = api_endpoint_state(api, &type);
+  return &buckets[api_keyed_hash(api, op->names.data, op->names.n) % PROPOSED_BUCKETS];
 }
 
 /* Returns true if another request has proposed a patch of the same revision of one of these documents, so
  * that this one would conflict. A patch of an older revision cannot conflict any more, and is ignored. */
-static bool has_to_wait(struct exchange *x, const struct change *c) {
+static bool has_to_wait(struct exchange *x, const struct transaction *c) {
   for (size_t i = 0; i < c->operations_n; i++) {
     const struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
-    const struct list *bucket = bucket_of(x->api, op);
+    const struct list *bucket = patch_table_bucket(x->api, op);
     for (struct list_link *link = list_first(bucket); link != NULL; link = list_next(bucket, link)) {
       const struct operation *other = CONTAINER_OF(link, struct operation, proposed);
-      if (other->base_revision == revision_of(op->base) && are_on_one_document(other, op)) return true;
+      if (other->base_revision == revision_of(op->base) && target_same_document(other, op)) return true;
     }
   }
   return false;
 }
 
-static void forget_proposed(struct change *c) {
+static void unlink_proposed_patches(struct transaction *c) {
   for (size_t i = 0; i < c->operations_n; i++)
     if (list_is_linked(&c->operations[i].proposed)) list_remove(&c->operations[i].proposed);
 }
@@ -413,7 +415,7 @@ static void forget_proposed(struct change *c) {
  * One round applies all patches to the documents as of one revision. If any of them changes meanwhile, a new
  * round starts. */
 
-static void end_round(struct change *c) {
+static void end_attempt(struct transaction *c) {
   patcher_close(&c->patcher);
   for (size_t i = 0; i < c->operations_n; i++) {
     store_record_unref(c->operations[i].base);
@@ -422,9 +424,9 @@ static void end_round(struct change *c) {
 }
 
 /* Starts a round once the store is readable, by taking references to all documents that are to be patched. */
-static enum api_action begin_round(struct exchange *x, struct change *c) {
+static enum api_action begin_attempt(struct exchange *x, struct transaction *c) {
   if (c->operations[0].creates) idempotency_skip_lost_create(x);
-  if (replay_if_known(x)) return API_RESPONDED;
+  if (replay_if_key_known(x)) return API_RESPONDED;
   for (size_t i = 0; i < c->operations_n; i++) {
     struct operation *op = &c->operations[i];
     struct error error;
@@ -436,7 +438,7 @@ static enum api_action begin_round(struct exchange *x, struct change *c) {
       return fail_operation(x, c, i, &error);
     }
     if (!store_condition_holds(&op->command, base)) {
-      outcome_error(STORE_PRECONDITION_FAILED, base, &error);
+      outcome_to_error(STORE_PRECONDITION_FAILED, base, &error);
       return fail_operation(x, c, i, &error);
     }
     if (base != NULL) op->base = store_record_ref(base);
@@ -448,18 +450,18 @@ static enum api_action begin_round(struct exchange *x, struct change *c) {
 
 /* Starts a new round after a conflict. No new read is needed, because the store has already applied the
  * conflicting write. */
-static enum api_action try_again(struct exchange *x, struct change *c) {
-  end_round(c);
-  if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_round(x, c);
+static enum api_action retry_after_conflict(struct exchange *x, struct transaction *c) {
+  end_attempt(c);
+  if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_attempt(x, c);
   struct error error;
-  outcome_error(STORE_BASE_MOVED, NULL, &error);
+  outcome_to_error(STORE_BASE_MOVED, NULL, &error);
   return respond_error(&x->response, &error);
 }
 
 /* Returns the command to propose. A patch applies only if its document is unchanged, or still missing.
  * Without expires_in, a patch keeps the document's time to live. The command says so only if the document
  * does expire, because older nodes cannot read that flag. */
-static struct command command_of(const struct operation *op) {
+static struct command operation_to_command(const struct operation *op) {
   struct command command = op->command;
   if (!op->is_patch) return command;
   if (op->base == NULL) {
@@ -473,7 +475,7 @@ static struct command command_of(const struct operation *op) {
   return command;
 }
 
-static enum api_action propose(struct exchange *x, struct change *c) {
+static enum api_action propose(struct exchange *x, struct transaction *c) {
   struct command operations[COMMAND_TRANSACTION_MAX];
   struct error error;
   uint64_t growth_bytes = 0;
@@ -481,14 +483,15 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     if (!protocol_check(x, command_protocol(&c->operations[i].command), &error))
       return reject_operation(x, c, i, &error);
   for (size_t i = 0; i < c->operations_n; i++) {
-    operations[i] = command_of(&c->operations[i]);
+    operations[i] = operation_to_command(&c->operations[i]);
     preconditions_adjust_delete(x, &operations[i]);
-    growth_bytes += writes_growth(x, &operations[i]);
+    growth_bytes += write_added_bytes(x, &operations[i]);
   }
   struct command transaction = {
       .type = COMMAND_TRANSACTION, .operations = operations, .operations_n = c->operations_n};
   idempotency_add_key(x, &transaction);
-  if (c->is_transaction && command_size(&transaction) > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_size(x);
+  if (c->is_transaction && command_size(&transaction) > CORACLE_RAFT_ENTRY_BYTES_MAX)
+    return reject_too_large(x);
   if (!writes_check_space(x, growth_bytes)) return API_RESPONDED;
 
   c->awaited = AWAITED_OUTCOME;
@@ -498,13 +501,13 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
     op->base_revision = revision_of(op->base);
-    list_append(bucket_of(x->api, op), &op->proposed);
+    list_append(patch_table_bucket(x->api, op), &op->proposed);
   }
-  end_round(c);
+  end_attempt(c);
   return action;
 }
 
-static bool base_has_changed(struct exchange *x, const struct change *c) {
+static bool base_has_changed(struct exchange *x, const struct transaction *c) {
   for (size_t i = 0; i < c->operations_n; i++) {
     const struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
@@ -525,12 +528,12 @@ static bool has_memory_for(const struct exchange *x, struct slice document, stru
          measures->memory_left_bytes / 2;
 }
 
-static enum api_action apply_patches(struct exchange *x, struct change *c, size_t *budget) {
+static enum api_action apply_patches(struct exchange *x, struct transaction *c, size_t *budget) {
   struct error error;
   if (x->view->memory_full && !writes_check_space(x, 1)) return API_RESPONDED; /* patching needs memory */
-  if (base_has_changed(x, c)) return try_again(x, c);
+  if (base_has_changed(x, c)) return retry_after_conflict(x, c);
   if (has_to_wait(x, c)) {
-    end_round(c);
+    end_attempt(c);
     if (x->view->now_ms >= c->deadline_ms)
       return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
                              "This patch waited too long for other patches of the same document, so nothing "
@@ -558,14 +561,14 @@ static enum api_action apply_patches(struct exchange *x, struct change *c, size_
     op->command.body = slice_of_bytes(&op->patched);
     patcher_close(&c->patcher);
     c->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
-    if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_size(x);
+    if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_too_large(x);
   }
   return propose(x, c);
 }
 
 /* ---- The job ---- */
 
-static enum api_action read_operations(struct exchange *x, struct change *c, size_t *budget) {
+static enum api_action read_operations(struct exchange *x, struct transaction *c, size_t *budget) {
   struct slice value;
   struct error error;
   bool has_patches = false;
@@ -573,7 +576,7 @@ static enum api_action read_operations(struct exchange *x, struct change *c, siz
     const size_t i = c->operations_n++;
     if (!read_operation(x, value, &c->operations[i], &error)) return reject_operation(x, c, i, &error);
     for (size_t other = 0; other < i; other++) {
-      if (!are_on_one_document(&c->operations[other], &c->operations[i])) continue;
+      if (!target_same_document(&c->operations[other], &c->operations[i])) continue;
       error_set(
           &error, PROBLEM_DUPLICATE_OPERATION,
           "Operation %zu (the first is 0) targets the same document; combine the two operations into one.",
@@ -588,12 +591,12 @@ static enum api_action read_operations(struct exchange *x, struct change *c, siz
                            "A transaction must have 1 to %d operations.", COMMAND_TRANSACTION_MAX);
   c->is_parsed = true;
   for (size_t i = 0; i < c->operations_n; i++) has_patches = has_patches || c->operations[i].is_patch;
-  if (has_patches) return job_read(x, &c->job);
-  return replay_if_known(x) ? API_RESPONDED : propose(x, c);
+  if (has_patches) return job_await_read(x, &c->job);
+  return replay_if_key_known(x) ? API_RESPONDED : propose(x, c);
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
-  struct change *c = CONTAINER_OF(job, struct change, job);
+  struct transaction *c = CONTAINER_OF(job, struct transaction, job);
   const enum api_action action = c->is_parsed ? apply_patches(x, c, budget) : read_operations(x, c, budget);
   /* Patched documents count three times, because each is also copied into the log and into the response. */
   job->bytes = c->text.capacity + c->patcher.text_bytes + 3 * c->patched_bytes;
@@ -601,18 +604,19 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 }
 
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *reply) {
-  struct change *c = CONTAINER_OF(job, struct change, job);
+  struct transaction *c = CONTAINER_OF(job, struct transaction, job);
   const struct store_result *stored = &reply->store;
   if (c->awaited != AWAITED_OUTCOME) {
     const bool may_read = reply->verdict == REPLICA_READABLE ||
                           (c->awaited == AWAITED_OTHER && reply->verdict == REPLICA_TOO_LATE);
-    return may_read ? begin_round(x, c) : job_reject_read(x, reply->verdict);
+    return may_read ? begin_attempt(x, c) : job_reject_read(x, reply->verdict);
   }
-  forget_proposed(c);
+  unlink_proposed_patches(c);
   if (reply->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, reply->verdict);
-  if (stored->outcome == STORE_EXISTS) return try_again(x, c); /* lost the race to create the document */
+  if (stored->outcome == STORE_EXISTS)
+    return retry_after_conflict(x, c); /* lost the race to create the document */
   if (replay_result(&x->response, x->call, stored)) return API_RESPONDED;
-  if (stored->outcome == STORE_BASE_MOVED) return try_again(x, c);
+  if (stored->outcome == STORE_BASE_MOVED) return retry_after_conflict(x, c);
   if (stored->outcome != STORE_REFUSED) return respond_success(x, c, stored);
 
   struct error error;
@@ -620,14 +624,14 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   enum store_outcome outcome = stored->failed_outcome;
   if (c->operations[stored->failed].command.type == COMMAND_DELETE)
     outcome = outcome_of_delete(x->call, outcome, current);
-  outcome_error(outcome, current, &error);
+  outcome_to_error(outcome, current, &error);
   return fail_operation(x, c, stored->failed, &error);
 }
 
 static void release(struct job *job) {
-  struct change *c = CONTAINER_OF(job, struct change, job);
-  forget_proposed(c);
-  end_round(c);
+  struct transaction *c = CONTAINER_OF(job, struct transaction, job);
+  unlink_proposed_patches(c);
+  end_attempt(c);
   for (size_t i = 0; i < c->operations_n; i++) {
     bytes_close(&c->operations[i].names);
     bytes_close(&c->operations[i].patched);
@@ -641,8 +645,8 @@ static void release(struct job *job) {
 
 static const struct job_type change_type = {step, result, release};
 
-static struct change *change_new(struct exchange *x, size_t operations_max) {
-  struct change *c = memory_zalloc(sizeof *c + operations_max * sizeof c->operations[0]);
+static struct transaction *transaction_new(struct exchange *x, size_t operations_max) {
+  struct transaction *c = memory_zalloc(sizeof *c + operations_max * sizeof c->operations[0]);
   bytes_append_slice(&c->text, json_trim(x->body));
   c->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
   return c;
@@ -654,7 +658,7 @@ const struct parameter patch_parameters[] = {
 };
 
 enum api_action document_patch(struct exchange *x) {
-  const bool creates = parameter_is(x, "create", "true");
+  const bool creates = parameter_equals(x, "create", "true");
   struct command command = {.type = COMMAND_PUT,
                             .condition = COMMAND_ALWAYS,
                             .collection = x->collection,
@@ -666,16 +670,16 @@ enum api_action document_patch(struct exchange *x) {
   /* Most clients send plain application/json for either kind of patch. An array is then taken as a JSON
    * patch, and an object as a merge patch, unless it is obviously something else. */
   const struct slice patch = json_trim(x->body);
-  const bool is_plain = content_is(x->request, "application/json");
-  const bool is_json_patch =
-      content_is(x->request, "application/json-patch+json") || (is_plain && json_type(patch) == JSON_ARRAY);
+  const bool is_plain = content_type_is_one_of(x->request, "application/json");
+  const bool is_json_patch = content_type_is_one_of(x->request, "application/json-patch+json") ||
+                             (is_plain && json_type(patch) == JSON_ARRAY);
   if (is_plain && json_type(patch) == JSON_OBJECT &&
       !is_merge_patch(patch, "send Content-Type: application/merge-patch+json", &error))
     return respond_error(&x->response, &error);
   if (!preconditions_of_write(x, &command) || !idempotency_begin(x, creates ? "create" : NULL))
     return API_RESPONDED;
 
-  struct change *c = change_new(x, 1);
+  struct transaction *c = transaction_new(x, 1);
   struct operation *op = &c->operations[0];
   bytes_append_slice(&op->names, x->collection);
   bytes_append_slice(&op->names, x->id);
@@ -692,7 +696,7 @@ enum api_action document_patch(struct exchange *x) {
   c->is_parsed = true;
   if (creates) idempotency_set_location(x, x->id, false);
   job_begin(x, &c->job, &change_type);
-  return job_read(x, &c->job);
+  return job_await_read(x, &c->job);
 }
 
 /* Finds the array of operations in the body, or rejects the request. */
@@ -711,11 +715,12 @@ static bool find_operations(struct exchange *x, struct slice text, struct slice 
 
 enum api_action transaction_post(struct exchange *x) {
   struct slice operations;
-  if (!preconditions_forbid(x, "A transaction takes no If-Match or If-None-Match header; use if_match and "
-                               "if_none_match in its operations.") ||
+  if (!preconditions_reject_any(x,
+                                "A transaction takes no If-Match or If-None-Match header; use if_match and "
+                                "if_none_match in its operations.") ||
       !body_require_json(x))
     return API_RESPONDED;
-  struct change *c = change_new(x, COMMAND_TRANSACTION_MAX);
+  struct transaction *c = transaction_new(x, COMMAND_TRANSACTION_MAX);
   c->is_transaction = true;
   if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_begin(x, NULL)) {
     release(&c->job);

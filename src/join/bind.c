@@ -21,8 +21,9 @@ void bind_release(struct join *j) {
 void bind_found(struct join *j) {
   char cluster[CLUSTER_ID_TEXT_BYTES];
   for (size_t i = 0; i < CLUSTER_ID_BYTES; i++) j->cluster[i] = (uint8_t)random_next(&j->random);
-  if (j->options.wall_ms != 0) cluster_id_stamp(j->cluster, j->options.wall_ms + (j->now_ms - j->started_ms));
-  cluster_id_sign(j->cluster, PROTOCOL_VERSION);
+  if (j->options.wall_ms != 0)
+    cluster_id_set_time(j->cluster, j->options.wall_ms + (j->now_ms - j->started_ms));
+  cluster_id_set_protocol(j->cluster, PROTOCOL_VERSION);
   size_begin(j);
 
   struct join_member self = {.memory_storage = j->options.memory_storage,

@@ -419,7 +419,7 @@ uint32_t size_present(const struct join_situation *s) {
 void size_begin(struct join *j) {
   /* The id of a cluster tells its age, so a founder that is restarted continues to wait. */
   const uint64_t wall_ms = j->options.wall_ms + (j->now_ms - j->started_ms),
-                 age_ms = wall_ms - cluster_id_founded_ms(j->cluster);
+                 age_ms = wall_ms - cluster_id_created_ms(j->cluster);
   j->seen_voters = 0;
   j->voteless[0] = '\0';
   j->awaits_until_ms = !j->is_told && age_ms < FOUNDING_MS ? j->now_ms + FOUNDING_MS - age_ms : 0;

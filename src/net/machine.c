@@ -183,7 +183,7 @@ static void look_at_heap(struct memory_watch *w, uint64_t left, uint64_t now_ms)
   /* Pages that were given back are free to malloc as well. So this counts the resident bytes that nobody
    * uses. */
   const struct mallinfo2 heap = mallinfo2();
-  const uint64_t used = heap.uordblks + heap.hblkhd + slab_used_bytes() + slab_free_bytes() + CODE_BYTES;
+  const uint64_t used = heap.uordblks + heap.hblkhd + slab_used_bytes() + slab_unused_bytes() + CODE_BYTES;
   w->heap_free = w->own_bytes > used ? w->own_bytes - used : 0;
   uint64_t trim_from = max / 32;
   if (trim_from < TRIM_BYTES_MIN) trim_from = TRIM_BYTES_MIN;
@@ -235,7 +235,7 @@ bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
   w->mapped_bytes = w->virtual_bytes;
   look_at_heap(w, left, now_ms);
   w->max_bytes = own + left;
-  w->left_bytes = memory_usable_bytes(w->max_bytes, left, w->heap_free + slab_free_bytes() / 4 * 3);
+  w->left_bytes = memory_usable_bytes(w->max_bytes, left, w->heap_free + slab_unused_bytes() / 4 * 3);
   return true;
 }
 

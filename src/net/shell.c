@@ -244,7 +244,7 @@ static void turn(struct shell *shell) {
     streams_tell_drained(shell);
     if (shell->exiting || !shell->stepped) break;
   }
-  const bool returns_memory = slab_throttle_returns();
+  const bool returns_memory = slab_release_empty_slabs();
   if (!shell->exiting && (shell->stepped || returns_memory))
     uv_idle_start(&shell->again, on_again);
   else

@@ -6,7 +6,7 @@ static uint64_t now_us(const struct node *node) {
   return measures_now_us(node->options.measures, node->outbox.now_ms);
 }
 
-static void forget_batches(struct progress *progress) {
+static void clear_timed_batches(struct progress *progress) {
   while (progress->batches.n > 0) queue_pop(&progress->batches);
   progress->shown.pending = 0;
 }
@@ -17,7 +17,7 @@ void commit_latency_on_step(struct node *node, const struct coracle_raft_effects
   struct api_progress *metrics = &node->progress.shown;
   if (node->leaders.role != CORACLE_RAFT_LEADER) {
     /* A former leader's batches are not measured, because the next leader may discard them. */
-    if (batches->n > 0) forget_batches(&node->progress);
+    if (batches->n > 0) clear_timed_batches(&node->progress);
     return;
   }
   if (persist->entries_n > 0) {
@@ -48,6 +48,6 @@ void commit_latency_on_persisted(struct node *node, uint64_t sequence) {
 }
 
 void commit_latency_on_log_discarded(struct node *node) {
-  forget_batches(&node->progress);
+  clear_timed_batches(&node->progress);
   node->progress.shown.committed_before += node->view.commit; /* so that the metric never decreases */
 }

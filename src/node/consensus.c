@@ -352,7 +352,7 @@ static uint64_t members_protocol(struct node *node, const struct join_situation 
 static void establish_founding_protocol(struct node *node, const struct join_situation *s) {
   uint64_t founder = cluster_id_protocol(join_cluster(node->join));
   if (node->options.founded_by_older && founder >= PROTOCOL_RAISE) founder = PROTOCOL_RAISE - 1;
-  const bool can_raise = protocol_is_raisable(founder);
+  const bool can_raise = protocol_is_valid_upgrade(founder);
   const bool takes_writes = s->member && join_writes_stopped(node->join, s) == NULL;
   const uint32_t voters = coracle_raft_configuration_voters(s->configuration);
   const uint64_t members = takes_writes && s->raft.configuration_committed ? members_protocol(node, s) : 0;
@@ -564,7 +564,7 @@ bool consensus_settle(struct node *node) {
     any = true;
   }
   while (tend_snapshots(node)) any = true;
-  any = resources_report(node) || any;
+  any = resources_report_to_leader(node) || any;
   any = integrity_check_hashes(node) || any;
   any = answer_results(node) || any;
   if (clients_have_work(node->clients) || clients_wait_for_leader(node->clients)) {

@@ -43,7 +43,7 @@ struct node_settings {
   uint64_t compact_bytes;  /* of log since the last snapshot, at least, when the next is taken; 0: 64 MiB */
   uint64_t connections_max;
   enum api_follower_writes follower_writes;
-  const char *cors_origins; /* valid for api_origins_fault(); NULL: none; copied */
+  const char *cors_origins; /* valid for api_origins_validate(); NULL: none; copied */
   bool has_tls; /* it has a certificate: its HTTP port speaks TLS too, and its URLs begin with https:// */
 };
 

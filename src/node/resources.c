@@ -86,7 +86,7 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
 
 /* ---- Disk ---- */
 
-bool resources_report(struct node *node) {
+bool resources_report_to_leader(struct node *node) {
   const enum storage_condition before = node->logged.storage;
   enum storage_condition condition = shortage_of_storage(node);
   const bool changed = condition != before;

@@ -23,7 +23,7 @@ static void add_damage(struct directory_report *report, const char *sentence) {
 
 /* ---- Listing files ---- */
 
-struct names {
+struct file_names {
   char (*at)[FILES_NAME_BYTES_MAX];
   size_t n;
   const char *folder;
@@ -31,7 +31,7 @@ struct names {
 
 static int add_name(void *argument, const char *name) {
   enum { NAMES_MAX = 100000 };
-  struct names *names = argument;
+  struct file_names *names = argument;
   if (names->n == NAMES_MAX) return -EMFILE;
   names->at = memory_realloc(names->at, (names->n + 1) * sizeof names->at[0]);
   const bool in_folder = *names->folder != '\0';
@@ -45,9 +45,9 @@ static int compare_names(const void *a, const void *b) {
 
 /* Lists the files in a folder, sorted by name. A missing subfolder counts as empty, because a starting node
  * creates it. */
-static int list(const struct scanner *scanner, const char *folder, struct names *names,
-                struct disk_fault *fault) {
-  *names = (struct names){.folder = folder};
+static int list_folder(const struct scanner *scanner, const char *folder, struct file_names *names,
+                       struct disk_fault *fault) {
+  *names = (struct file_names){.folder = folder};
   int error = scanner->files->list(scanner->files->context, folder, add_name, names);
   if (names->n > 0) qsort(names->at, names->n, sizeof names->at[0], compare_names);
   if (error == 0 || (error == -ENOENT && *folder != '\0')) return 0;
@@ -57,7 +57,7 @@ static int list(const struct scanner *scanner, const char *folder, struct names 
 
 /* Adds the file to the report's totals and returns its size. Returns 0 if the file cannot be opened; the
  * checks that need the file report that. */
-static uint64_t count_file(const struct scanner *scanner, const char *name) {
+static uint64_t add_file_size(const struct scanner *scanner, const char *name) {
   const struct files *files = scanner->files;
   const int file = files->open(files->context, name, FILES_READ);
   if (file < 0) return 0;
@@ -69,24 +69,24 @@ static uint64_t count_file(const struct scanner *scanner, const char *name) {
   return (uint64_t)size;
 }
 
-static void add_other(const struct scanner *scanner, const char *name, const char *description) {
+static void add_unknown_file(const struct scanner *scanner, const char *name, const char *description) {
   struct directory_report *report = scanner->report;
   report->others = memory_realloc(report->others, (report->others_n + 1) * sizeof report->others[0]);
   struct scanned_other *other = &report->others[report->others_n++];
-  *other = (struct scanned_other){.bytes = count_file(scanner, name), .description = description};
+  *other = (struct scanned_other){.bytes = add_file_size(scanner, name), .description = description};
   strcpy(other->name, name);
 }
 
 /* ---- The metadata files, meta-1 and meta-2 ---- */
 
-static void scan_metas(const struct scanner *scanner) {
+static void scan_meta_files(const struct scanner *scanner) {
   struct directory_report *report = scanner->report;
   struct disk_fault fault;
   bool readable = true;
   int harmless_n; /* required by meta_newest() but unused: damaged copies are reported below */
   for (int i = 0; i < 2; i++) {
     int error = meta_look(scanner->files, i, &report->metas[i], &fault);
-    if (report->metas[i].exists) count_file(scanner, meta_name(i));
+    if (report->metas[i].exists) add_file_size(scanner, meta_name(i));
     if (error == 0) continue;
     readable = false;
     add_damage(report, fault.text);
@@ -109,7 +109,7 @@ static void scan_metas(const struct scanner *scanner) {
 
 /* Returns true if the file is not of the directory's current generation, so a node would not use it. It dates
  * from before a recovery, or is the snapshot of a recovery that was interrupted. */
-static bool is_left_over(const struct directory_report *report, const struct stamp *stamp) {
+static bool is_from_old_identity(const struct directory_report *report, const struct stamp *stamp) {
   return report->meta_known && stamp->generation != report->meta.stamp.generation;
 }
 
@@ -149,10 +149,10 @@ static void scan_segment(const struct scanner *scanner, const char *name) {
   *segment = (struct scanned_segment){0};
   strcpy(segment->name, name);
   struct segment_scanner at = {scanner, segment};
-  count_file(scanner, name);
+  add_file_size(scanner, name);
   const struct segment_visitor visitor = {.record = scan_record, .argument = &at};
   int error = segment_read(scanner->files, name, &visitor, &segment->scan, &fault);
-  segment->left_over = segment->scan.header_good && is_left_over(report, &segment->scan.header.stamp);
+  segment->left_over = segment->scan.header_good && is_from_old_identity(report, &segment->scan.header.stamp);
   if (error == 0 && segment->scan.ending != SEGMENT_DAMAGED) return;
   segment->damaged = true;
   if (!segment->left_over) add_damage(report, fault.text);
@@ -168,13 +168,13 @@ static void scan_snapshot(const struct scanner *scanner, const char *name) {
   report->snapshots =
       memory_realloc(report->snapshots, (report->snapshots_n + 1) * sizeof report->snapshots[0]);
   struct scanned_snapshot *snapshot = &report->snapshots[report->snapshots_n++];
-  *snapshot = (struct scanned_snapshot){.file_bytes = count_file(scanner, name)};
+  *snapshot = (struct scanned_snapshot){.file_bytes = add_file_size(scanner, name)};
   strcpy(snapshot->name, name);
   int error = snapshot_reader_open(scanner->files, name, &reader, &fault);
   if (error == 0) {
     snapshot->header_good = true;
     snapshot->snapshot = *snapshot_reader_of(reader);
-    snapshot->left_over = is_left_over(report, snapshot_reader_stamp(reader));
+    snapshot->left_over = is_from_old_identity(report, snapshot_reader_stamp(reader));
     error = state_read_image(reader, name, scanner->key, &store, &fault);
     snapshot_reader_free(reader);
   }
@@ -201,15 +201,15 @@ static void scan_snapshot(const struct scanner *scanner, const char *name) {
 static void scan_folder(const struct scanner *scanner, const char *folder,
                         void (*scan_file)(const struct scanner *, const char *name), const char *other,
                         const char *description) {
-  struct names names;
+  struct file_names names;
   struct disk_fault fault;
-  if (list(scanner, folder, &names, &fault) != 0) add_damage(scanner->report, fault.text);
+  if (list_folder(scanner, folder, &names, &fault) != 0) add_damage(scanner->report, fault.text);
   for (size_t i = 0; i < names.n; i++) {
     const char *name = names.at[i], *last = strrchr(name, '/') + 1;
     if (strlen(last) == 16 && strspn(last, "0123456789abcdef") == 16)
       scan_file(scanner, name);
     else
-      add_other(scanner, name, strcmp(last, other) == 0 ? description : "not a Coracle file");
+      add_unknown_file(scanner, name, strcmp(last, other) == 0 ? description : "not a Coracle file");
   }
   free(names.at);
 }
@@ -221,16 +221,16 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
   struct directory_report *report = memory_zalloc(sizeof *report);
   const struct scanner scanner = {files, key, report};
   const struct disk_options options = {.fresh_id = 1};
-  struct names root;
+  struct file_names root;
   struct disk *disk;
   struct store *store;
-  const int error = list(&scanner, "", &root, fault);
+  const int error = list_folder(&scanner, "", &root, fault);
   if (error != 0) {
     free(root.at);
     directory_report_free(report);
     return error;
   }
-  scan_metas(&scanner);
+  scan_meta_files(&scanner);
   scan_folder(&scanner, "log", scan_segment, "spare", "the next log segment, preallocated");
   scan_folder(&scanner, "snapshot", scan_snapshot, "incoming", "an incomplete snapshot, not in use");
   for (size_t i = 0; i < root.n; i++) {
@@ -239,13 +239,13 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
         strcmp(name, "snapshot") == 0)
       continue;
     if (strcmp(name, "lock") == 0 || strcmp(name, "commit") == 0 || strcmp(name, "acknowledged") == 0)
-      count_file(&scanner, name); /* disk_read() below checks their content */
+      add_file_size(&scanner, name); /* disk_read() below checks their content */
     else if (strcmp(name, "meta-new") == 0)
-      add_other(&scanner, name, "left over from an interrupted first start");
+      add_unknown_file(&scanner, name, "left over from an interrupted first start");
     else if (strcmp(name, "acknowledged-new") == 0)
-      add_other(&scanner, name, "left over from an interrupted write");
+      add_unknown_file(&scanner, name, "left over from an interrupted write");
     else
-      add_other(&scanner, name, "not a Coracle file");
+      add_unknown_file(&scanner, name, "not a Coracle file");
   }
   free(root.at);
 

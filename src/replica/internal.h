@@ -194,7 +194,7 @@ struct cluster_protocol {
 };
 
 /* To be called for each entry that is appended to the log. */
-void protocol_note_entry(struct replica *, const struct coracle_raft_entry *);
+void protocol_track_entry(struct replica *, const struct coracle_raft_entry *);
 /* To be called after the log was truncated, or the store was replaced. */
 void protocol_rescan_log(struct replica *);
 

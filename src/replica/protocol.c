@@ -15,11 +15,11 @@ static uint64_t higher(uint64_t a, uint64_t b) {
   return a > b ? a : b;
 }
 
-static uint64_t raised_version(const struct replica *r) {
+static uint64_t version_from_log(const struct replica *r) {
   return higher(r->protocol.logged, r->protocol.queued);
 }
 
-static uint64_t derived_version(const struct replica *r) {
+static uint64_t version_from_features(const struct replica *r) {
   struct store_index index;
   if (r->has_tokens) return PROTOCOL_TOKENS;
   if (store_clock_ms(r->store) != 0 || r->expiry.is_proposed) return PROTOCOL_EXPIRY;
@@ -27,8 +27,8 @@ static uint64_t derived_version(const struct replica *r) {
 }
 
 uint64_t replica_protocol(const struct replica *r) {
-  const uint64_t version = higher(raised_version(r), r->protocol.assumed);
-  return version != 0 ? version : derived_version(r);
+  const uint64_t version = higher(version_from_log(r), r->protocol.assumed);
+  return version != 0 ? version : version_from_features(r);
 }
 
 void replica_assume_protocol(struct replica *r, uint64_t version) {
@@ -36,7 +36,7 @@ void replica_assume_protocol(struct replica *r, uint64_t version) {
 }
 
 void replica_raise_protocol(struct replica *r, uint64_t version) {
-  if (version < PROTOCOL_RAISE || version <= raised_version(r)) return;
+  if (version < PROTOCOL_RAISE || version <= version_from_log(r)) return;
   const struct command raise = {.type = COMMAND_RAISE_PROTOCOL, .protocol = version};
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&raise));
   if (entry == NULL) memory_exhausted();
@@ -49,7 +49,7 @@ bool replica_has_queued_raise(const struct replica *r) {
   return r->protocol.queued != 0;
 }
 
-void protocol_note_entry(struct replica *r, const struct coracle_raft_entry *entry) {
+void protocol_track_entry(struct replica *r, const struct coracle_raft_entry *entry) {
   struct command command;
   struct command_once once;
   bool has_once;
@@ -64,5 +64,5 @@ void protocol_rescan_log(struct replica *r) {
   const struct coracle_raft_entry *entry;
   r->protocol.logged = store_protocol(r->store);
   for (uint64_t index = r->applied + 1; (entry = coracle_raft_entry_at(r->raft, index)) != NULL; index++)
-    protocol_note_entry(r, entry);
+    protocol_track_entry(r, entry);
 }

@@ -325,7 +325,7 @@ void replica_carry_out(struct replica *r) {
   const struct coracle_raft_persist *persist = &effects->persist;
   note_established(r, persist->truncate_from, persist->entries, persist->entries_n);
   if (persist->truncate_from != 0) protocol_rescan_log(r);
-  for (size_t i = 0; i < persist->entries_n; i++) protocol_note_entry(r, persist->entries[i]);
+  for (size_t i = 0; i < persist->entries_n; i++) protocol_track_entry(r, persist->entries[i]);
   r->committed = effects->commit_index;
   if (effects->role_changed) {
     struct coracle_raft_status status;
@@ -377,10 +377,10 @@ int replica_restore(struct replica *r, const struct coracle_raft_restored *resto
     /* The store learns what was deleted before the image, as far as the log goes back. If the entries end
      * before the snapshot, there is a gap, and the core keeps none of them. */
     if (n > 0 && entries[0]->index <= end && entries[n - 1]->index >= end) {
-      store_recall_from(r->store, entries[0]->index - 1);
+      store_rebuild_deletions_from(r->store, entries[0]->index - 1);
       for (size_t i = 0; i < n && entries[i]->index <= end; i++)
         if (entries[i]->type == CORACLE_RAFT_COMMAND)
-          store_recall(r->store, entries[i]->index, entries[i]->data, entries[i]->bytes);
+          store_rebuild_deletions(r->store, entries[i]->index, entries[i]->data, entries[i]->bytes);
     }
   }
   note_established(r, 0, entries, n);

@@ -203,7 +203,7 @@ int store_apply(struct store *store, uint64_t index, const void *command, size_t
   if (error != 0) return error;
   assert(index > store->revision); /* each entry is applied once, in log order */
 
-  if (!has_once || !store_replay(store, &once, c.shared_key, &r)) {
+  if (!has_once || !store_replay_outcome(store, &once, c.shared_key, &r)) {
     /* The clock is advanced first, because the command's times to live count from its own timestamp. */
     const uint64_t before_ms = store_clock_ms(store);
     if (c.clock_ms > before_ms) store_set_clock(store, c.clock_ms);

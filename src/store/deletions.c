@@ -78,7 +78,8 @@ bool deletions_at(const struct deletions *d, uint64_t number, struct deletion *d
   return true;
 }
 
-bool deletions_have(const struct deletions *d, uint64_t revision, struct slice collection, struct slice id) {
+bool deletions_contain(const struct deletions *d, uint64_t revision, struct slice collection,
+                       struct slice id) {
   struct deletion deletion;
   for (uint64_t number = deletions_after(d, revision - 1);
        deletions_at(d, number, &deletion) && deletion.revision == revision; number++)
@@ -95,20 +96,20 @@ void store_limit_deletions(struct store *store, size_t max) {
   store->deletions.max = max;
 }
 
-void store_recall_from(struct store *store, uint64_t revision) {
+void store_rebuild_deletions_from(struct store *store, uint64_t revision) {
   deletions_close(&store->deletions);
   store->deletions.since = revision;
 }
 
-void store_recall(struct store *store, uint64_t index, const void *command, size_t bytes) {
+void store_rebuild_deletions(struct store *store, uint64_t index, const void *command, size_t bytes) {
   struct command c;
   struct command_once once;
   bool has_once;
   struct store_result first = {0};
   if (command_decode(command, bytes, &c, &once, &has_once) != 0) return;
-  if (has_once && !store_replay(store, &once, c.shared_key, &first)) {
+  if (has_once && !store_replay_outcome(store, &once, c.shared_key, &first)) {
     /* The idempotency key was evicted, so the entry's effect is unknown. Restart the history after it. */
-    store_recall_from(store, index);
+    store_rebuild_deletions_from(store, index);
     return;
   }
   if (has_once && first.revision != index) return; /* this entry was a retry, and deleted nothing */

@@ -292,7 +292,7 @@ static int read_key(struct image_decoder *d) {
   if (!key_decode(d->head, &key)) return CORACLE_EMALFORMED;
   if (key.revision <= d->last_key || key.revision > d->store->revision) return CORACLE_EMALFORMED;
   if (store_find_key(d->store, key.once.key, &known)) return CORACLE_EMALFORMED;
-  store_remember(d->store, d->head);
+  store_add_idempotency_key(d->store, d->head);
   d->last_key = key.revision;
   return 0;
 }
@@ -305,7 +305,7 @@ static int read_clock_and_indexes(struct image_decoder *d) {
   }
   if (d->has_protocol) {
     const uint64_t version = get_u64(&r), revision = get_u64(&r);
-    if (!protocol_is_raisable(version) || revision == 0 || revision > d->store->revision)
+    if (!protocol_is_valid_upgrade(version) || revision == 0 || revision > d->store->revision)
       return CORACLE_EMALFORMED;
     store_raise_protocol(d->store, version, revision);
   }
@@ -366,7 +366,7 @@ int image_decoder_finish(struct image_decoder *d, struct store **store) {
     return CORACLE_EMALFORMED;
   if (store_keys(d->store) != d->keys || d->rest.n != d->rest_bytes) return CORACLE_EMALFORMED;
   if (!state_hash_equal(store_state_hash(d->store), d->state_hash)) return CORACLE_EMALFORMED;
-  store_recall_from(d->store, store_revision(d->store));
+  store_rebuild_deletions_from(d->store, store_revision(d->store));
   *store = d->store;
   d->store = NULL;
   return 0;

@@ -235,30 +235,30 @@ enum {
 /* All zero but for the hash key: none. Keys are numbered from 0 on. */
 struct keys {
   uint8_t hash_key[STORE_HASH_KEY_BYTES];
-  struct keys_table *table; /* owned; NULL until the first key comes */
+  struct idempotency_table *table; /* owned; NULL until the first key comes */
   uint64_t first, end;      /* numbers of the oldest that is kept, and one past the newest */
 };
 /* Drops all keys in slices of about so many chunks. Returns whether that is done. */
-MUST_CHECK bool keys_free_some(struct keys *, size_t chunks);
+MUST_CHECK bool keys_free_step(struct keys *, size_t chunks);
 
 /* False: no command can have left such a key, by its outcome. The caller checks the revision. */
 MUST_CHECK bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *);
 /* Remembers a key that is not there yet, and forgets the oldest if that makes one too many. */
-void store_remember(struct store *, const uint8_t bytes[KEY_BYTES]);
+void store_add_idempotency_key(struct store *, const uint8_t bytes[KEY_BYTES]);
 void keys_remember_result(struct store *, const struct command_once *, const struct store_result *);
 /* Whether an operation with this outcome makes its transaction fail. */
 bool outcome_is_failure(enum store_outcome);
 
 /* The keys as of one moment. All zero: none. */
 struct keys_view {
-  struct keys_chunk **chunks; /* owned, with a reference to each */
+  struct idempotency_chunk **chunks; /* owned, with a reference to each */
   size_t chunks_n;
   size_t skipped; /* keys of the first chunk that were dropped already */
   uint64_t n;     /* keys */
 };
-struct keys_view keys_share(const struct keys *);
+struct keys_view keys_take_view(const struct keys *);
 /* Releases it in slices of about so many chunks. Returns whether that is done. */
-MUST_CHECK bool keys_view_free_some(struct keys_view *, size_t chunks);
+MUST_CHECK bool keys_view_free_step(struct keys_view *, size_t chunks);
 /* The bytes of the i-th key from the oldest. */
 const uint8_t *keys_view_at(const struct keys_view *, uint64_t i);
 

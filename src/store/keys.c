@@ -29,7 +29,7 @@ enum { KEYS_CHUNKS = 1024, SLOTS = KEYS_CHUNKS * KEYS_PER_CHUNK, BUCKETS = SLOTS
 _Static_assert(STORE_KEYS_MAX <= SLOTS - KEYS_PER_CHUNK, "the oldest and the newest chunk must not overlap");
 _Static_assert((BUCKETS & (BUCKETS - 1)) == 0, "a bucket is taken from the low bits");
 
-struct keys_chunk {
+struct idempotency_chunk {
   uint32_t references; /* reference count: one for the table, and one for each snapshot view */
   struct key_entry {
     uint8_t bytes[KEY_BYTES];
@@ -38,8 +38,8 @@ struct keys_chunk {
 };
 _Static_assert(sizeof(struct key_entry) == 64, "an entry fills one cache line");
 
-struct keys_table {
-  struct keys_chunk *chunks[KEYS_CHUNKS]; /* indexed by slot / KEYS_PER_CHUNK */
+struct idempotency_table {
+  struct idempotency_chunk *chunks[KEYS_CHUNKS]; /* indexed by slot / KEYS_PER_CHUNK */
   /* The hash buckets, in blocks that are allocated on first use. A bucket holds 1 + the slot of its newest
    * key. */
   uint32_t *blocks[BUCKETS / BLOCK_BUCKETS];
@@ -58,7 +58,7 @@ static uint32_t bucket_of(const struct keys *keys, const uint8_t digest[COMMAND_
   return low & (BUCKETS - 1);
 }
 
-static void chunk_unref(struct keys_chunk *chunk) {
+static void chunk_unref(struct idempotency_chunk *chunk) {
   assert(chunk->references > 0);
   if (--chunk->references == 0) free(chunk);
 }
@@ -100,7 +100,7 @@ static void forget_oldest_key(struct keys *keys) {
   if (keys->first % KEYS_PER_CHUNK == 0) chunk_unref(keys->table->chunks[slot / KEYS_PER_CHUNK]);
 }
 
-void store_remember(struct store *store, const uint8_t bytes[KEY_BYTES]) {
+void store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTES]) {
   struct keys *keys = &store->keys;
   if (store_keys(store) == STORE_KEYS_MAX) {
     state_hash_subtract(&store->state_hash, state_hash_of(entry_at(keys, keys->first)->bytes, KEY_BYTES));
@@ -111,7 +111,7 @@ void store_remember(struct store *store, const uint8_t bytes[KEY_BYTES]) {
   const uint32_t slot = (uint32_t)(keys->end % SLOTS);
   if (keys->table == NULL) keys->table = memory_zalloc(sizeof *keys->table);
   if (slot % KEYS_PER_CHUNK == 0) {
-    struct keys_chunk *chunk = memory_alloc(sizeof *chunk);
+    struct idempotency_chunk *chunk = memory_alloc(sizeof *chunk);
     chunk->references = 1;
     keys->table->chunks[slot / KEYS_PER_CHUNK] = chunk;
   }
@@ -131,7 +131,7 @@ static void chunk_range(const struct keys *keys, uint64_t *from, uint64_t *to) {
   *to = (keys->end + KEYS_PER_CHUNK - 1) / KEYS_PER_CHUNK;
 }
 
-bool keys_free_some(struct keys *keys, size_t chunks) {
+bool keys_free_step(struct keys *keys, size_t chunks) {
   uint64_t from, to;
   if (keys->table == NULL) return true;
   for (chunk_range(keys, &from, &to); from < to; from++) {
@@ -148,14 +148,14 @@ bool keys_free_some(struct keys *keys, size_t chunks) {
 
 /* ---- Views of the keys, for snapshots ---- */
 
-struct keys_view keys_share(const struct keys *keys) {
+struct keys_view keys_take_view(const struct keys *keys) {
   struct keys_view view = {0};
   uint64_t from, to;
   if (keys->first == keys->end) return view;
   chunk_range(keys, &from, &to);
-  view.chunks = memory_alloc((size_t)(to - from) * sizeof(struct keys_chunk *));
+  view.chunks = memory_alloc((size_t)(to - from) * sizeof(struct idempotency_chunk *));
   for (; from < to; from++) {
-    struct keys_chunk *chunk = keys->table->chunks[from % KEYS_CHUNKS];
+    struct idempotency_chunk *chunk = keys->table->chunks[from % KEYS_CHUNKS];
     assert(chunk->references > 0 && chunk->references < UINT32_MAX);
     chunk->references++;
     view.chunks[view.chunks_n++] = chunk;
@@ -165,7 +165,7 @@ struct keys_view keys_share(const struct keys *keys) {
   return view;
 }
 
-bool keys_view_free_some(struct keys_view *view, size_t chunks) {
+bool keys_view_free_step(struct keys_view *view, size_t chunks) {
   while (view->chunks_n > 0) {
     if (chunks-- == 0) return false;
     chunk_unref(view->chunks[--view->chunks_n]);
@@ -191,7 +191,7 @@ void keys_remember_result(struct store *store, const struct command_once *once,
   at = write_uint(at, result->outcome, 1);
   at = write_uint(at, result->failed_outcome, 1);
   write_uint(at, result->failed, 2);
-  store_remember(store, key);
+  store_add_idempotency_key(store, key);
 }
 
 static bool is_same_request(const struct store_key *first, const struct command_once *once) {
@@ -209,8 +209,8 @@ static bool find_first_try(const struct store *store, const struct command_once 
   return (raised_at == 0 || first->revision < raised_at) && is_same_request(first, once);
 }
 
-bool store_replay(const struct store *store, const struct command_once *once, const uint8_t *shared_key,
-                  struct store_result *result) {
+bool store_replay_outcome(const struct store *store, const struct command_once *once,
+                          const uint8_t *shared_key, struct store_result *result) {
   struct store_key first;
   if (!find_first_try(store, once, shared_key, &first)) return false;
   if (!is_same_request(&first, once)) {

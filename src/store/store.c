@@ -19,7 +19,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
 }
 
 bool store_free_some(struct store *store, size_t records) {
-  if (!keys_free_some(&store->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
+  if (!keys_free_step(&store->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
   if (!member_indexes_free_some(&store->indexes, records)) return false;
   if (!index_free_some(&store->expiring.entries, records)) return false;
   if (!index_free_some(&store->index, records)) return false;

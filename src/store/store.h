@@ -244,8 +244,8 @@ struct store_key {
 bool store_find_key(const struct store *, const uint8_t key[COMMAND_DIGEST_BYTES], struct store_key *);
 /* Returns whether a command with this key was applied before. If so, *result gets the original outcome, or
  * STORE_KEY_REUSED if the request differs. `shared_key` is as in struct command, and may be NULL. */
-bool store_replay(const struct store *, const struct command_once *, const uint8_t *shared_key,
-                  struct store_result *result);
+bool store_replay_outcome(const struct store *, const struct command_once *, const uint8_t *shared_key,
+                          struct store_result *result);
 uint64_t store_keys(const struct store *);
 
 /* ---- Deletions ---- */
@@ -253,7 +253,7 @@ uint64_t store_keys(const struct store *);
 /* The newest deletions, in log order: a deleted document leaves no trace among the others, so readers that
  * follow changes learn of it here (watch/tail.h). Each node remembers them for itself. They are no part of
  * the replicated state, of its hash or of an image. A store that was made from an image knows the deletions
- * after it, and those before it that store_recall() was told. */
+ * after it, and those before it that store_rebuild_deletions() was told. */
 struct deletion {
   uint64_t revision;
   struct slice collection, id; /* no id: the whole collection was dropped */
@@ -287,14 +287,14 @@ uint64_t deletions_after(const struct deletions *, uint64_t revision);
 /* False: there is none of that number yet, or it is forgotten. Borrowed until the next deletion is added. */
 bool deletions_at(const struct deletions *, uint64_t number, struct deletion *);
 /* Whether this very deletion is remembered. */
-bool deletions_have(const struct deletions *, uint64_t revision, struct slice collection, struct slice id);
+bool deletions_contain(const struct deletions *, uint64_t revision, struct slice collection, struct slice id);
 
 /* The store remembers at most `max` deletions; 0: as many as there is room for. */
 void store_limit_deletions(struct store *, size_t max);
 /* For a store that was just made from an image: the caller will tell all deletions after that revision with
- * store_recall(), before anything is applied. The revision is at most that of the image. */
-void store_recall_from(struct store *, uint64_t revision);
+ * store_rebuild_deletions(), before anything is applied. The revision is at most that of the image. */
+void store_rebuild_deletions_from(struct store *, uint64_t revision);
 /* Remembers the deletions of a log entry from before the image. Entries come in log order. */
-void store_recall(struct store *, uint64_t index, const void *command, size_t bytes);
+void store_rebuild_deletions(struct store *, uint64_t index, const void *command, size_t bytes);
 
 #endif

@@ -22,7 +22,7 @@ static struct store_view *take(const struct store *store, bool with_member_entri
 
 struct store_view *store_view_take(const struct store *store) {
   struct store_view *view = take(store, false);
-  view->keys = keys_share(&store->keys);
+  view->keys = keys_take_view(&store->keys);
   return view;
 }
 
@@ -31,7 +31,7 @@ struct store_view *store_view_take_documents(const struct store *store) {
 }
 
 bool store_view_free_some(struct store_view *view, size_t records) {
-  if (!keys_view_free_some(&view->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
+  if (!keys_view_free_step(&view->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
   if (!member_indexes_free_some(&view->indexes, records)) return false;
   if (!index_free_some(&view->index, records)) return false;
   free(view);

@@ -22,8 +22,8 @@ void tail_open(struct tail *t, struct slice collections, uint64_t index, bool re
 /* Returns the first watched collection starting at `name`; .at is NULL if there is none. */
 static struct slice followed_from(const struct tail *t, struct slice name) {
   struct slice rest = t->collections, followed;
-  if (rest.at == NULL) return t->grant != NULL ? grant_from(t->grant, name) : name;
-  while (names_next(&rest, &followed))
+  if (rest.at == NULL) return t->grant != NULL ? grant_first_name_from(t->grant, name) : name;
+  while (collection_list_next(&rest, &followed))
     if (slice_compare(followed, name) >= 0) return followed;
   return (struct slice){0};
 }
@@ -38,7 +38,7 @@ struct walk {
   uint64_t since, end;             /* reports revisions after `since`; the log then continues after `end` */
   uint64_t deletion;               /* sequence number of the next deletion to report */
   bool resets, has_reset;          /* whether a reset is needed, and whether it was already reported */
-  struct store_record *const *run; /* the next documents; valid until tail_rest() */
+  struct store_record *const *run; /* the next documents; valid until tail_drop_pointers() */
   size_t run_n;                    /* number of documents in `run` */
   uint8_t collection_bytes;        /* length of the saved collection name in `names`; 0 at the start */
   uint16_t id_bytes;               /* length of the saved id after it; 0 at the start of a collection */
@@ -55,7 +55,7 @@ void tail_reset(struct tail *t) {
   t->resets = true;
 }
 
-void tail_rest(struct tail *t) {
+void tail_drop_pointers(struct tail *t) {
   t->entry = NULL;
   if (t->walk != NULL) t->walk->run_n = 0;
 }
@@ -184,12 +184,12 @@ static bool find_change(const struct tail *t, const struct command *operation, c
     return change->record != NULL && change->record->revision == revision;
   case COMMAND_DELETE:
     change->type = CHANGE_DELETED;
-    return deletions_have(store_deletions(store), revision, operation->collection, operation->id) &&
+    return deletions_contain(store_deletions(store), revision, operation->collection, operation->id) &&
            store_get(store, operation->collection, operation->id) == NULL;
   case COMMAND_DROP:
     change->type = CHANGE_DROPPED;
     change->id = (struct slice){0};
-    return deletions_have(store_deletions(store), revision, operation->collection, change->id);
+    return deletions_contain(store_deletions(store), revision, operation->collection, change->id);
   default:
     return false;
   }
@@ -234,7 +234,7 @@ enum tail_result tail_next(struct tail *t, const struct replica *replica, size_t
     }
     if (t->entry == NULL) {
       if (t->step == 0 && t->watcher != NULL)
-        t->index = watchers_quiet_until(t->watchers, t->watcher, t->index);
+        t->index = watchers_skippable_index(t->watchers, t->watcher, t->index);
       if (t->index == replica_applied(replica)) return TAIL_END;
       if (*budget == 0) return TAIL_MORE;
       const struct coracle_raft_entry *entry = replica_applied_entry(replica, t->index + 1);

@@ -12,7 +12,7 @@
  * needs, the tail reports a reset and then all documents.
  *
  *     while (tail_next(&tail, replica, &budget, &change) == TAIL_CHANGE) ...
- *     tail_rest(&tail);       // before the next entry is applied */
+ *     tail_drop_pointers(&tail);       // before the next entry is applied */
 #ifndef CORACLE_WATCH_TAIL_H
 #define CORACLE_WATCH_TAIL_H
 
@@ -30,8 +30,8 @@ enum change_type {
 struct change {
   enum change_type type;
   uint64_t revision;
-  struct slice collection, id; /* name the changed document; valid until tail_rest() */
-  struct store_record *record; /* the written document; valid until tail_rest() */
+  struct slice collection, id; /* name the changed document; valid until tail_drop_pointers() */
+  struct store_record *record; /* the written document; valid until tail_drop_pointers() */
   bool is_first;               /* this is the document's first report after a reset */
 };
 
@@ -47,7 +47,7 @@ struct tail {
   /* Optional: the watchers know which log entries changed which collections, so the rest are skipped. */
   const struct watchers *watchers;
   const struct watcher *watcher;
-  /* The entry that is being read, and its decoded command. They are valid until tail_rest(). */
+  /* The entry that is being read, and its decoded command. They are valid until tail_drop_pointers(). */
   const struct coracle_raft_entry *entry;
   struct command command;
   struct slice operations;
@@ -67,6 +67,6 @@ enum tail_result {
 };
 enum tail_result tail_next(struct tail *, const struct replica *, size_t *budget, struct change *);
 /* Drops the tail's pointers into the log and the store. Call this before the next log entry is applied. */
-void tail_rest(struct tail *);
+void tail_drop_pointers(struct tail *);
 
 #endif

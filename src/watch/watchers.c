@@ -24,15 +24,15 @@ struct topic {
   uint64_t touched[TOUCHED_MAX]; /* log indexes of the latest changes to the topic, newest first */
   uint64_t known_from;           /* `touched` lists every change after this log index */
   struct list unions;            /* the sets that contain this collection, linked by part.link */
-  struct part *parts;            /* the collections of a set; NULL for a single collection; owned */
+  struct topic_part *parts;      /* the collections of a set; NULL for a single collection; owned */
   size_t bucket, name_n;
   char name[];
 };
 
-struct part {
+struct topic_part {
   struct list_link link; /* links the set into the `unions` list of one of its collections */
   struct topic *whole, *collection;
-  struct part *next;
+  struct topic_part *next;
 };
 
 struct watchers {
@@ -100,7 +100,7 @@ static struct topic *topic_find(const struct watchers *s, struct slice name, siz
 static struct topic *topic_add(struct watchers *s, struct slice name, size_t bucket);
 
 /* Finds or creates the topic, and counts one more watcher for it. */
-static struct topic *topic_join(struct watchers *s, struct slice name) {
+static struct topic *topic_subscribe(struct watchers *s, struct slice name) {
   struct topic *topic = s->all;
   if (name.at != NULL) {
     size_t bucket;
@@ -120,39 +120,40 @@ static struct topic *topic_add(struct watchers *s, struct slice name, size_t buc
   topic->next = s->buckets[bucket];
   s->buckets[bucket] = topic;
   if (memchr(name.at, ',', name.n) == NULL) return topic;
-  for (struct slice collection; names_next(&name, &collection);) {
-    struct part *part = memory_zalloc(sizeof *part);
-    *part = (struct part){.whole = topic, .collection = topic_join(s, collection), .next = topic->parts};
+  for (struct slice collection; collection_list_next(&name, &collection);) {
+    struct topic_part *part = memory_zalloc(sizeof *part);
+    *part = (struct topic_part){
+        .whole = topic, .collection = topic_subscribe(s, collection), .next = topic->parts};
     list_append(&part->collection->unions, &part->link);
     topic->parts = part;
   }
   return topic;
 }
 
-static void topic_leave(struct watchers *s, struct topic *topic) {
+static void topic_unsubscribe(struct watchers *s, struct topic *topic) {
   if (--topic->readers > 0 || topic == s->all) return;
   struct topic **at = &s->buckets[topic->bucket];
   while (*at != topic) at = &(*at)->next;
   *at = topic->next;
-  for (struct part *part; (part = topic->parts) != NULL;) {
+  for (struct topic_part *part; (part = topic->parts) != NULL;) {
     topic->parts = part->next;
     list_remove(&part->link);
-    topic_leave(s, part->collection);
+    topic_unsubscribe(s, part->collection);
     free(part);
   }
   free(topic);
 }
 
-void watchers_leave(struct watchers *s, struct watcher *watcher) {
+void watchers_unregister(struct watchers *s, struct watcher *watcher) {
   struct topic *topic = watcher->topic;
   assert(!list_is_linked(&watcher->link));
   if (topic == NULL) return;
   watcher->topic = NULL;
   s->readers--;
-  topic_leave(s, topic);
+  topic_unsubscribe(s, topic);
 }
 
-uint64_t watchers_quiet_until(const struct watchers *s, const struct watcher *watcher, uint64_t index) {
+uint64_t watchers_skippable_index(const struct watchers *s, const struct watcher *watcher, uint64_t index) {
   const struct topic *topic = watcher->topic;
   uint64_t until = s->seen;
   if (topic == NULL || index < topic->known_from) return index;
@@ -163,7 +164,7 @@ uint64_t watchers_quiet_until(const struct watchers *s, const struct watcher *wa
 /* ---- Sleeping ---- */
 
 /* Inserts the watcher at the free heap position `place`, and sifts it up or down by its deadline. */
-static void heap_put(struct watchers *s, struct watcher *watcher, size_t place) {
+static void heap_place_watcher(struct watchers *s, struct watcher *watcher, size_t place) {
   struct watcher **heap = s->heap;
   for (; place > 1 && heap[place / 2 - 1]->until_ms > watcher->until_ms; place /= 2) {
     heap[place - 1] = heap[place / 2 - 1];
@@ -179,7 +180,7 @@ static void heap_put(struct watchers *s, struct watcher *watcher, size_t place) 
   watcher->place = place;
 }
 
-static void fall_asleep(struct watchers *s, struct watcher *watcher, struct list *list, uint64_t until_ms) {
+static void put_to_sleep(struct watchers *s, struct watcher *watcher, struct list *list, uint64_t until_ms) {
   assert(watcher->place == 0);
   list_append(list, &watcher->link);
   if (s->heap_n == s->heap_capacity) {
@@ -188,26 +189,26 @@ static void fall_asleep(struct watchers *s, struct watcher *watcher, struct list
   }
   watcher->until_ms = until_ms;
   s->heap_n++;
-  heap_put(s, watcher, s->heap_n);
+  heap_place_watcher(s, watcher, s->heap_n);
 }
 
 void watchers_add(struct watchers *s, struct watcher *watcher, struct slice collections, uint64_t index,
                   uint64_t until_ms) {
   if (watcher->topic == NULL) {
     if (s->readers++ == 0) s->seen = index; /* polling starts here for the first watcher */
-    watcher->topic = topic_join(s, collections);
+    watcher->topic = topic_subscribe(s, collections);
   }
-  fall_asleep(s, watcher, &watcher->topic->watchers, until_ms);
+  put_to_sleep(s, watcher, &watcher->topic->watchers, until_ms);
 }
 
-void watchers_add_behind(struct watchers *s, struct watcher *watcher, uint64_t index, uint64_t until_ms) {
+void watchers_await_apply(struct watchers *s, struct watcher *watcher, uint64_t index, uint64_t until_ms) {
   watcher->until_index = index;
   if (index < s->index_min) s->index_min = index;
-  fall_asleep(s, watcher, &s->behind, until_ms);
+  put_to_sleep(s, watcher, &s->behind, until_ms);
 }
 
-void watchers_add_loading(struct watchers *s, struct watcher *watcher, uint64_t until_ms) {
-  fall_asleep(s, watcher, &s->loading, until_ms);
+void watchers_await_log_load(struct watchers *s, struct watcher *watcher, uint64_t until_ms) {
+  put_to_sleep(s, watcher, &s->loading, until_ms);
 }
 
 void watchers_remove(struct watchers *s, struct watcher *watcher) {
@@ -216,18 +217,18 @@ void watchers_remove(struct watchers *s, struct watcher *watcher) {
   if (place == 0) return; /* a woken watcher is no longer in the heap */
   struct watcher *last = s->heap[--s->heap_n];
   watcher->place = 0;
-  if (last != watcher) heap_put(s, last, place);
+  if (last != watcher) heap_place_watcher(s, last, place);
 }
 
 /* ---- Waking ---- */
 
-static void wake(struct watchers *s, struct watcher *watcher) {
+static void wake_watcher(struct watchers *s, struct watcher *watcher) {
   watchers_remove(s, watcher);
   list_append(&s->awake, &watcher->link);
 }
 
 /* Records that the entry `index` changed the topic, and queues the topic for waking. */
-static void touch(struct watchers *s, struct topic *topic, uint64_t index) {
+static void mark_topic_changed(struct watchers *s, struct topic *topic, uint64_t index) {
   if (topic->touched[0] == index) return;
   const uint64_t dropped = topic->touched[TOUCHED_MAX - 1];
   if (dropped > topic->known_from) topic->known_from = dropped;
@@ -236,39 +237,39 @@ static void touch(struct watchers *s, struct topic *topic, uint64_t index) {
   if (!list_is_linked(&topic->woken)) list_append(&s->woken, &topic->woken);
 }
 
-static void touch_collection(struct watchers *s, const struct command *command, uint64_t index) {
+static void mark_collection_changed(struct watchers *s, const struct command *command, uint64_t index) {
   size_t bucket;
   if (command->collection.n == 0 || s->buckets == NULL) return;
   struct topic *topic = topic_find(s, command->collection, &bucket);
   if (topic == NULL || topic->touched[0] == index) return;
-  touch(s, topic, index);
+  mark_topic_changed(s, topic, index);
   for (struct list_link *at = list_first(&topic->unions); at != NULL; at = list_next(&topic->unions, at))
-    touch(s, CONTAINER_OF(at, struct part, link)->whole, index);
+    mark_topic_changed(s, CONTAINER_OF(at, struct topic_part, link)->whole, index);
 }
 
-static void look_into(struct watchers *s, const struct coracle_raft_entry *entry) {
+static void mark_changes_of_entry(struct watchers *s, const struct coracle_raft_entry *entry) {
   struct command command, operation;
   struct command_once once;
   struct slice last = {0};
   bool has_once;
   if (entry->type != CORACLE_RAFT_COMMAND) return;
   if (command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0) return;
-  touch(s, s->all, entry->index);
-  touch_collection(s, &command, entry->index);
+  mark_topic_changed(s, s->all, entry->index);
+  mark_collection_changed(s, &command, entry->index);
   /* An import's batch has many operations, mostly on the same collection, so skip repeated lookups. */
   while (command_next(&command.encoded_operations, &operation)) {
-    if (!slice_equal(operation.collection, last)) touch_collection(s, &operation, entry->index);
+    if (!slice_equal(operation.collection, last)) mark_collection_changed(s, &operation, entry->index);
     last = operation.collection;
   }
 }
 
 /* A snapshot has replaced the log up to `last`, so any collection may have changed. */
-static void touch_everything(struct watchers *s, uint64_t last) {
-  touch(s, s->all, last);
+static void mark_all_changed(struct watchers *s, uint64_t last) {
+  mark_topic_changed(s, s->all, last);
   s->all->known_from = last;
   for (size_t i = 0; s->buckets != NULL && i < BUCKETS; i++) {
     for (struct topic *topic = s->buckets[i]; topic != NULL; topic = topic->next) {
-      touch(s, topic, last);
+      mark_topic_changed(s, topic, last);
       topic->known_from = last;
     }
   }
@@ -279,25 +280,26 @@ void watchers_poll(struct watchers *s, const struct replica *replica, bool is_wh
   for (uint64_t index = s->seen + 1; s->readers > 0 && index <= applied; index++) {
     const struct coracle_raft_entry *entry = replica_applied_entry(replica, index);
     if (entry == NULL) {
-      touch_everything(s, applied);
+      mark_all_changed(s, applied);
       break;
     }
-    look_into(s, entry);
+    mark_changes_of_entry(s, entry);
   }
   s->seen = applied;
 
   const struct state_hash tokens = store_tokens_hash(replica_store(replica));
   if (!state_hash_equal(s->tokens, tokens))
-    while (s->heap_n > 0) wake(s, s->heap[s->heap_n - 1]);
+    while (s->heap_n > 0) wake_watcher(s, s->heap[s->heap_n - 1]);
   s->tokens = tokens;
 
   for (struct list_link *link, *at; (link = list_first(&s->woken)) != NULL;) {
     struct topic *topic = CONTAINER_OF(link, struct topic, woken);
     list_remove(link);
-    while ((at = list_first(&topic->watchers)) != NULL) wake(s, CONTAINER_OF(at, struct watcher, link));
+    while ((at = list_first(&topic->watchers)) != NULL)
+      wake_watcher(s, CONTAINER_OF(at, struct watcher, link));
   }
   for (struct list_link *at; (at = list_first(&s->loading)) != NULL && !replica_loads_for_reader(replica);)
-    wake(s, CONTAINER_OF(at, struct watcher, link));
+    wake_watcher(s, CONTAINER_OF(at, struct watcher, link));
   if (!list_is_empty(&s->behind)) {
     s->look_again_ms = now_ms + LOOK_AGAIN_MS;
     if (is_whole && s->seen >= s->index_min) {
@@ -306,14 +308,14 @@ void watchers_poll(struct watchers *s, const struct replica *replica, bool is_wh
         struct watcher *watcher = CONTAINER_OF(at, struct watcher, link);
         next = list_next(&s->behind, at);
         if (watcher->until_index <= s->seen)
-          wake(s, watcher);
+          wake_watcher(s, watcher);
         else if (watcher->until_index < s->index_min)
           s->index_min = watcher->until_index;
       }
     }
   }
   for (int n = 0; n < TIMED_AT_ONCE && s->heap_n > 0 && now_ms >= s->heap[0]->until_ms; n++)
-    wake(s, s->heap[0]);
+    wake_watcher(s, s->heap[0]);
 }
 
 bool watchers_are_due(const struct watchers *s, const struct replica *replica, uint64_t now_ms) {
@@ -324,7 +326,7 @@ bool watchers_are_due(const struct watchers *s, const struct replica *replica, u
          (s->heap_n > 0 && now_ms >= s->heap[0]->until_ms) || (has_behind && now_ms >= s->look_again_ms);
 }
 
-struct watcher *watchers_next_awake(struct watchers *s) {
+struct watcher *watchers_next_woken(struct watchers *s) {
   struct list_link *link = list_first(&s->awake);
   if (link == NULL) return NULL;
   list_remove(link);

@@ -56,8 +56,9 @@ struct slice document_with_id(const struct parsed_document *parsed, struct slice
   return slice_of_bytes(storage);
 }
 
-bool new_document_take(struct exchange *x, struct slice value, struct slice raw_id, struct slice collection,
-                       struct slice id, struct new_document *d, struct error *error) {
+bool new_document_prepare(struct exchange *x, struct slice value, struct slice raw_id,
+                          struct slice collection, struct slice id, struct new_document *d,
+                          struct error *error) {
   struct parsed_document parsed;
   bool has_valid_id = true;
   *d = (struct new_document){0};

@@ -20,8 +20,8 @@ struct new_document {
 /* Builds the document to store from `value`, which is validated and trimmed JSON. `raw_id` is the JSON text
  * of its "id" field. The document gets the id `id`; if id.at is NULL, it keeps its own id or gets a generated
  * one. Call new_document_close() even if this fails. */
-bool new_document_take(struct exchange *, struct slice value, struct slice raw_id, struct slice collection,
-                       struct slice id, struct new_document *, struct error *);
+bool new_document_prepare(struct exchange *, struct slice value, struct slice raw_id, struct slice collection,
+                          struct slice id, struct new_document *, struct error *);
 void new_document_close(struct new_document *);
 
 /* Generates the id for a new document in the collection. Only the leader may call this. */

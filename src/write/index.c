@@ -9,11 +9,11 @@
 enum { INDEXES_RESERVED = 4 }; /* indexes kept free for tokens with access to all collections */
 
 /* Counts the index declarations that are proposed to Raft but not yet applied. */
-static const struct slot_kind pending_indexes = {STORE_INDEXES_MAX, "index declarations"};
+static const struct job_slot_kind pending_indexes = {STORE_INDEXES_MAX, "index declarations"};
 
 static bool is_within_share(const struct exchange *x, struct error *error) {
-  size_t own_n = slots_count(x->api, &pending_indexes, x->call->grant->name);
-  size_t all_n = slots_count(x->api, &pending_indexes, NULL);
+  size_t own_n = job_slots_count(x->api, &pending_indexes, x->call->grant->name);
+  size_t all_n = job_slots_count(x->api, &pending_indexes, NULL);
   struct store_index index;
   if (x->call->grant->collections.n == 0) return true;
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++, all_n++)
@@ -23,7 +23,7 @@ static bool is_within_share(const struct exchange *x, struct error *error) {
                      "This token has used up its share of the cluster's indexes: it has %zu. Delete an index "
                      "that you do not need, or use a token that is not limited to some collections.",
                      own_n);
-  if (x->call->slot == NULL) slot_add(x, &pending_indexes);
+  if (x->call->slot == NULL) job_slot_add(x, &pending_indexes);
   return true;
 }
 

@@ -13,7 +13,7 @@ enum {
   ENTRIES_MAX = 128,        /* most log entries searched for future ids, per term */
 };
 
-struct new_ids {
+struct id_generator {
   struct ulids ulids;
   uint64_t term;                       /* the term to which the following fields apply */
   uint64_t commit;                     /* the commit index when this node first made an id in that term */
@@ -23,17 +23,17 @@ struct new_ids {
 };
 
 static void new_ids_init(const struct api *api, void *state) {
-  ulids_init(&((struct new_ids *)state)->ulids, api->seed);
+  ulids_init(&((struct id_generator *)state)->ulids, api->seed);
 }
 
-static struct new_ids *new_ids_of(struct exchange *x) {
-  static const struct state_type type = {sizeof(struct new_ids), new_ids_init};
-  return api_state(x->api, &type);
+static struct id_generator *new_ids_of(struct exchange *x) {
+  static const struct endpoint_state_type type = {sizeof(struct id_generator), new_ids_init};
+  return api_endpoint_state(x->api, &type);
 }
 
 /* Returns true if the collection has an id between the first ULIDs of the two times. */
-static bool has_between(const struct store *store, struct slice collection, uint64_t from_ms,
-                        uint64_t to_ms) {
+static bool has_id_in_time_range(const struct store *store, struct slice collection, uint64_t from_ms,
+                                 uint64_t to_ms) {
   char from[ULID_CHARACTERS], to[ULID_CHARACTERS];
   ulid_first(from_ms, from);
   ulid_first(to_ms, to);
@@ -43,15 +43,15 @@ static bool has_between(const struct store *store, struct slice collection, uint
 
 /* Advances the generator past the collection's newest future ULID, found by binary search over time. Usually
  * the first lookup shows that there is none. */
-static void search_collection(struct exchange *x, struct slice collection) {
+static void skip_ids_in_collection(struct exchange *x, struct slice collection) {
   struct ulids *ulids = &new_ids_of(x)->ulids;
   const struct store *store = replica_store(x->replica);
   const uint64_t now_ms = x->view->wall_ms, end_ms = now_ms + AHEAD_MS_MAX;
   uint64_t from_ms = now_ms > ulids->earliest_ms ? now_ms : ulids->earliest_ms, to_ms = end_ms;
-  if (!has_between(store, collection, from_ms, end_ms)) return;
+  if (!has_id_in_time_range(store, collection, from_ms, end_ms)) return;
   while (to_ms - from_ms > 1) {
     const uint64_t middle_ms = from_ms + (to_ms - from_ms) / 2;
-    if (has_between(store, collection, middle_ms, end_ms))
+    if (has_id_in_time_range(store, collection, middle_ms, end_ms))
       from_ms = middle_ms;
     else
       to_ms = middle_ms;
@@ -59,7 +59,7 @@ static void search_collection(struct exchange *x, struct slice collection) {
   ulids_go_beyond(ulids, from_ms);
 }
 
-static void note_id(struct exchange *x, struct slice id) {
+static void advance_past_id(struct exchange *x, struct slice id) {
   const uint64_t now_ms = x->view->wall_ms;
   uint64_t ms;
   if (ulid_read_ms(id.at, id.n, &ms) && ms >= now_ms && ms < now_ms + AHEAD_MS_MAX)
@@ -67,7 +67,7 @@ static void note_id(struct exchange *x, struct slice id) {
 }
 
 /* Searches the committed but unapplied log entries for ids. After a restart, they hold the newest ones. */
-static void search_log(struct exchange *x) {
+static void skip_ids_in_log(struct exchange *x) {
   const uint64_t applied = replica_applied(x->replica);
   uint64_t index = new_ids_of(x)->commit;
   for (int i = 0; i < ENTRIES_MAX && index > applied; i++, index--) {
@@ -78,21 +78,21 @@ static void search_log(struct exchange *x) {
     if (entry == NULL || entry->type != CORACLE_RAFT_COMMAND ||
         command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0)
       continue;
-    if (command.type == COMMAND_PUT) note_id(x, command.id);
-    while (command_next(&command.encoded_operations, &operation)) note_id(x, operation.id);
+    if (command.type == COMMAND_PUT) advance_past_id(x, command.id);
+    while (command_next(&command.encoded_operations, &operation)) advance_past_id(x, operation.id);
   }
 }
 
 void new_id_make(struct exchange *x, struct slice collection, char text[ULID_CHARACTERS]) {
-  struct new_ids *ids = new_ids_of(x);
+  struct id_generator *ids = new_ids_of(x);
   if (ids->term != x->view->term) {
     ids->term = x->view->term;
     ids->commit = x->view->commit;
     ids->is_done = false;
     ids->searched_n = 0;
-    search_log(x);
+    skip_ids_in_log(x);
   }
-  if (!ids->is_done) search_collection(x, collection);
+  if (!ids->is_done) skip_ids_in_collection(x, collection);
   for (int i = 0; i < COLLECTIONS_AT_ONCE && !ids->is_done; i++) {
     const struct slice last = {ids->searched, ids->searched_n};
     struct slice name;
@@ -102,7 +102,7 @@ void new_id_make(struct exchange *x, struct slice collection, char text[ULID_CHA
       ids->is_done = x->view->applied >= ids->commit;
       break;
     }
-    search_collection(x, name);
+    skip_ids_in_collection(x, name);
     memcpy(ids->searched, name.at, name.n);
     ids->searched_n = name.n;
   }

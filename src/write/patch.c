@@ -10,11 +10,11 @@ enum {
   PATCH_SMALL_BYTES = 32 * 1024, /* only one patch at a time may exceed this, counting its document */
 };
 
-struct patch_load {
+struct running_patches {
   size_t open_n;  /* number of patches that are being applied */
   bool has_large; /* one of those patches, with its document, exceeds PATCH_SMALL_BYTES */
 };
-static const struct state_type patch_load_type = {.bytes = sizeof(struct patch_load)};
+static const struct endpoint_state_type patch_load_type = {.bytes = sizeof(struct running_patches)};
 
 bool patcher_is_open(const struct patcher *p) {
   return p->patch != NULL;
@@ -22,7 +22,7 @@ bool patcher_is_open(const struct patcher *p) {
 
 bool patcher_open(struct patcher *p, struct api *api, enum json_patch_kind kind, struct slice document,
                   struct slice patch, size_t *budget) {
-  struct patch_load *load = api_state(api, &patch_load_type);
+  struct running_patches *load = api_endpoint_state(api, &patch_load_type);
   const bool is_large = document.n + patch.n > PATCH_SMALL_BYTES;
   if (load->open_n == PATCHERS_MAX || (is_large && load->has_large)) {
     *budget = 0; /* leaves the rest of this turn to the running patches */
@@ -40,7 +40,7 @@ bool patcher_open(struct patcher *p, struct api *api, enum json_patch_kind kind,
 
 void patcher_close(struct patcher *p) {
   if (!patcher_is_open(p)) return;
-  struct patch_load *load = api_state(p->api, &patch_load_type);
+  struct running_patches *load = api_endpoint_state(p->api, &patch_load_type);
   load->open_n--;
   if (p->text_bytes > PATCH_SMALL_BYTES) load->has_large = false;
   json_patch_free(p->patch);

@@ -102,7 +102,7 @@ static inline void post_as(const char *type, struct node *node, const char *targ
     if (action == API_NEEDS_BODY) receive(&wire, piece_bytes, &call);
     action = action == API_WAITING
                  ? finish(node, &call, out)
-                 : api_work(node->api, &node->view, node->replica, &call, &call, &budget, out);
+                 : api_step_job(node->api, &node->view, node->replica, &call, &call, &budget, out);
   }
   FUZZ_CHECK(fake_replica_waiting(node->replica) == 0);
   api_call_close(&call);

@@ -123,7 +123,7 @@ static int send(struct node *node, const struct bytes *text, struct bytes *out) 
       FUZZ_CHECK(steps < STEPS_MAX && (action == API_WAITING || action == API_WORKING));
       action = action == API_WAITING
                    ? finish(node, &call, out)
-                   : api_work(node->api, &node->view, node->replica, &call, &call, &budget, out);
+                   : api_step_job(node->api, &node->view, node->replica, &call, &call, &budget, out);
     }
     api_call_close(&call);
     bytes_append(out, "", 1);

@@ -36,7 +36,7 @@ const char LIMITED_TOKEN[] = "of-the-clients-limited-to-one-collection";
 
 struct visit {
   const char *method, *target, *body;
-  enum need need;
+  enum required_right need;
   const char *collection;
   bool is_own; /* the node tells that by itself */
 };

@@ -6,7 +6,7 @@
 #include <time.h>
 
 /* Reports whether a loaded certificate is valid now, expires soon, and matches the node's host name. */
-static void judge(struct examination *e, const struct tls_identity *identity) {
+static void report_certificate(struct examination *e, const struct tls_identity *identity) {
   static const char check[] = "certificate";
   const struct place *reached = e->advertise != NULL ? e->advertise : e->http;
   const int64_t now = time(NULL), from = tls_identity_from(identity), until = tls_identity_until(identity);
@@ -45,7 +45,7 @@ void check_certificate(struct examination *e) {
   if (e->tls_cert == NULL) return;
   struct tls_identity *identity = tls_identity_read(e->tls_cert, e->tls_key, why);
   if (identity != NULL)
-    judge(e, identity);
+    report_certificate(e, identity);
   else
     findings_add(&e->findings, VERDICT_WRONG, "certificate", NULL, "%s", why);
   tls_identity_free(identity);

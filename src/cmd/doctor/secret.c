@@ -28,7 +28,7 @@ static bool gets_unopened(const struct examination *e, const struct survey_node 
   while (!is_more && clock_now_ms() < until_ms) {
     struct cluster_view view;
     clock_pause_ms(LOOK_MS);
-    is_more = client_request_view(&client, "GET", "/v1/cluster", NULL, &view) &&
+    is_more = client_request_cluster_view(&client, "GET", "/v1/cluster", NULL, &view) &&
               view.unopened.n > node->view.unopened.n && view.uptime_ms.n >= node->view.uptime_ms.n;
     cluster_view_close(&view);
   }

@@ -191,11 +191,11 @@ bool ask_on(struct client *c) {
   case API_WORKING:
     if (c->between != NULL) c->between(c);
     c->slices++;
-    c->next = api_work(c->api, &c->view, c->replica, &c->call, c, &budget, &c->piece);
+    c->next = api_step_job(c->api, &c->view, c->replica, &c->call, c, &budget, &c->piece);
     break;
   case API_SLEEPING:
-    api_poll_changes(c->api, &c->view, c->replica);
-    if (api_next_awake(c->api) == NULL) return false;
+    api_poll_watchers(c->api, &c->view, c->replica);
+    if (api_next_woken_job(c->api) == NULL) return false;
     c->next = API_WORKING;
     break;
   default:

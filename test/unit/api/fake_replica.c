@@ -55,7 +55,7 @@ void fake_replica_compact(struct replica *replica) {
 
 void fake_replica_restart(struct replica *replica) {
   fake_replica_compact(replica);
-  store_recall_from(replica->store, replica->applied);
+  store_rebuild_deletions_from(replica->store, replica->applied);
 }
 
 void fake_replica_free(struct replica *replica) {

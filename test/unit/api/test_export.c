@@ -289,7 +289,7 @@ static void a_full_output_gets_no_more(void **state) {
   bytes_reserve(&out, API_STREAM_BYTES);
   memset(out.data, 'x', API_STREAM_BYTES);
   out.n = API_STREAM_BYTES;
-  assert_int_equal(api_work(c.api, &c.view, c.replica, &c.call, &c, &budget, &out), API_WORKING);
+  assert_int_equal(api_step_job(c.api, &c.view, c.replica, &c.call, &c, &budget, &out), API_WORKING);
   assert_int_equal(out.n, API_STREAM_BYTES);
   assert_int_equal(budget, 1000);
   while (ask_on(&c)) continue;
@@ -323,7 +323,7 @@ static void clients_that_go_make_room_for_others(void **state) {
                                  &several[i], &out),
                      API_WORKING);
     for (int slice = 0; slice < i % 20; slice++)
-      assert_int_equal(api_work(c.api, &c.view, c.replica, &calls[i], &several[i], &budget, &out),
+      assert_int_equal(api_step_job(c.api, &c.view, c.replica, &calls[i], &several[i], &budget, &out),
                        API_WORKING);
   }
   ask(&c, "GET", ITEMS, NDJSON, NULL);

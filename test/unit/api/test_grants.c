@@ -16,18 +16,18 @@ static void a_token_is_whole_or_not(void **state) {
   const uint8_t random[TOKEN_RANDOM_BYTES] = {1, 2, 3};
   char text[TOKEN_TEXT_BYTES], other[TOKEN_TEXT_BYTES + 1];
   (void)state;
-  token_write(random, text);
+  token_format(random, text);
   assert_int_equal(strlen(text), TOKEN_TEXT_BYTES - 1);
-  assert_true(token_is_whole(slice_of(text)));
+  assert_true(token_checksum_is_valid(slice_of(text)));
   for (size_t n = 0; n < strlen(text); n++) {
-    assert_false(token_is_whole((struct slice){text, n}));
-    assert_int_equal(token_is_ours((struct slice){text, n}), n >= 4);
+    assert_false(token_checksum_is_valid((struct slice){text, n}));
+    assert_int_equal(token_has_prefix((struct slice){text, n}), n >= 4);
     memcpy(other, text, sizeof text);
     other[n] = other[n] == 'x' ? 'y' : 'x';
-    assert_false(token_is_whole(slice_of(other)));
+    assert_false(token_checksum_is_valid(slice_of(other)));
   }
   snprintf(other, sizeof other, "%sA", text);
-  assert_false(token_is_whole(slice_of(other)));
+  assert_false(token_checksum_is_valid(slice_of(other)));
 }
 
 /* ---- Nonces ---- */
@@ -39,26 +39,27 @@ static void a_nonce_is_good_once(void **state) {
   (void)state;
   others->key[0] = 1; /* of another process */
   nonce_make(nonces, 1000, first);
-  assert_false(nonce_use(others, slice_of(first), 1000));
-  for (size_t n = 0; n < strlen(first); n++) assert_false(nonce_use(nonces, (struct slice){first, n}, 1000));
-  assert_true(nonce_use(nonces, slice_of(first), 1000));
-  assert_false(nonce_use(nonces, slice_of(first), 1000));
+  assert_false(nonce_consume(others, slice_of(first), 1000));
+  for (size_t n = 0; n < strlen(first); n++)
+    assert_false(nonce_consume(nonces, (struct slice){first, n}, 1000));
+  assert_true(nonce_consume(nonces, slice_of(first), 1000));
+  assert_false(nonce_consume(nonces, slice_of(first), 1000));
 
   nonce_make(nonces, 1000, first);
-  assert_false(nonce_use(nonces, slice_of(first), 1000 + MINUTE_MS));
-  assert_true(nonce_use(nonces, slice_of(first), 1000 + MINUTE_MS - 1));
+  assert_false(nonce_consume(nonces, slice_of(first), 1000 + MINUTE_MS));
+  assert_true(nonce_consume(nonces, slice_of(first), 1000 + MINUTE_MS - 1));
 
   /* Many clients are refused meanwhile, and many commands come. */
   nonce_make(nonces, 2000, first);
   for (int i = 1; i < NONCES_KEPT; i++) {
     nonce_make(nonces, 2000, next);
-    if (i % 7 == 0) assert_true(nonce_use(nonces, slice_of(next), 2000));
+    if (i % 7 == 0) assert_true(nonce_consume(nonces, slice_of(next), 2000));
   }
-  assert_true(nonce_use(nonces, slice_of(first), 2000));
-  assert_false(nonce_use(nonces, slice_of(first), 2000));
+  assert_true(nonce_consume(nonces, slice_of(first), 2000));
+  assert_false(nonce_consume(nonces, slice_of(first), 2000));
   nonce_make(nonces, 2000, next);
-  assert_false(nonce_use(nonces, slice_of(first), 2000)); /* nothing is known of it any more */
-  assert_true(nonce_use(nonces, slice_of(next), 2000));
+  assert_false(nonce_consume(nonces, slice_of(first), 2000)); /* nothing is known of it any more */
+  assert_true(nonce_consume(nonces, slice_of(next), 2000));
   free(nonces);
   free(others);
 }
@@ -122,10 +123,10 @@ static void patterns_are_those_of_the_model(void **state) {
     const struct patterns p = choose(&random, &one), q = choose(&random, &other);
     bool covers = true;
     for (size_t i = 0; i < NAMES_N; i++) {
-      assert_int_equal(grant_sees(&one, slice_of(names[i])), sees(&p, names[i]));
+      assert_int_equal(grant_has_collection(&one, slice_of(names[i])), sees(&p, names[i]));
       covers = covers && (!sees(&q, names[i]) || sees(&p, names[i]));
       /* No name that is seen lies between one and the next that is told. */
-      const struct slice next = grant_from(&one, slice_of(names[i]));
+      const struct slice next = grant_first_name_from(&one, slice_of(names[i]));
       size_t seen = i;
       while (seen < NAMES_N && !sees(&p, names[seen])) seen++;
       if (seen < NAMES_N) assert_true(next.at != NULL && slice_compare(next, slice_of(names[seen])) <= 0);

@@ -380,7 +380,7 @@ static void what_is_no_request(void **state) {
   client_open(&c, FOLLOWER, API_REDIRECT);
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     c.answer.n = 0;
-    api_malformed(c.api, &c.view, &(struct http_request){0}, &rows[i], &c.answer);
+    api_reject_malformed(c.api, &c.view, &(struct http_request){0}, &rows[i], &c.answer);
     read_answer(&c);
     assert_problem(&c, rows[i].status, rows[i].code);
     assert_header(&c, "Connection", "close");

@@ -452,13 +452,13 @@ static void what_is_no_request_tells_it_too(void **state) {
   struct client c;
   http_request_add_header(&head, (struct http_field){slice_of("origin"), slice_of(ALLOWED)});
   open_at(&c, true, ALLOWED);
-  api_malformed(c.api, &c.view, &head, &error, &c.answer);
+  api_reject_malformed(c.api, &c.view, &head, &error, &c.answer);
   read_answer(&c);
   assert_problem(&c, 413, "document_too_large");
   assert_header(&c, "Access-Control-Allow-Origin", ALLOWED);
   c.answer.n = 0;
   head.headers_n = 0;
-  api_malformed(c.api, &c.view, &head, &error, &c.answer);
+  api_reject_malformed(c.api, &c.view, &head, &error, &c.answer);
   read_answer(&c);
   assert_header(&c, "Access-Control-Allow-Origin", NULL);
   assert_header(&c, "Vary", "Origin");
@@ -510,7 +510,7 @@ static void origins_are_taken_as_browsers_send_them(void **state) {
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     char headers[128];
     struct client c;
-    assert_null(api_origins_fault(rows[i].option));
+    assert_null(api_origins_validate(rows[i].option));
     open_at(&c, true, rows[i].option);
     snprintf(headers, sizeof headers, "Origin: %s\r\n", rows[i].sent);
     ask(&c, "GET", ITEMS, headers, NULL);
@@ -553,9 +553,9 @@ static void a_list_of_origins_is_checked(void **state) {
       "http://[::1",
       "http://::1",
   };
-  for (size_t i = 0; i < sizeof good / sizeof *good; i++) assert_null(api_origins_fault(good[i]));
+  for (size_t i = 0; i < sizeof good / sizeof *good; i++) assert_null(api_origins_validate(good[i]));
   for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
-    if (api_origins_fault(bad[i]) == NULL) fail_msg("'%s' is taken", bad[i]);
+    if (api_origins_validate(bad[i]) == NULL) fail_msg("'%s' is taken", bad[i]);
 }
 
 UNIT(origin) {

@@ -254,7 +254,8 @@ static void so_many_are_under_way_at_a_time(void **state) {
                                  &calls[i], &out),
                      API_WORKING);
     for (int slice = 0; slice < i % 4; slice++)
-      assert_int_equal(api_work(c.api, &c.view, c.replica, &calls[i], &calls[i], &budget, &out), API_WORKING);
+      assert_int_equal(api_step_job(c.api, &c.view, c.replica, &calls[i], &calls[i], &budget, &out),
+                       API_WORKING);
   }
   get(&c, "sort=name");
   assert_problem(&c, 503, "busy");

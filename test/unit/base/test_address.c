@@ -365,11 +365,11 @@ static void an_id_names_its_founder(void **state) {
   enum { WALL_MS = 1789000000123, PROTOCOL = 7 };
   uint8_t id[CLUSTER_ID_BYTES];
   memset(id, 0xab, sizeof id);
-  cluster_id_stamp(id, WALL_MS);
+  cluster_id_set_time(id, WALL_MS);
   assert_int_equal(cluster_id_protocol(id), 0);
-  cluster_id_sign(id, PROTOCOL);
+  cluster_id_set_protocol(id, PROTOCOL);
   assert_int_equal(cluster_id_protocol(id), PROTOCOL);
-  assert_int_equal(cluster_id_founded_ms(id), WALL_MS);
+  assert_int_equal(cluster_id_created_ms(id), WALL_MS);
   for (int i = 10; i < CLUSTER_ID_BYTES; i++) assert_int_equal(id[i], 0xab); /* as random as they were */
 }
 

@@ -24,12 +24,12 @@ static void pieces_of_any_size(void **state) {
     struct backup_text text = {0};
     for (size_t at = 0; at < n; at += size) {
       assert_false(text.is_whole);
-      backup_text_pass(&text, (struct slice){whole + at, at + size < n ? size : n - at});
+      backup_text_feed(&text, (struct slice){whole + at, at + size < n ? size : n - at});
     }
     assert_true(text.is_whole);
     assert_int_equal(text.documents, 2);
     assert_int_equal(text.revision, 9);
-    assert_int_equal(backup_text_documents(&text), 2);
+    assert_int_equal(backup_text_document_count(&text), 2);
     assert_int_equal(text.bytes, n);
   }
 }
@@ -57,7 +57,7 @@ static void files_and_what_is_wrong_with_them(void **state) {
     assert_non_null(file);
     fputs(cases[i].text, file);
     assert_int_equal(fflush(file), 0);
-    const char *fault = backup_text_fault(fileno(file), strlen(cases[i].text));
+    const char *fault = backup_file_validate(fileno(file), strlen(cases[i].text));
     if (cases[i].fault == NULL ? fault != NULL : fault == NULL || strstr(fault, cases[i].fault) == NULL)
       fail_msg("%s: %s", cases[i].text, fault != NULL ? fault : "nothing");
     fclose(file);

@@ -33,8 +33,8 @@ static void only_what_was_there_is_remembered(void **state) {
   assert_int_equal(d->end, 2);
   assert_deletion(d, 0, 3, "items", "a");
   assert_deletion(d, 1, 6, "items", "");
-  assert_true(deletions_have(d, 3, slice_of("items"), slice_of("a")));
-  assert_false(deletions_have(d, 2, slice_of("items"), slice_of("b")));
+  assert_true(deletions_contain(d, 3, slice_of("items"), slice_of("a")));
+  assert_false(deletions_contain(d, 2, slice_of("items"), slice_of("b")));
   assert_int_equal(deletions_after(d, 0), 0);
   assert_int_equal(deletions_after(d, 3), 1);
   assert_int_equal(deletions_after(d, 6), 2);
@@ -80,8 +80,8 @@ static void an_image_knows_none(void **state) {
   uint8_t encoded[200];
   assert_true(command_size(&batch) <= sizeof encoded);
   command_encode(&batch, encoded);
-  store_recall_from(store, 16);
-  store_recall(store, 17, encoded, command_size(&batch));
+  store_rebuild_deletions_from(store, 16);
+  store_rebuild_deletions(store, 17, encoded, command_size(&batch));
   assert_int_equal(store_deletions(store)->since, 16);
   assert_deletion(store_deletions(store), 0, 17, "items", "a");
   assert_int_equal(store_deletions(store)->end, 1);
@@ -92,7 +92,7 @@ static void recall(struct store *store, uint64_t index, const struct command *co
   uint8_t encoded[200];
   assert_true(command_size(command) <= sizeof encoded);
   command_encode(command, encoded);
-  store_recall(store, index, encoded, command_size(command));
+  store_rebuild_deletions(store, index, encoded, command_size(command));
 }
 
 /* Sent again it does nothing, and there is nothing to tell of. Without the key nobody knows. */
@@ -109,7 +109,7 @@ static void what_was_sent_again_deleted_nothing(void **state) {
   assert_int_equal(outcome(store, 4, &drop), STORE_DROPPED);
   assert_non_null(store_get(store, slice_of("items"), slice_of("b")));
   assert_int_equal(store_deletions(store)->end, 1);
-  store_recall_from(store, 0);
+  store_rebuild_deletions_from(store, 0);
   recall(store, 2, &drop);
   recall(store, 4, &drop);
   assert_int_equal(store_deletions(store)->end, 1);

@@ -65,7 +65,7 @@ static bool read_on(struct mirror *m, const struct replica *replica, size_t budg
   struct change change;
   enum tail_result result;
   while ((result = tail_next(&m->tail, replica, &budget, &change)) == TAIL_CHANGE) take(m, &change);
-  tail_rest(&m->tail);
+  tail_drop_pointers(&m->tail);
   if (result == TAIL_END) {
     compare(m, replica);
     assert_int_equal(m->tail.index, replica_applied(replica));
@@ -133,7 +133,7 @@ static void the_last_change_is_never_missing(void **state) {
   for (int i = 0; i < READERS; i++) {
     while (!read_on(&mirrors[i], replica, 100)) continue;
     tail_close(&mirrors[i].tail);
-    watchers_leave(watchers, &mirrors[i].watcher);
+    watchers_unregister(watchers, &mirrors[i].watcher);
     resets += mirrors[i].resets;
   }
   assert_true(ends > STEPS / 100);
@@ -189,7 +189,7 @@ static void others_cost_it_nothing(void **state) {
   assert_int_equal(tail_next(&m.tail, replica, &budget, &change), TAIL_END);
   assert_true(budget > 9000);
   tail_close(&m.tail);
-  watchers_leave(watchers, &m.watcher);
+  watchers_unregister(watchers, &m.watcher);
   watchers_free(watchers);
   fake_replica_free(replica);
 }

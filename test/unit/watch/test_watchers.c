@@ -31,8 +31,8 @@ static void add(struct scene *s, struct watcher *watcher, const char *collection
 }
 
 static void leave(struct scene *s, struct watcher *watcher) {
-  if (watcher_is_in(watcher)) watchers_remove(s->watchers, watcher);
-  watchers_leave(s->watchers, watcher);
+  if (watcher_is_queued(watcher)) watchers_remove(s->watchers, watcher);
+  watchers_unregister(s->watchers, watcher);
 }
 
 static void look(struct scene *s, uint64_t now_ms) {
@@ -53,7 +53,7 @@ static void only_those_whom_it_concerns(void **state) {
   add(&s, &two[0], "c7", LATER_MS);
   add(&s, &two[1], NULL, LATER_MS);
   look(&s, 1);
-  assert_null(watchers_next_awake(s.watchers));
+  assert_null(watchers_next_woken(s.watchers));
 
   const uint64_t before = replica_applied(s.replica);
   write_one(s.replica, COMMAND_PUT, "others", "a");
@@ -63,16 +63,16 @@ static void only_those_whom_it_concerns(void **state) {
   write_one(s.replica, COMMAND_PUT, "others", "a");
   look(&s, 2);
   int woken = 0;
-  for (struct watcher *watcher; (watcher = watchers_next_awake(s.watchers)) != NULL; woken++) {
-    assert_false(watcher_is_in(watcher));
+  for (struct watcher *watcher; (watcher = watchers_next_woken(s.watchers)) != NULL; woken++) {
+    assert_false(watcher_is_queued(watcher));
     if (watcher == &two[1]) continue;
     assert_true(watcher == &all[7] || watcher == &two[0]);
-    assert_int_equal(watchers_quiet_until(s.watchers, watcher, before), first - 1);
-    assert_int_equal(watchers_quiet_until(s.watchers, watcher, first), last - 1);
-    assert_int_equal(watchers_quiet_until(s.watchers, watcher, last), last + 1);
+    assert_int_equal(watchers_skippable_index(s.watchers, watcher, before), first - 1);
+    assert_int_equal(watchers_skippable_index(s.watchers, watcher, first), last - 1);
+    assert_int_equal(watchers_skippable_index(s.watchers, watcher, last), last + 1);
   }
   assert_int_equal(woken, 3);
-  assert_int_equal(watchers_quiet_until(s.watchers, &two[1], before), before);
+  assert_int_equal(watchers_skippable_index(s.watchers, &two[1], before), before);
   for (int i = 0; i < MANY; i++) leave(&s, &all[i]);
   for (int i = 0; i < 2; i++) leave(&s, &two[i]);
   close_scene(&s);
@@ -91,10 +91,10 @@ static void each_operation_counts(void **state) {
   write_command(s.replica, &batch);
   write_one(s.replica, COMMAND_DROP, "d", NULL);
   look(&s, 1);
-  assert_ptr_equal(watchers_next_awake(s.watchers), &a);
-  assert_ptr_equal(watchers_next_awake(s.watchers), &b);
-  assert_ptr_equal(watchers_next_awake(s.watchers), &d);
-  assert_null(watchers_next_awake(s.watchers));
+  assert_ptr_equal(watchers_next_woken(s.watchers), &a);
+  assert_ptr_equal(watchers_next_woken(s.watchers), &b);
+  assert_ptr_equal(watchers_next_woken(s.watchers), &d);
+  assert_null(watchers_next_woken(s.watchers));
   leave(&s, &a);
   leave(&s, &b);
   leave(&s, &c);
@@ -114,20 +114,20 @@ static void a_reader_of_several_collections(void **state) {
   const uint64_t before = replica_applied(s.replica);
   write_one(s.replica, COMMAND_PUT, "c", "1");
   look(&s, 1);
-  assert_null(watchers_next_awake(s.watchers));
+  assert_null(watchers_next_woken(s.watchers));
   const uint64_t index = write_one(s.replica, COMMAND_PUT, "b", "1");
   look(&s, 1);
-  assert_ptr_equal(watchers_next_awake(s.watchers), &both);
-  assert_ptr_equal(watchers_next_awake(s.watchers), &same);
-  assert_null(watchers_next_awake(s.watchers));
-  assert_int_equal(watchers_quiet_until(s.watchers, &both, before), index - 1);
+  assert_ptr_equal(watchers_next_woken(s.watchers), &both);
+  assert_ptr_equal(watchers_next_woken(s.watchers), &same);
+  assert_null(watchers_next_woken(s.watchers));
+  assert_int_equal(watchers_skippable_index(s.watchers, &both, before), index - 1);
 
   leave(&s, &one); /* the collection is still followed, by readers of both */
   add(&s, &both, "a,b", LATER_MS);
   write_command(s.replica, &batch);
   look(&s, 1);
-  assert_ptr_equal(watchers_next_awake(s.watchers), &both);
-  assert_null(watchers_next_awake(s.watchers));
+  assert_ptr_equal(watchers_next_woken(s.watchers), &both);
+  assert_null(watchers_next_woken(s.watchers));
   leave(&s, &both);
   leave(&s, &same);
   close_scene(&s);
@@ -144,9 +144,9 @@ static void a_gap_in_the_log_wakes_all(void **state) {
   fake_replica_advance(s.replica, 3);
   fake_replica_compact(s.replica);
   look(&s, 1);
-  assert_non_null(watchers_next_awake(s.watchers));
-  assert_non_null(watchers_next_awake(s.watchers));
-  assert_int_equal(watchers_quiet_until(s.watchers, &a, before), before);
+  assert_non_null(watchers_next_woken(s.watchers));
+  assert_non_null(watchers_next_woken(s.watchers));
+  assert_int_equal(watchers_skippable_index(s.watchers, &a, before), before);
   leave(&s, &a);
   leave(&s, &b);
   close_scene(&s);
@@ -164,11 +164,11 @@ static void each_has_a_time(void **state) {
   for (uint64_t now_ms = 1; now_ms <= MANY; now_ms++) {
     while (watchers_wakeup_ms(s.watchers) < now_ms) fail_msg("one is late");
     look(&s, now_ms);
-    const struct watcher *watcher = watchers_next_awake(s.watchers);
+    const struct watcher *watcher = watchers_next_woken(s.watchers);
     if (watcher == NULL) continue;
     assert_int_equal(1 + (uint64_t)(watcher - all) * 7919 % MANY, now_ms);
     assert_int_equal((watcher - all) % 2, 1);
-    assert_null(watchers_next_awake(s.watchers));
+    assert_null(watchers_next_woken(s.watchers));
   }
   assert_true(watchers_wakeup_ms(s.watchers) == UINT64_MAX);
   assert_false(watchers_are_due(s.watchers, s.replica, LATER_MS));
@@ -181,19 +181,19 @@ static void who_is_ahead_waits_for_the_node(void **state) {
   struct scene s = open_scene();
   struct watcher one = {0}, two = {0};
   const uint64_t applied = replica_applied(s.replica);
-  watchers_add_behind(s.watchers, &one, applied + 1, LATER_MS);
-  watchers_add_behind(s.watchers, &two, applied + 2, LATER_MS);
+  watchers_await_apply(s.watchers, &one, applied + 1, LATER_MS);
+  watchers_await_apply(s.watchers, &two, applied + 2, LATER_MS);
   look(&s, 1);
-  assert_null(watchers_next_awake(s.watchers));
+  assert_null(watchers_next_woken(s.watchers));
   fake_replica_advance(s.replica, 1);
   watchers_poll(s.watchers, s.replica, false, 2);
-  assert_null(watchers_next_awake(s.watchers));
+  assert_null(watchers_next_woken(s.watchers));
   look(&s, 1000);
-  assert_ptr_equal(watchers_next_awake(s.watchers), &one);
-  assert_null(watchers_next_awake(s.watchers));
+  assert_ptr_equal(watchers_next_woken(s.watchers), &one);
+  assert_null(watchers_next_woken(s.watchers));
   fake_replica_advance(s.replica, 1);
   look(&s, 1001);
-  assert_ptr_equal(watchers_next_awake(s.watchers), &two);
+  assert_ptr_equal(watchers_next_woken(s.watchers), &two);
   close_scene(&s);
 }
 
