@@ -189,9 +189,8 @@ bool content_check_encoding(struct exchange *x) {
   struct bytes body = {0};
   bool plain = true;
   struct slice list, coding;
-  for (size_t i = 0; http_request_next_header(request, HTTP_CONTENT_ENCODING, &i, &list);) {
+  for (size_t i = 0; http_request_next_header(request, HTTP_CONTENT_ENCODING, &i, &list);)
     while (http_list_next(&list, &coding)) plain = plain && slice_is_caseless(coding, "identity");
-  }
   if (plain || (request->body.n == 0 && !request->streams)) return true;
   problem_begin_body(
       &body, PROBLEM_UNSUPPORTED_CONTENT_ENCODING,

@@ -125,12 +125,11 @@ bool idempotency_begin(struct exchange *x, const char *variant) {
   if (!idempotency_has_key(request)) return true;
   if (http_request_header_count(request, HTTP_IDEMPOTENCY_KEY) > 1 ||
       !parse_key(http_request_header(request, HTTP_IDEMPOTENCY_KEY), &key)) {
-    respond_problem(&x->response, PROBLEM_INVALID_IDEMPOTENCY_KEY,
-                    KEY_HEADER
-                    " must be one key of 1 to %d printable ASCII characters, with or without quotes.",
-                    IDEMPOTENCY_KEY_BYTES_MAX);
     bytes_close(&key);
-    return false;
+    return reject_request(x, PROBLEM_INVALID_IDEMPOTENCY_KEY,
+                          KEY_HEADER
+                          " must be one key of 1 to %d printable ASCII characters, with or without quotes.",
+                          IDEMPOTENCY_KEY_BYTES_MAX);
   }
   crypto_generichash(x->call->shared_key, sizeof x->call->shared_key, key.data, key.n, NULL, 0);
   bytes_close(&key);

@@ -87,15 +87,13 @@ static enum api_action run_read(struct exchange *x, endpoint *run) {
   if (!wanted->bounded || (view->freshness_known && view->staleness_ms <= wanted->stale_ms_max))
     return run(x);
   if (view->freshness_known)
-    respond_problem(&x->response, PROBLEM_TOO_STALE,
-                    "This node's data may be %" PRIu64
-                    " ms old; ask another node, or allow more than %" PRIu64 " ms with max_stale_ms.",
-                    view->staleness_ms, wanted->stale_ms_max);
-  else
-    respond_problem(&x->response, PROBLEM_TOO_STALE,
-                    "This node does not know yet how old its data is; ask another node, or leave out "
-                    "max_stale_ms.");
-  return API_RESPONDED;
+    return respond_problem(&x->response, PROBLEM_TOO_STALE,
+                           "This node's data may be %" PRIu64
+                           " ms old; ask another node, or allow more than %" PRIu64 " ms with max_stale_ms.",
+                           view->staleness_ms, wanted->stale_ms_max);
+  return respond_problem(&x->response, PROBLEM_TOO_STALE,
+                         "This node does not know yet how old its data is; ask another node, or leave out "
+                         "max_stale_ms.");
 }
 
 enum api_action read_begin(struct exchange *x, endpoint *run) {

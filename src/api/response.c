@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "api/access.h"
-#include "api/counters.h"
 #include "api/origin.h"
 #include "api/parameters.h"
 #include "coracle/version.h"
@@ -84,16 +83,8 @@ void field_url(struct bytes *out, const char *name, const struct api_member *mem
 }
 
 static struct slice role_name(enum coracle_raft_role role) {
-  switch (role) {
-  case CORACLE_RAFT_LEADER:
-    return slice_of("leader");
-  case CORACLE_RAFT_PRE_CANDIDATE:
-  case CORACLE_RAFT_CANDIDATE:
-    return slice_of("candidate");
-  case CORACLE_RAFT_FOLLOWER:
-    break;
-  }
-  return slice_of("follower");
+  if (role == CORACLE_RAFT_LEADER) return slice_of("leader");
+  return role == CORACLE_RAFT_FOLLOWER ? slice_of("follower") : slice_of("candidate");
 }
 
 void field_role(struct bytes *out, const struct api_view *view) {

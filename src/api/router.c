@@ -1,7 +1,6 @@
 /* Finds the route of a request, and counts requests by route. */
 #include "api/access.h"
 #include "api/content.h"
-#include "api/counters.h"
 #include "api/exchange.h"
 #include "api/origin.h"
 #include "base/memory.h"

@@ -24,8 +24,6 @@
 #include "base/memory.h"
 #include "bulk/backup.h"
 #include "bulk/bulk.h"
-#include "bulk/import_reader.h"
-#include "bulk/import_table.h"
 #include "write/patch.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
@@ -125,7 +123,6 @@ void import_batch_empty(struct import_batch *batch) {
 
 struct import {
   struct job job;
-  struct api *api;
   struct bytes collection; /* owned */
   bool replaces, merges;   /* ?existing= */
   bool summarizes;         /* ?summary=true */
@@ -201,15 +198,12 @@ static bool merge_later(struct import *i, const struct import_line *line) {
 static void append_outcome(struct import *i, const struct import_line *line,
                            const struct store_operation *operation, bool minimal, struct bytes *out) {
   const struct slice id = import_line_id(&i->batch, line);
-  const bool is_new = operation->outcome == STORE_CREATED;
   struct error error;
   switch (operation->outcome) {
   case STORE_CREATED:
   case STORE_REPLACED:
-    if (is_new)
-      i->created++;
-    else
-      i->replaced++;
+    i->created += operation->outcome == STORE_CREATED;
+    i->replaced += operation->outcome == STORE_REPLACED;
     if (minimal) return;
     open_result(out, line->number, outcome_http_status(operation->outcome), id);
     bytes_append_string(out, ",\"revision\":");
@@ -363,13 +357,13 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
   if (i->table == NULL) import_reader_take(&i->reader);
   i->number = i->table != NULL ? import_table_take(i->table) : i->reader.number;
   if (found == IMPORT_LONG && i->table != NULL) {
-    error_set_too_large(&error, i->api);
+    error_set_too_large(&error, x->api);
     fail(i, (struct slice){0}, &error);
   } else if (found == IMPORT_LONG) {
     error_set(&error, PROBLEM_DOCUMENT_TOO_LARGE,
               "A document can have at most %zu bytes, its id included; split it. If these are several "
               "documents, put each on its own line, and use curl's --data-binary: -d removes line breaks.",
-              i->api->document_bytes_max);
+              x->api->document_bytes_max);
     fail(i, (struct slice){0}, &error);
   } else if (found == IMPORT_OPEN_END) {
     error_set(
@@ -501,7 +495,7 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
       if (i->again_offset == i->again.n) i->again_offset = i->again.n = 0;
       continue;
     }
-    const size_t bytes_max = i->api->document_bytes_max;
+    const size_t bytes_max = x->api->document_bytes_max;
     const enum import_found found = i->table != NULL
                                         ? import_table_next(i->table, bytes_max, budget, &text)
                                         : import_reader_next(&i->reader, x->call, bytes_max, budget, &text);
@@ -576,7 +570,6 @@ enum api_action collection_import(struct exchange *x) {
   }
   struct import *i = memory_zalloc(sizeof *i);
   i->table = table;
-  i->api = x->api;
   i->replaces = parameter_equals(x, "existing", "replace");
   i->merges = parameter_equals(x, "existing", "merge");
   i->summarizes = parameter_equals(x, "summary", "true");

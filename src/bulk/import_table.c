@@ -1,4 +1,4 @@
-#include "bulk/import_table.h"
+#include "bulk/import.h"
 
 #include <stdlib.h>
 

@@ -27,7 +27,6 @@
 #include "bulk/backup.h"
 #include "bulk/bulk.h"
 #include "bulk/import.h"
-#include "bulk/import_reader.h"
 #include "write/document.h"
 #include "write/index.h"
 
@@ -54,7 +53,6 @@ static const char *const token_outcomes[] = {[TOKEN_ADDED] = "added",
 
 struct restore {
   struct job job;
-  struct api *api;
   bool replaces;     /* ?existing=replace */
   bool skips_tokens; /* ?tokens=false */
   bool has_looked;   /* the store may take the backup */
@@ -467,7 +465,7 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
 
 static bool take_line(const struct exchange *x, struct restore *r, struct slice text, struct error *error) {
   struct backup_line line;
-  backup_line_read(text, r->api->secret, &line);
+  backup_line_read(text, x->api->secret, &line);
   if (!r->has_begun) return take_first_line(x, r, text, &line, error);
   if (r->has_ended)
     return reject(error, "There is more data after the last line of the backup. If the file holds several "
@@ -505,9 +503,9 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
   bool is_fine = false;
   if (!is_long) {
     budget_spend(budget, text.n);
-    own_id = body_check(r->api, text, &syntax);
+    own_id = body_check(x->api, text, &syntax);
   } else {
-    if (r->document.checker == NULL) r->document.checker = body_checker_new(r->api, text);
+    if (r->document.checker == NULL) r->document.checker = body_checker_new(x->api, text);
     if (json_checker_go_on(r->document.checker, budget, &syntax) == JSON_CHECK_MORE) return true;
     own_id = json_checker_found(r->document.checker);
     json_checker_free(r->document.checker);
@@ -573,9 +571,8 @@ static uint64_t take_batch(struct restore *r, const struct store_result *result)
     const struct import_batch *batch = &r->batches[at];
     if (r->is_proposed[at] && batch->lines_n == result->operations_n &&
         slice_equal(import_line_id(batch, &batch->lines[0]), store_record_id(first)) &&
-        slice_equal(import_line_collection(batch, &batch->lines[0]), store_record_collection(first))) {
+        slice_equal(import_line_collection(batch, &batch->lines[0]), store_record_collection(first)))
       break;
-    }
   }
   assert(at < BATCHES_MAX && "the result is for a batch that was proposed");
   for (size_t i = 0; i < result->operations_n; i++) {
@@ -693,7 +690,7 @@ static enum api_action end_lines(struct exchange *x, struct restore *r, enum imp
   struct error error;
   if (found == IMPORT_PART) return API_NEEDS_BODY;
   if (found == IMPORT_LONG && r->has_begun) {
-    error_set_too_large(&error, r->api);
+    error_set_too_large(&error, x->api);
     return stop(x, r, r->reader.number + 1, &error);
   }
   if (found == IMPORT_UTF_16)
@@ -716,7 +713,7 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
       const struct import_batch *batch = &r->batches[r->filled];
       struct slice text;
       const enum import_found found =
-          import_reader_next(&r->reader, x->call, line_bytes_max(r->api), budget, &text);
+          import_reader_next(&r->reader, x->call, line_bytes_max(x->api), budget, &text);
       if (found == IMPORT_MORE) break;
       /* Where more of the body has to come, a batch waits for further lines as long as others are in the log.
        */
@@ -779,7 +776,6 @@ enum api_action backup_post(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   if (!imports_begin(x, line_bytes_max(x->api))) return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
-  r->api = x->api;
   r->replaces = parameter_equals(x, "existing", "replace");
   r->skips_tokens = parameter_equals(x, "tokens", "false");
   return job_begin(x, &r->job, &type);

@@ -1,7 +1,6 @@
 /* The status endpoints: GET /, /v1/cluster, /v1/cluster/events, /livez and /readyz. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "api/leader.h"
 #include "api/parameters.h"

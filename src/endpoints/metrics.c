@@ -2,7 +2,6 @@
  * this file. All values are already in memory, so a response takes microseconds. */
 #include <inttypes.h>
 
-#include "api/counters.h"
 #include "api/reads.h"
 #include "base/commit.h"
 #include "base/measures.h"

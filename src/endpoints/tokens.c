@@ -16,10 +16,7 @@
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 
-enum {
-  ATTEMPTS_MAX = 8, /* while others change the same name */
-  COLLECTIONS_BYTES_MAX = GRANT_COLLECTIONS_MAX * (COLLECTION_BYTES_MAX + 2),
-};
+enum { ATTEMPTS_MAX = 8 }; /* while others change the same name */
 
 enum kind { TOKEN_ADDED, TOKEN_SET, TOKEN_RENEWED, TOKEN_REMOVED, FORMER_REMOVED, LATTER_REMOVED };
 
@@ -144,10 +141,8 @@ static bool read_token(struct slice value, struct grant *wanted, struct error *e
   const struct slice text = slice_of_bytes(&token);
   is_fine = is_fine && text.n >= HTTP_TOKEN_BYTES_MIN && text.n <= HTTP_TOKEN_BYTES_MAX &&
             (!token_has_prefix(text) || token_checksum_is_valid(text)); /* else a part of one */
-  for (size_t i = 0; i < text.n && is_fine; i++) {
-    const char c = text.at[i];
-    is_fine = c != '\0' && strchr(HTTP_TOKEN_CHARACTERS, c) != NULL;
-  }
+  for (size_t i = 0; i < text.n && is_fine; i++)
+    is_fine = text.at[i] != '\0' && strchr(HTTP_TOKEN_CHARACTERS, text.at[i]) != NULL;
   if (is_fine) {
     token_hash(text, wanted->tokens[0]);
     wanted->tokens_n = 1;
@@ -400,7 +395,7 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
       (makes_token &&
        !idempotency_reject_key(x, "Token requests do not support Idempotency-Key; leave it out.")))
     return API_RESPONDED;
-  if ((object.n > 0 || kind == TOKEN_ADDED || kind == TOKEN_SET) && has_body && !body_require_json(x))
+  if ((object.n > 0 || kind == TOKEN_ADDED || kind == TOKEN_SET) && !body_require_json(x))
     return API_RESPONDED;
 
   struct token_change *c = memory_zalloc(sizeof *c);
@@ -420,7 +415,7 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
     release(&c->job);
     return respond_error(&x->response, &error);
   }
-  if ((kind == TOKEN_ADDED || kind == TOKEN_RENEWED) && c->wanted.tokens_n == 0) make_token(x->api, c);
+  if (makes_token && c->wanted.tokens_n == 0) make_token(x->api, c);
   return job_begin(x, &c->job, &job_type);
 }
 

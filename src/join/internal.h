@@ -233,8 +233,6 @@ void join_change(struct join *, const struct join_situation *, const struct cora
                  struct slice text);
 void join_send(struct join *, const struct address *to, uint64_t to_id, const struct join_message *);
 struct join_card join_card(const struct join *, const struct join_situation *);
-/* The node's snapshot has lost the list of members, and no leader has sent it again yet. */
-bool join_lost_members(const struct join_situation *);
 /* The cluster has never had the voters that it expects. */
 bool join_is_waiting(const struct join_situation *);
 

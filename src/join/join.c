@@ -158,6 +158,11 @@ void join_send(struct join *j, const struct address *to, uint64_t to_id, const s
   action->message = *message;
 }
 
+/* The node's snapshot has lost the list of members, and no leader has sent it again yet. */
+static bool join_lost_members(const struct join_situation *s) {
+  return s->member && s->established && s->configuration->members_n == 0;
+}
+
 struct join_card join_card(const struct join *j, const struct join_situation *s) {
   const bool is_lost = join_lost_members(s);
   struct join_card card = {.established = s->member && s->established,
@@ -191,10 +196,6 @@ const uint8_t *join_leader_token(const struct join *j, uint64_t leader) {
 
 bool join_is_removed(const struct join *j) {
   return j->removed;
-}
-
-bool join_lost_members(const struct join_situation *s) {
-  return s->member && s->established && s->configuration->members_n == 0;
 }
 
 bool join_is_waiting(const struct join_situation *s) {
