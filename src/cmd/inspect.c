@@ -1,7 +1,6 @@
 /* `coracle inspect`: prints the contents of a data directory, as text or as JSON. */
 #include "cmd/inspect.h"
 
-#include "auth/grants.h"
 #include "cli/options.h"
 #include "cmd/commands.h"
 #include "join/join.h"
@@ -47,11 +46,12 @@ static void append_next_start(const struct directory_report *report, struct byte
 }
 
 /* Appends the member's name, or its raw data in hexadecimal if the name cannot be decoded. */
-static void append_member_name(const struct inspection *inspection, const struct coracle_raft_member *member,
-                               struct bytes *out) {
-  const struct inspect_options *options = inspection->options;
-  if (options->name_member != NULL && options->name_member(member, out)) return;
-  for (size_t i = 0; i < member->data_bytes; i++) bytes_printf(out, "%02x", member->data[i]);
+static void append_member_name(const struct coracle_raft_member *member, struct bytes *out) {
+  struct join_member info;
+  if (join_member_decode(member, &info) == 0)
+    bytes_append_string(out, info.name);
+  else
+    for (size_t i = 0; i < member->data_bytes; i++) bytes_printf(out, "%02x", member->data[i]);
 }
 
 static const char *condition_name(const struct command *command) {
@@ -93,7 +93,7 @@ static void print_members(const struct inspection *inspection,
   for (uint32_t i = 0; i < configuration->members_n; i++) {
     const struct coracle_raft_member *member = &configuration->members[i];
     name.n = 0;
-    append_member_name(inspection, member, &name);
+    append_member_name(member, &name);
     fputs(i == 0 ? " " : ", ", out);
     print(slice_of_bytes(&name), out);
     fprintf(out, " (%016" PRIx64 "%s)", member->id, member->voter ? "" : ", learner");
@@ -387,7 +387,7 @@ static json_t *members(const struct inspection *inspection,
     const struct coracle_raft_member *member = &configuration->members[i];
     struct bytes name = {0};
     json_t *object = json_object();
-    append_member_name(inspection, member, &name);
+    append_member_name(member, &name);
     set(object, "node", hex_id(member->id));
     set(object, "name", take_text(&name));
     set(object, "voter", json_boolean(member->voter));
@@ -603,7 +603,7 @@ enum inspect_status inspect_files(const struct files *files, const struct inspec
                                   FILE *err) {
   struct directory_report *report;
   struct disk_fault fault;
-  if (directory_scan(files, key, options->read_rights, &report, &fault) != 0) {
+  if (directory_scan(files, key, &report, &fault) != 0) {
     fprintf(err, "coracle inspect: %s\n", fault.text);
     return INSPECT_FAILED;
   }
@@ -656,23 +656,6 @@ static enum inspect_status inspect(const struct inspect_options *options) {
   return status;
 }
 
-bool inspect_member_name(const struct coracle_raft_member *member, struct bytes *name) {
-  struct join_member info;
-  if (join_member_decode(member, &info) != 0) return false;
-  bytes_append_string(name, info.name);
-  return true;
-}
-
-struct store_rights inspect_rights(const struct store *store) {
-  struct grants grants;
-  grants_init(&grants);
-  grants_refresh(&grants, store);
-  const struct store_rights rights = {.tokens_n = grants.n - (grants.anyone->revision > 0),
-                                      .anyone = right_name(grants.anyone->may)};
-  grants_close(&grants);
-  return rights;
-}
-
 static bool check_inspect(const void *values, struct bytes *message) {
   const struct inspect_options *options = values;
   if (options->from <= options->to) return true;
@@ -713,8 +696,7 @@ int inspect_command(int argc, char **argv) {
       .argument_offset = offsetof(struct inspect_options, path),
       .check = check_inspect,
   };
-  struct inspect_options options = {
-      .to = UINT64_MAX, .name_member = inspect_member_name, .read_rights = inspect_rights};
+  struct inspect_options options = {.to = UINT64_MAX};
   int status = options_read(&command, argc, argv, &options);
   return status == OPTIONS_GO_ON ? (int)inspect(&options) : status;
 }

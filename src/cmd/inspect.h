@@ -12,9 +12,6 @@ struct inspect_options {
   bool json;
   bool log;          /* print the log entries, one per line, instead of the report */
   uint64_t from, to; /* the indexes of the first and the last entry to print */
-  /* Decodes a member's name and appends it; returns false if it cannot. May be NULL. */
-  bool (*name_member)(const struct coracle_raft_member *, struct bytes *name);
-  rights_reader *read_rights; /* reads the access rights from a store; may be NULL */
 };
 
 enum inspect_status { INSPECT_SOUND = 0, INSPECT_DAMAGED = 1, INSPECT_FAILED = 2 };
@@ -23,9 +20,5 @@ enum inspect_status { INSPECT_SOUND = 0, INSPECT_DAMAGED = 1, INSPECT_FAILED = 2
  * process is using the directory. `key` is a random hash key. */
 enum inspect_status inspect_files(const struct files *, const struct inspect_options *, bool in_use,
                                   const uint8_t key[STORE_HASH_KEY_BYTES], FILE *out, FILE *err);
-
-/* The callbacks that `coracle inspect` and `coracle recover` pass as `name_member` and `read_rights`. */
-bool inspect_member_name(const struct coracle_raft_member *, struct bytes *name);
-rights_reader inspect_rights;
 
 #endif

@@ -6,7 +6,7 @@
 #include "cli/options.h"
 #include "client/client.h"
 #include "cmd/commands.h"
-#include "cmd/inspect.h"
+#include "join/join.h"
 #include "store/image.h"
 
 #include <assert.h>
@@ -81,7 +81,7 @@ static int build_recovery(const struct disk_found *found, const struct recovery_
   recovery->keys = numbers->keys;
   recovery->revision = numbers->revision;
   recovery->corrupt = state_count_corrupt(loaded_data->view, key, recovery->first_corrupt);
-  recovery->rights = state_rights(loaded_data->store, request->read_rights);
+  recovery->rights = state_rights(loaded_data->store);
   if (recovery->until == recovery->last_index) return 0;
   const struct state_hash tokens = store_tokens_hash(loaded_data->store);
   error = state_replay(found, loaded_data->store, recovery->until, recovery->last_index, fault);
@@ -271,7 +271,8 @@ static void append_data_summary(const struct recover_options *options, const str
   for (uint32_t i = 0; i < configuration->members_n; i++) {
     const struct coracle_raft_member *member = &configuration->members[i];
     bytes_append_string(out, i == 0 ? "  members    " : "             ");
-    if (options->name_member != NULL && options->name_member(member, out)) bytes_append(out, " ", 1);
+    struct join_member info;
+    if (join_member_decode(member, &info) == 0) bytes_printf(out, "%s ", info.name);
     bytes_printf(out, "(%016" PRIx64 ")%s%s\n", member->id, member->voter ? "" : ", learner",
                  member->id == recovery->id ? ", this node" : "");
   }
@@ -432,9 +433,7 @@ static int recover_into_directory(const struct files *files, struct recovery_req
 
 /* Describes the recovery, asks for confirmation, and performs it. Returns the exit status. */
 static int plan_and_execute(const struct files *files, const struct recover_options *options) {
-  struct recovery_request request = {.until = options->until,
-                                     .uses_new_directory = options->into != NULL,
-                                     .read_rights = options->read_rights};
+  struct recovery_request request = {.until = options->until, .uses_new_directory = options->into != NULL};
   uint8_t key[STORE_HASH_KEY_BYTES];
   char cluster[CLUSTER_ID_TEXT_BYTES], message[MESSAGE_BYTES_MAX];
   struct disk_fault fault = {0};
@@ -588,8 +587,7 @@ int recover_command(int argc, char **argv) {
       .argument = "DATA",
       .argument_offset = offsetof(struct recover_options, path),
   };
-  struct recover_options options = {
-      .until = UINT64_MAX, .name_member = inspect_member_name, .read_rights = inspect_rights};
+  struct recover_options options = {.until = UINT64_MAX};
   int status = options_read(&command, argc, argv, &options);
   return status == OPTIONS_GO_ON ? recover(&options) : status;
 }

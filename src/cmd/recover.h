@@ -18,8 +18,6 @@ struct recover_options {
   uint64_t until;   /* the revision to recover; UINT64_MAX means the newest */
   const char *into; /* the directory for the new cluster; NULL replaces the contents of `path` */
   bool yes;         /* do not ask for confirmation */
-  bool (*name_member)(const struct coracle_raft_member *, struct bytes *name); /* formats a name */
-  rights_reader *read_rights; /* reads the access rights from a store; may be NULL */
 };
 
 /* What a recovery would keep and lose, to be shown before the user confirms. */
@@ -44,7 +42,6 @@ struct recovery_request {
   bool in_use;                /* a running node is using the directory, so a failed read is retried */
   bool uses_new_directory;    /* the new cluster is created elsewhere, and the old directory is only read */
   const struct files *into;   /* the empty new directory; only recovery_execute() needs it */
-  rights_reader *read_rights; /* reads the access rights from a store; may be NULL */
 };
 
 /* Random ids for the new cluster. */

@@ -16,9 +16,6 @@ struct store_rights {
   const char *
       anyone; /* the right of requests without a token, such as "read"; NULL if the store defines no rights */
 };
-/* Reads the summary from a store. The caller supplies it, because this module does not know how tokens are
- * encoded. */
-typedef struct store_rights rights_reader(const struct store *);
 
 /* ---- state.c ---- */
 
@@ -66,8 +63,8 @@ struct differences {
 
 void differences_find(const struct store_view *older, const struct store_view *newer, struct differences *);
 
-/* Summarises the store's access rights. The summary is empty if `reader` is NULL. */
-struct store_rights state_rights(const struct store *, rights_reader *reader);
+/* Summarises the store's access rights. */
+struct store_rights state_rights(const struct store *);
 /* Appends the summary as text, such as "2; requests without a token may read". rights->anyone must not be
  * NULL. */
 void state_rights_text(const struct store_rights *rights, struct bytes *out);
@@ -130,7 +127,7 @@ struct directory_report {
 /* Checks each file separately, so that damage in one does not hide the others, and then reads the directory
  * as a starting node would. `key` is a random hash key. Fails with CORACLE_EIO only if the directory cannot
  * be listed. */
-MUST_CHECK int directory_scan(const struct files *, const uint8_t key[STORE_HASH_KEY_BYTES], rights_reader *,
+MUST_CHECK int directory_scan(const struct files *, const uint8_t key[STORE_HASH_KEY_BYTES],
                               struct directory_report **, struct disk_fault *);
 void directory_report_free(struct directory_report *); /* accepts NULL */
 

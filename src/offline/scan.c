@@ -217,7 +217,7 @@ static void scan_folder(const struct scanner *scanner, const char *folder,
 /* ---- The directory ---- */
 
 int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_BYTES],
-                   rights_reader *read_rights, struct directory_report **result, struct disk_fault *fault) {
+                   struct directory_report **result, struct disk_fault *fault) {
   struct directory_report *report = memory_zalloc(sizeof *report);
   const struct scanner scanner = {files, key, report};
   const struct disk_options options = {.fresh_id = 1};
@@ -260,7 +260,7 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
           "the file 'commit' is damaged. This is harmless: a start ignores the file, and you may delete it");
     report->start_error = state_build(&report->start, UINT64_MAX, key, &store, &report->start_fault);
     if (report->start_error == 0) {
-      report->rights = state_rights(store, read_rights);
+      report->rights = state_rights(store);
       store_free(store);
     }
   }

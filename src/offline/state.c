@@ -2,6 +2,7 @@
  * between two states of them. */
 #include "offline/offline.h"
 
+#include "auth/grants.h"
 #include "store/image.h"
 #include "json/text.h"
 
@@ -126,9 +127,15 @@ int state_build(const struct disk_found *found, uint64_t until, const uint8_t ke
 
 /* ---- Rights ---- */
 
-struct store_rights state_rights(const struct store *store, rights_reader *reader) {
-  const bool has_rights = store_count(store, slice_of(TOKENS_COLLECTION)) > 0;
-  return has_rights && reader != NULL ? reader(store) : (struct store_rights){0};
+struct store_rights state_rights(const struct store *store) {
+  struct grants grants;
+  if (store_count(store, slice_of(TOKENS_COLLECTION)) == 0) return (struct store_rights){0};
+  grants_init(&grants);
+  grants_refresh(&grants, store);
+  const struct store_rights rights = {.tokens_n = grants.n - (grants.anyone->revision > 0),
+                                      .anyone = right_name(grants.anyone->may)};
+  grants_close(&grants);
+  return rights;
 }
 
 void state_rights_text(const struct store_rights *rights, struct bytes *out) {

@@ -82,7 +82,7 @@ coracle_unit(MODULE disk PROGRAM disk_files
   WRAPPED pread pwrite posix_fallocate fdatasync fsync)
 coracle_unit(MODULE disk
   SUPPORT log_case.c log_fixture.c segment_case.c ../cmd/offline_scene.c
-  USES disk store raft base
+  USES auth disk store raft base
   LIBRARIES coracle_fake_files PkgConfig::libxxhash)
 coracle_unit(MODULE http
   USES http base)
@@ -131,7 +131,7 @@ coracle_unit(MODULE client
 target_include_directories(unit_client PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/tls) # certificates.h
 coracle_unit(MODULE cmd
   SUPPORT offline_scene.c
-  USES cmd disk store raft base
+  USES cmd auth disk store raft base
   LIBRARIES coracle_fake_files PkgConfig::jansson)
 
 # The disk in memory, the model of the store, and the checker of what clients saw: test/sim/.

@@ -17,19 +17,15 @@ const uint64_t scene_id = 0x1111;
 const uint8_t scene_cluster[CLUSTER_ID_BYTES] = {0xc1, 2, 3};
 const uint8_t scene_key[STORE_HASH_KEY_BYTES] = {1, 2, 3};
 
-void scene_write_token(struct scene *scene, const char *name, const char *record) {
+void scene_write_token(struct scene *scene, const char *name, enum right may) {
+  const struct grant grant = {.may = may, .tokens_n = strcmp(name, "anyone") != 0};
+  struct bytes record = {0};
+  grant_encode(&grant, &record);
   scene_write(scene, &(struct command){.type = COMMAND_PUT,
                                        .collection = slice_of(TOKENS_COLLECTION),
                                        .id = slice_of(name),
-                                       .body = slice_of(record)});
-}
-
-struct store_rights scene_rights(const struct store *store) {
-  const struct slice tokens = slice_of(TOKENS_COLLECTION);
-  const struct store_record *anyone = store_get(store, tokens, slice_of("anyone"));
-  const bool is_closed = anyone != NULL && slice_is(store_record_body(anyone), "nothing");
-  return (struct store_rights){.tokens_n = store_count(store, tokens) - (anyone != NULL),
-                               .anyone = is_closed ? "nothing" : "manage"};
+                                       .body = slice_of_bytes(&record)});
+  bytes_close(&record);
 }
 
 struct disk_options scene_options(void) {

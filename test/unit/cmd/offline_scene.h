@@ -2,6 +2,7 @@
 #ifndef CORACLE_TEST_OFFLINE_SCENE_H
 #define CORACLE_TEST_OFFLINE_SCENE_H
 
+#include "auth/grants.h"
 #include "disk/disk.h"
 #include "fake_files.h"
 #include "offline/offline.h"
@@ -34,9 +35,8 @@ void scene_go_on(struct scene *);
 /* Starts it, and writes this one. */
 void scene_write(struct scene *, const struct command *);
 
-/* Adds a token, or changes what may be done without one; scene_rights() reads the number and the latter. */
-void scene_write_token(struct scene *, const char *name, const char *record);
-struct store_rights scene_rights(const struct store *);
+/* Adds a token, or changes what may be done without one. */
+void scene_write_token(struct scene *, const char *name, enum right may);
 
 /* The node had these options, other than fresh_id. */
 struct disk_options scene_options(void);

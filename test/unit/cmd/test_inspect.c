@@ -131,19 +131,17 @@ static void test_tokens_are_told(void **state) {
   (void)state;
   struct scene scene = scene_new(SCENE_BOTH, 4);
   for (int json = 0; json < 2; json++) {
-    const struct inspect_options options = {
-        .path = "DATA", .json = json == 1, .to = UINT64_MAX, .read_rights = scene_rights};
+    const struct inspect_options options = {.path = "DATA", .json = json == 1, .to = UINT64_MAX};
     enum inspect_status status;
     char *text = printed(scene.table, &options, &status);
     assert_true((strstr(text, "\"tokens\": null,\n  \"anyone\": null") != NULL) == (json == 1));
     assert_null(strstr(text, "\ntokens"));
     free(text);
   }
-  scene_write_token(&scene, "shop", "write");
-  scene_write_token(&scene, "anyone", "nothing");
+  scene_write_token(&scene, "shop", RIGHT_WRITE);
+  scene_write_token(&scene, "anyone", RIGHT_NOTHING);
   for (int json = 0; json < 2; json++) {
-    const struct inspect_options options = {
-        .path = "DATA", .json = json == 1, .to = UINT64_MAX, .read_rights = scene_rights};
+    const struct inspect_options options = {.path = "DATA", .json = json == 1, .to = UINT64_MAX};
     enum inspect_status status;
     char *text = printed(scene.table, &options, &status);
     assert_int_equal(status, INSPECT_SOUND);
@@ -154,23 +152,6 @@ static void test_tokens_are_told(void **state) {
             : "\ntokens        1; requests without a token may do nothing, so the cluster is closed\n"));
     free(text);
   }
-  scene_close(&scene);
-}
-
-static bool name_nobody(const struct coracle_raft_member *member, struct bytes *name) {
-  (void)member, (void)name;
-  return true;
-}
-
-static void test_members_may_have_no_name(void **state) {
-  (void)state;
-  struct scene scene = scene_new(SCENE_BOTH, 1);
-  const struct inspect_options options = {.path = "DATA", .json = true, .name_member = name_nobody};
-  enum inspect_status status;
-  char *text = printed(scene.table, &options, &status);
-  assert_int_equal(status, INSPECT_SOUND);
-  assert_non_null(strstr(text, "\"name\": \"\""));
-  free(text);
   scene_close(&scene);
 }
 
@@ -451,19 +432,12 @@ static void test_commands_are_told(void **state) {
 
 UNIT(inspect) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(test_all_is_told),
-      cmocka_unit_test(test_tokens_are_told),
-      cmocka_unit_test(test_members_may_have_no_name),
-      cmocka_unit_test(test_shapes_are_sound),
-      cmocka_unit_test(test_nothing_at_all_is_sound),
-      cmocka_unit_test(test_damaged_bytes),
-      cmocka_unit_test(test_files_cut_short_missing_doubled),
-      cmocka_unit_test(test_strange_names),
-      cmocka_unit_test(test_names_that_systems_leave),
-      cmocka_unit_test(test_damaged_commit_file),
-      cmocka_unit_test(test_every_damaged_file_is_named),
-      cmocka_unit_test(test_errors_of_the_disk),
-      cmocka_unit_test(test_the_log_is_chosen_by_index),
+      cmocka_unit_test(test_all_is_told),         cmocka_unit_test(test_tokens_are_told),
+      cmocka_unit_test(test_shapes_are_sound),    cmocka_unit_test(test_nothing_at_all_is_sound),
+      cmocka_unit_test(test_damaged_bytes),       cmocka_unit_test(test_files_cut_short_missing_doubled),
+      cmocka_unit_test(test_strange_names),       cmocka_unit_test(test_names_that_systems_leave),
+      cmocka_unit_test(test_damaged_commit_file), cmocka_unit_test(test_every_damaged_file_is_named),
+      cmocka_unit_test(test_errors_of_the_disk),  cmocka_unit_test(test_the_log_is_chosen_by_index),
       cmocka_unit_test(test_commands_are_told),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

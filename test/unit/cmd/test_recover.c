@@ -342,12 +342,11 @@ static void test_tokens_stay(void **state) {
   const struct recover_options options = {.path = "DATA"};
   for (int shape = 0; shape < SCENE_SHAPES_N; shape++) {
     struct scene scene = scene_new((enum scene_shape)shape, 15);
-    scene_write_token(&scene, "shop", "write");
+    scene_write_token(&scene, "shop", RIGHT_WRITE);
     const uint64_t open = scene.last_index;
-    scene_write_token(&scene, "anyone", "nothing");
+    scene_write_token(&scene, "anyone", RIGHT_NOTHING);
     for (int goes_back = 0; goes_back < 2; goes_back++) {
-      const struct recovery_request request = {.until = goes_back == 1 ? open : UINT64_MAX,
-                                               .read_rights = scene_rights};
+      const struct recovery_request request = {.until = goes_back == 1 ? open : UINT64_MAX};
       struct recovery recovery;
       struct disk_fault fault;
       struct bytes text = {0};

@@ -420,7 +420,7 @@ static void a_node_that_stops_answers_what_waits(void **state) {
     assert_int_equal(status_of(&client, 0), 504);
     assert_int_equal(status_of(&client, 1), 504);
     assert_int_equal(status_of(&client, 2), 503); /* a read that nobody can confirm any more */
-    assert_non_null(strstr((const char *)client_answer(&client, 2)->body.data, "this node is stopping"));
+    assert_non_null(strstr((const char *)client_answer(&client, 2)->body.data, "is shutting down"));
     client_close(&client);
     client_close(&idle);
     world_free(w);
