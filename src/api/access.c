@@ -220,11 +220,10 @@ static void respond_unauthorized(struct exchange *x, enum token_status status) {
           "the valid tokens, run 'coracle token list' on a host of the cluster.",
       [TOKEN_TRUNCATED] = "The token is not whole. A token has 40 characters; a shell or a line "
                           "break may have cut it off.",
-      [PROOF_EXPIRED] = "The proof of the cluster's secret was used before, or is older than a minute. Retry "
-                        "with the new nonce from WWW-Authenticate.",
-      [PROOF_INVALID] =
-          "Authentication failed: the proof was made with another secret than this cluster's, or "
-          "for another request. Check the secret file."};
+      [PROOF_EXPIRED] = "The request was signed with the cluster secret, but its nonce was used before or is "
+                        "older than a minute. Retry with the new nonce from WWW-Authenticate.",
+      [PROOF_INVALID] = "Authentication failed: the signature was made with a different cluster secret, or "
+                        "for a different request. Check the secret file."};
   respond_problem(&x->response, PROBLEM_TOKEN_NEEDED, "%s", details[status]);
 }
 
@@ -299,7 +298,8 @@ bool access_report_exposed_token(struct exchange *x) {
     return has_token;
   grant->exposed_ms = x->view->now_ms;
   snprintf(x->api->warnings.text, sizeof x->api->warnings.text,
-           "the token %s came unencrypted from another host: replace it ('coracle token renew %s')",
+           "the token %s came unencrypted from another host and may have leaked: replace the token ('coracle "
+           "token renew %s')",
            grant->name, grant->name);
   x->call->warning = x->api->warnings.text;
   return true;
@@ -400,9 +400,10 @@ static bool knows_all_tokens(const struct api_view *view) {
 enum access access_evaluate(struct exchange *x) {
   const enum required_right need = x->media == MEDIA_PAGE ? NEED_NOTHING : x->route->need;
   if (has_token_in_url(x)) {
-    respond_problem(&x->response, PROBLEM_TOKEN_IN_URL,
-                    "There is a token in the URL, so logs may now contain it. Replace it ('coracle token "
-                    "renew'), and send the new one as Authorization: Bearer TOKEN.");
+    respond_problem(
+        &x->response, PROBLEM_TOKEN_IN_URL,
+        "There is a token in the URL, so logs may now contain the token. Replace the token with 'coracle "
+        "token renew', and send the new token in the header Authorization: Bearer TOKEN.");
     return ACCESS_DENIED;
   }
   const enum token_status status = find_grant(x);

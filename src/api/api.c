@@ -111,7 +111,7 @@ void api_look_at_openness(struct api *api, const struct api_view *view, const st
   grants_refresh(&api->grants, replica_store(replica));
   if (api_is_unprotected(api) && !api->has_logged_open)
     bytes_printf(out,
-                 "whoever reaches port %u may read and write everything; to require tokens, run "
+                 "anyone who can reach port %u may read and write everything; to require tokens, run "
                  "'coracle token set anyone --may nothing' once all nodes have joined",
                  (unsigned)api->http.port);
   api->has_logged_open = api_is_unprotected(api);
@@ -162,8 +162,8 @@ bool api_reject_connection(struct api *api, const struct api_view *view, const s
   char detail[PROBLEM_DETAIL_BYTES_MAX];
   if (header_has_item(http_request_header(request, HTTP_ACCEPT), slice_of("text/event-stream"))) return false;
   snprintf(detail, sizeof detail,
-           "This node has reached the connection limit that --max-connections (%zu) and its memory allow. "
-           "The request was not processed. Try again, or use another node.",
+           "This node has reached its connection limit, which is --max-connections (%zu), or less if memory "
+           "is low. The request was not processed. Try again, or use another node.",
            view->connections_max);
   reject_head(api, view, request, PROBLEM_TOO_MANY_CONNECTIONS, detail, out);
   return true;
@@ -254,9 +254,9 @@ static enum access check_head(struct exchange *x) {
     /* An older follower forwards writes as soon as it has the write token, even if this node does not know
      * the follower's version yet, or no longer leads. The client is not at fault, and should retry. */
     if (authorization_of(x->api, request) == AUTHORIZATION_RIGHT)
-      respond_problem(
-          &x->response, PROBLEM_NOT_READY,
-          "This node has no replication connection to the follower that forwarded the write; try again.");
+      respond_problem(&x->response, PROBLEM_NOT_READY,
+                      "The leader cannot accept a write forwarded by a follower to which it has no "
+                      "replication connection; try again.");
     else
       respond_problem(&x->response, PROBLEM_TOKEN_WRONG,
                       FORWARDED_BY " is a header that only members of the cluster may send; leave it out.");

@@ -33,10 +33,10 @@ void body_syntax_error(const struct json_error *syntax, struct error *error) {
                     "send it again.",
       [JSON_UNQUOTED] =
           "JSON needs double quotes around names and strings: {\"name\": \"value\"}. The Windows command "
-          "line removes them; there, write \"{\\\"name\\\": \\\"value\\\"}\".",
+          "line removes these quotes; on Windows, write \"{\\\"name\\\": \\\"value\\\"}\".",
       [JSON_SEVERAL] =
-          "There is extra text after the end of the JSON value. An import needs one document per line; "
-          "with curl, use --data-binary, because -d removes the line breaks.",
+          "There is extra text after the end of the JSON value. An import needs one document per line. If "
+          "you send the file with curl, use --data-binary, because -d removes the line breaks.",
       [JSON_NAME_TWICE] =
           "A JSON object has two fields with the same name; the second is at the given offset. Remove one.",
   };

@@ -255,14 +255,16 @@ static void append_upload_advice(const struct exchange *x, struct bytes *out) {
   const bool can_import = header_has_item(accepted, slice_of(API_STREAMED_TYPE));
   if (slice_is(accepted, API_STREAMED_TYPE)) {
     /* This route only restores backups, but the client may be trying to create a collection. */
-    bytes_append_string(out, "To create a collection, POST its first document to /v1/collections/NAME. This "
-                             "URL only restores a backup: ");
+    bytes_append_string(out, "To create a collection, POST its first document to /v1/collections/NAME. A "
+                             "POST to this URL only restores a backup: ");
     request_append_upload_command(x, API_STREAMED_TYPE, out);
   } else if (header_has_item(accepted, slice_of("application/json-patch+json"))) {
     bytes_append_string(out, "Send the fields to change with Content-Type: application/merge-patch+json (or "
                              "application/json), or a list of operations with application/json-patch+json.");
   } else if (can_import && content_type_is_one_of(request, table_types)) {
-    bytes_append_string(out, "This spreadsheet format is not supported. Save the table as CSV, and send: ");
+    bytes_append_string(
+        out,
+        "This spreadsheet format is not supported. Save the table as CSV, and import the CSV file with: ");
     request_append_upload_command(x, API_TABLE_TYPE, out);
   } else if (can_import && content_type_is_one_of(request, line_types)) {
     bytes_append_string(out, "To import many documents, one per line, run: ");

@@ -39,8 +39,9 @@ enum api_action respond_not_leader(const struct response *r) {
   const enum problem problem = r->view->leader ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER;
   struct bytes body = {0};
   if (r->hides_node_details)
-    return respond_problem(r, problem,
-                           "This node cannot reach a leader; try again. Send a token to see the reason.");
+    return respond_problem(
+        r, problem,
+        "This node cannot reach a leader; try again. The reason is shown only to requests with a token.");
   if (r->view->leader)
     problem_begin_body(&body, problem,
                        "This node is not the leader. Send the request to %s%s, or try again in a moment.",
@@ -70,10 +71,9 @@ bool waits_for_leader(struct exchange *x, enum api_action *action) {
 
 enum api_action respond_outcome_unknown(const struct response *r) {
   struct bytes body = {0};
-  problem_begin_body(
-      &body, PROBLEM_OUTCOME_UNKNOWN,
-      "Contact with the leader was lost before it confirmed the write. The write may or may not "
-      "take effect. Read the document before you try again.");
+  problem_begin_body(&body, PROBLEM_OUTCOME_UNKNOWN,
+                     "Contact with the leader was lost before it confirmed the write. The write may or may "
+                     "not take effect. Read the document to find out before you try again.");
   field_text(&body, "outcome", "unknown");
   return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
 }

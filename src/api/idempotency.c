@@ -208,7 +208,7 @@ static void replay_problem(const struct response *a, const struct store_result *
     field_u64(&body, "operation", first->failed);
     field_name(&body, "problem");
     problem_begin_body(&body, outcome_to_problem(first->failed_outcome),
-                       "The original request failed with this error.");
+                       "This response repeats the error of the first request with the same Idempotency-Key.");
     bytes_append_string(&body, "}");
   }
   response_begin_problem(a, problem);

@@ -62,7 +62,7 @@ static const char *split_origin(struct slice origin, struct slice *scheme, struc
   *scheme = (struct slice){origin.at, (size_t)(separator - origin.at)};
   const struct slice authority = {separator + 3, origin.n - scheme->n - 3};
   if (authority.n > 0 && memchr(authority.at, '/', authority.n) != NULL)
-    return "has an origin with a path: an origin ends with its host or port, without a slash";
+    return "has an origin with a path: remove everything after the host or port, including the slash";
   *host = split_host(authority, port);
   if (!is_host_name(*host) || (port->at != NULL && !is_port(*port, &number))) return malformed;
   if (scheme->n == 0 || !isalpha((unsigned char)scheme->at[0])) return malformed;
@@ -273,8 +273,8 @@ bool origin_check(struct exchange *x) {
     host = split_host(authority, &port);
     if (authority.n <= WARNED_NAME_BYTES_MAX && is_host_name(host))
       access_warn(x,
-                  "a request to the host %.*s was refused: a reverse proxy in front of this port must send "
-                  "localhost as Host",
+                  "a request with the Host header %.*s was refused, because this node listens on loopback "
+                  "only. A reverse proxy must send Host: localhost",
                   (int)host.n, host.at);
     return false;
   }
@@ -283,16 +283,20 @@ bool origin_check(struct exchange *x) {
       "Web pages from \"%.*s\" may not use this node. To allow them, add the origin to --cors-origin.", n,
       origin.at);
   if (slice_is(origin, "null"))
-    access_warn(
-        x, "a web page without an origin, such as a file, was refused: only --cors-origin '*' lets it in");
+    access_warn(x, "a request from a web page with the origin null, such as a local file, was refused: to "
+                   "allow such pages, pass --cors-origin '*'");
   else if (origin.n > WARNED_NAME_BYTES_MAX || split_origin(origin, &scheme, &host, &port) != NULL)
     return false;
   else if (x->api->origins.text.n == 0)
-    access_warn(x, "a web page of %.*s was refused: to let it in, start each node with --cors-origin %.*s", n,
-                origin.at, n, origin.at);
+    access_warn(x,
+                "a web page of %.*s was refused: to allow this origin (CORS), start each node with "
+                "--cors-origin %.*s",
+                n, origin.at, n, origin.at);
   else
-    access_warn(x, "a web page of %.*s was refused: to let it in, add it to --cors-origin on each node", n,
-                origin.at);
+    access_warn(
+        x,
+        "a web page of %.*s was refused: to allow this origin (CORS), add it to --cors-origin on each node",
+        n, origin.at);
   return false;
 }
 
@@ -368,7 +372,7 @@ bool https_check(struct exchange *x) {
              redirects = !is_from_proxy && is_navigation(x);
   const char *advice =
       access_report_exposed_token(x)
-          ? " The token came unencrypted, so others may know it: replace it ('coracle token renew')."
+          ? " The token was sent unencrypted and may have leaked: replace it with 'coracle token renew'."
           : "";
   const enum problem problem = redirects ? PROBLEM_HTTPS_REDIRECT : PROBLEM_HTTPS_REQUIRED;
   x->call->by_https = true;
@@ -381,8 +385,8 @@ bool https_check(struct exchange *x) {
         advice);
   else
     problem_begin_body(&body, problem,
-                       "This node requires HTTPS from other hosts. Send the request to %.*s.%s", (int)url.n,
-                       (const char *)url.data, advice);
+                       "This node requires HTTPS for requests from other hosts. Send the request to %.*s.%s",
+                       (int)url.n, (const char *)url.data, advice);
   response_begin_problem(&x->response, problem);
   if (redirects) {
     url.n = 0;

@@ -13,7 +13,7 @@ const struct parameter staleness_parameters[] = {
 };
 const struct parameter revision_parameters[] = {
     {"min_revision", PARAMETER_NUMBER, 0, UINT64_MAX,
-     .allowed = "a number, such as an ETag without its quotes"},
+     .allowed = "a revision number, such as an ETag without its quotes"},
     {0},
 };
 const struct parameter wait_parameters[] = {
@@ -77,7 +77,8 @@ static const char *advice_for_foreign(struct slice name) {
   if (header_has_item(slice_of("cas,rev,_rev,version,if_seq_no,prevIndex,prevValue"), name))
     return "For a conditional write, send the header If-Match: \"REVISION\" with the document's ETag.";
   if (slice_is(name, "prevExist"))
-    return "Send the header If-None-Match: * to only create a document, or If-Match: * to only replace one.";
+    return "Send the header If-None-Match: * to write only if the document does not exist, or If-Match: * to "
+           "write only if it exists.";
   if (header_has_item(slice_of("ttl,expires,lease"), name))
     return "For a time to live, use expires_in=SECONDS.";
   return NULL;
@@ -86,8 +87,8 @@ static const char *advice_for_foreign(struct slice name) {
 bool parameter_reject_unknown(const struct exchange *x, struct slice name, const char *advice) {
   const char *specific = x->route->responder == BY_WRITER ? advice_for_foreign(name) : NULL;
   if (advice == NULL && slice_is(name, "expires_in"))
-    specific = "It is only valid where documents are written (PUT, PATCH, and POST to a collection), "
-               "as " EXPIRES_IN_ALLOWED ".";
+    specific = "expires_in is only valid for writes of documents (PUT, PATCH, and POST to a collection). Its "
+               "value must be " EXPIRES_IN_ALLOWED ".";
   const char *similar = specific == NULL ? similar_name(x, name) : NULL;
   if (similar != NULL)
     return reject_request(x, PROBLEM_INVALID_PARAMETER,
@@ -97,7 +98,7 @@ bool parameter_reject_unknown(const struct exchange *x, struct slice name, const
                         (int)name.n, name.at,
                         specific != NULL ? specific
                         : advice != NULL ? advice
-                                         : "Remove it from the URL.");
+                                         : "Remove the parameter from the URL.");
 }
 
 /* ---- Validation ---- */

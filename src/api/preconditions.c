@@ -137,10 +137,9 @@ bool preconditions_of_write(struct exchange *x, struct command *command) {
       !parse_etags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
     return false;
   if (none_match.present && !none_match.any)
-    return reject_request(
-        x, PROBLEM_INVALID_PRECONDITION,
-        "On a write If-None-Match can only be *; to replace what you have read, send If-Match "
-        "with its ETag.");
+    return reject_request(x, PROBLEM_INVALID_PRECONDITION,
+                          "On a write, If-None-Match can only be *. To replace a document only if it is "
+                          "unchanged, send If-Match with its ETag.");
   set_condition(command, revision, &match, &none_match);
   preconditions_adjust_delete(x, command);
   return true;
@@ -163,8 +162,8 @@ const char *preconditions_of_operation(struct slice if_match, struct slice if_no
   if (if_match.at != NULL && !parse_etag_or_star(if_match, &match))
     return "The field if_match must be \"*\" or one ETag, with or without its quotes, such as \"17\".";
   if (if_none_match.at != NULL && (!parse_etag_or_star(if_none_match, &none_match) || !none_match.any))
-    return "The field if_none_match can only be \"*\"; to replace what you have read, give its ETag in "
-           "if_match.";
+    return "The field if_none_match can only be \"*\". To replace a document only if it is unchanged, give "
+           "its ETag in if_match.";
   set_condition(command, 0, &match, &none_match);
   return NULL;
 }

@@ -26,17 +26,17 @@ struct store_record;
   X(INVALID_PRECONDITION, 400, "invalid_precondition", "A precondition is invalid")                          \
   X(INVALID_IDEMPOTENCY_KEY, 400, "invalid_idempotency_key", "The idempotency key is invalid")               \
   X(TOKEN_MISSING, 401, "token_missing", "A write token is needed")                                          \
-  X(TOKEN_WRONG, 403, "token_wrong", "The write token is not valid for this node")                           \
+  X(TOKEN_WRONG, 403, "token_wrong", "The node-to-node token is not valid for this node")                    \
   X(TOKEN_NEEDED, 401, "token_needed", "A token is needed")                                                  \
-  X(NOT_ALLOWED, 403, "not_allowed", "The token may not do this")                                            \
+  X(NOT_ALLOWED, 403, "not_allowed", "The token does not permit this request")                               \
   X(TOKEN_IN_URL, 400, "token_in_url", "There is a token in the URL")                                        \
   X(INVALID_TOKEN, 400, "invalid_token", "The token or its rights are invalid")                              \
   X(TOKEN_NOT_FOUND, 404, "token_not_found", "There is no such token")                                       \
-  X(TOKEN_EXISTS, 409, "token_exists", "A token with this name exists")                                      \
+  X(TOKEN_EXISTS, 409, "token_exists", "A token with this name already exists")                              \
   X(INVALID_TRANSACTION, 400, "invalid_transaction", "The transaction is invalid")                           \
   X(DUPLICATE_OPERATION, 400, "duplicate_operation", "Two operations affect the same document")              \
   X(INVALID_PATCH, 400, "invalid_patch", "The patch is invalid")                                             \
-  X(INVALID_TABLE, 400, "invalid_table", "The CSV table is invalid or ambiguous")                            \
+  X(INVALID_TABLE, 400, "invalid_table", "The CSV file is invalid or ambiguous")                             \
   X(INVALID_BACKUP, 400, "invalid_backup", "The backup is invalid")                                          \
   X(INCOMPLETE_BACKUP, 400, "incomplete_backup", "The backup is incomplete")                                 \
   X(NOT_LEADER_REFUSED, 403, "not_leader", "This node is not the leader")                                    \
@@ -44,47 +44,48 @@ struct store_record;
   X(NOT_LEADER, 503, "not_leader", "This node is not the leader")                                            \
   X(HTTPS_REQUIRED, 403, "https_required", "This node requires HTTPS")                                       \
   X(HTTPS_REDIRECT, 307, "https_required", "This node requires HTTPS")                                       \
-  X(HOST_NOT_ALLOWED, 403, "host_not_allowed", "The request is meant for another host")                      \
-  X(ORIGIN_NOT_ALLOWED, 403, "origin_not_allowed", "The web page may not use this node")                     \
+  X(HOST_NOT_ALLOWED, 403, "host_not_allowed", "The Host header is not allowed")                             \
+  X(ORIGIN_NOT_ALLOWED, 403, "origin_not_allowed", "Requests from this origin are not allowed")              \
   X(INVALID_LEADER, 400, "invalid_leader", "The name of the new leader is invalid")                          \
-  X(NOT_FOUND, 404, "not_found", "There is nothing at this path")                                            \
+  X(NOT_FOUND, 404, "not_found", "There is no resource at this path")                                        \
   X(INVALID_SIZE, 400, "invalid_size", "The cluster size is invalid")                                        \
   X(MEMBER_NOT_FOUND, 404, "member_not_found", "The cluster has no such member")                             \
   X(DOCUMENT_NOT_FOUND, 404, "document_not_found", "There is no such document")                              \
   X(INDEX_NOT_FOUND, 404, "index_not_found", "There is no such index")                                       \
   X(METHOD_NOT_ALLOWED, 405, "method_not_allowed", "The method is not allowed here")                         \
-  X(NOT_ACCEPTABLE, 406, "not_acceptable", "No available media type matches Accept")                         \
+  X(NOT_ACCEPTABLE, 406, "not_acceptable", "No available media type matches the Accept header")              \
   X(DOCUMENT_EXISTS, 409, "document_exists", "A document with this id exists")                               \
   X(NOT_EMPTY, 409, "not_empty", "The cluster is not empty")                                                 \
-  X(CANNOT_LEAD, 409, "cannot_lead", "That node cannot lead now")                                            \
-  X(MEMBER_NEEDED, 409, "member_needed", "The cluster still needs this member")                              \
-  X(TOO_MANY_INDEXES, 409, "too_many_indexes", "The limit of indexes is reached")                            \
+  X(CANNOT_LEAD, 409, "cannot_lead", "The chosen node cannot become the leader now")                         \
+  X(MEMBER_NEEDED, 409, "member_needed", "The member cannot be removed now")                                 \
+  X(TOO_MANY_INDEXES, 409, "too_many_indexes", "The maximum number of indexes is reached")                   \
   X(CLUSTER_TOO_OLD, 409, "cluster_too_old", "A node in the cluster runs an older version")                  \
-  X(IDEMPOTENCY_KEY_IN_FLIGHT, 409, "idempotency_key_in_flight", "A request with this key is in progress")   \
+  X(IDEMPOTENCY_KEY_IN_FLIGHT, 409, "idempotency_key_in_flight",                                             \
+    "A request with this idempotency key is in progress")                                                    \
   X(WRITE_CONFLICT, 409, "write_conflict", "The write conflicts with concurrent writes")                     \
-  X(TRANSACTION_FAILED, 409, "transaction_failed", "An operation failed, so none took effect")               \
+  X(TRANSACTION_FAILED, 409, "transaction_failed", "An operation failed, so the transaction had no effect")  \
   X(PRECONDITION_FAILED, 412, "precondition_failed", "The precondition does not hold")                       \
   X(DOCUMENT_TOO_LARGE, 413, "document_too_large", "The document is too large")                              \
-  X(TABLE_TOO_LARGE, 413, "table_too_large", "The table is too large")                                       \
+  X(TABLE_TOO_LARGE, 413, "table_too_large", "The CSV file is too large")                                    \
   X(TRANSACTION_TOO_LARGE, 413, "transaction_too_large", "The transaction is too large")                     \
   X(UNSUPPORTED_MEDIA_TYPE, 415, "unsupported_media_type", "The Content-Type is not supported")              \
   X(UNSUPPORTED_CONTENT_ENCODING, 415, "unsupported_content_encoding",                                       \
     "The Content-Encoding is not supported")                                                                 \
-  X(PATCH_TEST_FAILED, 422, "patch_test_failed", "A test of the patch failed")                               \
+  X(PATCH_TEST_FAILED, 422, "patch_test_failed", "A test operation of the JSON patch failed")                \
   X(PATCH_NOT_APPLICABLE, 422, "patch_not_applicable", "The patch cannot be applied to the document")        \
-  X(INCREMENT_OUT_OF_RANGE, 422, "increment_out_of_range", "The number would go beyond its limit")           \
+  X(INCREMENT_OUT_OF_RANGE, 422, "increment_out_of_range", "The incremented number would be out of range")   \
   X(IDEMPOTENCY_KEY_REUSED, 422, "idempotency_key_reused", "The idempotency key was already used")           \
   X(TOO_MANY_REQUESTS, 429, "too_many_requests", "Too many requests without a token come from this address") \
   X(UPGRADE_REQUIRED, 426, "upgrade_required", "This path is only for replication")                          \
   X(NO_LEADER, 503, "no_leader", "No leader is known")                                                       \
   X(LEADER_UNREACHABLE, 503, "leader_unreachable", "The leader is unreachable")                              \
-  X(TOO_STALE, 503, "too_stale", "The data is older than the request allows")                                \
-  X(REVISION_NOT_REACHED, 504, "revision_not_reached", "This node has not applied that revision")            \
+  X(TOO_STALE, 503, "too_stale", "This node's data is more stale than the request allows")                   \
+  X(REVISION_NOT_REACHED, 504, "revision_not_reached", "This node has not reached the requested revision")   \
   X(READ_TIMED_OUT, 504, "read_timed_out", "The leader did not confirm the read in time")                    \
   X(NOT_READY, 503, "not_ready", "This node is not ready")                                                   \
-  X(WRITES_STOPPED, 503, "writes_stopped", "The leader does not accept writes")                              \
+  X(WRITES_STOPPED, 503, "writes_stopped", "The leader currently does not accept writes")                    \
   X(BUSY, 503, "busy", "The node is too busy")                                                               \
-  X(TOO_MANY_CONNECTIONS, 503, "too_many_connections", "All connections of this node are in use")            \
+  X(TOO_MANY_CONNECTIONS, 503, "too_many_connections", "This node has reached its connection limit")         \
   X(OUTCOME_UNKNOWN, 504, "outcome_unknown", "The outcome of the write is not known")                        \
   X(DISK_FULL, 507, "disk_full", "The disk is full")                                                         \
   X(STORE_FULL, 507, "store_full", "The store is full")

@@ -19,8 +19,9 @@ uint64_t known_commit_index(const struct api_view *view) {
 enum api_action respond_not_ready(const struct response *r, const char *detail) {
   struct bytes body = {0};
   if (r->hides_node_details)
-    return respond_problem(r, PROBLEM_NOT_READY,
-                           "This node is not ready yet; try again. Send a token to see the reason.");
+    return respond_problem(
+        r, PROBLEM_NOT_READY,
+        "This node is not ready yet; try again. The reason is shown only to requests with a token.");
   problem_begin_body(&body, PROBLEM_NOT_READY, "%s", detail);
   field_u64(&body, "applied", r->view->applied);
   field_u64(&body, "commit", known_commit_index(r->view));
@@ -35,8 +36,8 @@ enum api_action respond_catching_up(const struct response *r, uint64_t until) {
              "This node is receiving a snapshot of all documents; it has %s of %s bytes.",
              GROUPED(view->snapshot_received), GROUPED(view->snapshot_bytes));
   else
-    snprintf(detail, sizeof detail, "This node has applied %s of %s entries.", GROUPED(view->applied),
-             GROUPED(until));
+    snprintf(detail, sizeof detail, "This node is catching up: it has applied %s of %s log entries.",
+             GROUPED(view->applied), GROUPED(until));
   return respond_not_ready(r, detail);
 }
 
@@ -65,9 +66,8 @@ enum api_action respond_read_failed(const struct exchange *x, enum replica_verdi
     return respond_not_leader(&x->response);
   if (wanted->min_revision > x->view->applied)
     return respond_problem(&x->response, PROBLEM_REVISION_NOT_REACHED,
-                           "This node has applied revision %" PRIu64 ", not %" PRIu64
-                           ", after waiting %" PRIu64
-                           " ms; try again, wait longer with wait_ms, or ask the leader.",
+                           "This node is at revision %" PRIu64 ", and did not reach revision %" PRIu64
+                           " within %" PRIu64 " ms; try again, wait longer with wait_ms, or ask the leader.",
                            x->view->applied, wanted->min_revision, wanted->wait_ms);
   return respond_problem(&x->response, PROBLEM_READ_TIMED_OUT,
                          "The leader did not confirm the read within %" PRIu64
@@ -89,7 +89,7 @@ static enum api_action run_read(struct exchange *x, endpoint *run) {
   if (view->freshness_known)
     return respond_problem(&x->response, PROBLEM_TOO_STALE,
                            "This node's data may be %" PRIu64
-                           " ms old; ask another node, or allow more than %" PRIu64 " ms with max_stale_ms.",
+                           " ms old; ask another node, or raise max_stale_ms, which is %" PRIu64 " ms.",
                            view->staleness_ms, wanted->stale_ms_max);
   return respond_problem(&x->response, PROBLEM_TOO_STALE,
                          "This node does not know yet how old its data is; ask another node, or leave out "

@@ -365,8 +365,8 @@ void api_reject_malformed(struct api *api, const struct api_view *view, const st
   struct bytes body = {0};
   char too_large[320];
   snprintf(too_large, sizeof too_large,
-           "%s The limit is --max-document-bytes, and applies to transactions too. To store more, import the "
-           "documents, one per line, as " API_STREAMED_TYPE ".",
+           "%s The limit is set by --max-document-bytes, and applies to transactions too. To store many "
+           "documents, import them, one per line, as " API_STREAMED_TYPE ".",
            failure->detail);
   open_object(&body, failure->status, failure->code, http_reason(failure->status),
               is_too_large ? too_large : failure->detail);

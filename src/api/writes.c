@@ -59,8 +59,8 @@ void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, str
               "its operator to raise the limit.");
   else
     error_set(error, PROBLEM_STORE_FULL,
-              "With this write the documents would have %" PRIu64 " bytes, but the limit is %" PRIu64
-              " (--max-data-bytes); delete some of them, or raise the limit.",
+              "With this write the documents would take %" PRIu64 " bytes, but the limit is %" PRIu64
+              " (--max-data-bytes); delete some documents, or raise the limit.",
               store_bytes(replica_store(x->replica)) + replica_pending_bytes(x->replica) + growth_bytes,
               x->api->data_bytes_max);
 }
@@ -155,11 +155,12 @@ static const struct {
          .shows_current = true},
     [STORE_NOT_FOUND] = {.problem = PROBLEM_DOCUMENT_NOT_FOUND,
                          .detail = "There is no document with this id, so nothing was deleted."},
-    [STORE_PRECONDITION_FAILED] =
-        {.problem = PROBLEM_PRECONDITION_FAILED,
-         .detail = "The If-Match or If-None-Match precondition failed. The document is now as \"current\" "
-                   "has it in this response; retry from that version, with its ETag.",
-         .shows_current = true},
+    [STORE_PRECONDITION_FAILED] = {.problem = PROBLEM_PRECONDITION_FAILED,
+                                   .detail =
+                                       "The If-Match or If-None-Match precondition failed. The document is "
+                                       "now as \"current\" has it: the field \"current\" of this response "
+                                       "holds the latest version. Retry from that version, with its ETag.",
+                                   .shows_current = true},
     [STORE_BASE_MOVED] = {.problem = PROBLEM_WRITE_CONFLICT,
                           .detail = "Other writes kept changing the document while the patch was being "
                                     "applied, so nothing was stored. Try again."},
@@ -169,8 +170,8 @@ static const struct {
                           .detail = "This Idempotency-Key was already used for a different request. Use a "
                                     "new key for each request."},
     [STORE_FULL] = {.problem = PROBLEM_TOO_MANY_INDEXES,
-                    .detail = "A collection can have 8 indexes, and the cluster 64. Delete an index that you "
-                              "do not need; GET /v1/indexes lists them."},
+                    .detail = "A collection can have at most 8 indexes, and the cluster at most 64. Delete "
+                              "an index that you do not need; GET /v1/indexes lists them."},
 };
 _Static_assert(STORE_INDEXES_OF_ONE_MAX == 8 && STORE_INDEXES_MAX == 64, "the message states these limits");
 

@@ -168,7 +168,7 @@ int host_name_parse(const char *text, struct host_names *names, struct address *
   uint64_t port;
   *fault = NULL;
   if (strstr(text, "://") != NULL) {
-    *fault = "has a scheme such as http:// in front: give only HOST:PORT";
+    *fault = "begins with a scheme such as http://: give only HOST:PORT";
     return CORACLE_EMALFORMED;
   }
   const char *colon = strrchr(text, ':');

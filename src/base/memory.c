@@ -10,7 +10,7 @@
 static bool has_mapping_limit; /* set by memory_detect_limits() */
 
 void memory_exhausted(void) {
-  fputs("coracle: out of memory: add memory, or raise the limit of this process\n", stderr);
+  fputs("coracle: out of memory: add memory, or raise the memory limit of this process\n", stderr);
   _exit(1); /* running out of memory is not a bug, so there is no core dump */
 }
 

@@ -264,8 +264,9 @@ static void respond_batch(struct exchange *x, struct import *i, const struct sto
 static void fail_not_led(const struct exchange *x, struct import *i) {
   struct error error;
   if (x->view->leader != NULL)
-    error_set(&error, PROBLEM_NOT_LEADER,
-              "The line was not stored, because this node is no longer the leader; send it to the leader.");
+    error_set(
+        &error, PROBLEM_NOT_LEADER,
+        "The line was not stored, because this node is no longer the leader; send the line to the leader.");
   else
     error_set(&error, PROBLEM_NO_LEADER,
               "The line was not stored, because the cluster has no leader now; send it again.");
@@ -405,13 +406,14 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   case REPLICA_UNKNOWN:
     i->is_over = true;
     error_set(&error, PROBLEM_OUTCOME_UNKNOWN,
-              "The leader was lost before it confirmed the line, which may or may not be stored. Read the "
-              "document before you send the line again.");
+              "Contact with the leader was lost, so this line of the import may or may not be stored. Read "
+              "the document before you send the line again.");
     break;
   case REPLICA_NOT_LEADER:
     i->is_over = true;
-    error_set(&error, x->view->leader != NULL ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER,
-              "The line was not stored, because this node is no longer the leader; send it to the leader.");
+    error_set(
+        &error, x->view->leader != NULL ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER,
+        "The line was not stored, because this node is no longer the leader; send the line to the leader.");
     break;
   default:
     if (x->view->disk_full != NULL)

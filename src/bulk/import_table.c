@@ -62,9 +62,9 @@ bool csv_import_precheck(struct exchange *x) {
   const struct api_member *leader = x->view->leader;
   uint64_t bytes;
   if (parameter_is_given(x, "rows") && !parameter_equals(x, "dry_run", "true"))
-    return reject_request(
-        x, PROBLEM_INVALID_PARAMETER,
-        "The parameter rows requires dry_run=true. To import only the first rows, use last=LINE.");
+    return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                          "The parameter rows requires dry_run=true. To import only the beginning of the "
+                          "file, give the last line number as last=LINE.");
   if (slice_to_u64(http_request_header(x->request, HTTP_CONTENT_LENGTH), &bytes) &&
       bytes > API_TABLE_BYTES_MAX) {
     reject_size(&x->response);
@@ -76,8 +76,8 @@ bool csv_import_precheck(struct exchange *x) {
     return true;
   return reject_request(
       x, PROBLEM_CLUSTER_TOO_OLD,
-      "%s is of an older version, which takes no tables. Upgrade it, or use 'coracle import FILE'.",
-      follower_is_old ? "The node that has forwarded this" : "The leader");
+      "%s runs an older version, which cannot import CSV. Upgrade that node, or use 'coracle import FILE'.",
+      follower_is_old ? "The node that forwarded this request" : "The leader");
 }
 
 /* Returns the value of charset in Content-Type (RFC 4180, 3); empty: there is none. Any encoding that

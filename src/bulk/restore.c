@@ -188,11 +188,11 @@ static enum api_action respond_over(struct exchange *x, const struct restore *r)
   if (r->error_line > 0) snprintf(where, sizeof where, "Line %" PRIu64 ": ", r->error_line);
   if (stored > 0)
     snprintf(what_is_stored, sizeof what_is_stored,
-             " %" PRIu64 " documents are stored; the next attempt needs existing=replace.", stored);
+             " %" PRIu64 " documents are stored; to repeat the restore, use existing=replace.", stored);
   else
     snprintf(what_is_stored, sizeof what_is_stored, "%s",
              error->problem == PROBLEM_OUTCOME_UNKNOWN
-                 ? " Some documents may be stored; the next attempt needs existing=replace."
+                 ? " Some documents may be stored; to repeat the restore, use existing=replace."
                  : " Nothing was stored.");
   x->call->keep_alive = x->response.keep_alive = x->call->keep_alive && x->call->body_ended;
   problem_begin_body(&body, error->problem, "%s%s%s", where, error->detail, what_is_stored);
@@ -298,8 +298,9 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
     error_set(&error, PROBLEM_INCOMPLETE_BACKUP,
               "The backup is incomplete: %s. Expected %" PRIu64 " documents, but received %" PRIu64
               ". Send the whole file, or use another backup.",
-              r->has_ended ? "lines are missing or were added" : "its last line is missing", r->promised,
-              r->documents);
+              r->has_ended ? "lines were removed from the file or added to it"
+                           : "the file's last line is missing",
+              r->promised, r->documents);
     return stop(x, r, 0, &error);
   }
   if (r->declared_n < r->indexes_n) {
@@ -441,13 +442,14 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
   const int n = (int)name.n;
   for (size_t i = 0; i + 1 < r->tokens_n; i++)
     if (slice_equal(slice_of_bytes(&r->tokens[i].name), name))
-      return reject(error, "The backup has this token twice: the file was changed.");
+      return reject(error, "The backup contains the same token twice, so the file must have been edited.");
   const bool is_there = store_get(replica_store(x->replica), slice_of(TOKENS_COLLECTION), name) != NULL;
   if (is_there && !r->replaces)
-    return error_set(error, PROBLEM_TOKEN_EXISTS,
-                     "The cluster has a token %.*s already. Use existing=replace to overwrite it with the "
-                     "backup's token and rights (a newer token is kept), or tokens=false to skip all tokens.",
-                     n, name.at);
+    return error_set(
+        error, PROBLEM_TOKEN_EXISTS,
+        "The cluster has a token %.*s already. To restore no tokens, use tokens=false. To overwrite the "
+        "cluster's tokens, except those that are newer than the backup, use existing=replace.",
+        n, name.at);
   r->names_added += !is_there;
   if (grants->n + r->names_added > GRANTS_MAX)
     return error_set(error, PROBLEM_TOKEN_EXISTS,
@@ -483,7 +485,8 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
     r->promised = line.documents;
     return true;
   case BACKUP_FIRST:
-    return reject(error, "A second backup begins in this line, and the first backup is cut off.");
+    return reject(
+        error, "The file holds an incomplete backup, followed by a second backup that begins in this line.");
   case BACKUP_UNKNOWN:
     break;
   }
@@ -634,9 +637,9 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
                                    "A document with this id already exists: another client wrote it during "
                                    "the restore, or the backup has it twice.");
   case REPLICA_UNKNOWN:
-    return error_set(
-        error, PROBLEM_OUTCOME_UNKNOWN,
-        "The leader was lost before it confirmed the last documents; send the whole backup again.");
+    return error_set(error, PROBLEM_OUTCOME_UNKNOWN,
+                     "Contact with the leader was lost before it confirmed the last documents; send the "
+                     "whole backup again.");
   case REPLICA_NOT_LEADER:
     return error_set(error, x->view->leader != NULL ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER,
                      "The leader changed during the restore; send the whole backup again.");

@@ -73,7 +73,8 @@ bool client_fail_on_file(struct client *client, const char *name, const char *te
 }
 
 bool client_fail_too_old(struct client *client, const char *feature) {
-  return client_fail(client, "the node at %s is too old for %s", client->current, feature);
+  return client_fail(client, "the node at %s runs a version that is too old for %s", client->current,
+                     feature);
 }
 
 void client_print_error(struct client *client) {
@@ -104,7 +105,7 @@ char *reply_error_message(const char *node, const struct http_client_reply *repl
   /* A user without a token needs advice on getting one, not the node's text about HTTP headers. */
   const bool has_token = credentials->authorization[0] != '\0';
   if (needs_tls)
-    bytes_printf(&text, "%s requires HTTPS from other hosts: use --node https://%s", node, node);
+    bytes_printf(&text, "%s requires HTTPS for requests from other hosts: use --node https://%s", node, node);
   else if (has_token || !lacks_right)
     printable_append(&text, detail != NULL ? detail : status);
   if (has_token && lacks_right) bytes_append_string(&text, " ");
@@ -195,10 +196,11 @@ static bool send_request(struct client *client, const char *method, const char *
     }
     http_node_of(&next, node);
     if (!http_node_may_lead_to(client->current, node)) {
-      client_fail(client,
-                  "%s redirected the request to %s, which does not use TLS, so the redirect was not "
-                  "followed. Give that node a certificate too, or connect to it directly with --node %s",
-                  client->current, node, node);
+      client_fail(
+          client,
+          "%s redirected the request to %s, which does not use TLS, so the redirect was not followed. Give "
+          "the second node a TLS certificate too, or connect to that node directly with --node %s",
+          client->current, node, node);
       break;
     }
     if (!may_send_credentials(client, &next)) {

@@ -40,9 +40,9 @@ struct client_options {
       {                                                                                                      \
           PATH_OPTION("secret-file", "PATH", offsetof(type, client.secret_file)),                            \
           .initial_help = "/etc/coracle/secret, or ~/.config/coracle/secret",                                \
-          .help = "The file with the cluster secret, which gives a command all rights. A token in "          \
-                  "CORACLE_TOKEN, "                                                                          \
-                  "or in the file that CORACLE_TOKEN_FILE names, takes precedence.",                         \
+          .help = "The file with the cluster secret, which authenticates this command with full access. "    \
+                  "The secret is not used if the environment variable CORACLE_TOKEN or CORACLE_TOKEN_FILE "  \
+                  "gives a token.",                                                                          \
       },                                                                                                     \
       CLIENT_OPTION_OUTPUT(type, client.output)
 #define CLIENT_OPTION_CA(type, member)                                                                       \

@@ -306,9 +306,9 @@ void cluster_text_members(const struct cluster_view *view, struct bytes *out) {
   if (!cluster_view_is_leaders(view)) {
     const struct cluster_member *self = cluster_view_member(view, view->self);
     const struct cluster_member *leader = cluster_view_member(view, view->leader);
-    bytes_printf(out, "this is the view of the node %s", self != NULL ? self->name : view->self);
+    bytes_printf(out, "this is the cluster as seen by the node %s", self != NULL ? self->name : view->self);
     if (leader != NULL)
-      bytes_printf(out, "; the leader %s, which has the current view, is not reachable from this host",
+      bytes_printf(out, "; the leader %s, which has up-to-date information, is not reachable from this host",
                    leader->name);
     bytes_append_string(out, "\n");
   }

@@ -61,8 +61,8 @@ bool credentials_read_token(const char *path, char token[HTTP_TOKEN_BYTES_MAX + 
   struct bytes fault = {0};
   if (read_token(path, token, &fault)) return true;
   if (may_be_token(path)) {
-    bytes_append_string(why, "... is not a file, and may be the token itself: write the token to a file, and "
-                             "give that file's path");
+    bytes_append_string(why, "... is not a file, and looks like a token instead of a path: write the token "
+                             "to a file, and give that file's path");
   } else {
     options_show(path, why);
     bytes_printf(why, " %s", bytes_text(&fault));

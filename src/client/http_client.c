@@ -142,7 +142,9 @@ void http_client_start(struct http_client *client, const struct http_client_call
   }
   http_node_of(&client->url, client->node);
   if (sends_stream && !stream->rewind(stream->context)) {
-    fail(client, "cannot resend the request to %s: its input can be read only once", client->node);
+    fail(client,
+         "cannot resend the request to %s: the request body comes from a stream that can be read only once",
+         client->node);
     return;
   }
 

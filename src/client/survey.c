@@ -179,10 +179,10 @@ static bool ask_all(struct survey *survey, const struct survey_address *addresse
     if (error == 0) {
       pthread_detach(thread);
     } else {
-      task->node.fault = printable_copy(
-          task->node.says_remedy
-              ? "the node has no TLS, unlike the others, so it was not contacted. Give it a certificate."
-              : strerror(error));
+      task->node.fault =
+          printable_copy(task->node.says_remedy ? "the node was not contacted, because it has no TLS, unlike "
+                                                  "the other nodes. Give it a certificate."
+                                                : strerror(error));
       finish(task);
     }
   }
@@ -376,17 +376,17 @@ static void note_findings(struct health *health, const struct cluster_view *view
 static void note_unreached(const struct survey *survey, struct health *health,
                            const struct cluster_member *member) {
   const struct survey_node *there = survey_at(survey, member->http);
-  const char *reason = there == NULL          ? "its address was not tried"
+  const char *reason = there == NULL          ? "no connection to the node was attempted"
                        : there->fault != NULL ? there->fault
-                                              : "another node answers at its address";
+                                              : "a different node answers at this node's address";
   const char *advice = ". Start the node, or check its log.";
   if (member->contact == CLUSTER_CONTACT_SILENT || (there != NULL && there->says_remedy))
     advice = ""; /* the leader's finding, or the reason, has the advice */
   else if (there != NULL && there->is_unresolved)
     advice = ". Check DNS and /etc/hosts on this host.";
   else if (member->contact == CLUSTER_CONTACT_UP)
-    advice = ". The leader does reach it, so check for a firewall, or for an --advertise address that only "
-             "the nodes can reach.";
+    advice = ". The leader can reach the node, so a firewall may block this host, or the node's --advertise "
+             "address may be internal to the cluster.";
   note(health, true, "Node %s cannot be reached from here: %s%s", member->name, reason, advice);
 }
 
@@ -503,7 +503,7 @@ void health_merge(const struct survey *survey, struct health *health) {
       note(health, true, "The cluster has too few voters. Run 'coracle members' for details.");
   } else if (view->members_n > 0 && count_reached(survey, view) <= view->voters_n / 2) {
     note(health, false,
-         "Writes resume by themselves when a majority of the voters is running. If that majority is "
+         "Writes resume automatically when a majority of the voters is running. If that majority is "
          "permanently lost, see 'coracle recover --help'.");
   }
   note_options(survey, health);

@@ -27,7 +27,7 @@ enum {
 };
 
 static const char no_memory[] =
-    "This node has too little memory for more requests with this token now; try again.";
+    "This node has too little memory to accept more requests from this token now; try again.";
 
 /* ---- Accounts ---- */
 
@@ -255,7 +255,8 @@ static void evict(struct clients *c, struct client *client) {
     const char *name = client->account->name;
     c->cut_off_told_ms = now_ms;
     outbox_log(c->outbox, NODE_LOG_WARN,
-               "clients of %s are cut off: requests and unread responses are limited to %zu MiB of memory",
+               "disconnecting clients of %s: pending requests and unread responses have reached the memory "
+               "limit of %zu MiB",
                name[0] != '\0' ? name : "this host", c->numbers.bytes_max / 1024 / 1024);
   }
   client_evict(c, client, no_memory);
@@ -313,7 +314,7 @@ void accounts_enforce(struct clients *c) {
     if (call->client != NULL)
       client_evict(c, call->client,
                    "This request was cancelled to let another token's request run: your token was using most "
-                   "of this node's slots for long requests. Try again.");
+                   "of this node's capacity for long-running requests. Try again.");
   for (struct client *client; c->numbers.bytes > c->numbers.bytes_max && (client = find_largest(c)) != NULL;)
     evict(c, client);
 }

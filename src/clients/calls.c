@@ -75,16 +75,18 @@ static void timing_end(struct clients *c, struct call *call) {
     bytes_printf(&why, ": it waited %" PRIu64 " ms for %s", waited_us / 1000,
                  call->was_leaderless ? "a leader" : "earlier requests");
   } else if (call->is_forwarded) {
-    bytes_append_string(&why, ": it waited for the leader's answer");
+    bytes_append_string(&why, ": the request waited for the leader's response");
   } else if (call->due_us != 0) {
-    bytes_append_string(&why, ": it waited for the leader to confirm the commit index");
+    bytes_append_string(&why, ": the read waited for the leader to confirm the commit index");
   } else if (call->is_write && call->status < 300 && progress != NULL && progress->commit_us >= took_us / 2) {
     /* The last commit took as long as this write, so the write was part of it. */
-    bytes_printf(&why, ": a majority had stored it after %" PRIu64 " ms, ", progress->commit_us / 1000);
+    bytes_printf(&why, ": a majority of the voters had stored the write after %" PRIu64 " ms, ",
+                 progress->commit_us / 1000);
     if (progress->commit_stored_us > 0)
-      bytes_printf(&why, "this node's own disk after %" PRIu64 " ms", progress->commit_stored_us / 1000);
+      bytes_printf(&why, "and this node's own disk had stored it after %" PRIu64 " ms",
+                   progress->commit_stored_us / 1000);
     else
-      bytes_append_string(&why, "this node's own disk has not written it yet");
+      bytes_append_string(&why, "but this node's own disk has not stored the write yet");
   }
   api_call_get_route(&call->api, &method, &pattern);
   outbox_log(c->outbox, NODE_LOG_WARN, "%s %s took %" PRIu64 " ms, with status %d%.*s", method, pattern,
@@ -112,11 +114,11 @@ static void log_tokenless(struct clients *c) {
   const struct bytes *last = &c->tokenless.last;
   if (c->outbox->now_ms < tokenless_due_ms(c)) return;
   if (c->tokenless.n == 1)
-    outbox_log(c->outbox, NODE_LOG_INFO, "a request came without a token, from %.*s", (int)last->n,
+    outbox_log(c->outbox, NODE_LOG_INFO, "received a request without a token from %.*s", (int)last->n,
                (const char *)last->data);
   else
     outbox_log(c->outbox, NODE_LOG_INFO,
-               "%" PRIu64 " requests of the last minute came without a token, the last one from %.*s",
+               "%" PRIu64 " requests in the last minute had no token; the latest came from %.*s",
                c->tokenless.n, (int)last->n, (const char *)last->data);
   c->tokenless.n = 0;
   c->tokenless.told_ms = c->outbox->now_ms;

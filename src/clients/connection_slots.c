@@ -76,10 +76,11 @@ static void slots_refuse(struct clients *c, struct client *client) {
   const uint64_t now_ms = c->outbox->now_ms;
   if (c->refused_ms == 0 || now_ms >= c->refused_ms + REFUSALS_LOG_MS) {
     c->refused_ms = now_ms;
-    outbox_log(c->outbox, NODE_LOG_WARN,
-               "new clients are refused: %zu are connected, and none is idle. To allow more, %s",
-               c->slots_max,
-               c->slots_max < c->connections_max ? "give the node more memory" : "raise --max-connections");
+    outbox_log(
+        c->outbox, NODE_LOG_WARN,
+        "new clients are refused: %zu clients are connected, and none is idle. To allow more connections, %s",
+        c->slots_max,
+        c->slots_max < c->connections_max ? "give the node more memory" : "raise --max-connections");
   }
   struct call *call = call_new(client);
   if (api_reject_connection(c->api, c->view, client->request, &call->answer)) {

@@ -114,8 +114,8 @@ bool forward_submit(struct clients *c, struct call *call, const struct http_requ
   const struct slice head = {(const char *)out->data + before, out->n - before - request->body.n};
   if (f->stream->peer_level < PROTOCOL_LONG_FORWARDED_HEADS && !fits_older_leader(head)) {
     static const struct http_error error = {431, "headers_too_large",
-                                            "The leader is of an older version, and takes no forwarded "
-                                            "request with so many headers; leave some out."};
+                                            "The request has too many headers to be forwarded to the leader, "
+                                            "which runs an older version; send fewer headers."};
     out->n = before;
     if (call->in_doubt) return false;
     api_reject_malformed(c->api, c->view, request, &error, &call->answer);

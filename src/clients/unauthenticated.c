@@ -126,6 +126,7 @@ void unauthenticated_note(struct clients *c, struct client *client, const struct
   c->turned_away_told_ms = now_ms;
   char text[ADDRESS_TEXT_MAX];
   *strrchr(address_format(&client->stream->client, text), ':') = '\0'; /* no port */
-  outbox_log(c->outbox, NODE_LOG_WARN, "requests from %s are turned away: %d within %d s had no valid token",
-             text, REFUSED_MAX, REFUSED_SPAN_MS / 1000);
+  outbox_log(c->outbox, NODE_LOG_WARN,
+             "requests from %s are now rate-limited: %d requests within %d s had no valid token", text,
+             REFUSED_MAX, REFUSED_SPAN_MS / 1000);
 }

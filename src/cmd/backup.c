@@ -101,9 +101,8 @@ const char *backup_file_validate(int fd, uint64_t size) {
   const char *before = n > 0 ? memrchr(bytes, '\n', n) : NULL;
   const char *last = before != NULL ? before + 1 : bytes;
   if (is_last((struct slice){last, n - (size_t)(last - bytes)})) return NULL;
-  return "is truncated: its last line is missing, so documents may be missing too. Restore another backup; "
-         "if there is none, 'coracle restore - <FILE' restores the documents that this file has, and reports "
-         "how many";
+  return "is truncated: its last line is missing, so documents may be missing too. Restore another backup. "
+         "To restore this incomplete file anyway, run 'coracle restore - <FILE'";
 }
 
 bool backup_file_has_tokens(const char *name) {
@@ -214,7 +213,8 @@ static bool were_credentials_taken(struct client *client, const struct backup_te
   if (!text->is_partial || text->is_of_token || !credentials_exist(&client->credentials)) return true;
   if (client_request(client, "GET", "/v1/tokens", NULL))
     return client_fail(client,
-                       "the backup from %s has only some collections, although you may read all; try again",
+                       "the backup from %s lacks some collections, although your credentials allow reading "
+                       "all collections; try again",
                        client->current);
   return client->reply.status == 403; /* the token is good, and limited */
 }
@@ -228,10 +228,11 @@ static bool may_read(struct client *client, const char *file, const char *collec
   const bool is_readable = client_request(client, "GET", (const char *)text.data, NULL);
   bytes_close(&text);
   if (client->reply.status != 401 && client->reply.status != 403) return is_readable;
-  return client_fail(client,
-                     "%s contains the collection %s, which you may not read, so the file was not "
-                     "overwritten. Choose another file name, or use a token for all collections",
-                     file, collection);
+  return client_fail(
+      client,
+      "%s contains the collection %s, which your token may not read and the new backup would lack, so the "
+      "file was not overwritten. Choose another file name, or use a token for all collections",
+      file, collection);
 }
 
 /* Adds the collections of a backup to `known`, an object that serves as a set. With `asks`, the client must
@@ -279,20 +280,21 @@ static const struct option OPTIONS[] = {
     CLIENT_OPTIONS(struct backup_options),
     {
         FLAG_OPTION("overwrite", offsetof(struct backup_options, overwrite)),
-        .help = "Replace FILE if it exists, once the new backup is complete. A FILE with collections that "
-                "you may not read is never replaced.",
+        .help = "Replace FILE if it exists, once the new backup is complete. FILE is kept if it contains "
+                "collections that your token may not read, because the new backup would lack them.",
     },
     {
         FLAG_OPTION("tokens", offsetof(struct backup_options, tokens)),
         .help = "Also save the cluster's tokens, as hashes, so that clients can keep their tokens after a "
-                "restore. This needs the right 'manage'.",
+                "restore. This requires the 'manage' permission.",
     },
 };
 
 static const struct option_command COMMAND = {
     .name = "backup",
     .summary = "Saves a consistent snapshot of all documents of a cluster to FILE, or by default to standard "
-               "output. FILE appears only when the backup is complete. 'coracle restore' restores it.",
+               "output. FILE appears only when the backup is complete. To restore the backup, use 'coracle "
+               "restore'.",
     OPTION_TABLE(OPTIONS),
     .argument = "[FILE]",
     .argument_offset = offsetof(struct backup_options, file),

@@ -10,7 +10,7 @@
 
 #define COMMANDS(X)                                                                                          \
   X(serve, "run one node")                                                                                   \
-  X(demo, "start a three-node cluster on this host and demonstrate it")                                      \
+  X(demo, "run a guided demo of a three-node cluster on this host")                                          \
   X(status, "show a cluster's health")                                                                       \
   X(doctor, "check this host for problems that would stop a node")                                           \
   X(members, "list the members of a cluster")                                                                \
@@ -24,7 +24,7 @@
   X(csv, "convert a CSV file to JSON documents")                                                             \
   X(secret, "generate a cluster secret")                                                                     \
   X(inspect, "show the contents of a data directory and check it for damage")                                \
-  X(recover, "start a new cluster from one node after the majority is lost")
+  X(recover, "start a new cluster from one node after most nodes are lost")
 
 #define COMMAND_DECLARATION(name, summary) int name##_command(int argc, char **argv);
 COMMANDS(COMMAND_DECLARATION)

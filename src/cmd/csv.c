@@ -39,7 +39,7 @@ int csv_command(int argc, char **argv) {
   static const struct option table[] = {
       {
           TEXT_OPTION("id", "COLUMN", offsetof(struct csv_command_options, csv.id)),
-          .initial_help = "the column named id; without it each document gets a new id",
+          .initial_help = "the column named id; if there is no such column, ids are generated",
           .max = 1024,
           .help = "The column that holds the document ids, such as an article number. With stable ids, "
                   "importing the file again creates no duplicates.",
@@ -49,8 +49,8 @@ int csv_command(int argc, char **argv) {
   static const struct option_command command = {
       .name = "csv",
       .summary = "Converts the rows of a CSV file to JSON documents, one per line, ready for import. If FILE "
-                 "is -, it reads standard input. If the file is ambiguous, nothing is printed, and a message "
-                 "names the option that resolves the ambiguity.",
+                 "is -, standard input is read. If the file's format is ambiguous, nothing is printed, and a "
+                 "message names the option that resolves the ambiguity.",
       OPTION_TABLE(table),
       .argument = "FILE",
       .argument_offset = offsetof(struct csv_command_options, file),

@@ -38,10 +38,11 @@ static void append_next_start(const struct directory_report *report, struct byte
   if (found->commit_index > 0)
     bytes_printf(out, "; entries up to %" PRIu64 " are known to be committed", found->commit_index);
   if (found->acknowledged.index > 0)
-    bytes_printf(out,
-                 "; this is an old copy, and the node had acknowledged entry %" PRIu64 " of term %" PRIu64
-                 ": it cannot lead until it has that entry again",
-                 found->acknowledged.index, found->acknowledged.term);
+    bytes_printf(
+        out,
+        "; this directory is an old copy that lacks entry %" PRIu64 " of term %" PRIu64
+        ", which the node had acknowledged: the node cannot become leader until it has that entry again",
+        found->acknowledged.index, found->acknowledged.term);
   if (*found->cut != '\0') bytes_printf(out, "; %s", found->cut);
 }
 
@@ -108,8 +109,11 @@ static void print_identity(const struct directory_report *report, FILE *out) {
   fprintf(out, "format        version %d\n", DISK_VERSION);
   if (report->meta_known) {
     fprintf(out,
-            "node          %016" PRIx64 "\ncluster       %s\ngeneration    %" PRIu64
-            "\nstart number  %" PRIu64 "\nterm          %" PRIu64,
+            "node          %016" PRIx64 "\n"
+            "cluster       %s\n"
+            "generation    %" PRIu64 " (grows when the node creates, joins or recovers a cluster)\n"
+            "start number  %" PRIu64 " (grows with every start of the node)\n"
+            "term          %" PRIu64,
             meta->stamp.id, cluster_id_is_none(id) ? "none" : cluster_id_text(id, cluster),
             meta->stamp.generation, meta->start, meta->term);
     if (meta->voted_for != 0)
@@ -140,7 +144,7 @@ static void print_segment(const struct scanned_segment *segment, FILE *out) {
             segment->last_index, segment->first_term, segment->last_term);
   if (segment->truncates_n > 0) fprintf(out, ", %" PRIu64 " truncations", segment->truncates_n);
   if (segment->left_over)
-    fputs("; unused, left over from another generation of this directory\n", out);
+    fputs("; unused, left over from before the node last created, joined or recovered a cluster\n", out);
   else if (segment->damaged)
     fputs("; DAMAGED\n", out);
   else if (segment->scan.ending == SEGMENT_TORN)
@@ -156,7 +160,8 @@ static void print_snapshot(const struct inspection *inspection, const struct sca
   if (at->header_good)
     fprintf(out, ", index %" PRIu64 ", term %" PRIu64 ", %" PRIu64 " bytes of data, tag %016" PRIx64,
             at->snapshot.index, at->snapshot.term, at->snapshot.bytes, at->snapshot.tag);
-  if (at->left_over) fputs("; unused, left over from another generation of this directory", out);
+  if (at->left_over)
+    fputs("; unused, left over from before the node last created, joined or recovered a cluster", out);
   if (at->damaged) fputs("; DAMAGED", out);
   fputs("\n", out);
   if (at->image_good)
@@ -173,7 +178,7 @@ static void print_snapshot(const struct inspection *inspection, const struct sca
   fprintf(out, "    members as of entry %" PRIu64 ":", at->snapshot.configuration_index);
   print_members(inspection, &at->snapshot.configuration, out);
   if (at->snapshot.configuration.members_n == 0)
-    fputs(" the list is lost; the node will get it from the other nodes when it starts", out);
+    fputs(" the list of members is lost; the node will get it from the other nodes when it starts", out);
   fputs("\n", out);
 }
 
@@ -182,7 +187,7 @@ static void inspect_text(const struct inspection *inspection, FILE *out) {
   struct bytes start = {0};
   fprintf(out, "data          %s\n", inspection->options->path);
   if (inspection->in_use)
-    fputs("in use        by a running process: a write in progress may look like damage\n", out);
+    fputs("in use by a running process, so a write in progress may look like damage\n", out);
   print_identity(report, out);
   fputs(report->segments_n > 0 ? "\nlog\n" : "\nlog: none yet\n", out);
   for (size_t i = 0; i < report->segments_n; i++) print_segment(&report->segments[i], out);
@@ -252,7 +257,9 @@ static void print_command(const struct log_record *record, FILE *out) {
     print_target(&command, out);
   }
   if (command.type == COMMAND_DROP)
-    fprintf(out, ", the whole collection ('coracle recover --until %" PRIu64 "' restores the state before)",
+    fprintf(out,
+            ", the whole collection ('coracle recover --until %" PRIu64
+            "' restores the data as it was before this entry)",
             record->index - 1);
   if (command.protocol != 0) fprintf(out, "to version %" PRIu64, command.protocol);
   if (command.type == COMMAND_CLOCK)
@@ -273,7 +280,7 @@ static void print_record(const struct inspection *inspection, const struct log_r
   fprintf(out, "%" PRIu64 "  term %" PRIu64 "  ", record->index, record->term);
   if (record->type == LOG_SNAPSHOT) {
     fprintf(out, "snapshot; %s\n",
-            record->keep ? "the log continues" : "the log restarts after the snapshot");
+            record->keep ? "the log continues" : "the snapshot replaces all earlier log entries");
     return;
   }
   switch (record->entry_type) {
@@ -671,19 +678,19 @@ int inspect_command(int argc, char **argv) {
       },
       {
           FLAG_OPTION("log", offsetof(struct inspect_options, log)),
-          .help = "Print the log instead of the report, one entry per line.",
+          .help = "Print the Raft log instead of the report, one entry per line.",
       },
       {
           NUMBER_OPTION("from", "INDEX", offsetof(struct inspect_options, from)),
           .initial = "0",
           .max = UINT64_MAX,
-          .help = "The first entry that --log prints.",
+          .help = "With --log, the index of the first log entry to print.",
       },
       {
           NUMBER_OPTION("to", "INDEX", offsetof(struct inspect_options, to)),
           .initial_help = "the last entry",
           .max = UINT64_MAX,
-          .help = "The last entry that --log prints.",
+          .help = "With --log, the index of the last log entry to print.",
       },
   };
   static const struct option_command command = {

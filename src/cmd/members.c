@@ -41,9 +41,10 @@ int members_command(int argc, char **argv) {
   static const struct option table[] = {CLIENT_OPTIONS(struct membership_options)};
   static const struct option_command command = {
       .name = "members",
-      .summary = "Lists the members of a cluster: name, id, role, HTTP address, contact with the leader, and "
-                 "last log entry. A summary follows: the configured number of voters, the actual number, and "
-                 "how many may fail before writes stop. For the cluster's health, see 'coracle status'.",
+      .summary =
+          "Lists the members of a cluster: name, id, role, HTTP address, contact with the leader, and last "
+          "log entry. A summary follows: the configured number of voters, the actual number, and how many "
+          "voters may fail before writes stop. For the cluster's health, see 'coracle status'.",
       OPTION_TABLE(table),
   };
   return client_run(&command, argc, argv, &(struct membership_options){0}, list_members);
@@ -57,9 +58,9 @@ static const struct option CHANGE_OPTIONS[] = {
         NUMBER_OPTION("wait-ms", "MS", offsetof(struct membership_options, wait_ms)),
         .initial = "30000",
         .max = 3600000,
-        .help = "How long to wait until the number of voters equals the cluster's size, in milliseconds. The "
-                "wait is at most two seconds if no node could become a voter. Ctrl-C stops the waiting, but "
-                "not the change.",
+        .help = "How long to wait until the number of voters reaches the configured cluster size, in "
+                "milliseconds. If no node is available to become a voter, the command waits at most two "
+                "seconds. Ctrl-C stops the waiting, but not the change.",
     },
     {
         FLAG_OPTION("yes", offsetof(struct membership_options, yes)),
@@ -164,7 +165,7 @@ static bool precheck_removal(struct client *client, const struct membership_opti
                member->contact == CLUSTER_CONTACT_UP ? "is running" : "may be running", remaining,
                remaining == 1 ? " is" : "s are");
   if (reachable <= remaining / 2)
-    bytes_append_string(text, "too few of them are reachable for a majority");
+    bytes_append_string(text, "too few of these voters are reachable to form a majority");
   else if (may_fail == 0)
     bytes_append_string(text, "none may fail");
   else
@@ -220,8 +221,8 @@ static bool precheck_resize(struct client *client, const struct membership_optio
   if (!parse_cluster_size(options->argument, &size) || size >= working) return true;
   const uint64_t demoted = working - size, may_fail = (size - 1) / 2;
   bytes_printf(text,
-               "This demotes %" PRIu64 " working voter%s. %" PRIu64 " may fail now, and %" PRIu64
-               " with a size of %" PRIu64 ".\n",
+               "This demotes %" PRIu64 " working voter%s. The cluster tolerates %" PRIu64
+               " voter failure(s) now, and would tolerate %" PRIu64 " with %" PRIu64 " voter(s).\n",
                demoted, demoted == 1 ? "" : "s", view->may_fail, may_fail, size);
   return true;
 }
@@ -238,10 +239,11 @@ static bool resize(struct client *client, const void *values) {
 int resize_command(int argc, char **argv) {
   static const struct option_command command = {
       .name = "resize",
-      .summary = "Sets the number of voting members, from 1 to 16. The cluster accepts writes while more "
-                 "than half of the voters are up: with 3 or 4 voters one may fail, with 5 two. Further nodes "
-                 "are learners, which have all documents but no vote. Asks for confirmation if working "
-                 "voters would be demoted. Fails if the cluster would lose its majority.",
+      .summary =
+          "Sets the number of voting members, from 1 to 16. The cluster accepts writes while more than half "
+          "of the voters are up: 3 or 4 voters tolerate one failure, and 5 voters tolerate two. Further "
+          "nodes are learners, which have all documents but no vote. Asks for confirmation if working voters "
+          "would be demoted. Fails if the cluster would lose its majority.",
       OPTION_TABLE(CHANGE_OPTIONS),
       .argument = "N",
       .argument_offset = offsetof(struct membership_options, argument),

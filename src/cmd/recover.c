@@ -281,8 +281,8 @@ static void append_data_summary(const struct recover_options *options, const str
   if (recovery->until < recovery->last_index)
     bytes_printf(out, "and as of revision %" PRIu64 "\n", recovery->until);
   bytes_printf(out,
-               "  documents  %" PRIu64 " of %" PRIu64 " bytes, last changed at revision %" PRIu64
-               "\n  keys       %" PRIu64 " idempotency keys\n",
+               "  documents  %" PRIu64 " (%" PRIu64 " bytes in total), last changed at revision %" PRIu64 "\n"
+               "  keys       %" PRIu64 " idempotency keys\n",
                recovery->documents, recovery->document_bytes, recovery->revision, recovery->keys);
   if (recovery->rights.anyone != NULL) {
     bytes_append_string(out, "  tokens     ");
@@ -308,10 +308,11 @@ static void append_differences(const struct recovery *recovery, struct bytes *ou
   const struct differences *differences = &recovery->differences;
   if (recovery->until == recovery->last_index) return;
   if (recovery->reverts_rights)
-    bytes_append_string(out, "\n"
-                             "Tokens or anonymous rights have changed since that revision. They will be "
-                             "reverted too, so a revoked\n"
-                             "token becomes valid again. Check them with 'coracle token list'.\n");
+    bytes_append_string(
+        out, "\n"
+             "Tokens or their rights have changed since the chosen revision.\n"
+             "These changes will be reverted too, so a revoked\n"
+             "token becomes valid again. Afterwards, check the tokens with 'coracle token list'.\n");
   if (differences->n == 0) {
     bytes_printf(out, "\nNo document has changed since revision %" PRIu64 ".\n", recovery->until);
     return;
@@ -324,8 +325,8 @@ static void append_differences(const struct recovery *recovery, struct bytes *ou
   }
   if (differences->others_n > 0)
     bytes_printf(out, "  and more in %" PRIu64 " other collections\n", differences->others_n);
-  bytes_append_string(out, "Deleted and changed documents will be restored to that revision; documents "
-                           "created since will be absent.\n");
+  bytes_append_string(out, "Deleted and changed documents will be restored to the chosen revision; documents "
+                           "created later will be absent.\n");
 }
 
 static void append_consequences(const struct recovery *recovery, struct bytes *out) {
@@ -426,7 +427,7 @@ static int recover_into_directory(const struct files *files, struct recovery_req
   data_dir_close(lock);
   if (error != 0) {
     const struct disk_fault cause = *fault;
-    disk_fault_set(fault, "%s. %s is not complete: remove it", cause.text, options->into);
+    disk_fault_set(fault, "%s. The directory %s is not complete: remove it", cause.text, options->into);
   }
   return error;
 }
@@ -463,7 +464,7 @@ static int plan_and_execute(const struct files *files, const struct recover_opti
                  options->path);
   else
     bytes_printf(&text,
-                 "To run it next to the old cluster, start it with different addresses:\n"
+                 "To run the new cluster next to the old cluster, start the node with different addresses:\n"
                  "  coracle serve --data-dir %s --election 127.0.0.1:9000 --http 127.0.0.1:9001\n",
                  options->into);
   client_print(&text);
@@ -567,9 +568,9 @@ int recover_command(int argc, char **argv) {
       },
       {
           PATH_OPTION("into", "DIR", offsetof(struct recover_options, into)),
-          .initial_help = "the new cluster replaces the contents of DATA",
-          .help = "Create the new cluster in this directory, which must be empty or missing. DATA is then "
-                  "only read, and its node may keep running.",
+          .initial_help = "the new cluster overwrites the given data directory",
+          .help = "Create the new cluster in this directory, which must be empty or missing. The original "
+                  "data directory (DATA) then stays unchanged, and its node may keep running.",
       },
       {
           FLAG_OPTION("yes", offsetof(struct recover_options, yes)),

@@ -157,8 +157,8 @@ static bool restore_all(struct client *client, struct backup_source *source,
                        strerror(source->error));
   if (client->reply.status == 405) return client_fail_too_old(client, "this command");
   if (options->without_tokens && reply_has_error_code(&client->reply, "invalid_parameter"))
-    return client_fail(client, "the leader is too old for --without-tokens; use this instead: grep -v "
-                               "'^{\"token\"' FILE | coracle restore -");
+    return client_fail(client, "the leader is too old for --without-tokens; filter the tokens out of the "
+                               "backup instead: grep -v '^{\"token\"' FILE | coracle restore -");
   client_print_error(client);
   if (client->reply.status == 0 && source->text.bytes > 0)
     fputs("Some documents may be stored. Restore the backup again with --existing replace.\n", stderr);
@@ -222,7 +222,8 @@ static bool restore(struct client *client, const void *values) {
       !confirm_overwrite(options, client) || !restore_all(client, &source, options))
     return false;
   if (source.text.is_partial)
-    fputs("coracle restore: this backup is partial: it has only the collections that its token could read\n",
+    fputs("coracle restore: this backup is partial: it has only the collections that the token used for the "
+          "backup could read\n",
           stderr);
   print_summary(client, options->client.output);
   return true;

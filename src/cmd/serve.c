@@ -60,23 +60,23 @@ static const struct option serve_table[] = {
         .initial = "127.0.0.1:8000",
         .min = 1,
         .refuse = refuse_unreachable,
-        .help =
-            "The UDP address for elections. Without --peers it is the same on all nodes, and the node that "
-            "binds it may stand for election. With --peers it is this node's own entry in that list.",
+        .help = "The UDP address that nodes use to find each other and to elect a leader. Without --peers, "
+                "give all nodes the same address: the node that binds it may stand for election. With "
+                "--peers, give this node's own address from that list.",
     },
     {
         ADDRESSES_OPTION("peers", "HOST:PORT,...", FIELD(settings.peers)),
         .names = FIELD(settings.names),
-        .initial_help = "none, and all nodes run on one host",
+        .initial_help = "no list, which means that all nodes run on one host",
         .min = 1,
         .refuse = refuse_peers,
-        .help = "The election addresses of all nodes, including this node's --election. With it, nodes may "
-                "run on different hosts. The list must be the same on all nodes, and spelled the same. Names "
-                "are resolved repeatedly, so a host may appear later or change its address.",
+        .help = "The --election addresses of all nodes, including this node. Needed when the nodes run on "
+                "different hosts. The list must be identical on all nodes. Host names are resolved "
+                "repeatedly, so a host may appear later or change its IP address.",
     },
     {
         NUMBER_OPTION("expect", "N", FIELD(settings.expect)),
-        .initial_help = "the number of addresses in --peers, or 1",
+        .initial_help = "the number of addresses in --peers, or 1 without --peers",
         .min = 1,
         .max = CORACLE_RAFT_MEMBERS_MAX,
         .help = "A new cluster accepts no writes until this many voters have joined. Must be the same on all "
@@ -87,8 +87,9 @@ static const struct option serve_table[] = {
         .names = FIELD(settings.names),
         .initial_help = "127.0.0.1 and the first free port from 8001",
         .refuse = refuse_odd,
-        .help = "The TCP address for clients and for the leader's replication stream. Port 0: any free port. "
-                "A wildcard (0.0.0.0, or [::] for IPv4 and IPv6) needs --advertise.",
+        .help = "The TCP address on which the node listens for HTTP clients and for replication from the "
+                "leader. Port 0 picks any free port. A wildcard address (0.0.0.0, or [::] for IPv4 and IPv6) "
+                "needs --advertise.",
     },
     {
         HOST_OPTION("advertise", "HOST[:PORT]", FIELD(advertise)),
@@ -107,15 +108,15 @@ static const struct option serve_table[] = {
         PATH_OPTION("data-dir", "PATH", FIELD(data_dir)),
         .initial_help = "$XDG_DATA_HOME/coracle/NAME, or ~/.local/share/coracle/NAME",
         .help = "The node's data directory, created if it is missing. Only one process can use it at a time. "
-                "Without this option and --name, a node finds its data again even if its hostname or port "
-                "has changed.",
+                "If neither this option nor --name is given, the node finds its previous default directory "
+                "even if its hostname or port has changed.",
     },
     {
         CHOICE_OPTION("storage", FIELD(storage)),
         .choices = "disk|memory", /* as enum serve_storage counts */
         .initial = "disk",
-        .help = "Where the node stores its data. With memory, the node starts empty and as a new member "
-                "every time, and data is lost if a majority of the nodes stops at once.",
+        .help = "Whether the node stores its data on disk or only in memory. With memory, every start "
+                "creates a new, empty member, and data is lost if a majority of the nodes stops at once.",
     },
     {
         PATH_OPTION("secret-file", "PATH", FIELD(secret_file)),
@@ -127,16 +128,16 @@ static const struct option serve_table[] = {
     },
     {
         PATH_OPTION("tls-cert", "PATH", FIELD(tls_cert)),
-        .initial_help = "none, and the HTTP port does not use TLS",
+        .initial_help = "no certificate, so the HTTP port does not use TLS",
         .help = "The node's certificate in PEM, followed by any intermediate certificates. The HTTP port "
-                "then also accepts HTTPS, and requires it from other hosts. The file is reloaded every "
-                "minute and on SIGHUP, so a renewed certificate needs no restart.",
+                "then also accepts HTTPS, and requires HTTPS for requests from other hosts. The file is "
+                "reloaded every minute and on SIGHUP, so a renewed certificate needs no restart.",
     },
     {
         PATH_OPTION("tls-key", "PATH", FIELD(tls_key)),
-        .initial_help = "the key is in the file of --tls-cert",
-        .help = "The private key of --tls-cert in PEM, without a passphrase. Other users must not be able to "
-                "read it.",
+        .initial_help = "the private key is read from the --tls-cert file",
+        .help = "The file with the private key for --tls-cert, in PEM and without a passphrase. Other users "
+                "must not be able to read the file.",
     },
     {
         NUMBER_OPTION("heartbeat-ms", "MS", FIELD(settings.heartbeat_ms)),
@@ -163,7 +164,7 @@ static const struct option serve_table[] = {
     },
     {
         NUMBER_OPTION("max-data-bytes", "BYTES", FIELD(settings.data_bytes_max)),
-        .initial_help = "0, which means three quarters of the memory that the process may use",
+        .initial_help = "0, which sets the limit to three quarters of the memory that the process may use",
         .max = 1ull << 50,
         .help = "The maximum total size of all documents, including their collection names and ids. At this "
                 "limit the leader accepts only writes that reduce the size.",
@@ -173,8 +174,8 @@ static const struct option serve_table[] = {
         .initial = "67108864",
         .min = 4096,
         .max = 1ull << 40,
-        .help = "The log is compacted into a snapshot when it exceeds both this size and the size of that "
-                "snapshot.",
+        .help = "The log size that triggers compaction into a snapshot. If the previous snapshot is larger "
+                "than this value, compaction waits until the log exceeds the snapshot's size.",
     },
     {
         NUMBER_OPTION("max-connections", "N", FIELD(settings.connections_max)),
@@ -183,16 +184,16 @@ static const struct option serve_table[] = {
         .max = 100000,
         .help = "The maximum number of client connections, if the limit on open files allows that many. At "
                 "the maximum, a new connection replaces the one that has been idle longest; if none is idle, "
-                "it is rejected.",
+                "the new connection is rejected.",
     },
     {
         CHOICE_OPTION("follower-writes", FIELD(settings.follower_writes)),
         .choices = "redirect|reject|forward|auto", /* as enum api_follower_writes counts */
         .initial = "auto",
         .help = "How a follower handles a write: redirect responds 307 with the leader's address, reject "
-                "responds 403, and forward passes the write to the leader. auto forwards writes that could "
-                "not follow a redirect (those with a token, from web pages, through proxies or published "
-                "container ports, or in HTTP/1.0) and redirects the others.",
+                "responds 403, and forward passes the write to the leader. auto redirects, but forwards when "
+                "the client may be unable to follow a redirect: for requests with a token, from web pages, "
+                "through proxies or published container ports, or in HTTP/1.0.",
     },
     {
         TEXT_OPTION("cors-origin", "ORIGIN,...", FIELD(settings.cors_origins)),
@@ -258,9 +259,9 @@ static void report(int argc, char **argv, const char *why);
 
 static const struct option_command command = {
     .name = "serve",
-    .summary = "Runs one node until SIGTERM or SIGINT. Nodes with the same election address form one "
-               "cluster, so running this three times on one host, without options, gives a three-node "
-               "cluster. Nodes on several hosts need the same --peers and the same --secret-file.",
+    .summary = "Runs one node until SIGTERM or SIGINT. Nodes with the same --election address form one "
+               "cluster, so running this command three times on one host, without options, gives a "
+               "three-node cluster. Nodes on several hosts need the same --peers and the same --secret-file.",
     OPTION_TABLE(serve_table),
     .check = check_serve,
     .report = report,

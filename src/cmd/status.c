@@ -231,7 +231,7 @@ int status_command(int argc, char **argv) {
       CLIENT_OPTIONS(struct status_options),
       {
           FLAG_OPTION("watch", offsetof(struct status_options, watch)),
-          .help = "Refresh every second, until Ctrl-C or the key q.",
+          .help = "Refresh the status every second, until you press Ctrl-C or q.",
       },
   };
   static const struct option_command command = {

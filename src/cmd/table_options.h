@@ -16,7 +16,7 @@
   },                                                                                                         \
       {                                                                                                      \
           TEXT_OPTION("numbers", "COLUMN,...", offsetof(type, csv.numbers)),                                 \
-          .initial_help = "the columns that contain only numbers",                                           \
+          .initial_help = "the columns that contain only numbers are read as numbers",                       \
           .max = 64 * 1024,                                                                                  \
           .help = "Columns to read as numbers although they contain symbols, as in $9.50 or 12%, or "        \
                   "occasional words, such as n/a. The symbols and words are dropped.",                       \
@@ -33,7 +33,8 @@
           .initial_help = "the last line of the file",                                                       \
           .min = 1,                                                                                          \
           .max = UINT32_MAX,                                                                                 \
-          .help = "The last line of the table. Lines below it, such as totals, are ignored.",                \
+          .help = "The number of the last line to read from the CSV file. Lines below it, such as totals, "  \
+                  "are ignored.",                                                                            \
       },                                                                                                     \
       {                                                                                                      \
           CHOICE_OPTION("decimal", offsetof(type, csv.decimal)),                                             \
@@ -51,28 +52,29 @@
           CHOICE_OPTION("quotes", offsetof(type, csv.quotes)),                                               \
           .choices = CSV_QUOTES,                                                                             \
           .initial = "auto",                                                                                 \
-          .help = "With double, a cell may be enclosed in double quotes. With none, quotes are ordinary "    \
-                  "characters, and each line is a row. auto means double, but asks if stray quotes might "   \
-                  "swallow rows.",                                                                           \
+          .help = "How cells are quoted. With double, a cell may be enclosed in double quotes. With none, "  \
+                  "quotes are ordinary characters, and each line is a row. auto means double, but asks if "  \
+                  "stray quotes might swallow rows.",                                                        \
       },                                                                                                     \
       {                                                                                                      \
           FLAG_OPTION("exported", offsetof(type, csv.exported)),                                             \
-          .help = "The file is a CSV export from Coracle. Each cell gets its original type back, and the "   \
-                  "apostrophe that protected it in spreadsheets is removed.",                                \
+          .help = "Read the file as a CSV export from Coracle: restore each cell's original JSON type, and " \
+                  "remove the leading apostrophe that the export adds to keep spreadsheets from changing a " \
+                  "value.",                                                                                  \
       },                                                                                                     \
       {                                                                                                      \
           CHOICE_OPTION("short", offsetof(type, csv.short_rows)),                                            \
           .choices = CSV_SHORTS,                                                                             \
           .initial = "refuse",                                                                               \
-          .help =                                                                                            \
-              "Whether a row may have fewer cells than there are columns. Its last columns are then empty.", \
+          .help = "Whether a row may have fewer cells than there are columns. The missing cells at the end " \
+                  "of the row count as empty.",                                                              \
       },                                                                                                     \
       {                                                                                                      \
           NUMBER_OPTION("header", "LINE", offsetof(type, csv.header)),                                       \
-          .initial_help = "the first line that is not a title",                                              \
+          .initial_help = "the first line of the file, after any title lines",                               \
           .min = 1,                                                                                          \
           .max = UINT32_MAX,                                                                                 \
-          .help = "The line with the column names. Lines above it are ignored.",                             \
+          .help = "The number of the line with the column names. Lines above it are ignored.",               \
       },                                                                                                     \
   {                                                                                                          \
     TEXT_OPTION("encoding", "NAME", offsetof(type, csv.encoding)),                                           \

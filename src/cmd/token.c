@@ -94,10 +94,10 @@ static bool check(const void *values, struct bytes *why) {
   else if (options->name != NULL && options->name[strspn(options->name, NAME_CHARACTERS)] != '\0')
     fault = "a token's name may contain only letters, digits, '-', '_' and '.'";
   else if (action == ADD && strlen(options->name) == TOKEN_BYTES && strncmp(options->name, "cor_", 4) == 0)
-    fault = "the name looks like a token, and names are shown in lists and logs; choose another name, and "
-            "pass the token with --from FILE";
+    fault = "the name looks like a token, which must stay secret, but names appear in lists and logs. Choose "
+            "another name; to use an existing token, pass --from FILE";
   else if (action == ADD && options->may == NOT_GIVEN)
-    fault = "a new token needs a right: pass --may with nothing, watch, read, write or manage";
+    fault = "a new token needs a right: set --may to 'nothing', 'watch', 'read', 'write' or 'manage'";
   else if (action == SET && options->may == NOT_GIVEN && options->collections == NULL &&
            options->expires_in == NULL)
     fault = "nothing to change: pass --may, --collections or --expires-in";
@@ -126,20 +126,22 @@ static const struct option OPTIONS[] = {
     {
         CHOICE_OPTION("may", FIELD(may)),
         .choices = "nothing|watch|read|write|manage",
-        .help = "The token's right; each right includes those before it. watch allows reading metrics and "
-                "the cluster's state. manage allows changing members and tokens.",
+        .help =
+            "What the token is permitted to do. Each right in the list includes the earlier rights. 'watch' "
+            "allows reading metrics and the cluster's state. 'manage' allows changing members and tokens.",
     },
     {
         TEXT_OPTION("collections", "NAME,...", FIELD(collections)),
-        .initial_help = "all for a new token, otherwise unchanged",
+        .initial_help = "all collections for a new token; an existing token keeps its collections",
         .max = 16 * 1024,
-        .allowed = "names, or prefixes followed by *: 'items,carts-*'; or '*' for all",
+        .allowed =
+            "collection names or prefixes followed by *, such as 'items,carts-*'; or '*' for all collections",
         .refuse = refuse_collections,
-        .help = "Limits the token to these collections. It cannot see any others.",
+        .help = "Limits the token to these collections. The token cannot see any other collections.",
     },
     {
         TEXT_OPTION("expires-in", "TIME", FIELD(expires_in)),
-        .initial_help = "never for a new token, otherwise unchanged",
+        .initial_help = "a new token never expires; an existing token keeps its expiry time",
         .max = 20,
         .allowed = "days, hours or seconds, such as 90d, 12h or 3600; or never",
         .refuse = refuse_span,
@@ -149,12 +151,12 @@ static const struct option OPTIONS[] = {
     {
         PATH_OPTION("from", "FILE", FIELD(from)),
         .initial_help = "the node generates a token",
-        .help = "Use an existing token, read from the first line of FILE (- is standard input). It must have "
-                "at least 32 characters: letters, digits and -._~+/=.",
+        .help = "Instead of generating a token, read it from the first line of FILE (- is standard input). "
+                "The token must have at least 32 characters: letters, digits and -._~+/=.",
     },
     {
         FLAG_OPTION("done", FIELD(done)),
-        .help = "Finish a renewal: revoke the old token.",
+        .help = "Finish a token renewal: revoke the old token and keep the new one.",
     },
     {
         FLAG_OPTION("undo", FIELD(undo)),
@@ -169,18 +171,19 @@ static const struct option OPTIONS[] = {
 
 static const struct option_action ACTIONS[] = {
     [LIST] = {"list", "", "Lists the names and rights of all tokens. The tokens themselves are not shown."},
-    [ADD] =
-        {"add", "NAME --may RIGHT",
-         "Creates a token and prints it, only this once: 'coracle token add shop --may read >shop.token'."},
+    [ADD] = {"add", "NAME --may RIGHT",
+             "Creates a token and prints it. The token cannot be shown again. Example: 'coracle token add "
+             "shop --may read >shop.token'."},
     [SET] =
         {"set", "NAME",
          "Changes a token's --may, --collections or --expires-in. The token itself stays the same. 'coracle "
          "token set anyone --may nothing' makes the cluster reject all requests without a token."},
     [RENEW] = {"renew", "NAME",
-               "Creates a second token for the name. Both are valid until 'coracle token renew NAME --done' "
-               "revokes the old one."},
+               "Creates a new token to replace the token called NAME. The old and the new token are both "
+               "valid until 'coracle token renew NAME --done' revokes the old one."},
     [REMOVE] = {"remove", "NAME",
-                "Revokes all tokens of the name, and aborts the requests that are using them."},
+                "Revokes the token called NAME (during a renewal, both the old and the new token), and "
+                "aborts its running requests."},
 };
 
 static const struct option_command COMMAND = {
@@ -289,17 +292,18 @@ static bool keeps_limits(struct client *client, const struct token_options *opti
   if (options->action != SET || !will_be_limited ||
       (strcmp(may, rights[WATCH]) != 0 && strcmp(may, rights[MANAGE]) != 0))
     return true;
-  return client_fail(client,
-                     "the right to %s cannot be limited to some collections: give %s --collections '*' "
-                     "with it, or --may read or --may write",
-                     may, options->name);
+  return client_fail(
+      client,
+      "the right to %s cannot be limited to some collections, but the token %s has such a limit. To lift the "
+      "limit, add --collections '*'. To keep it, use --may read or --may write",
+      may, options->name);
 }
 
 /* Warns of a change that is hard to undo, and asks. False: client->error says why it is not made. */
 static bool is_wanted(struct client *client, const struct token_options *options,
                       const struct cluster_view *view, const json_t *tokens) {
-  static const char alone[] = "This node is the only member of its cluster. Once it has a token, it can no "
-                              "longer join a cluster on other hosts.\n",
+  static const char alone[] = "This node is the only member of its cluster. After you create a token, this "
+                              "node can no longer join a cluster on other hosts.\n",
                     closes[] = "No token may read or write yet, so all clients will be rejected.\n";
   const bool has_terminal = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
   struct bytes text = {0};
@@ -367,8 +371,8 @@ static bool send_change(struct client *client, const struct token_options *optio
     is_done = client_request(client, "PUT", bytes_text(&path), json);
     if (is_done && options->may == NOTHING && json_object_get(entry, "collections") != NULL)
       fprintf(stderr,
-              "The node runs an older version, which drops the token's list of collections: pass "
-              "--collections when you give %s a right again.\n",
+              "The node runs an older version, which forgets the token's list of collections. When you next "
+              "change --may for %s, pass --collections again.\n",
               options->name);
   }
   bytes_close(&path);
@@ -382,7 +386,7 @@ static void explain(const struct token_options *options, const json_t *entry, co
   const char *name = options->name, *may = string_field(entry, "may");
   struct bytes text = {0};
   if (options->action == REMOVE) {
-    bytes_printf(&text, "The name %s is removed, and its tokens are revoked.\n", name);
+    bytes_printf(&text, "The token %s is removed and no longer valid.\n", name);
   } else if (options->done) {
     bytes_printf(&text, "The old token of %s is revoked.\n", name);
   } else if (options->undo) {
@@ -405,7 +409,7 @@ static void explain(const struct token_options *options, const json_t *entry, co
   if (json_object_get(entry, "token") != NULL)
     bytes_append_string(&text, "The token is shown only this once.\n");
   if (options->action == RENEW && !options->done && !options->undo)
-    bytes_printf(&text, "The old token stays valid until 'coracle token renew %s --done'.\n", name);
+    bytes_printf(&text, "The old token stays valid until you run 'coracle token renew %s --done'.\n", name);
   if (options->action == ADD && strcmp(anyone, rights[NOTHING]) != 0) {
     bytes_append_string(&text, "Requests without a token may still ");
     printable_append(&text, anyone);
@@ -419,8 +423,8 @@ static void explain(const struct token_options *options, const json_t *entry, co
 static void tell_unseen(const struct token_options *options) {
   if (options->action == ADD && options->from == NULL)
     fprintf(stderr,
-            "The token may have been created, but was not shown. If 'coracle token list' has %s, remove it "
-            "and add it again.\n",
+            "The token may have been created, but was not shown. If 'coracle token list' shows %s, remove "
+            "that token and add it again.\n",
             options->name);
   if (options->action == RENEW && !options->done && !options->undo && options->from == NULL)
     fprintf(stderr,

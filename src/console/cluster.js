@@ -200,7 +200,7 @@ async function look() {
     latest = now;
   } else if (refusal) {
     const [advice, notes] = token()
-      ? ['this token may not see the cluster', [refusal.detail]]
+      ? ['this token may not read the cluster\'s status', [refusal.detail]]
       : ['sign in with a token', []];
     const health = { verdict: 'closed', summary: advice, notes };
     wasWell = false;

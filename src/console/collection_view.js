@@ -128,7 +128,7 @@ export class CollectionView {
   /** @param {Pairs} query */
   emptiness(query) {
     if (valueOf(query, 'offset')) return 'This page of the list has no documents any more.';
-    if (conditionsOf(query).length > 0) return 'No document meets the conditions.';
+    if (conditionsOf(query).length > 0) return 'No document matches the filters.';
     return 'This collection has no documents. Add one with New or Import.';
   }
 

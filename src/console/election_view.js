@@ -8,11 +8,11 @@ import { MINUTE, SECOND, timeOf } from './written.js';
 
 const STEPS = [
   'Every node tries to bind the same UDP port, the election address.',
-  'One node gets the port. It starts a new cluster as leader or, in an existing cluster, asks for votes.',
+  'One node binds the UDP port. That node starts a new cluster as leader or, in an existing cluster, asks for votes.',
   'The other nodes find the port in use, and become followers.',
-  'Each follower sends an ACCEPT message to the port until the leader answers.',
-  'The leader answers with its credentials.',
-  'The follower sends its own credentials.',
+  'Each follower offers to follow the leader (an ACCEPT message to the UDP port) until the leader answers.',
+  'The leader answers with its credentials: its HTTP address and an access token.',
+  'The follower sends its own HTTP address and access token to the leader.',
   'The leader stores the follower\'s credentials, and starts to replicate its log to the follower.',
   'The nodes serve HTTP. The leader accepts writes; followers answer reads and forward writes to the leader.',
 ];

@@ -53,14 +53,14 @@ function reachability(view, answers, acceptsWrites) {
       findings.push({ severity: 'warning', text: `Node ${name} is running, but is not ready: ${unready}` });
     if (answers.has(id) || up === false) continue; // the leader has a finding for a silent member
     const hidden =
-      'The console cannot reach every node directly. If the node that it uses fails, the console may be ' +
+      'The console cannot reach every node directly. If the node that serves the console fails, the console may be ' +
       'unavailable, although the cluster keeps working.';
     const text = `Node ${name} cannot be reached from here. Start the node, or check its log.`;
     findings.push(up || isBehindProxy ? { severity: 'info', text: hidden } : { severity: 'warning', text });
   }
   const voters = votersOf(view);
   const text =
-    'Writes resume by themselves when a majority of the voters is running. If that majority is permanently lost, ' +
+    'Writes resume automatically when a majority of the voters is running. If that majority is permanently lost, ' +
     "see 'coracle recover --help'.";
   if (!acceptsWrites && voters.length > 0 && voters.filter(({ id }) => answers.has(id)).length <= voters.length / 2)
     findings.push({ severity: 'info', text });

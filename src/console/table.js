@@ -99,7 +99,7 @@ export class DocumentTable {
     const revision = change.revision ?? 0;
     if (shown && revision <= shown.row.revision) return true;
     if (!change.document) {
-      const why = change.deleted ? 'Deleted' : 'This document no longer meets the conditions';
+      const why = change.deleted ? 'Deleted' : 'This document no longer matches the filters';
       if (shown) this.leave(shown.line, why);
       return true;
     }

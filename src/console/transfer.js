@@ -53,7 +53,7 @@ export function openExport(collection, query) {
     button('Download', () => download(NDJSON, `${collection}.ndjson`), { class: 'main' }),
     button('Download as CSV', () => download('text/csv', `${collection}.csv`)),
   ];
-  const what = conditions.length > 0 ? 'All documents that meet the conditions' : 'All documents';
+  const what = conditions.length > 0 ? 'All documents that match the filters' : 'All documents';
   window.open(
     make('p', {}, `${what} are exported as a snapshot, one per line (NDJSON). Use CSV for a spreadsheet.`),
     state,

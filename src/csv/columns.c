@@ -60,7 +60,7 @@ static void refuse_name(struct csv *csv, const char *option, struct slice name) 
   const struct csv_columns *columns = &csv->columns;
   if (csv->check->asks_encoding) return; /* the name may match once the encoding is right */
   struct bytes *sentence =
-      &csv_ask(csv, 0, "%s%s names the unknown column %s; line %" PRIu64 " has the columns ",
+      &csv_ask(csv, 0, "%s%s names the unknown column %s; line %" PRIu64 " has these columns: ",
                csv->options.is_request ? "the parameter " : "--", option, csv_show(name).text, columns->line)
            ->sentence;
   for (size_t i = 0; i < columns->n; i++)
@@ -117,7 +117,8 @@ bool csv_columns_open(struct csv *csv) {
   size_t names_bytes = 0; /* limited, because all pairs of names are compared in one step */
   for (size_t i = 0; i < names->cells_n; i++) names_bytes += names->cells[i].text.n;
   if (csv->options.is_request && names_bytes > CSV_NAMES_BYTES_MAX) {
-    csv_ask(csv, names->line, "has more than %d KiB of column names. 'coracle import' accepts such a table",
+    csv_ask(csv, names->line,
+            "has more than %d KiB of column names. Use 'coracle import', which has no such limit",
             CSV_NAMES_BYTES_MAX / 1024);
     return false;
   }
@@ -159,7 +160,8 @@ bool csv_columns_open(struct csv *csv) {
     const struct csv_column *other = find_name(columns, slice_of("id 2"));
     if (other != NULL && other != id) {
       csv_ask(csv, names->line,
-              "has “id” and “id 2” as well as the column chosen for the ids. Rename one of them");
+              "has “id” and “id 2” as well as the column chosen for the ids, so “id” cannot be kept as “id "
+              "2”. Rename one of these two columns");
       return false;
     }
     named_id->member.n = 0;
@@ -522,8 +524,8 @@ static void ask_about_shortened(struct csv *csv) {
   name_others(csv, question, first);
   bytes_append_string(
       &question->sentence,
-      ". Spreadsheets save long numbers this way, and lose the last digits. If it is a barcode or an id, "
-      "format the column as text in the spreadsheet, and save the table again");
+      ". Spreadsheets save long numbers in scientific notation, and lose the last digits. If the value is a "
+      "barcode or an id, format the column as text in the spreadsheet, and save the table again");
   if (are_numbers) offer_columns(csv, question, "numbers", "import the rounded values as numbers");
   offer_columns(csv, question, "text", "import these columns as text");
 }

@@ -296,7 +296,7 @@ static void check_quotes(struct csv *csv, enum csv_found found, const char *begi
                        ", but each of these lines looks like a separate row",
                        csv->reader.line - 1);
     csv_offer(question, "quotes", CSV_SETS, slice_of("double"),
-              "the lines are one row, with line breaks inside a cell");
+              "treat these lines as one row, with line breaks inside a cell");
   } else {
     return;
   }
@@ -319,7 +319,7 @@ static void check_row(struct csv *csv, size_t *budget) {
             "import` accepts larger rows",
             CSV_COLUMNS_MAX, CSV_ROW_BYTES_MAX >> 20);
   } else if (!has_names && header > 0 && (found == CSV_NO_ROW || csv->row.line > header)) {
-    csv_ask(csv, 0, "%sheader is %" PRIu64 ", but no row begins in that line",
+    csv_ask(csv, 0, "%sheader names line %" PRIu64 ", but no row begins in that line",
             csv->options.is_request ? "the parameter " : "--", header);
   } else if (found == CSV_NO_ROW) {
     if (!has_names) csv_ask(csv, 0, "the file is empty");

@@ -94,7 +94,7 @@ static void ask_for_encoding(struct csv *csv) {
                 csv_show(slice_of_bytes(&csv->cell)).text);
   }
   csv_offer(question, "encoding", CSV_ASKS, slice_of("NAME"),
-            "or name another encoding, such as windows-1253");
+            "or specify another encoding, such as windows-1253");
 }
 
 /* Returns the encoding that an option or a byte order mark names, or NULL. */

@@ -183,7 +183,7 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
   const bool is_request = csv->options.is_request;
   size_t additions = 0;
   if (csv->questions_n > 1)
-    bytes_printf(out, "%s%zu questions about the table need an answer.\n",
+    bytes_printf(out, "%s%zu questions about how to read the CSV file need an answer.\n",
                  csv->questions_n == CSV_QUESTIONS_MAX ? "at least " : "", csv->questions_n);
   for (size_t i = 0; i < csv->questions_n; i++) {
     const struct csv_question *question = &csv->questions[i];
@@ -207,5 +207,6 @@ void csv_explain(const struct csv *csv, struct bytes *out) {
   const bool has_list =
       csv->options.text != NULL || csv->options.numbers != NULL || csv->options.missing != NULL;
   if (additions + has_list > 1)
-    bytes_append_string(out, "\nGive each option once, with commas between its columns or words.");
+    bytes_append_string(out, "\n"
+                             "Give each option only once; separate several values with commas.");
 }

@@ -24,8 +24,8 @@
 
 /* The end of a fault: the remedy for damage. */
 #define IO_REMEDY                                                                                            \
-  "if the other nodes are running, empty this data directory, and the node joins as a new member and "       \
-  "copies their data; otherwise restore the directory from a copy"
+  "if the other nodes are running, empty this data directory, so that this node rejoins as a new member "    \
+  "and copies their data. Otherwise restore the directory from a copy"
 
 /* ---- files.c ----
  *

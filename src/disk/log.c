@@ -88,8 +88,10 @@ const char *log_place_step(struct log_place *place, const struct log_record *rec
     place->last_term = record->term;
     return NULL;
   case LOG_TRUNCATE:
-    if (record->index > place->last_index + 1) return "a truncation record points beyond the end of the log";
-    if (record->index <= place->snapshot) return "a truncation record removes entries that are in a snapshot";
+    if (record->index > place->last_index + 1)
+      return "a log truncation record points beyond the end of the log";
+    if (record->index <= place->snapshot)
+      return "a log truncation record removes entries that a snapshot already covers";
     if (record->index == place->last_index + 1) return NULL; /* it truncates nothing, and does no harm */
     place->last_index = record->index - 1;
     place->last_term = 0;
@@ -97,9 +99,10 @@ const char *log_place_step(struct log_place *place, const struct log_record *rec
   case LOG_SNAPSHOT:
     break;
   }
-  if (record->index < place->snapshot) return "a snapshot record is older than the previous snapshot";
+  if (record->index < place->snapshot)
+    return "the log refers to a snapshot that is older than the previous snapshot";
   if (record->keep && record->index > place->last_index)
-    return "a snapshot record points beyond the end of the log";
+    return "the log refers to a snapshot whose index is beyond the end of the log";
   place->snapshot = record->index;
   if (!record->keep) place->reset = true;
   if (!record->keep || record->index == place->last_index) {

@@ -177,7 +177,8 @@ static enum frame_state frame_look(const struct look *look, struct frame *frame)
   assert(look->offset <= look->segment_bytes);
   *frame = (struct frame){0};
   if (!is_header(look, look->offset, &header)) return look_without_header(look, frame);
-  if (header.chain != look->chain) return damaged(frame, "a log frame does not link to the previous frame");
+  if (header.chain != look->chain)
+    return damaged(frame, "a log frame does not carry the checksum of the previous frame");
   if (header.n == 0 || header.n > FRAME_RECORDS_BYTES_MAX)
     return damaged(frame, "a log frame has an invalid length");
   const uint64_t bytes = frame_bytes(header.n),
@@ -398,10 +399,11 @@ static int refuse_foreign(const struct reading *r, const struct stamp *theirs) {
   const struct stamp *ours = &r->log->options.stamp;
   char their_cluster[CLUSTER_ID_TEXT_BYTES], our_cluster[CLUSTER_ID_TEXT_BYTES];
   disk_fault_set(r->fault,
-                 "%s (header at offset 0) belongs to node %016" PRIx64 " of cluster %s, generation %" PRIu64
-                 ", but the files meta-1 and meta-2 belong to node %016" PRIx64
-                 " of cluster %s, generation %" PRIu64
-                 ": the data directory mixes files of two nodes; restore the right files",
+                 "%s (header at offset 0) belongs to node %016" PRIx64
+                 " of cluster %s (data directory generation %" PRIu64
+                 "), but the metadata files meta-1 and meta-2 belong to node %016" PRIx64
+                 " of cluster %s (data directory generation %" PRIu64
+                 "): the data directory mixes files of two nodes; restore the right files",
                  r->log->name, theirs->id, cluster_id_text(theirs->cluster, their_cluster),
                  theirs->generation, ours->id, cluster_id_text(ours->cluster, our_cluster), ours->generation);
   return CORACLE_EDAMAGED;

@@ -180,11 +180,10 @@ static int newest_of_file(const struct meta_file *found, int file, const struct 
     return CORACLE_EDAMAGED;
   }
   if (a == NULL && b == NULL) {
-    disk_fault_set(
-        fault,
-        "%s is damaged, at offset 0 as well as at offset %d, and may have held the newest term and "
-        "vote: " IO_REMEDY,
-        name, META_BLOCK_BYTES);
+    disk_fault_set(fault,
+                   "%s is damaged in both copies of its record (at offset 0 and offset %d), so the newest "
+                   "Raft term and vote may be lost: " IO_REMEDY,
+                   name, META_BLOCK_BYTES);
     return CORACLE_EDAMAGED;
   }
   *newest = b == NULL || (a != NULL && a->sequence >= b->sequence) ? a : b;
@@ -222,7 +221,7 @@ int meta_newest(const struct meta_file found[2], struct meta *meta, int *damaged
     const int error = newest_of_file(&found[other], other, &of[other], fault);
     if (error != 0) return error;
     *meta = *of[other];
-    disk_fault_set(fault, "%s is missing, and may have held the newest term and vote: " IO_REMEDY,
+    disk_fault_set(fault, "%s is missing, so the newest Raft term and vote may be lost: " IO_REMEDY,
                    meta_name(missing));
     /* meta-2 is made first: the first start got no further, and nobody knows of this node. */
     const bool is_first = missing == 0 && meta->sequence == 1 && cluster_id_is_none(meta->stamp.cluster);
@@ -237,8 +236,8 @@ int meta_newest(const struct meta_file found[2], struct meta *meta, int *damaged
   const bool made = after->sequence == 1 && is_equal(before, after);
   if (!made && !can_follow(before, after)) {
     disk_fault_set(fault,
-                   "meta-1 (sequence %" PRIu64 ", term %" PRIu64 ") and meta-2 (sequence %" PRIu64
-                   ", term %" PRIu64
+                   "the metadata files meta-1 (sequence %" PRIu64 ", term %" PRIu64
+                   ") and meta-2 (sequence %" PRIu64 ", term %" PRIu64
                    ") do not belong together, so the newest term and vote may be missing: " IO_REMEDY,
                    of[0]->sequence, of[0]->term, of[1]->sequence, of[1]->term);
     return CORACLE_EDAMAGED;

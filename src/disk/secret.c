@@ -60,17 +60,18 @@ static int check_file(const char *path, int fd, char *why, size_t n) {
     return refuse(CORACLE_EMALFORMED, why, n, "secret file %s is not a regular file", path);
   if (about.st_uid != geteuid() && about.st_uid != 0)
     return refuse(CORACLE_EMALFORMED, why, n,
-                  "secret file %s belongs to user %lu, who can change it: take ownership of it with chown",
+                  "secret file %s belongs to user %lu, who could change the secret: take ownership of the "
+                  "file with chown",
                   path, (unsigned long)about.st_uid);
   mode_t allowed = S_IRGRP;
   if (secret_is_mounted(path, fd)) allowed |= S_IROTH;
   if ((about.st_mode & (S_IRWXG | S_IRWXO) & ~allowed) == 0) return 0;
-  const char *remedy = about.st_uid == geteuid()
-                           ? "'chmod 600' it"
-                           : "as root, 'chgrp' it to a group of this process's user and 'chmod 640' it";
+  const char *remedy = about.st_uid == geteuid() ? "'chmod 600' it"
+                                                 : "as root, give the file a group of this process's user "
+                                                   "('chgrp'), and restrict it with 'chmod 640'";
   return refuse(CORACLE_EMALFORMED, why, n,
-                "secret file %s has mode %03o, so others may %s it: %s, or make a new one with "
-                "'coracle secret generate'",
+                "secret file %s has mode %03o, so others may %s it: %s, or create a new secret with 'coracle "
+                "secret generate'",
                 path, (unsigned)about.st_mode & 07777u,
                 (about.st_mode & (S_IWGRP | S_IWOTH)) != 0 ? "have changed" : "have read", remedy);
 }
@@ -99,8 +100,8 @@ static int read_lines(const char *path, int fd, uint8_t secret[SECRET_FILE_BYTES
   }
   if (have == 0)
     return refuse(CORACLE_EMALFORMED, why, n,
-                  "secret file %s is empty: copy the cluster's secret to it, or remove it and make a new one "
-                  "with 'coracle secret generate'",
+                  "secret file %s is empty: copy the cluster's secret into the file, or remove the file and "
+                  "create a new secret with 'coracle secret generate'",
                   path);
 
   /* The last line end is optional: secrets that were made of a literal have none. */
@@ -111,11 +112,11 @@ static int read_lines(const char *path, int fd, uint8_t secret[SECRET_FILE_BYTES
   if (digits_n == DIGITS + 1 + DIGITS && text[DIGITS] == '\n' && take_secret(text, secret) &&
       take_secret(text + DIGITS + 1, other))
     return 0;
-  return refuse(
-      CORACLE_EMALFORMED, why, n,
-      "secret file %s is %s one line of %d hexadecimal digits (two lines during a secret rotation): copy the "
-      "cluster's secret to it, or remove it and make a new one with 'coracle secret generate'",
-      path, have > SECRET_TEXT_BYTES ? "longer than" : "not", 2 * SECRET_FILE_BYTES);
+  return refuse(CORACLE_EMALFORMED, why, n,
+                "secret file %s is %s one line of %d hexadecimal digits (two lines during a secret "
+                "rotation): copy the cluster's secret into the file, or remove the file and create a new "
+                "secret with 'coracle secret generate'",
+                path, have > SECRET_TEXT_BYTES ? "longer than" : "not", 2 * SECRET_FILE_BYTES);
 }
 
 /* A FIFO without a writer would keep a blocking open(2) waiting. */
@@ -135,8 +136,8 @@ int secret_read_both(const char *path, uint8_t secret[SECRET_FILE_BYTES], uint8_
                   path);
   if (fd < 0 && errno == EACCES)
     return refuse(CORACLE_EIO, why, why_bytes,
-                  "user %lu may not read secret file %s: 'chown' it to that user, or as root 'chgrp' it to a "
-                  "group of that user and 'chmod 640' it",
+                  "user %lu may not read secret file %s: make that user the file's owner with 'chown', or "
+                  "let one of the user's groups read the file with 'chgrp' and 'chmod 640'",
                   (unsigned long)geteuid(), path);
   if (fd < 0)
     return refuse(CORACLE_EIO, why, why_bytes, "cannot open secret file %s: %s", path, strerror(errno));

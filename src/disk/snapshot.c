@@ -104,7 +104,8 @@ static int read_header(struct snapshot_reader *reader, struct disk_fault *fault)
   snapshot_name(s->index, name);
   return strcmp(name, reader->name) == 0
              ? 0
-             : damaged(reader, STAMP_BYTES, "the file name does not match the log index", fault);
+             : damaged(reader, STAMP_BYTES,
+                       "the snapshot's file name does not match the log index in its header", fault);
 }
 
 int snapshot_reader_open(const struct files *files, const char *name, struct snapshot_reader **opened,
@@ -191,7 +192,7 @@ int snapshot_writer_new(const struct files *files, const struct stamp *stamp,
   int file;
   assert(snapshot->index > 0 && snapshot->term > 0);
   if (snapshot->bytes > IMAGE_BYTES_MAX) {
-    disk_fault_set(fault, "the announced snapshot of %llu bytes is too large to store",
+    disk_fault_set(fault, "the incoming snapshot of %llu bytes is too large to store",
                    (unsigned long long)snapshot->bytes);
     return CORACLE_EFULL;
   }

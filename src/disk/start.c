@@ -53,10 +53,10 @@ static int refuse_foreign(uint64_t index, const struct stamp *stamp, struct disk
   char name[FILES_NAME_BYTES_MAX];
   snapshot_name(index, name);
   disk_fault_set(fault,
-                 "%s belongs to node %016" PRIx64 " and generation %" PRIu64
-                 ", not to the node named in the files meta-1 and meta-2: the data directory mixes files of "
-                 "two nodes; restore the right files, or, if the other nodes are running, empty the "
-                 "directory so that this node joins as a new member",
+                 "%s belongs to node %016" PRIx64 " (data directory generation %" PRIu64
+                 "), not to the node named in the metadata files meta-1 and meta-2: the data directory mixes "
+                 "files of two nodes; restore the right files. If the other nodes are running, you can "
+                 "instead empty the directory so that this node joins as a new member",
                  name, stamp->id, stamp->generation);
   return CORACLE_EDAMAGED;
 }
@@ -167,8 +167,8 @@ static int read_log(struct disk *disk, struct disk_found *found, const struct un
   if (newest > disk->meta.term) {
     disk_fault_set(fault,
                    "the log or the snapshot has term %" PRIu64
-                   ", but the files meta-1 and meta-2 have only term %" PRIu64
-                   ", so they are outdated copies: " IO_REMEDY,
+                   ", but the metadata files meta-1 and meta-2 have only term %" PRIu64
+                   ", so these two files are outdated copies: " IO_REMEDY,
                    newest, disk->meta.term);
     return CORACLE_EDAMAGED;
   }

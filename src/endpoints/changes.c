@@ -497,10 +497,10 @@ enum api_action changes_get(struct exchange *x) {
   struct position since = {.type = POSITION_NOW};
   if (text.at != NULL && !parse_position(text, &since))
     return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                           "%s is \"%.*s\"; it must be a position exactly as GET /v1/changes returned it, or "
-                           "0 to start with all existing documents.%s",
+                           "%s is \"%.*s\"; it must be a position in the change feed, exactly as GET "
+                           "/v1/changes returned it, or 0 to start with all existing documents.%s",
                            resumes ? "Last-Event-ID" : "since", (int)text.n, text.at,
-                           resumes ? "" : " Leave it out to follow only new changes.");
+                           resumes ? "" : " Leave the parameter out to follow only new changes.");
   struct bytes followed = {0};
   if (!read_followed(x, &followed)) return API_RESPONDED;
   struct feed *f = memory_zalloc(sizeof *f);

@@ -111,8 +111,8 @@ bool document_delete_validate(struct exchange *x) {
   return body_is_blank(x) || !body_limits_delete(x, json_trim(x->body)) ||
          reject_request(
              x, PROBLEM_MALFORMED_REQUEST,
-             "This request would ignore its body and delete the whole document. Send a condition as "
-             "If-Match, and remove fields with PATCH; to delete the document, leave the body out.");
+             "DELETE does not accept a body, so nothing was deleted. To delete the whole document, leave the "
+             "body out. For a conditional delete, send If-Match. To remove single fields, use PATCH.");
 }
 
 enum api_action document_delete(struct exchange *x) {
@@ -131,14 +131,14 @@ static bool reject_partial_drop(struct exchange *x, struct slice name, struct sl
   response_document_path(&x->response, x->collection, id.n > 0 ? id : slice_of("ID"), &path);
   if (id.n > 0)
     respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                    "This request would ignore its parameters and delete all documents of %.*s. To delete "
-                    "one document, send DELETE to %.*s.",
+                    "Nothing was deleted: this request would ignore its parameters and delete all documents "
+                    "of %.*s. To delete one document, send DELETE to %.*s.",
                     (int)x->collection.n, x->collection.at, (int)path.n, (const char *)path.data);
   else
     respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                    "This request would delete all documents of %.*s, because it ignores %.*s. DELETE each "
-                    "document at %.*s, or several in a transaction; GET "
-                    "/v1/collections/%.*s?FIELD:eq=VALUE&fields=id lists their ids.",
+                    "Nothing was deleted: this request would delete all documents of %.*s, because it "
+                    "ignores %.*s. To delete only some documents, DELETE each at %.*s, or use a transaction. "
+                    "To find their ids, use GET /v1/collections/%.*s?FIELD:eq=VALUE&fields=id",
                     (int)x->collection.n, x->collection.at, (int)name.n, name.at, (int)path.n,
                     (const char *)path.data, (int)x->collection.n, x->collection.at);
   bytes_close(&path);
@@ -155,8 +155,8 @@ bool collection_drop_validate(struct exchange *x) {
   return (body_is_blank(x) && !slice_is(json_trim(x->body), "\"\"")) ||
          reject_request(
              x, PROBLEM_INVALID_ID,
-             "This request would ignore its body and drop the whole collection. Delete documents at their "
-             "own URLs, or several in a transaction; to drop the collection, leave the body out.");
+             "DELETE does not accept a body, so nothing was deleted. To drop the whole collection, leave the "
+             "body out. To delete only some documents, DELETE each at its own URL, or use a transaction.");
 }
 
 enum api_action collection_drop(struct exchange *x) {

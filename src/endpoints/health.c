@@ -31,7 +31,8 @@ static const struct {
     [API_VOTER_OUT_OF_CONTACT] = {"out_of_contact", "silent",
                                   "is out of contact with the leader. Start the node. If it is running, "
                                   "check its log, its secret file, and the network (UDP and TCP)."},
-    [API_VOTER_DISK_FULL] = {"disk_full", "with a full disk", "has a full disk. Free some space on it."},
+    [API_VOTER_DISK_FULL] = {"disk_full", "with a full disk",
+                             "has a full disk. Free some disk space on that node."},
     [API_VOTER_DISK_HANGS] = {"disk_hangs", "with a disk that hangs",
                               "has not completed a disk write for several seconds. Check its disk."},
     [API_VOTER_MEMORY_SHORT] = {"memory_short", "short of memory",
@@ -69,9 +70,9 @@ static void append_summary(struct bytes *out, const struct api_view *view, uint3
   if (view->leader == NULL)
     bytes_append_string(out, "; no leader, so no writes");
   else if (!view->report.may_fail_known)
-    bytes_append_string(out, "; only the leader knows how many may fail");
+    bytes_append_string(out, "; only the leader knows how many voters may fail");
   else if (voters - silent <= voters / 2)
-    bytes_append_string(out, "; the others are not a majority");
+    bytes_append_string(out, "; the remaining voters are not a majority");
   else if (view->report.may_fail == 0)
     bytes_printf(out, "; none%s may fail", others);
   else
@@ -117,7 +118,7 @@ static void add_member_findings(struct bytes *out, const struct api_view *view,
 
 static void add_size_finding(struct bytes *out, const struct api_view *view, uint32_t voters) {
   if (!view->has_cluster || voters == view->report.size) return;
-  char advice[80] = "A learner gets its vote when it has caught up.";
+  char advice[80] = "A learner becomes a voter when it has caught up with the leader.";
   if (view->members_n < view->report.size)
     snprintf(advice, sizeof advice, "Start %zu more node%s, or run 'coracle resize'.",
              view->report.size - view->members_n, plural_suffix(view->report.size - view->members_n));
@@ -125,7 +126,7 @@ static void add_size_finding(struct bytes *out, const struct api_view *view, uin
   add_finding(out, has_too_few ? "too_few_voters" : "too_many_voters", has_too_few ? WARNING : INFO, NULL,
               "The cluster has %" PRIu32 " voter%s, but should have %" PRIu32 ". %s", voters,
               plural_suffix(voters), view->report.size,
-              has_too_few ? advice : "The leader turns the extra voters into learners.");
+              has_too_few ? advice : "The leader will demote the extra voters to learners.");
 }
 
 /* Adds the findings that only this node can make, because they concern its options and its counters. */

@@ -26,8 +26,8 @@ bool index_path_validate(struct exchange *x) {
   if (error == NULL) error = member.n > MEMBER_BYTES_MAX ? "is too long" : "has control characters";
   return reject_request(
       x, PROBLEM_INVALID_MEMBER,
-      "Cannot index the field \"%.*s\": the path %s. Valid paths are price, address.city or tags.0. For a "
-      "name with a dot, use a JSON pointer with %%2F for each slash, such as %%2Fa.b.",
+      "Cannot index the field \"%.*s\": the path %s. Examples of valid paths: price, address.city, tags.0. "
+      "If a field name contains a dot, use a JSON pointer with %%2F for each slash, such as %%2Fa.b.",
       (int)member.n, member.at, error);
 }
 

@@ -101,10 +101,11 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
     return reject_unless(
         x, query_add_plain(&listing_get_or_create(x)->selection.query, name, value, &message), &message);
   if (slice_is(name, "where"))
-    return reject_parameter(x, "The parameter where takes one filter, as in where=left:lt=5.");
+    return reject_parameter(x, "The parameter where takes one filter, as in where=price:lt=5.");
   if (x->collection.at == NULL)
     return parameter_reject_unknown(
-        x, name, "Use since, collection, wait_ms, fields, q, or a filter such as left:lt=5.");
+        x, name,
+        "The valid parameters are since, collection, wait_ms, fields, q, and filters such as price:lt=5.");
   bytes_printf(&message, "To filter by a field of that name, write %.*s:eq=VALUE.", (int)name.n, name.at);
   parameter_reject_unknown(x, name, bytes_text(&message));
   bytes_close(&message);
@@ -160,7 +161,8 @@ static bool read_json_server_page(const struct exchange *x, struct selection *s)
     s->limit = parameter_number(x, "_limit", JSON_SERVER_LIMIT_DEFAULT);
     if (s->limit < 1 || s->limit > LIMIT_MAX || page < 1 || page > UINT32_MAX)
       return reject_request(x, PROBLEM_INVALID_PARAMETER,
-                            "The parameter _limit can be 1 to %d, and _page a number from 1 on.", LIMIT_MAX);
+                            "The parameter _limit can be 1 to %d, and _page must be 1 or greater.",
+                            LIMIT_MAX);
     s->offset += (page - 1) * s->limit;
   }
   if (!has_end) return true;
@@ -169,7 +171,7 @@ static bool read_json_server_page(const struct exchange *x, struct selection *s)
   if (end > s->offset && (s->limit <= LIMIT_MAX || x->media & MEDIA_EXPORTS)) return true;
   return reject_request(x, PROBLEM_INVALID_PARAMETER,
                         "The parameter _end is %" PRIu64
-                        "; it can be 1 to %d greater than _start, which is %" PRIu64 ".",
+                        "; it must exceed _start by 1 to %d, and _start is %" PRIu64 ".",
                         end, LIMIT_MAX, s->offset);
 }
 
@@ -246,9 +248,9 @@ bool list_parse_parameters(struct exchange *x) {
     s->limit = LIMIT_MAX; /* a filter by ids should return all those documents in one page */
   }
   if (!selection_set_after(s, parameter_text(x, "after")))
-    return reject_parameter(
-        x, "In a sorted list, the parameter after must hold a document's sort values and id, such as "
-           "after=[12.5,\"grace\"]. Request the first page without it, then follow the Link header.");
+    return reject_parameter(x, "In a sorted list, the parameter after must hold a document's sort values and "
+                               "id, such as after=[12.5,\"grace\"]. Request the first page without this "
+                               "parameter, then follow the Link header.");
   save_query_for_link(x->request, listing);
   listing->attachment.bytes = listing_bytes(listing);
   return true;

@@ -66,10 +66,10 @@ static enum api_action transfer_step(struct exchange *x, struct job *job, size_t
   const bool leads = view->role == CORACLE_RAFT_LEADER;
   if (!leads && view->leader != NULL) return respond_leader(x);
   if (leads && !view->is_transferring)
-    return respond_problem(
-        &x->response, PROBLEM_CANNOT_LEAD,
-        "The other node did not take over within an election timeout, so %s is still the leader; try again.",
-        view->name);
+    return respond_problem(&x->response, PROBLEM_CANNOT_LEAD,
+                           "The chosen node did not take over leadership within an election timeout, so %s "
+                           "is still the leader; try again.",
+                           view->name);
   if (view->now_ms < t->deadline_ms) return job_wait(x, &t->job, LEADER_LOOK_MS);
   return respond_not_leader(&x->response);
 }
@@ -101,9 +101,12 @@ static bool find_transfer_target(const struct api_view *view, struct slice name,
       if (why_unfit_to_lead(view, lacking) == NULL) return true;
     }
     if (lacking != NULL)
-      return error_set(error, PROBLEM_CANNOT_LEAD, "No other voter could take writes: %s %s. Fix that first.",
+      return error_set(error, PROBLEM_CANNOT_LEAD,
+                       "No other voter could take writes as the leader: %s %s. Fix that node first.",
                        lacking->name, why_unfit_to_lead(view, lacking));
-    return error_set(error, PROBLEM_CANNOT_LEAD, "No other voter is in contact with the leader; start one.");
+    return error_set(error, PROBLEM_CANNOT_LEAD,
+                     "No other voter is in contact with the leader, so leadership cannot be transferred; "
+                     "start another voter first.");
   }
   const struct api_member *member = find_member_by_name(view, name);
   if (member == NULL)
@@ -260,15 +263,17 @@ enum api_action replication_upgrade_get(struct exchange *x) {
   switch (authorization_of(x->api, request)) {
   case AUTHORIZATION_MISSING:
     problem_begin_body(&body, PROBLEM_TOKEN_MISSING,
-                       "Send this node's write token: Authorization: Bearer TOKEN.");
+                       "A leader must authenticate with the write token that this node sent it when joining: "
+                       "Authorization: Bearer TOKEN.");
     response_begin_problem(a, PROBLEM_TOKEN_MISSING);
     http_response_header(a->out, "WWW-Authenticate", slice_of("Bearer"));
     response_end_problem(a, &body);
     return API_RESPONDED;
   case AUTHORIZATION_WRONG:
-    return respond_problem(a, PROBLEM_TOKEN_WRONG,
-                           "The write token is wrong or outdated. This node creates a new one at every "
-                           "start; request its credentials again.");
+    return respond_problem(
+        a, PROBLEM_TOKEN_WRONG,
+        "The write token, with which a leader authenticates to this node, is wrong or outdated. This node "
+        "creates a new token at every start, so the leader must repeat the join handshake.");
   case AUTHORIZATION_RIGHT:
     break;
   }
@@ -276,7 +281,8 @@ enum api_action replication_upgrade_get(struct exchange *x) {
   for (size_t i = 0; i < x->view->members_n; i++)
     if (x->view->members[i].self) votes = x->view->members[i].voter;
   if (x->view->is_stopping && !votes)
-    return respond_problem(a, PROBLEM_NOT_READY, "This node is stopping, and must not become a voter now.");
+    return respond_problem(a, PROBLEM_NOT_READY,
+                           "This learner is stopping, so it does not accept a replication connection.");
   if (request->body.n > 0)
     return respond_problem(a, PROBLEM_MALFORMED_REQUEST, "An Upgrade request must not have a body.");
   response_begin(a, 101, CACHE_NO_STORE);

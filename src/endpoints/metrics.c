@@ -260,7 +260,7 @@ static void expose_access_metrics(const struct exchange *x, struct bytes *out) {
                     expires[] = "coracle_token_expires_in_seconds";
   const struct api *api = x->api;
   struct bytes labels = {0};
-  append_gauge(out, "coracle_open", "Whether other hosts may do everything here without a token.",
+  append_gauge(out, "coracle_open", "Whether other hosts have full access to this node without a token.",
                api_is_unprotected(api));
   begin_metric(out, refused, "counter",
                "Requests rejected because they lacked a valid token or a permission.");
@@ -271,7 +271,7 @@ static void expose_access_metrics(const struct exchange *x, struct bytes *out) {
     append_counter(out, "coracle_requests_without_token_total",
                    "Requests that were allowed without a token although the cluster has tokens.",
                    x->view->report.requests->without_token);
-  begin_metric(out, expires, "gauge", "Time until the token expires.");
+  begin_metric(out, expires, "gauge", "Time until the access token expires.");
   for (size_t i = 0; i < api->grants.n; i++) {
     const struct slice name = slice_of(api->grants.all[i]->name);
     const struct store_record *record =

@@ -129,8 +129,8 @@ static bool read_collections(struct slice value, bool is_patch, struct bytes *co
     return true;
   }
   return (is_fine && n > 0) ||
-         reject(error, "\"collections\" must list 1 to 64 collection names, or prefixes that end in *: "
-                       "[\"items\", \"carts-*\"]. null stands for all collections.");
+         reject(error, "\"collections\" must list 1 to 64 collection names, or prefixes that end in *, such "
+                       "as [\"items\", \"carts-*\"]. Use null for all collections.");
 }
 
 /* A token that was made elsewhere. */
@@ -149,10 +149,9 @@ static bool read_token(struct slice value, struct grant *wanted, struct error *e
   }
   if (token.data != NULL) sodium_memzero(token.data, token.n);
   bytes_close(&token);
-  return is_fine ||
-         reject(error,
-                "A token that you supply must have 32 to 256 letters, digits and -._~+/=, without a line "
-                "break, or exactly 40 if it begins with cor_. Leave \"token\" out to have one generated.");
+  return is_fine || reject(error, "A token that you supply must have 32 to 256 letters, digits and -._~+/=, "
+                                  "without a line break. A token that begins with cor_ must have exactly 40 "
+                                  "characters. To have a token generated, leave the field \"token\" out.");
 }
 
 static bool read_right(struct slice value, enum right *may, struct error *error) {
@@ -197,7 +196,8 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
   }
   if (!is_fine) return false;
   if (has_rights && !c->has_right && !c->is_patch)
-    return reject(error, "Say what the token may do: {\"may\": \"read\"}, or watch, write, manage, nothing.");
+    return reject(error, "Say what the token may do in the field \"may\", as in {\"may\": \"read\"}. The "
+                         "values are nothing, watch, read, write and manage.");
   if (!c->is_patch && c->wanted.collections.n > 0 && c->wanted.may != RIGHT_READ &&
       c->wanted.may != RIGHT_WRITE)
     return reject(error, "Only the rights to read and to write can be limited to some collections; leave "
@@ -245,10 +245,11 @@ static bool set_rights(const struct token_change *c, struct grant *grant, struct
     bytes_append_slice(&grant->collections, slice_of_bytes(&c->wanted.collections));
   }
   if (grant->collections.n == 0 || (grant->may != RIGHT_WATCH && grant->may != RIGHT_MANAGE)) return true;
-  return error_set(error, PROBLEM_INVALID_TOKEN,
-                   "The right to %s cannot be limited to some collections. Send \"collections\": [\"*\"] "
-                   "with it, or grant the right to read or write instead.",
-                   right_name(grant->may));
+  return error_set(
+      error, PROBLEM_INVALID_TOKEN,
+      "The right to %s cannot be limited to some collections. To lift the token's limit, also send "
+      "\"collections\": [\"*\"]. To keep the limit, grant the right to read or write instead.",
+      right_name(grant->may));
 }
 
 /* Makes the record of now into that which is wanted. `grant` has the one of now, if there is one. */
@@ -282,16 +283,16 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
     break;
   case TOKEN_RENEWED:
     if (grant->tokens_n == GRANT_TOKENS_MAX)
-      return error_set(
-          error, PROBLEM_TOKEN_EXISTS,
-          "This token is already being renewed; revoke its old value first: 'coracle token renew %s --done'.",
-          wanted->name);
+      return error_set(error, PROBLEM_TOKEN_EXISTS,
+                       "This token is already being renewed. Finish that renewal first, which revokes the "
+                       "old token: 'coracle token renew %s --done'.",
+                       wanted->name);
     break;
   case FORMER_REMOVED:
   case LATTER_REMOVED:
     if (grant->tokens_n < GRANT_TOKENS_MAX)
       return error_set(error, PROBLEM_TOKEN_NOT_FOUND,
-                       "This token is not being renewed, so it has no second value to revoke.");
+                       "This token is not being renewed, so there is no renewal to finish or cancel.");
     if (c->kind == FORMER_REMOVED) memcpy(grant->tokens[0], grant->tokens[1], TOKEN_HASH_BYTES);
     grant->tokens_n = 1;
     return true;
@@ -301,7 +302,7 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
   if (wanted->tokens_n > 0) {
     if (grants_find(&x->api->grants, wanted->tokens[0]) != NULL || is_proposed(x->api, c))
       return error_set(error, PROBLEM_TOKEN_EXISTS,
-                       "This token value is already in use; supply a different one.");
+                       "The token that you supplied is already in use; supply a different token.");
     memcpy(grant->tokens[grant->tokens_n++], wanted->tokens[0], TOKEN_HASH_BYTES);
     /* A restore tells the newer token by this time, and the last leader's clock may have been ahead. */
     grant->made_ms = x->view->wall_ms > grant->made_ms ? x->view->wall_ms : grant->made_ms + 1;
@@ -325,7 +326,9 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
   bool is_fine = x->view->has_reserve || leader_can_write(x->view, &error);
   is_fine = is_fine && protocol_check(x, PROTOCOL_TOKENS, &error);
   if (is_fine && current != NULL && !grant_decode(store_record_body(current), &grant))
-    is_fine = reject(&error, "A newer version of Coracle has made this token; upgrade the leader.");
+    is_fine = reject(
+        &error,
+        "This token was created by a newer version of Coracle than the leader runs; upgrade the leader.");
   if (!is_fine || !change_grant(x, c, current != NULL, &grant, &error)) {
     bytes_close(&grant.collections);
     return respond_error(&x->response, &error);

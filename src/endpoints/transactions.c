@@ -92,8 +92,8 @@ static bool read_fields(struct slice value, struct slice fields[FIELDS_N], struc
     while (i < FIELDS_N && !json_strings_equal(name, slice_of(names[i]))) i++;
     if (i == FIELDS_N)
       return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                       "An operation has the unknown field %.*s; it can have method, path, if_match, "
-                       "if_none_match, expires_in and body.",
+                       "An operation has the unknown field %.*s; the valid fields are method, path, "
+                       "if_match, if_none_match, expires_in and body.",
                        (int)(name.n < 32 ? name.n : 32), name.at);
     fields[i] = field;
   }
@@ -138,7 +138,7 @@ static bool read_path(struct slice value, bool has_id, struct operation *op, str
     return error_set(
         error, PROBLEM_INVALID_TRANSACTION, "%s",
         has_id ? "The path of this operation must be COLLECTION/ID, escaped as in a URL, such as \"items/1\"."
-               : "The path of a post operation must be the collection alone, such as \"items\".");
+               : "The path of a post operation must be a collection name without an id, such as \"items\".");
   const struct slice names = slice_of_bytes(&op->names);
   op->command.collection = (struct slice){names.at, collection_bytes};
   if (has_id) op->command.id = (struct slice){names.at + collection_bytes, names.n - collection_bytes};
@@ -197,8 +197,8 @@ static bool is_merge_patch(struct slice patch, const char *override_hint, struct
     for (size_t u = 0; u < sizeof updates / sizeof *updates; u++)
       if (slice_is(name, updates[u].name))
         return error_set(error, PROBLEM_INVALID_PATCH,
-                         "%s is not an operator here, and would become a field of the document. Send %s. If "
-                         "you do mean a field of that name, %s.",
+                         "%s is not an operator in a merge patch, and would become a field of the document. "
+                         "Send %s. If you do mean a field of that name, %s.",
                          updates[u].name, updates[u].equivalent, override_hint);
   }
   if (!has_op || !has_path) return true;
@@ -222,7 +222,8 @@ static bool read_body(struct exchange *x, struct slice value, enum method method
     op->patch = value;
     op->kind = json_type(value) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
     if (json_type(value) == JSON_ARRAY) return true;
-    if (json_type(value) == JSON_OBJECT) return is_merge_patch(value, "add it with a JSON patch", error);
+    if (json_type(value) == JSON_OBJECT)
+      return is_merge_patch(value, "add the field with a JSON patch", error);
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "The body of a patch must be an object (a merge patch) or an array (a JSON patch).");
   }
@@ -262,9 +263,9 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
 
   const struct slice expires_in = fields[FIELD_EXPIRES_IN];
   if (expires_in.at != NULL && method == METHOD_DELETE)
-    return error_set(
-        error, PROBLEM_INVALID_TRANSACTION,
-        "A delete operation takes no expires_in. On a put, post or patch, it is " EXPIRES_IN_ALLOWED ".");
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "A delete operation takes no expires_in. On a put, post or patch, expires_in must "
+                     "be " EXPIRES_IN_ALLOWED ".");
   if (expires_in.at != NULL && !expiry_parse(expires_in, &command->lasts_ms))
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "expires_in is %.*s; it must be " EXPIRES_IN_ALLOWED ".",
@@ -315,7 +316,7 @@ static enum api_action fail_operation(struct exchange *x, const struct transacti
 static enum api_action reject_too_large(struct exchange *x) {
   struct error error;
   error_set(&error, PROBLEM_TRANSACTION_TOO_LARGE,
-            "The documents of one transaction can have about %d bytes together; split it.",
+            "The documents of one transaction are limited to about %d bytes in total; split the transaction.",
             CORACLE_RAFT_ENTRY_BYTES_MAX);
   error.limit = CORACLE_RAFT_ENTRY_BYTES_MAX;
   return respond_error(&x->response, &error);
@@ -577,10 +578,10 @@ static enum api_action read_operations(struct exchange *x, struct transaction *c
     if (!read_operation(x, value, &c->operations[i], &error)) return reject_operation(x, c, i, &error);
     for (size_t other = 0; other < i; other++) {
       if (!target_same_document(&c->operations[other], &c->operations[i])) continue;
-      error_set(
-          &error, PROBLEM_DUPLICATE_OPERATION,
-          "Operation %zu (the first is 0) targets the same document; combine the two operations into one.",
-          other);
+      error_set(&error, PROBLEM_DUPLICATE_OPERATION,
+                "Operation %zu (the first is 0) targets the same document as this operation; combine the two "
+                "operations into one.",
+                other);
       return reject_operation(x, c, i, &error);
     }
     budget_spend(budget, OPERATION_UNITS + value.n);

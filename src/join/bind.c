@@ -34,7 +34,7 @@ void bind_found(struct join *j) {
   self.host.has_tls = false;             /* ... and may be too old to read this */
   snprintf(self.name, sizeof self.name, "%s", j->name);
   join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
-             "step 2: founded cluster %s; this node is its leader in term 1",
+             "step 2: created the new cluster %s; this node is its leader in term 1",
              cluster_id_text(j->cluster, cluster));
   struct join_action *action = join_act(j, JOIN_DO_FOUND);
   memcpy(action->cluster, j->cluster, CLUSTER_ID_BYTES);
@@ -117,8 +117,8 @@ void join_bound(struct join *j, const struct join_situation *s, uint64_t now_ms)
     bind_release(j);
   } else if (join_is_fresh(j)) {
     join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
-               "step 2: bound the election address %s; listening %u ms for an existing cluster", address,
-               (unsigned)(LISTEN_HEARTBEATS * j->options.heartbeat_ms));
+               "step 2: bound the election address %s; waiting %u ms to see whether a cluster already exists",
+               address, (unsigned)(LISTEN_HEARTBEATS * j->options.heartbeat_ms));
   } else if (join_leads(s)) {
     join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
                "step 2: bound the election address %s, so that new nodes can find this leader", address);
@@ -140,7 +140,7 @@ void join_taken(struct join *j, const struct join_situation *s, uint64_t now_ms)
   if (!j->taken_announced && !join_leads(s) && !join_hears_leader(s)) {
     j->taken_announced = true;
     join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL,
-               "step 3: the election address %s is taken, so this node becomes a follower",
+               "step 3: the election address %s is taken by another node, so this node becomes a follower",
                address_format(&j->options.election, address));
     j->accept_next_ms = now_ms;
   }
@@ -213,9 +213,9 @@ void bind_hear_card(struct join *j, const struct join_situation *s, const struct
      * a leader it first finds out whether its vote is needed (orphan.c). */
     if (s->member && !s->raft.voter && (join_hears_leader(s) || orphan_waits(j, s))) return;
     if (card->established)
-      bind_yield(j, "an established cluster uses the same election address");
+      bind_yield(j, "an existing cluster uses the same election address");
     else if (card->leader && gives_way(j, s, datagram))
-      bind_yield(j, "another new cluster was founded at the same time and takes priority");
+      bind_yield(j, "another new cluster was created at the same time and takes priority");
   } else if (card->established) {
     j->rival_heard_ms = j->now_ms;
     memcpy(j->rival, card->name, sizeof j->rival);
@@ -223,8 +223,8 @@ void bind_hear_card(struct join *j, const struct join_situation *s, const struct
     j->rival_logged_ms = j->now_ms;
     join_log(j, NODE_LOG_WARN,
              "two established clusters use the same election address: this node is in %s, and %s has node "
-             "%s. Clusters never merge. Check the data of both, then stop one (keep its data directories) or "
-             "give it a different --election address",
+             "%s. Clusters never merge. Check the data of both clusters. Then stop one cluster, keeping its "
+             "data directories, or give that cluster a different --election address",
              cluster_id_text(j->cluster, own), cluster_id_text(datagram->cluster, other), card->name);
   }
 }

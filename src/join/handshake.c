@@ -35,7 +35,8 @@ static void send_accept(struct join *j, const struct join_situation *s, const st
   join_send(j, to, id, &accept);
   if (!j->accept_announced)
     join_event(j, EVENT_STEP_4, level_of_step(j, s->raft.leader, s->raft.term), NULL,
-               "step 4: sent ACCEPT to %s, offering to follow the leader", address_format(to, address));
+               "step 4: sent ACCEPT to %s, a message that offers to follow the leader",
+               address_format(to, address));
   j->accept_announced = true;
 }
 
@@ -56,7 +57,7 @@ static void send_accept_around(struct join *j, const struct join_situation *s) {
   if (j->across_hosts) {
     if (!j->accept_announced && peers->n > 1)
       join_event(j, EVENT_STEP_4, level_of_step(j, s->raft.leader, s->raft.term), NULL,
-                 "step 4: sent ACCEPT to all other --peers, offering to follow the leader");
+                 "step 4: sent ACCEPT to all other --peers, a message that offers to follow the leader");
     j->accept_announced = true;
     for (size_t i = 0; i < peers->n; i++)
       if (probes_address(j, i) != NULL) join_send(j, probes_address(j, i), 0, &accept);
@@ -175,10 +176,11 @@ static void receive_leader_credentials(struct join *j, const struct join_situati
     const enum node_log_level level = level_of_step(j, datagram->from, datagram->term);
     j->handshake = HANDSHAKE_CREDENTIALS;
     join_event(j, EVENT_STEP_5, level, message->card.name,
-               "step 5: received CREDENTIALS from leader %s: http %s, term %" PRIu64, message->card.name,
-               address_format(&message->card.http, http), datagram->term);
-    join_event(j, EVENT_STEP_6, level, message->card.name, "step 6: sent CREDENTIALS to leader %s: http %s",
-               message->card.name, address_format(&j->options.http, http));
+               "step 5: received CREDENTIALS from leader %s: its HTTP address is %s, term %" PRIu64,
+               message->card.name, address_format(&message->card.http, http), datagram->term);
+    join_event(j, EVENT_STEP_6, level, message->card.name,
+               "step 6: sent CREDENTIALS to leader %s: this node's HTTP address is %s", message->card.name,
+               address_format(&j->options.http, http));
   }
   j->accept_next_ms = j->now_ms + j->options.heartbeat_ms;
   send_credentials(j, s, &datagram->source, datagram->from, true);
@@ -267,10 +269,12 @@ static void lead_accept(struct join *j, const struct join_situation *s,
   members_note(j, s, datagram);
   if (entry == NULL) {
     join_event(j, EVENT_STEP_4, NODE_LOG_INFO, card->name,
-               "step 4: received ACCEPT from follower %s (%016" PRIx64 ")", card->name, datagram->from);
+               "step 4: received ACCEPT from follower %s (%016" PRIx64
+               "), which offers to follow this leader",
+               card->name, datagram->from);
     join_event(j, EVENT_STEP_5, NODE_LOG_INFO, card->name,
-               "step 5: sent CREDENTIALS to follower %s: http %s, term %" PRIu64, card->name,
-               address_format(&j->options.http, http), s->raft.term);
+               "step 5: sent CREDENTIALS to follower %s: this leader's HTTP address is %s, term %" PRIu64,
+               card->name, address_format(&j->options.http, http), s->raft.term);
   }
   send_credentials(j, s, &datagram->source, datagram->from, true);
 }
@@ -321,10 +325,10 @@ static void receive_follower_credentials(struct join *j, const struct join_situa
   struct table_entry *entry = members_note(j, s, datagram);
   if (!entry->has_token) {
     join_event(j, EVENT_STEP_6, NODE_LOG_INFO, entry->card.name,
-               "step 6: received CREDENTIALS from follower %s: http %s", entry->card.name,
+               "step 6: received CREDENTIALS from follower %s: its HTTP address is %s", entry->card.name,
                address_format(&entry->card.http, http));
     join_event(j, EVENT_STEP_7, NODE_LOG_INFO, entry->card.name,
-               "step 7: saved the credentials of follower %s", entry->card.name);
+               "step 7: saved the HTTP address and access token of follower %s", entry->card.name);
   } else if (memcmp(entry->token, message->token, WRITE_TOKEN_BYTES) != 0) {
     entry->token_is_new = true;
     entry->has_host = false; /* it was restarted, and says so if clients reach it in another way now */
@@ -385,7 +389,7 @@ void handshake_receive(struct join *j, const struct join_situation *s, const str
     if (j->handshake != HANDSHAKE_CREDENTIALS || datagram->from != j->handshake_leader) return;
     j->handshake = HANDSHAKE_SAVED;
     join_event(j, EVENT_STEP_7, level_of_step(j, j->handshake_leader, j->handshake_term), j->handshake_name,
-               "step 7: leader %s saved this node's credentials", j->handshake_name);
+               "step 7: leader %s saved this node's HTTP address and access token", j->handshake_name);
     j->told_leader = j->handshake_leader;
     j->told_term = j->handshake_term;
     return;

@@ -232,8 +232,8 @@ const char *join_writes_stopped(struct join *j, const struct join_situation *s) 
   if (j->rival_heard_ms == 0 || join_elapsed(j, j->rival_heard_ms, RIVAL_MS) ||
       coracle_raft_configuration_voters(s->configuration) != 1)
     return NULL;
-  return "another established cluster uses the same election address, and clusters never merge: stop one of "
-         "them";
+  return "another cluster uses the same --election address, and clusters never merge: stop one of the two "
+         "clusters";
 }
 
 /* ---- Why there is no leader ---- */
@@ -251,8 +251,8 @@ static const char *secret_advice(const struct join *j, uint64_t heard_ms, char *
   char address[ADDRESS_TEXT_MAX];
   if (j->other_secret_from.family == ADDRESS_NONE || j->other_secret_ms < heard_ms) return NULL;
   snprintf(text, n,
-           ". The node at %s has a different secret: give all nodes the same secret file and reload them, or "
-           "start the nodes that are down",
+           ". The node at %s has a different secret: give all nodes the same secret file, then send each "
+           "node SIGHUP. Also start any nodes that are down",
            address_format(&j->other_secret_from, address));
   return text;
 }
@@ -294,11 +294,12 @@ static void voters_reason(struct join *j, const struct join_situation *s) {
     advice = ". Start the missing nodes again; their data is on their disks (if the disks are lost, see "
              "'coracle recover --help')";
   else if (reached < voters && j->options.memory_storage) /* this node may have the last copy there is */
-    advice = ". Nodes with --storage=memory lose their data when they stop. Save this node's documents with "
-             "?consistency=stale before you restart it as a new, empty cluster";
+    advice = ". Nodes with --storage=memory lose their data when they stop. This node may have the last "
+             "copy: export its documents with ?consistency=stale, then restart the node, which starts a new, "
+             "empty cluster";
   else if (reached < voters)
     advice = ". Nodes with --storage=memory lose their data when they stop. This node's data is on disk: run "
-             "'coracle recover' to start a new cluster from it";
+             "'coracle recover' to start a new cluster with that data";
 
   if (j->rival_heard_ms != 0 && !join_elapsed(j, j->rival_heard_ms, RIVAL_MS))
     bytes_printf(&silent, "; %s, at the same election address, belongs to another cluster", j->rival);
@@ -314,8 +315,8 @@ static void stream_reason(struct join *j, uint64_t leader) {
   char http[ADDRESS_TEXT_MAX];
   const bool is_known = j->handshake >= HANDSHAKE_CREDENTIALS && j->handshake_leader == leader;
   snprintf(j->reason, sizeof j->reason,
-           "the leader%s%s is running, but has no replication connection to this node: it must be able to "
-           "reach %s over TCP",
+           "the leader%s%s is running, but has no replication connection to this node: the leader must be "
+           "able to reach %s over TCP",
            is_known ? " " : "", is_known ? j->handshake_name : "", address_format(&j->options.http, http));
 }
 
@@ -356,8 +357,8 @@ const char *join_no_leader_reason(struct join *j, const struct join_situation *s
     probes_reason(j);
   } else if (j->holding) {
     snprintf(j->reason, sizeof j->reason,
-             "this node has bound the election address %s and listens for an existing cluster before it "
-             "founds one",
+             "this node has bound the election address %s and waits to see whether a cluster already exists "
+             "before it creates a new cluster",
              address);
   } else if (join_elapsed(j, j->answered_ms, timeout_ms)) {
     snprintf(j->reason, sizeof j->reason,
@@ -454,7 +455,8 @@ static bool find_voteless_reason(const struct join *j, const struct join_situati
   }
   /* An even number survives no more losses than the odd one below. */
   const uint32_t more = voters + 1 + voters % 2;
-  snprintf(text, n, "the cluster already has its configured %u voter%s; run 'coracle resize %u' to have %u",
+  snprintf(text, n,
+           "the cluster already has its configured %u voter%s; run 'coracle resize %u' to have %u voters",
            (unsigned)voters, voters == 1 ? "" : "s", (unsigned)more, (unsigned)more);
   return true;
 }

@@ -294,7 +294,8 @@ static bool remove_dead(struct join *j, const struct join_situation *s,
     if (may_come_back && !has_answered(j, s, successor)) continue;
     if (successor != NULL) successor->succeeds = next->members[i].voter;
     bytes_printf(text, "membership: removing %s (%016" PRIx64 "): it is down, %s", info.name, id,
-                 info.memory_storage ? "and its in-memory data is lost" : "and a new node replaces it");
+                 info.memory_storage ? "and it kept its data only in memory, so the data is lost"
+                                     : "and a new node replaces it");
     next->members[i] = next->members[--next->members_n];
     return true;
   }
@@ -394,9 +395,10 @@ static bool update_members(const struct join *j, const struct join_situation *s,
     if (former.data_bytes == next->members[i].data_bytes &&
         memcmp(former.data, next->members[i].data, former.data_bytes) == 0)
       continue;
-    bytes_append_string(text, text->n > 0    ? "; "
-                              : is_for_older ? "membership: a node runs an older version without HTTPS, so "
-                                             : "membership: ");
+    bytes_append_string(text, text->n > 0 ? "; "
+                              : is_for_older
+                                  ? "membership: a node runs an older version without HTTPS support, so "
+                                  : "membership: ");
     if (strcmp(is->name, was->name) != 0 || !address_equal(&is->http, &was->http) ||
         !address_equal(&is->udp, &was->udp))
       bytes_printf(text, "updating member %s: name %s, http %s, udp %s",

@@ -59,7 +59,7 @@ void orphan_tick(struct join *j, const struct join_situation *s) {
   uint32_t open = 0;
   for (uint32_t i = 0; i < s->configuration->members_n; i++) open += is_open(j, s, i);
   if (open == 0 && !probes_round_is_over(j)) {
-    bind_yield(j, "the founding node has lost its data, and no other node has a newer log");
+    bind_yield(j, "the node that created the cluster has lost its data, and no other node has a newer log");
     return;
   }
   probes_begin_round(j);
@@ -129,7 +129,7 @@ void orphan_reason(struct join *j, const struct join_situation *s) {
   struct join_member founder = {.name = "?"};
   (void)find_founder(s, &founder);
   snprintf(j->reason, sizeof j->reason,
-           "this node is a learner and waits for %s, which founded the cluster: start that node and all "
+           "this node is a learner and waits for %s, which created the cluster: start that node and all "
            "other members again. If their data is lost, restart this node with an empty data directory",
            founder.name);
 }

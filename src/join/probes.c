@@ -107,7 +107,7 @@ static bool check_list(struct join *j, const struct join_datagram *datagram) {
   uint64_t *logged_ms = at < own->n ? &j->peers[at].other_list_logged_ms : &j->strangers_list_logged_ms;
   if (*logged_ms != 0 && !join_elapsed(j, *logged_ms, RIVAL_MS)) return false;
   *logged_ms = j->now_ms;
-  join_log(j, NODE_LOG_WARN, "%s. No cluster is founded until all nodes have the same --peers list",
+  join_log(j, NODE_LOG_WARN, "%s. No cluster is created until all nodes have the same --peers list",
            j->other_list);
   return false;
 }
@@ -218,16 +218,16 @@ void probes_tick(struct join *j, const struct join_situation *s) {
   if (!j->peers_announced) {
     j->peers_announced = true;
     join_event(j, EVENT_STEP_1, NODE_LOG_INFO, NULL,
-               "step 1: bound this node's election address %s, one of %zu in --peers",
+               "step 1: bound this node's election address %s, one of %zu addresses in --peers",
                host_name_format(names, &j->options.election, text), j->options.peers.n);
     if (join_is_fresh(j) && is_lowest)
       join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
-                 "step 2: this node has the lowest address in --peers; it founds a cluster if no other node "
-                 "has one");
+                 "step 2: this node has the lowest address in --peers, so it creates the cluster unless a "
+                 "peer already belongs to one");
     else if (join_is_fresh(j))
       join_event(j, EVENT_STEP_3, NODE_LOG_INFO, NULL,
-                 "step 3: only %s, the lowest address in --peers, may found a cluster, so this node becomes "
-                 "a follower",
+                 "step 3: only %s, the lowest address in --peers, may create a new cluster, so this node "
+                 "becomes a follower",
                  host_name_format(names, &j->options.peers.at[0], text));
   }
 
@@ -276,20 +276,26 @@ void probes_reason(struct join *j) {
       snprintf(j->reason, sizeof j->reason, "%s", j->other_list);
     else if (probes_address(j, 0) == NULL)
       snprintf(j->reason, sizeof j->reason,
-               "only %s may found the cluster, and its name cannot be resolved: check the spelling, and that "
-               "the host is up",
+               "only %s (the lowest address in --peers) may create the cluster, but its host name cannot be "
+               "resolved: check the spelling, and that the host is up",
                address);
     else if (j->lowest_said_ms == 0 || join_elapsed(j, j->lowest_said_ms, recent_ms))
-      snprintf(j->reason, sizeof j->reason, "only %s may found the cluster, and it does not answer", address);
+      snprintf(
+          j->reason, sizeof j->reason,
+          "only %s (the lowest address in --peers) may create the cluster, but that node does not answer",
+          address);
     else
-      snprintf(j->reason, sizeof j->reason, "only %s may found the cluster, and it reports: %s", address,
-               j->lowest_said);
+      snprintf(j->reason, sizeof j->reason,
+               "only %s (the lowest address in --peers) may create the cluster, and that node reports: %s",
+               address, j->lowest_said);
     return;
   }
 
   /* "founding a cluster when every peer has answered that it is fresh; b at ... has a cluster" */
   struct bytes text = {0};
-  bytes_append_string(&text, "this node will found a cluster once all --peers confirm that they have none");
+  bytes_append_string(
+      &text,
+      "this node will create a cluster once all nodes in --peers confirm that they belong to no cluster");
   for (size_t i = 0; i < peers->n; i++) {
     const struct peer *peer = &j->peers[i];
     if (is_fresh_in_round(j, i) || probes_address(j, i) == NULL) continue;

@@ -82,7 +82,7 @@ static const char *word_detail(const char *at, const char *end) {
       {"null", "null must be in lower case"},
       {"none", "write null instead of None"},
       {"nil", "write null instead of nil"},
-      {"undefined", "JSON has no undefined; send null, or leave it out"},
+      {"undefined", "JSON has no undefined; send null, or leave the field out"},
       {"nan", "JSON has no NaN; send null or a string"},
       {"inf", "JSON has no Infinity; send null or a string"},
       {"infinity", "JSON has no Infinity; send null or a string"},

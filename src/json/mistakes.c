@@ -50,8 +50,8 @@ enum increment_field mistake_find_field(struct slice name, struct slice value, s
 void mistake_explain_field(struct slice name, enum increment_field meant, struct bytes *advice) {
   const char *right = similar_words[meant] + 1;
   bytes_printf(advice,
-               "An increment has no field %.*s; did you mean %.*s? \"min\" and \"max\" limit the sum, and "
-               "\"from\" is the initial value if the number is missing.",
+               "An increment operation has no field %.*s; did you mean %.*s? \"min\" and \"max\" limit the "
+               "sum, and \"from\" is the initial value if the number is missing.",
                (int)name.n, name.at, (int)strcspn(right, " "), right);
 }
 
@@ -71,20 +71,20 @@ void mistake_explain_remove(struct slice path, struct slice value, const size_t 
   bytes_append_string(advice,
                       "The remove operation ignores \"value\", and would remove everything at its path. ");
   if (index == NULL) {
-    bytes_append_string(advice, "That value was not found there. To remove one element or field, end the "
-                                "path with its index or name");
+    bytes_append_string(advice, "The given value was not found at the path. To remove one element or field, "
+                                "end the path with its index or name");
   } else {
     struct bytes element = {0};
     bytes_append_slice(&element, path);
     bytes_printf(&element, "/%zu", *index);
-    bytes_append_string(advice, "To remove that element only, send [");
+    bytes_append_string(advice, "To remove only the array element with this value, send [");
     append_operation(advice, "test", slice_of_bytes(&element), value);
     bytes_append_string(advice, ",");
     append_operation(advice, "remove", slice_of_bytes(&element), (struct slice){0});
     bytes_append_string(advice, "]");
     bytes_close(&element);
   }
-  bytes_append_string(advice, ". To remove everything, leave \"value\" out.");
+  bytes_append_string(advice, ". To remove everything at the path, leave \"value\" out.");
 }
 
 /* ---- A path used as a field name in a merge patch ---- */
@@ -150,8 +150,8 @@ void mistake_explain_path(const struct walker *walkers, size_t depth, struct byt
     append_short(advice, item->value);
     while (steps-- > 0) bytes_append_string(advice, "}");
   }
-  bytes_append_string(advice, ". If you do mean a field of that name, add it with a JSON patch, or PATCH "
-                              "with Content-Type: application/merge-patch+json.");
+  bytes_append_string(advice, ". If you do mean a field of that name, add the field with a JSON patch, or "
+                              "PATCH with Content-Type: application/merge-patch+json.");
   bytes_close(&name);
   bytes_close(&nested);
   bytes_close(&pointer);

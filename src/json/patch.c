@@ -236,7 +236,8 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
   const struct slice from = slice_of_bytes(&o->from);
   if (type == OPERATION_MOVE && path.n > from.n && path.at[from.n] == '/' &&
       slice_equal(from, (struct slice){path.at, from.n}))
-    return fail(p, JSON_PATCH_INTO_ITSELF, "A value cannot be moved into a part of itself.");
+    return fail(p, JSON_PATCH_INTO_ITSELF,
+                "A move operation cannot move a value into one of its own children.");
   locator_begin(&o->locator, &p->tree, from);
   return go_to(p, PHASE_FIND_FROM);
 }
@@ -282,7 +283,8 @@ static enum json_patch_progress find_from(struct json_patch *p, size_t *budget) 
   case FOUND_VALUE:
     return go_to(p, PHASE_TAKE);
   case FOUND_FREE:
-    return fail(p, JSON_PATCH_NO_TARGET, "The document has no value at \"from\".");
+    return fail(p, JSON_PATCH_NO_TARGET,
+                "The document has no value at the location that the operation's \"from\" names.");
   case FOUND_NOWHERE:
     break;
   }
@@ -377,7 +379,8 @@ static enum json_patch_progress increment(struct json_patch *p, bool exists, siz
   const bool is_below = min.at != NULL && json_numbers_compare(sum, min) < 0;
   if (is_below || (max.at != NULL && json_numbers_compare(sum, max) > 0)) {
     fail(p, JSON_PATCH_OUT_OF_RANGE,
-         is_below ? "The sum would be below \"min\"." : "The sum would be above \"max\".");
+         is_below ? "The incremented number would be below \"min\"."
+                  : "The incremented number would be above \"max\".");
     p->fault.number = there;
     p->fault.limit = is_below ? min : max;
     return JSON_PATCH_FAILED;
@@ -404,7 +407,8 @@ static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) 
   if (found == FOUND_NOWHERE) return fail(p, JSON_PATCH_NO_TARGET, o->locator.detail);
   if (o->type == OPERATION_INCREMENT) return increment(p, found == FOUND_VALUE, budget);
   if (found == FOUND_FREE && o->type != OPERATION_ADD && !operation_types[o->type].has_from)
-    return fail(p, JSON_PATCH_NO_TARGET, "The document has no value at \"path\".");
+    return fail(p, JSON_PATCH_NO_TARGET,
+                "The document has no value at the location that the operation's \"path\" names.");
   if (o->type == OPERATION_TEST) return go_to(p, PHASE_TAKE_TESTED);
   if (o->type == OPERATION_REMOVE) {
     if (o->locator.path.depth == 0)

@@ -29,8 +29,8 @@ static bool add_path(struct json_paths *paths, const char *parameter, struct sli
   const char *wrong = json_paths_add(paths, member);
   if (wrong == NULL) return true;
   bytes_printf(fault,
-               "%s: the field path \"%.*s\" %s. Write a path as name, address.city or tags.0. For a name "
-               "that contains dots, use a JSON pointer such as /a.b.",
+               "%s: the field path \"%.*s\" %s. Examples of valid paths: name, address.city, tags.0. If a "
+               "field name contains a dot, use a JSON pointer such as /a.b.",
                parameter, (int)member.n, member.at, wrong);
   return false;
 }
@@ -221,7 +221,7 @@ static bool read_member(struct slice item, const char *parameter, struct bytes *
 static bool add_key(struct query *q, const char *parameter, struct slice member, bool descends,
                     struct bytes *fault) {
   if (q->keys_n == QUERY_KEYS_MAX) {
-    bytes_printf(fault, "The parameter %s has more than %d fields; leave out the last ones.", parameter,
+    bytes_printf(fault, "The parameter %s has more than %d fields; give fewer fields.", parameter,
                  QUERY_KEYS_MAX);
     return false;
   }
@@ -251,8 +251,9 @@ bool query_set_order(struct query *q, struct slice members, struct bytes *fault)
     const bool descends = item.n > 0 && item.at[0] == '-';
     if (item.n > 0 && (item.at[0] == ' ' || item.at[0] == '+')) {
       bytes_printf(fault,
-                   "sort has a plus or space in front of \"%.*s\" (in a URL, a plus means a space). Leave it "
-                   "out: ascending order is the default, as for name in sort=-price,name.",
+                   "The parameter sort has a plus or space in front of \"%.*s\" (in a URL, a plus means a "
+                   "space). Remove that character: ascending order needs no sign. For example, "
+                   "sort=-price,name sorts by price descending, then by name ascending.",
                    (int)item.n - 1, item.at + 1);
       is_right = false;
       continue;

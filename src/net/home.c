@@ -242,7 +242,8 @@ static void explain_choice(const struct search *search, const struct folder *tak
   home->is_warning = true;
   if (taken == own && taken->election_is_known && !address_equal(&taken->election, &wish->election))
     bytes_printf(&home->told,
-                 " was last used at election address %s. If that is another cluster, pass --data-dir",
+                 " was last used at election address %s. If the data belongs to a different cluster, choose "
+                 "another directory with --data-dir",
                  address_is_name(&taken->election) ? "(a name)" : address_format(&taken->election, election));
   else if (tell_unused(search, taken, &unused))
     bytes_printf(&home->told,
@@ -409,12 +410,12 @@ void recovery_log(const struct recovery *recovery, struct log *log) {
                "the snapshot has lost the list of members because of a bug in version 0.1.0. %s, and then a "
                "new snapshot is written",
                found->snapshot.configuration.members_n > 0
-                   ? "The list is restored from other files in the data directory"
-                   : "The list is requested from the leader");
+                   ? "The list of members is restored from other files in the data directory"
+                   : "The list of members is requested from the leader");
   if (found->cut[0] != '\0') log_printf(log, NODE_LOG_WARN, "%s", found->cut);
   if (found->damaged_n > 0)
     log_printf(log, NODE_LOG_WARN,
-               "found %d damaged %s of the node's metadata and used an intact one instead: check the disk",
+               "found %d damaged %s of the node's metadata and used an intact copy instead: check the disk",
                found->damaged_n, found->damaged_n == 1 ? "copy" : "copies");
 
   if (found->made) {

@@ -188,7 +188,7 @@ static void on_resolved(void *argument) {
   if (!lookup->resolver->is_ending)
     take_result(lookup, lookup->found,
                 lookup->error != 0 ? gai_strerror(lookup->error)
-                                   : "it has no address that other hosts can use");
+                                   : "the name has no IP address that other hosts can use");
   if (lookup->error == 0) freeaddrinfo(lookup->found);
 }
 

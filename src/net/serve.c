@@ -196,7 +196,7 @@ static void explain_udp_failure(struct start *start, int error) {
   if (error == UV_EADDRINUSE && settings->peers.n > 0)
     snprintf(start->why, sizeof start->why,
              "election address %s (udp) is taken by another process: with --peers, each node needs its own "
-             "election address",
+             "--election address",
              text);
   else if (error == UV_EADDRNOTAVAIL && settings->peers.n == 0)
     snprintf(start->why, sizeof start->why,

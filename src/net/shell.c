@@ -87,9 +87,9 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
 
   /* The node has ended too. Writes that are missing were never acknowledged to a client. */
   if (news->persisted < shell->persist_asked)
-    log_printf(
-        &shell->log, NODE_LOG_WARN,
-        "the disk is full: this node stops without storing its newest writes, which it has not acknowledged");
+    log_printf(&shell->log, NODE_LOG_WARN,
+               "the disk is full: this node stops without storing its newest writes. The node has not "
+               "acknowledged those writes");
   uv_timer_stop(&shell->disk_deadline);
   uv_stop(&shell->loop);
 }
@@ -107,8 +107,8 @@ int shell_start_disk(struct shell *shell, struct disk *disk, const char *data_di
 static void on_disk_deadline(uv_timer_t *timer) {
   struct shell *shell = timer->data;
   log_printf(&shell->log, NODE_LOG_ERROR,
-             "exiting: the disk has not finished its pending writes within %d s. The newest writes, which "
-             "this node has not acknowledged, may be missing from it",
+             "exiting: the disk has not finished its pending writes within %d s. The newest writes may not "
+             "be on disk; this node has not acknowledged them",
              DISK_END_MS / 1000);
   _exit(1);
 }
@@ -312,9 +312,11 @@ static void reload_secrets(struct shell *shell) {
     const bool has_other = !sodium_is_zero(other, NODE_SECRET_BYTES);
     memcpy(shell->secrets, secrets, sizeof secrets);
     shell_step(shell, (struct node_event){.type = NODE_SECRETS, .data = secrets, .n = sizeof secrets});
-    log_printf(&shell->log, NODE_LOG_INFO,
-               "secret file %s has changed: messages are now encrypted with the secret on its first line%s",
-               shell->secret_file, has_other ? ", and both secrets are accepted" : "");
+    log_printf(
+        &shell->log, NODE_LOG_INFO,
+        "secret file %s has changed: messages are now encrypted with the secret on the file's first line%s",
+        shell->secret_file,
+        has_other ? ", and messages with either of the file's two secrets are accepted" : "");
   }
   sodium_memzero(secrets, sizeof secrets);
 }

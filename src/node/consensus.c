@@ -64,8 +64,8 @@ static void log_own_copy(struct node *node) {
   if (status.acknowledged.index == 0) return;
   put_lost(status.acknowledged.index, status.last_index, &lost);
   outbox_log(&node->outbox, NODE_LOG_WARN,
-             "the data directory of this node is an old copy: it lacks %.*s that it had acknowledged. The "
-             "node fetches them from the leader, and cannot become leader until then",
+             "the data directory of this node is an old copy: it lacks %.*s that the node had acknowledged. "
+             "The node fetches the missing entries from the leader, and cannot become leader until then",
              (int)lost.n, (const char *)lost.data);
   bytes_close(&lost);
 }
@@ -87,8 +87,8 @@ static void log_followers_copy(struct node *node, const struct coracle_raft_mess
     if (name == NULL) name = "?";
     put_lost(peer->match, message->append_reply.conflict_index - 1, &lost);
     outbox_log(&node->outbox, NODE_LOG_WARN,
-               "the data directory of %s is an old copy: it lacks %.*s that it had acknowledged. The leader "
-               "sends them again",
+               "the data directory of %s is an old copy: it lacks %.*s that the node had acknowledged. The "
+               "leader sends the missing entries again",
                name, (int)lost.n, (const char *)lost.data);
     outbox_log_text(&node->outbox, "peer", name);
     bytes_close(&lost);
@@ -319,7 +319,7 @@ static void tend_order(struct node *node, const struct join_situation *s) {
   } else if (older != NULL) {
     order->too_old = true;
     snprintf(order->why, sizeof order->why,
-             "%s is of an older version of Coracle, which does not support setting the cluster size. Upgrade "
+             "%s runs an older version of Coracle, which does not support setting the cluster size. Upgrade "
              "that node first",
              older);
     verdict = JOIN_REFUSED_ORDER;

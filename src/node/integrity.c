@@ -64,8 +64,8 @@ bool integrity_check_hashes(struct node *node) {
   /* This node may be serving wrong documents. Only an operator can find out which copy is correct. */
   outbox_log(&node->outbox, NODE_LOG_ERROR,
              "exiting: this node's documents differ from the leader's at log index %" PRIu64
-             ". Keep the data directory for investigation, and start the node with an empty one to copy all "
-             "documents from the leader",
+             ". Keep the data directory for investigation, and start the node with an empty data directory "
+             "to copy all documents from the leader",
              diverged_index);
   outbox_push(&node->outbox, NODE_EXIT, NULL)->status = EXIT_STATUS_DIVERGED;
   node->exited = true;
@@ -105,8 +105,9 @@ void integrity_restart_if_documents_dropped(struct node *node) {
   node_status(node, &status);
   if ((node->options.durable && !node->directory_is_gone) || node_is_spare(node))
     shut_down(node, NODE_STATUS_RESTART, NODE_LOG_WARN,
-              "restarting to reload the documents: they were dropped to free memory for the leader's "
-              "snapshot, and its transfer did not finish. More memory would avoid this");
+              "restarting to reload the documents: this node discarded its documents from memory to receive "
+              "the leader's snapshot, but the transfer did not finish. To avoid such restarts, give the node "
+              "more memory");
   else if (status.role == CORACLE_RAFT_LEADER && !replica_hands_on(node->replica, &status))
     replica_transfer(node->replica, 0);
 }

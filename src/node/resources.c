@@ -46,8 +46,9 @@ uint64_t memory_log_budget(uint64_t max_bytes, uint64_t left_bytes) {
 bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t left_bytes) {
   static const char *const texts[] = {
       [STORAGE_FINE] = "is no longer low",
-      [STORAGE_MEMORY_SHORT] = "is low: documents may not grow",
-      [STORAGE_MEMORY_FULL] = "is nearly exhausted: documents may not be replaced until the next snapshot",
+      [STORAGE_MEMORY_SHORT] = "is low: writes that add data are rejected",
+      [STORAGE_MEMORY_FULL] =
+          "is nearly exhausted: writes that replace documents are rejected until the next snapshot",
       [STORAGE_MEMORY_OUT] = "is exhausted: replication from the leader is paused"};
   /* Log entries that were evicted from memory still count as used, because a restart reads the whole log back
    * in. Otherwise a node could accept more data than it can restart with. */
@@ -70,11 +71,11 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   /* Near the memory limit the state changes with every snapshot, so the warning is rate-limited. */
   if (memory != STORAGE_FINE && node->outbox.now_ms >= node->next_memory_warning_ms) {
     node->next_memory_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
-    outbox_log(
-        &node->outbox, NODE_LOG_WARN,
-        "memory is low: this process is close to its limit of %" PRIu64
-        " MiB. While it is the leader, it rejects writes that add data. Delete documents or add memory",
-        max_bytes / 1024 / 1024);
+    outbox_log(&node->outbox, NODE_LOG_WARN,
+               "memory is low: this process is close to its limit of %" PRIu64
+               " MiB. While this node is the leader, it rejects writes that add data. Delete documents or "
+               "add memory",
+               max_bytes / 1024 / 1024);
   } else {
     outbox_log(&node->outbox, NODE_LOG_DEBUG, "memory %s", texts[memory]);
   }

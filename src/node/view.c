@@ -112,7 +112,7 @@ static const char *shortage_of_disks(struct node *node, const struct coracle_raf
   }
   if (full == 0 || (!self_full && roomy > voters / 2)) return NULL;
   snprintf(node->disk_full + n, sizeof node->disk_full - n,
-           ". Free some disk space there. Reads still work, and writes resume automatically.");
+           ". Free some disk space on each node named. Reads still work, and writes resume automatically.");
   return node->disk_full;
 }
 

@@ -272,8 +272,8 @@ bool voters_need(const struct api_view *view, uint64_t id, char *why, size_t n) 
     if (member->up && !gets_entries(view, member)) lacking = member;
   }
   if (needed == NULL || !needed->voter || lacking == NULL || getting > voters / 2) return false;
-  snprintf(why, n, "Without %s no majority could accept writes, because %s %s: fix that first", needed->name,
-           lacking->name, state_texts[lacking->voter_state]);
+  snprintf(why, n, "Without %s no majority could accept writes, because %s %s: fix that node first",
+           needed->name, lacking->name, state_texts[lacking->voter_state]);
   return true;
 }
 

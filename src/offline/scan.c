@@ -100,7 +100,7 @@ static void scan_meta_files(const struct scanner *scanner) {
       if (report->metas[i].good[copy]) continue;
       disk_fault_set(&fault,
                      "%s is damaged at offset %d. This is harmless: the other copy of the record is intact, "
-                     "and the next start rewrites both",
+                     "and the next start of the node rewrites both copies",
                      meta_name(i), copy * META_BLOCK_BYTES);
       add_damage(report, fault.text);
     }
@@ -231,7 +231,7 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
     return error;
   }
   scan_meta_files(&scanner);
-  scan_folder(&scanner, "log", scan_segment, "spare", "the next log segment, preallocated");
+  scan_folder(&scanner, "log", scan_segment, "spare", "a preallocated file for the next log segment");
   scan_folder(&scanner, "snapshot", scan_snapshot, "incoming", "an incomplete snapshot, not in use");
   for (size_t i = 0; i < root.n; i++) {
     const char *name = root.at[i];
@@ -255,9 +255,8 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
   if (report->start_error == 0) {
     disk_free(disk);
     if (report->start.commit_is_damaged)
-      add_damage(
-          report,
-          "the file 'commit' is damaged. This is harmless: a start ignores the file, and you may delete it");
+      add_damage(report, "the file 'commit' is damaged. This is harmless: the node ignores the file when it "
+                         "starts, and you may delete it");
     report->start_error = state_build(&report->start, UINT64_MAX, key, &store, &report->start_fault);
     if (report->start_error == 0) {
       report->rights = state_rights(store);

@@ -62,12 +62,12 @@ const char *state_entry_error(uint8_t entry_type, const void *data, size_t n) {
     return NULL;
   case CORACLE_RAFT_CONFIGURATION:
     if (coracle_raft_configuration_decode(data, n, &configuration) == 0) return NULL;
-    return "is not a configuration that this version can read";
+    return "holds a cluster configuration that this version of Coracle cannot read";
   case CORACLE_RAFT_COMMAND:
     if (command_decode(data, n, &command, &once, &has_once) == 0) return NULL;
-    return "is not a command that this version can apply";
+    return "holds a command that this version of Coracle cannot apply";
   default:
-    return "is of a type that this version does not know";
+    return "has an entry type that this version of Coracle does not know";
   }
 }
 
@@ -88,7 +88,7 @@ int state_replay(const struct disk_found *found, struct store *store, uint64_t a
       }
     }
     if (refused == NULL) continue;
-    disk_fault_set(fault, "entry %" PRIu64 " of the log %s: a newer version may have written it",
+    disk_fault_set(fault, "entry %" PRIu64 " of the log %s: a newer version may have written the entry",
                    entry->index, refused);
     return CORACLE_ELIMIT;
   }
@@ -141,7 +141,7 @@ struct store_rights state_rights(const struct store *store) {
 void state_rights_text(const struct store_rights *rights, struct bytes *out) {
   const bool is_closed = strcmp(rights->anyone, "nothing") == 0;
   bytes_printf(out, "%" PRIu64 "; requests without a token may %s", rights->tokens_n,
-               is_closed ? "do nothing, so the cluster is closed" : rights->anyone);
+               is_closed ? "do nothing, so every request needs a token" : rights->anyone);
 }
 
 /* ---- Differences ---- */

@@ -492,7 +492,7 @@ bool peers_ended(struct peers *p, struct node_stream *stream, bool refused, stru
   if (stream->kind == STREAM_FOLLOWER)
     return end_follower(p, link,
                         uses_dropped_secret(p, link)
-                            ? "the node still uses the old cluster secret: give it the new one"
+                            ? "the node still uses the old cluster secret: give that node the new secret"
                             : NULL,
                         event);
   if (link != p->leader) return false;

@@ -50,7 +50,7 @@ static enum datagram_fault check(struct peers *p, const struct address *from,
     outbox_log(p->outbox, NODE_LOG_WARN,
                "two processes run with the data of %s (%016" PRIx64
                "), probably from a copied data directory. The older process, at UDP address %s, is ignored. "
-               "Stop one of them",
+               "Stop one of the two processes",
                name != NULL ? name : "one node", datagram->from, address_format(from, address));
   }
   return DATAGRAM_REPLAY;

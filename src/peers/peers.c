@@ -203,12 +203,12 @@ static void log_stall(struct peers *p, const struct link *link) {
   char *host = text + is_ip6; /* without brackets and port */
   address_format(&info.http, text);
   *(strrchr(text, ':') - is_ip6) = '\0';
-  outbox_log(
-      p->outbox, NODE_LOG_WARN,
-      "replication %s %s is stalled, although UDP messages arrive. The network may drop large packets. Run "
-      "'ping -c 3 -M do -s %d %s' (-s %d with jumbo frames), and lower the MTU if there is no reply",
-      link->stream->kind == STREAM_FOLLOWER ? "to" : "from", name, is_ip6 ? 1452 : 1472, host,
-      is_ip6 ? 8952 : 8972);
+  outbox_log(p->outbox, NODE_LOG_WARN,
+             "replication %s %s is stalled, although UDP messages arrive. The network may be dropping large "
+             "packets. To test this, run 'ping -c 3 -M do -s %d %s' (use -s %d if the network has jumbo "
+             "frames). If there is no reply, lower the MTU",
+             link->stream->kind == STREAM_FOLLOWER ? "to" : "from", name, is_ip6 ? 1452 : 1472, host,
+             is_ip6 ? 8952 : 8972);
   outbox_log_text(p->outbox, "peer", name);
 }
 

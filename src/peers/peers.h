@@ -97,15 +97,15 @@ void raft_message_close(struct coracle_raft_message *);
   X(NONE, "none")                                                                                            \
   X(SHORT, "it is too short")                                                                                \
   X(LONG, "it is too long")                                                                                  \
-  X(MAGIC, "it is not a Coracle message")                                                                    \
-  X(VERSION, "its protocol version is unknown")                                                              \
-  X(SEAL, "it cannot be decrypted, so the sender may have a different secret")                               \
+  X(MAGIC, "the datagram is not a Coracle message")                                                          \
+  X(VERSION, "the datagram's protocol version is unknown")                                                   \
+  X(SEAL, "the datagram cannot be decrypted, so the sender may have a different secret")                     \
   X(RESERVED, "a reserved field is not zero")                                                                \
-  X(SENDER, "its sender id is invalid")                                                                      \
-  X(TYPE, "its message type is unknown")                                                                     \
-  X(CLUSTER, "it belongs to a different cluster")                                                            \
-  X(RECEIVER, "it is addressed to a different node")                                                         \
-  X(REPLAY, "it is a duplicate or is outdated")                                                              \
+  X(SENDER, "the datagram's sender id is invalid")                                                           \
+  X(TYPE, "the datagram's message type is unknown")                                                          \
+  X(CLUSTER, "the datagram belongs to a different cluster")                                                  \
+  X(RECEIVER, "the datagram is addressed to a different node")                                               \
+  X(REPLAY, "the datagram is a duplicate or is outdated")                                                    \
   X(BODY, "its body is malformed")
 
 enum datagram_fault {

@@ -39,7 +39,8 @@ static const struct tls_flaw *fatal_flaw(const struct tls_identity *identity, in
       purpose = {"is not a server certificate",
                  "Get a certificate with extendedKeyUsage=serverAuth; a CA certificate does not work."},
       issuer = {"has an intermediate CA certificate that has expired",
-                "Put the CA's current certificate after the node's certificate in the file."},
+                "In the certificate file, replace the expired CA certificate with the current one, after the "
+                "node's certificate."},
       handshake = {"has a key type that fails the TLS handshake",
                    "Get a certificate with an RSA or a P-256 key, and check openssl.cnf."};
   if (openssl->X509_check_purpose(certificate_of(identity), X509_PURPOSE_SSL_SERVER, 0) != 1) return &purpose;
@@ -79,7 +80,7 @@ static bool covers_a_name(const struct tls_identity *identity, const struct tls_
 
 bool tls_identity_may_replace(const struct tls_identity *renewed, const struct tls_identity *current,
                               const char *file, const char *host, int64_t now, char why[TLS_WHY_BYTES]) {
-  static const char restart[] = "or restart the node if that is intended";
+  static const char restart[] = "or restart the node to use the new certificate anyway";
   char date[TLS_DATE_BYTES];
   if (renewed->until <= now) {
     snprintf(why, TLS_WHY_BYTES, "certificate %s has expired on %s: renew it", file,
@@ -88,8 +89,9 @@ bool tls_identity_may_replace(const struct tls_identity *renewed, const struct t
   }
   if (renewed->from > now) {
     snprintf(why, TLS_WHY_BYTES,
-             "certificate %s is not valid before %s: install it then, or correct this host's clock", file,
-             tls_date(renewed->from, date));
+             "certificate %s is not valid before %s: install the certificate after that date, or correct "
+             "this host's clock",
+             file, tls_date(renewed->from, date));
     return false;
   }
   /* If clients already reject the current certificate, replacing it cannot make things worse. */

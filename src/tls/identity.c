@@ -83,7 +83,8 @@ static const char *find_mistake(struct slice text, bool is_key) {
   if (text.n == 0) return "the file is empty";
   if (text.n >= 2 && memcmp(text.at, "\xff\xfe", 2) == 0) return "the file is in UTF-16; save it as ASCII";
   if (text.at[0] == '0' && memchr(text.at, '\x02', text.n) != NULL) /* an ASN.1 sequence with an integer */
-    return "the file is binary (DER or PKCS #12); convert it to PEM with 'openssl x509', 'pkey' or 'pkcs12'";
+    return "the file is binary (DER or PKCS #12); convert it to PEM with 'openssl x509', 'openssl pkey' or "
+           "'openssl pkcs12'";
   for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++)
     if (text_contains(text, signs[i].sign)) return signs[i].mistake;
   if (text_contains(text, wanted)) return "the file is truncated or damaged; copy it again";
@@ -108,7 +109,7 @@ static void note_issuer(struct tls_identity *identity, X509 *candidate, X509 *ow
   if (!is_root && until > identity->intermediate_until) identity->intermediate_until = until;
 }
 
-static const char strong_enough[] = "without SHA-1, and without RSA keys of under 2048 bits";
+static const char strong_enough[] = "that uses neither SHA-1 nor RSA keys of under 2048 bits";
 
 static bool take_certificates(struct tls_identity *identity, const struct tls_text *given,
                               char why[TLS_WHY_BYTES]) {

@@ -31,7 +31,8 @@ static bool read_file(const char *path, const char *what, struct bytes *text, ch
   }
   if (got < 0 && errno == EACCES)
     snprintf(why, TLS_WHY_BYTES,
-             "user %lu may not read %s %s: as root, 'chgrp' it to a group of that user and 'chmod 640' it",
+             "user %lu may not read %s %s: as root, let one of that user's groups read the file, with "
+             "'chgrp' and 'chmod 640'",
              (unsigned long)geteuid(), what, path);
   else if (got < 0)
     snprintf(why, TLS_WHY_BYTES, "cannot read %s %s: %s", what, path, strerror(errno));
@@ -41,11 +42,11 @@ static bool read_file(const char *path, const char *what, struct bytes *text, ch
   const bool is_open_to_others =
       got == 0 && has_key(text) && (about.st_mode & (S_IWGRP | S_IRWXO)) != 0 && !secret_is_mounted(path, fd);
   if (is_open_to_others)
-    snprintf(
-        why, TLS_WHY_BYTES,
-        "%s %s has mode %03o, so others may %s it: 'chmod 640' it, and replace the key if it may have leaked",
-        what, path, (unsigned)about.st_mode & 07777u,
-        (about.st_mode & (S_IWGRP | S_IWOTH)) != 0 ? "have changed" : "have read");
+    snprintf(why, TLS_WHY_BYTES,
+             "%s %s has mode %03o, so others may %s it: restrict the file with 'chmod 640', and replace the "
+             "key if it may have leaked",
+             what, path, (unsigned)about.st_mode & 07777u,
+             (about.st_mode & (S_IWGRP | S_IWOTH)) != 0 ? "have changed" : "have read");
   if (fd >= 0) close(fd);
   return got == 0 && !is_open_to_others;
 }

@@ -19,10 +19,11 @@ static bool is_within_share(const struct exchange *x, struct error *error) {
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++, all_n++)
     own_n += access_sees(x, index.collection);
   if (all_n + own_n >= STORE_INDEXES_MAX || all_n + INDEXES_RESERVED >= STORE_INDEXES_MAX)
-    return error_set(error, PROBLEM_TOO_MANY_INDEXES,
-                     "This token has used up its share of the cluster's indexes: it has %zu. Delete an index "
-                     "that you do not need, or use a token that is not limited to some collections.",
-                     own_n);
+    return error_set(
+        error, PROBLEM_TOO_MANY_INDEXES,
+        "This token is limited to some collections, and may create no more indexes: its collections have "
+        "%zu. Delete an index that you do not need, or use a token that is not limited to some collections.",
+        own_n);
   if (x->call->slot == NULL) job_slot_add(x, &pending_indexes);
   return true;
 }

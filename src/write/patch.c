@@ -93,8 +93,8 @@ bool patcher_result(const struct patcher *p, struct slice id, struct bytes *docu
   }
   bytes_close(&parsed.id);
   if (!keeps_id)
-    return error_set(
-        error, PROBLEM_PATCH_NOT_APPLICABLE,
-        "The patch would change the document's id; store a new document instead, and delete this one.");
+    return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
+                     "The patch would change the document's id; to change an id, store a new document and "
+                     "delete the old document.");
   return document->n <= p->api->document_bytes_max || error_set_too_large(error, p->api);
 }

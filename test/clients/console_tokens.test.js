@@ -130,7 +130,7 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
   const refusal = { status: 403, json: { code: 'not_allowed', detail: 'Not from here.' } };
   await page.route('**/v1/cluster', (route) => route.fulfill(refusal));
   await page.reload();
-  await page.getByRole('heading', { name: 'closed: this token may not see the cluster' }).waitFor();
+  await page.getByRole('heading', { name: 'closed: this token may not read the cluster\'s status' }).waitFor();
   await page.getByText('Not from here.').waitFor();
   await page.getByRole('link', { name: /^items/ }).click();
   await shows(page, ['oar', 'sail', 'tar']);

@@ -161,7 +161,7 @@ def test_the_size_is_set_after_the_upgrade(make_cluster):
     cluster, leader = start_mixed(make_cluster, BINARY, OLD_BINARY)
     old = cluster.nodes[1]
     refused = leader.request("PUT", "/v1/cluster/size", '{"size":3}')
-    assert refused.code == "cluster_too_old" and f"{old.name} is of an older version" in refused.json()["detail"]
+    assert refused.code == "cluster_too_old" and f"{old.name} runs an older version" in refused.json()["detail"]
     restart_as(cluster, old, BINARY)
     assert leader.request("PUT", "/v1/cluster/size", '{"size":3}').status == 200
 

@@ -56,7 +56,7 @@ def test_a_partial_backup_replaces_only_what_it_sees(news, tmp_path):
     assert news("backup", "--tokens", whole).returncode == 0
     for rights, hidden in (({"CORACLE_TOKEN": shop}, "news"), ({"CORACLE_SECRET_FILE": "/nowhere"}, "orders")):
         done = news("backup", "--overwrite", whole, **rights)
-        assert done.returncode == 1 and f"contains the collection {hidden}, which you may not read" in done.stderr, done
+        assert done.returncode == 1 and f"contains the collection {hidden}, which your token" in done.stderr, done
     assert len(collections_in(whole)) == 4 and not list(tmp_path.glob("all.*"))
 
     done = news("backup", "--overwrite", part, "--output", "json", CORACLE_TOKEN=shop)

@@ -21,7 +21,7 @@ from client import wait_until
 from process import BINARY, clean_environment, die_with_parent
 
 END_S = 120  # for a demo to end: its own deadlines are far below
-GOES_ON = "See it all in a browser: "  # the last line of the tour
+GOES_ON = "See the cluster in a browser: "  # the last line of the tour
 
 
 def of_nodes(folder):
@@ -139,7 +139,7 @@ def assert_whole_tour(text, nodes):
     assert len(headings(text)) >= 6
     assert f"ok: {nodes} voters" in text
     assert re.search(r"307 Temporary Redirect   Location: http://127\.0\.0\.1:\d+/v1/collections/", text)
-    assert re.search(r"accepted a write \d+\.\d ms after the kill", text)
+    assert re.search(r"accepted a write \d+\.\d ms after the old leader was killed", text)
     summary = text[text.index("== Summary"):]
     assert len(re.findall(r"has 20 of 20 documents, byte for byte", summary)) == nodes
 
@@ -191,7 +191,7 @@ def test_goes_on_until_stopped(start_demo, number):
 
 
 @pytest.mark.parametrize(
-    "moment", ["election address:", "A document's life", "A follower", "kill -9", "comes back"]
+    "moment", ["election address:", "A document is", "A follower", "kill -9", "comes back"]
 )
 def test_stopped_during_the_tour(start_demo, moment):
     """Goal: Ctrl-C at any moment ends the nodes, removes their data, and is no success."""

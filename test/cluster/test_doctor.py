@@ -182,7 +182,7 @@ def test_files_that_the_service_cannot_open(service):
     (log / "0000000000000001").chmod(0o644)  # to read it is not enough
     service.check_wrong("data directory", "/log/0000000000000001, which belongs to root", **UNTRACED)
     os.chown(f"{service.options['data-dir']}/lock", 0, 0)
-    assert service.examine(**UNTRACED)[1]["user"][1].endswith("belongs to nobody, and root has run a node there")
+    assert service.examine(**UNTRACED)[1]["user"][1].endswith("nobody, and a node has run in that directory as root")
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="becoming another user takes root")
@@ -195,10 +195,10 @@ def test_what_the_unit_allows(service):
     environment = {"PATH": f"{programs}:{os.environ['PATH']}"} | UNTRACED
     unit = "LoadState=loaded\nUser=nobody\nProtectSystem=strict\nStateDirectory=coracle\nLimitNOFILE=65536\n"
     for lines, verdict, finding in (
-        ("", "wrong", f"coracle.service keeps a node from writing in {data}: it has ProtectSystem=strict"),
+        ("", "wrong", f"keeps a node from writing in {data}, because the unit has ProtectSystem=strict"),
         (f"ReadWritePaths=/srv -{service.folder}", "ok", f"coracle.service lets a node write in {data}"),
         (f"ReadWritePaths={service.folder}\nReadOnlyPaths={data}", "wrong", f"it has ReadOnlyPaths={data}"),
-        (f"TemporaryFileSystem={data}", "wrong", "when it stops: it has TemporaryFileSystem="),
+        (f"TemporaryFileSystem={data}", "wrong", "when the service stops, because the unit has TemporaryFileSystem="),
         (f"PrivateTmp=yes\nReadWritePaths={data}", "wrong", "keeps a node from seeing the secret file"),
         ("BindPaths=/srv:/data:rbind", "look", "was not checked"),
     ):
@@ -259,7 +259,7 @@ def test_disks_without_room(host, tmp_path):
     with mounts.Tmpfs(tmp_path / "small", 1) as disk:
         host.options["data-dir"] = str(disk.point / "data")
         host.check_wrong("disk room", "is full")
-        assert "is in memory" in host.examine()[1]["file system"][1]
+        assert "in-memory file system" in host.examine()[1]["file system"][1]
         with open(disk.point / "ballast", "wb") as file, contextlib.suppress(OSError):
             file.write(bytes(2 << 20))
         host.check_wrong("disk syncs", "No space left on device")

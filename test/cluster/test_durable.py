@@ -80,7 +80,7 @@ def test_all_end_and_come_back(trio, number):
         node_id, start, term = newest_meta(node)
         assert node_id == metas[node.name][0] == before[node.name]
         assert start > metas[node.name][1] and term >= metas[node.name][2]
-        assert not node.logged("founded")
+        assert not node.logged("created the new cluster")
     assert new.put("more", "{}").status == 201
 
 
@@ -380,7 +380,7 @@ def test_a_damaged_twin_does_no_harm(stopped):
             file.seek(60)
             file.write(b"\xff\xff")
     stopped.start()
-    stopped.wait_logged("WARN .* damaged .* used an intact one")
+    stopped.wait_logged("WARN .* damaged .* used an intact copy")
     wait_until("it has the document", lambda: stopped.get(document_path("items", "kept")).status == 200)
 
 

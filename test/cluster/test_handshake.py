@@ -27,7 +27,7 @@ def test_three_processes_take_the_eight_steps(make_cluster):
     for node in cluster.nodes:
         position(node, rf"step 1: .*bind.*{election}")
     position(leader, rf"step 2: bound the election address {election}")
-    position(leader, r"step 2: founded cluster [0-9a-f]{32}; this node is its leader in term 1")
+    position(leader, r"step 2: created the new cluster [0-9a-f]{32}; this node is its leader in term 1")
     assert len(kernel.udp_inodes(cluster.election_port)) == 1
     assert leader.holds_election_port
 
@@ -35,11 +35,11 @@ def test_three_processes_take_the_eight_steps(make_cluster):
         name, http = re.escape(node.name), re.escape(node.address)
         steps = [
             rf"step 1: .*{election}",
-            rf"step 3: the election address {election} is taken, so this node becomes a follower",
+            rf"step 3: the election address {election} is taken by another node, so this node becomes a follower",
             rf"step 4: sent ACCEPT to {election}",
-            rf"step 5: received CREDENTIALS from leader {leader.name}: http {re.escape(leader.address)}, term 1",
+            rf"step 5: received CREDENTIALS from leader {leader.name}: .* is {re.escape(leader.address)}, term 1",
             rf"step 6: sent CREDENTIALS to leader {leader.name}",
-            rf"step 7: leader {leader.name} saved this node's credentials",
+            rf"step 7: leader {leader.name} saved this node's HTTP address and access token",
             rf"step 8: HTTP open on {http}",
         ]
         places = [position(node, step) for step in steps]
@@ -47,8 +47,8 @@ def test_three_processes_take_the_eight_steps(make_cluster):
         leaders_steps = [
             rf"step 4: received ACCEPT from follower {name} ",
             rf"step 5: sent CREDENTIALS to follower {name}",
-            rf"step 6: received CREDENTIALS from follower {name}: http {http}",
-            rf"step 7: saved the credentials of follower {name}",
+            rf"step 6: received CREDENTIALS from follower {name}: its HTTP address is {http}",
+            rf"step 7: saved the HTTP address and access token of follower {name}",
         ]
         places = [position(leader, step) for step in leaders_steps]
         assert places == sorted(places), f"{leader} took the steps with {node} out of order"
@@ -114,5 +114,5 @@ def test_the_election_address_moves_with_the_lead(trio):
     wait_until("the address is the new leader's", lambda: new.holds_election_port)
     assert len(kernel.udp_inodes(trio.election_port)) == 1
     (other,) = [n for n in followers if n is not new]
-    new.wait_logged(rf"step 7: saved the credentials of follower {other.name}")
+    new.wait_logged(rf"step 7: saved the HTTP address and access token of follower {other.name}")
     other.wait_logged(rf"following leader {new.name} in term")

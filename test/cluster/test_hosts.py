@@ -42,7 +42,7 @@ def test_they_found_one_cluster_and_survive_the_loss_of_two(five):
     """Goal: with the leader and a follower killed at once, three of five go on, nothing acknowledged is
     lost, and the two come back. Each says that its cluster is open."""
     for node in five.nodes:
-        node.wait_logged(f"WARN .*whoever reaches port {node.port} may read and write everything")
+        node.wait_logged(f"WARN .*anyone who can reach port {node.port} may read and write everything")
     with Writer(five.nodes) as writer:
         writer.wait_more(100)
         leader, followers = five.wait_formed()

@@ -115,9 +115,9 @@ def test_text_is_as_it_was(make_cluster):
     # While there are tokens, it names who comes without one. That all may do so is no matter on loopback.
     assert node.request("POST", "/v1/tokens", '{"name":"ops","may":"watch"}').status == 201
     assert node.get("/v1/collections?limit=7", headers={"User-Agent": "reports/2.31 \xe9"}).status == 200
-    told = r"INFO  a: a request came without a token, from 127\.0\.0\.1: GET /v1/collections \(reports/2\.31 \?\)"
+    told = r"INFO  a: received a request without a token from 127\.0\.0\.1: GET /v1/collections \(reports/2\.31 \?\)"
     node.wait_logged(told)
-    assert "whoever reaches" not in node.log()
+    assert "anyone who can reach" not in node.log()
 
 
 @pytest.mark.elections

@@ -54,7 +54,7 @@ def test_another_cluster_at_the_leaders_address(a, b, tmp_path):
     a.replies["GET", VIEW] = ok(a.view([a.member(), b.member()], leader=b))
     b.replies["GET", VIEW] = ok(b.view([b.member()], cluster_id="d" * 32))
     done = run(tmp_path, "members", "--node", a.address)
-    assert done.stdout.splitlines()[-1].startswith("this is the view of the node a; the leader b")
+    assert done.stdout.splitlines()[-1].startswith("this is the cluster as seen by the node a; the leader b")
 
 
 def test_a_leader_that_cannot_be_reached(a, b, tmp_path):
@@ -62,7 +62,7 @@ def test_a_leader_that_cannot_be_reached(a, b, tmp_path):
     b.close()
     done = run(tmp_path, "members", "--node", a.address)
     assert done.returncode == 0
-    assert done.stdout.splitlines()[-1].startswith("this is the view of the node a; the leader b")
+    assert done.stdout.splitlines()[-1].startswith("this is the cluster as seen by the node a; the leader b")
 
 
 def test_nobody_answers(tmp_path):
@@ -151,7 +151,7 @@ def test_refusals(a, tmp_path):
     for reply, why in (
         (problem(409, "no_majority", refused), refused.replace("\x1b", "?")),
         (problem(503, "no_leader", "need 2 of 3 voters, reached 1"), "need 2 of 3 voters, reached 1"),
-        (problem(404, "not_found", "There is nothing."), f"the node at {a.address} is too old for this command"),
+        (problem(404, "not_found", "There is nothing."), f"the node at {a.address} runs a version that is too old"),
         ((502, "<html>", {}), f"{a.address} responded with status 502 Bad Gateway"),
         ((200, "[]", {}), f"the server at {a.address} does not respond like a Coracle node; check --node"),
         (
@@ -191,7 +191,8 @@ def test_a_node_that_runs_is_removed_only_if_people_mean_it(a, tmp_path):
     node = ["--node", a.address, "--wait-ms=0"]
     for command, question in (
         (["remove", "b"], "b is running. Without it 2 voters are left, and none may fail."),
-        (["resize", "1"], "This demotes 2 working voters. 1 may fail now, and 0 with a size of 1."),
+        (["resize", "1"], "This demotes 2 working voters. The cluster tolerates 1 voter failure(s) now, "
+                          "and would tolerate 0 with 1 voter(s)."),
     ):
         a.asked.clear()
         terminal = Terminal(tmp_path, *command, *node)
@@ -210,7 +211,7 @@ def test_a_node_that_runs_is_removed_only_if_people_mean_it(a, tmp_path):
     terminal.end(b"n\n")
     a.replies["GET", VIEW] = ok(a.view([*before[:2], member("c", up=False)], size=3))
     terminal = Terminal(tmp_path, "remove", "b", *node)
-    terminal.wait("2 voters are left, and too few of them are reachable for a majority.")
+    terminal.wait("2 voters are left, and too few of these voters are reachable to form a majority.")
     terminal.end(b"n\n")
 
 

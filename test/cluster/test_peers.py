@@ -202,7 +202,7 @@ def test_expecting_on_one_host(make_cluster):
     cluster = make_cluster(3, options=["--expect", "3"])
     first, *others = cluster.nodes
     first.start()
-    first.wait_logged("founded")
+    first.wait_logged("created the new cluster")
     assert wait_until("it refuses", lambda: first.put("early", "{}").code) == "writes_stopped"
     for node in others:
         node.start()

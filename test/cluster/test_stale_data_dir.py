@@ -24,7 +24,7 @@ def test_a_follower_gets_what_its_copy_lacks(trio):
     follower.wipe()
     copy.rename(follower.data_dir)
     follower.start()
-    follower.wait_logged(r"WARN .*an old copy: it lacks \d+ entries that it had acknowledged")
+    follower.wait_logged(r"WARN .*an old copy: it lacks \d+ entries that the node had acknowledged")
     follower.wait_logged("INFO .*has recovered all log entries")
     leader.wait_logged(f"WARN .*the data directory of {follower.name} is an old copy")
     assert len(wait_same(trio.nodes)) == 20

@@ -19,7 +19,7 @@ def test_started_at_the_same_instant(make_cluster, size):
     leader, _ = cluster.wait_formed()
     assert leader.put("one", "{}").status == 201
     assert list(wait_same(cluster.nodes)) == [("items", "one")]
-    founded = [n for n in cluster.nodes if n.logged("founded cluster")]
+    founded = [n for n in cluster.nodes if n.logged("created the new cluster")]
     assert founded == [leader]
 
 

@@ -57,7 +57,7 @@ def test_races(make_cluster, measured):
         formed_s.append(time.monotonic() - begin)
         same_s.append(check_documents_everywhere(cluster))
         check_one_cluster(cluster)
-        founded = [n for n in cluster.nodes if n.logged("founded cluster")]
+        founded = [n for n in cluster.nodes if n.logged("created the new cluster")]
         assert len(founded) == 1, f"race {number}: {founded} founded"
         make_cluster.end(cluster)
     measured(
@@ -88,7 +88,7 @@ def test_races_with_the_winner_killed(make_cluster, measured):
         winner = wait_until("somebody holds the address", holder, every_s=0.001)
         print(f"race {number}: {winner} killed {1000 * (time.monotonic() - begin):.0f} ms after the start")
         winner.kill()
-        clusters_seen += bool(winner.logged("founded cluster"))
+        clusters_seen += bool(winner.logged("created the new cluster"))
         time.sleep(BACK_AFTER_S)
         winner.start()
         begin = time.monotonic()

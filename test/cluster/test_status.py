@@ -149,7 +149,7 @@ def test_the_leader_sees_it_and_this_host_does_not(a, tmp_path):
     assert [(row["HERE"], row["CONTACT"]) for row in rows.values()] == [("yes", "up"), ("no", "up"), ("no", "up")]
     assert len(notes) == 2
     for note, name in zip(notes, "bc"):
-        assert note.startswith(f"Node {name} cannot be reached from here: ") and "The leader does reach it" in note
+        assert note.startswith(f"Node {name} cannot be reached from here: ") and "The leader can reach" in note
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="being the name server takes root")

@@ -59,7 +59,8 @@ def test_what_is_sent_by_tls_stays_there(a, authority, tmp_path, fake_node):
     a.replies["PUT", RESIZE] = 307, "", {"Location": f"http://db2.example:8001{RESIZE}"}
     check(run(tmp_path, "resize", "1", *way), 1, "", (
         f"coracle resize: {a.url} redirected the request to db2.example:8001, which does not use TLS, so the redirect "
-        "was not followed. Give that node a certificate too, or connect to it directly with --node db2.example:8001\n"
+        "was not followed. Give the second node a TLS certificate too, "
+        "or connect to that node directly with --node db2.example:8001\n"
     ))  # fmt: skip
     b = fake_node("b")
     a.replies["PUT", RESIZE] = 307, "", {"Location": f"{b.url}{RESIZE}"}
@@ -70,7 +71,7 @@ def test_what_is_sent_by_tls_stays_there(a, authority, tmp_path, fake_node):
     a.replies["GET", VIEW] = ok(a.view([a.member(), member("b")], size=2, writes_taken=True))
     a.replies["GET", "/readyz"] = ok({"status": "ok"})
     done = run(tmp_path, "status", *way)
-    assert "\nNode b cannot be reached from here: the node has no TLS, unlike the others, so" in done.stdout
+    assert "\nNode b cannot be reached from here: the node was not contacted, because it has no TLS" in done.stdout
 
 
 def test_a_token_is_not_shown_for_nothing(tmp_path, fake_node):
@@ -80,7 +81,7 @@ def test_a_token_is_not_shown_for_nothing(tmp_path, fake_node):
     address = node.address.replace(LOOPBACK, "0.0.0.0")
     for path in ("/openapi.json", VIEW):
         node.replies["GET", path] = node.replies["HEAD", path] = problem(403, "https_required", "Send it to https://…")
-    wanted = f"{address} requires HTTPS from other hosts: use --node https://{address}\n"
+    wanted = f"{address} requires HTTPS for requests from other hosts: use --node https://{address}\n"
     for environment in ({}, {"CORACLE_TOKEN": "abc"}):
         check(run(tmp_path, "members", "--node", address, **environment), 1, "", f"coracle members: {wanted}")
         check(run(tmp_path, "status", "--node", address, **environment), 1, "", f"coracle status: {wanted}")

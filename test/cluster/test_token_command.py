@@ -178,7 +178,7 @@ def test_set_at_a_node_without_patch(tmp_path, fake_node):
         ("--may nothing", '{"may":"nothing"}'),
     ):
         done = run(tmp_path, "token", "set", "shop", *words.split(), "--node", node.address)
-        assert done.returncode == 0 and ("drops the token's list" in done.stderr) == ("nothing" in words)
+        assert done.returncode == 0 and ("forgets the token's list" in done.stderr) == ("nothing" in words)
         assert node.asked[-1] == f"PUT /v1/tokens/shop {sent}"
 
 
@@ -188,7 +188,7 @@ def test_a_token_in_the_wrong_place_is_not_printed(shell, shop):
             shell.refused("token", "add", "x", "--may", "read", "--from", token),
             shell.refused("members", CORACLE_TOKEN_FILE=token),
         ):
-            assert "may be the token itself" in refusal and token not in refusal
+            assert "looks like a token instead of a path" in refusal and token not in refusal
     for words in (
         ("members", "--secret-file", shop), ("status", "--secret-file", shop), ("members", "--node", shop),
         ("members", shop), ("token", shop), ("token", "add", shop, "--may", "read"), ("token", "remove", shop),

@@ -423,7 +423,7 @@ def test_bad_tokens(guarded):
         ("Bearer ", "needs a token"),
         (token, "needs a token"),
         ("Basic " + base64.b64encode(token.encode()).decode(), "not known"),
-        ("Coracle-Secret " + token, "another secret"),
+        ("Coracle-Secret " + token, "different cluster"),
     ]
     for node in (guarded.leader, guarded.followers[0]):
         user = Client(node)
@@ -537,10 +537,10 @@ def test_a_host_proves_itself_once(guarded):
         elsewhere = Client(next(n for n in guarded.cluster.nodes if n is not node))
         for refused, reason in [
             (elsewhere.ask("PUT", path, "{}", proof), "used before"),
-            (host.ask("PUT", other, "{}", proof), "another request"),
-            (host.ask("PUT", path + "?wait_ms=1", "{}", proof), "another request"),
-            (host.ask("DELETE", path, None, proof), "another request"),
-            (host.ask("PUT", path, "{}", Host(node, os.urandom(32)).proof("PUT", path, nonce)), "another secret"),
+            (host.ask("PUT", other, "{}", proof), "different request"),
+            (host.ask("PUT", path + "?wait_ms=1", "{}", proof), "different request"),
+            (host.ask("DELETE", path, None, proof), "different request"),
+            (host.ask("PUT", path, "{}", Host(node, os.urandom(32)).proof("PUT", path, nonce)), "different cluster"),
             (host.ask("PUT", path, "{}", host.proof("PUT", path, "00" * 32)), "used before"),
         ]:
             assert refused.code == "token_needed" and reason in refused.json()["detail"], refused

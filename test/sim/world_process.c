@@ -622,7 +622,7 @@ bool world_http_is_open(const struct world *w, int node) {
 }
 
 bool world_has_warned(const struct world *w, int node) {
-  static const char warn[] = "WARN  ", is_open[] = "WARN  whoever reaches port ";
+  static const char warn[] = "WARN  ", is_open[] = "WARN  anyone who can reach port ";
   const struct bytes *log = &w->processes[node].log;
   size_t warnings = 0, of_openness = 0;
   for (const uint8_t *at = log->data, *end = at + log->n; at < end; at++) {

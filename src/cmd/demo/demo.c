@@ -73,8 +73,8 @@ static void node_ended(struct demo_cluster *cluster, struct demo_node *node) {
   if (is_taken && node->retries < START_RETRIES_MAX && free_ports_pick(FREE_PORT_TCP, &port, 1) == 0) {
     node->retries++;
     narrator_print(cluster->narrator, NARRATOR_TEXT,
-                   "%s found its port %u taken by another program; starting it on %u", node->name, node->port,
-                   port);
+                   "node %s found its port %u taken by another program; restarting the node on port %u",
+                   node->name, node->port, port);
     node->port = port;
     if (demo_cluster_start(cluster, node)) return;
   }
@@ -310,7 +310,8 @@ static const struct option OPTIONS[] = {
     },
     {
         FLAG_OPTION("once", offsetof(struct demo_options, once)),
-        .help = "Exit after the demonstration, with status 0, or 1 if a part of it failed.",
+        .help = "Exit after the demonstration instead of keeping the cluster running. The exit status is 1 "
+                "if a step failed, otherwise 0.",
     },
 };
 

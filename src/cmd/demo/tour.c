@@ -226,11 +226,11 @@ static bool failed_to_form(struct tour *tour) {
 
 static bool show_election(struct tour *tour) {
   static const char *const headings[DEMO_STEPS] = {
-      "every node tries to bind the election address",
-      "the node that binds the address becomes the leader",
+      "every node tries to bind the same UDP port (the election address)",
+      "the node that binds the UDP port becomes the leader",
       "the others become followers",
-      "each follower accepts the leader with an ACCEPT message",
-      "the leader responds with its HTTP address (CREDENTIALS)",
+      "each follower offers to follow the leader (ACCEPT message)",
+      "the leader sends its HTTP address to each follower",
       "each follower sends its own HTTP address to the leader",
       "the leader stores the followers' addresses",
       "the HTTP servers open",
@@ -263,7 +263,7 @@ static bool show_election(struct tour *tour) {
 
   if (!is_formed) return failed_to_form(tour);
   if (missing_n > 0)
-    (void)failed(tour, "a log line for each of the eight steps (the missing steps follow)", missing);
+    (void)failed(tour, "each of the eight steps of the election appears in the log", missing);
   for (size_t i = 0; i < tour->nodes_n; i++) snprintf(tour->ids[i], TEXT_MAX, "%s", tour->views[i].self);
   /* All nodes agree, so one follower is enough to show the leader. */
   (void)exchange(tour, (tour->leader + 1) % tour->nodes_n, "GET", "/", NULL, 200);
@@ -282,7 +282,8 @@ static bool read_at_followers(struct tour *tour, const char *path, const struct 
     if (!read_current(tour, i, path, &request)) return false;
     narrator_exchange(tour->narrator, &request.call, &tour->reply);
     if (kept != NULL && !is_same(&tour->reply, kept))
-      return failed_reply(tour, i, path, "the document and ETag that the leader acknowledged");
+      return failed_reply(tour, i, path,
+                          "the node returns the document and ETag that the leader acknowledged");
     if (kept == NULL && tour->reply.status != 404) return failed_reply(tour, i, path, "status 404");
   }
   return true;
@@ -302,7 +303,7 @@ static void show_document(struct tour *tour) {
   char path[HTTP_CLIENT_TEXT_MAX];
   snprintf(path, sizeof path, "%s", collection);
   narrator_print(tour->narrator, NARRATOR_HEADING,
-                 "A document's life: written to the leader %s, read from each follower", leader);
+                 "A document is written to the leader %s and read from each follower", leader);
   for (size_t i = 0; i < sizeof writes / sizeof writes[0]; i++) {
     if (!exchange(tour, tour->leader, writes[i].method, path, writes[i].json, writes[i].status)) return;
     tour->revision = tour->reply.revision;
@@ -311,7 +312,8 @@ static void show_document(struct tour *tour) {
       const char *target = host != NULL ? strchr(host + 3, '/') : location;
       snprintf(path, sizeof path, "%s", target != NULL ? target : "/");
       if (strncmp(path, collection, strlen(collection)) != 0) {
-        (void)failed_reply(tour, tour->leader, "POST", "a Location header that points into the collection");
+        (void)failed_reply(tour, tour->leader, "POST",
+                           "the Location header points to a document in the collection");
         return;
       }
     }
@@ -329,7 +331,7 @@ static void show_refusal(struct tour *tour) {
   narrator_print(tour->narrator, NARRATOR_HEADING, "A follower redirects writes to the leader");
   if (!exchange(tour, follower, "PUT", path, "{\"name\":\"Nobody\"}", 307)) return;
   if (strncmp(tour->reply.location, leader_url, strlen(leader_url)) != 0) {
-    (void)failed_reply(tour, follower, "PUT", "a Location header that points to the leader");
+    (void)failed_reply(tour, follower, "PUT", "the Location header points to the leader");
     return;
   }
   if (exchange(tour, tour->leader, "GET", path, NULL, 404))
@@ -380,7 +382,7 @@ static bool write_to_successor(struct tour *tour, uint64_t start_us) {
     demo_cluster_relay(tour->cluster);
     narrator_exchange(tour->narrator, &request.call, &tour->reply);
     achieved(tour,
-             "%s leads; it accepted a write %.1f ms after the kill (this one run, as seen by this demo)",
+             "%s leads; it accepted a write %.1f ms after the old leader was killed (a single measurement)",
              tour->nodes[node].name, took_ms);
     return true;
   }
@@ -395,7 +397,9 @@ static void check_documents(struct tour *tour, size_t node) {
     if (!read_current(tour, node, kept->path, &request)) return;
     if (i == 0) narrator_exchange(tour->narrator, &request.call, &tour->reply);
     if (!is_same(&tour->reply, kept)) {
-      (void)failed_reply(tour, node, kept->path, "the document and ETag acknowledged before the kill");
+      (void)failed_reply(
+          tour, node, kept->path,
+          "the node returns the document and ETag that were acknowledged before the leader was killed");
       return;
     }
   }
@@ -440,7 +444,7 @@ static void show_return(struct tour *tour) {
   if (!is_formed) {
     (void)failed_to_form(tour);
   } else if (tour->leader == back) {
-    (void)failed(tour, "the restarted node as a follower", "the restarted node is the leader");
+    (void)failed(tour, "the restarted node rejoins as a follower", "the restarted node is the leader");
   } else if (strcmp(tour->views[back].self, tour->ids[back]) != 0) {
     (void)failed(tour, tour->ids[back], tour->views[back].self);
   } else {
@@ -479,8 +483,9 @@ static void invite(struct tour *tour) {
                  "--json '{\"name\":\"Mary\",\"seats\":4}' %s/v1/collections/boats/mary\n"
                  "  curl %s/v1/collections/boats\n  curl -L -X DELETE %s/v1/collections/boats/mary",
                  url, url, url, url, url);
-  narrator_print(tour->narrator, NARRATOR_TEXT,
-                 "Kill the leader and watch the others here, then start it again from another terminal:");
+  narrator_print(
+      tour->narrator, NARRATOR_TEXT,
+      "From another terminal, kill the leader and start it again, and watch the other nodes react here:");
   narrator_print(tour->narrator, NARRATOR_TEXT, "  kill -9 %d", (int)leader->process.pid);
   narrator_print(tour->narrator, NARRATOR_TEXT,
                  "  %s serve --election %s --http %s --name %s --data-dir %s --secret-file %s",
@@ -488,7 +493,7 @@ static void invite(struct tour *tour) {
                  leader->data_dir, cluster->secret_file);
   narrator_print(tour->narrator, NARRATOR_TEXT, "Ctrl-C stops all nodes and removes %s.", cluster->directory);
   /* This is a follower's address, so the page stays there when the user kills the leader. */
-  narrator_print(tour->narrator, NARRATOR_TEXT, "See it all in a browser: %s/", url);
+  narrator_print(tour->narrator, NARRATOR_TEXT, "See the cluster in a browser: %s/", url);
 }
 
 bool demo_tour(struct demo_cluster *cluster, bool goes_on) {

@@ -112,7 +112,7 @@ void check_names(struct examination *e) {
     if (place->error != 0 && is_own)
       findings_add(&e->findings, VERDICT_LOOK, "name",
                    "Add the name to /etc/hosts if clients run on this host too.",
-                   "%s %s: this host cannot resolve its own name %s, which the node does not need: %s",
+                   "%s %s: this host cannot resolve its own name %s (the node works without it): %s",
                    place->option, place->text, place->host, gai_strerror(place->error));
     else if (place->error != 0)
       findings_add(&e->findings, VERDICT_WRONG, "name",
@@ -122,12 +122,13 @@ void check_names(struct examination *e) {
     else if (is_loopback(place) && is_own)
       /* As on Debian. A node with --peers binds all addresses, and finds its own by the way to the others. */
       findings_add(&e->findings, VERDICT_OK, "name", NULL,
-                   "%s %s: %s is this host itself (%s); other hosts resolve the name themselves",
+                   "%s %s: %s is this host's own name and resolves to loopback (%s), which does not affect "
+                   "other hosts",
                    place->option, place->text, place->host, place_ip(place, ip));
     else if (is_loopback(place) && is_across_hosts(e) && place != e->http)
       findings_add(
           &e->findings, VERDICT_LOOK, "name",
-          "If the name belongs to another host, give it that host's address in /etc/hosts.",
+          "If the name belongs to another host, map the name to that host's IP address in /etc/hosts.",
           "%s %s: %s resolves to the loopback address %s, so the node would look for that peer on this host",
           place->option, place->text, place->host, place_ip(place, ip));
     else
@@ -157,10 +158,10 @@ void check_addresses(struct examination *e) {
   bool has_own = e->peers_n == 0;
   for (size_t i = 0; i < e->peers_n; i++) has_own = has_own || is_same(&e->peers[i], e->election);
   if (!has_own)
-    findings_add(
-        &e->findings, VERDICT_WRONG, "addresses",
-        "Give all nodes the same --peers, and each node its own entry as --election, spelled the same.",
-        "--peers does not include this node's own --election %s", e->election->text);
+    findings_add(&e->findings, VERDICT_WRONG, "addresses",
+                 "Give all nodes the same --peers list. On each node, set --election to that node's address, "
+                 "exactly as the list spells it.",
+                 "--peers does not include this node's own --election %s", e->election->text);
   if (is_wildcard(e->election))
     findings_add(&e->findings, VERDICT_WRONG, "addresses", "Give a specific address of this host.",
                  "--election %s is a wildcard address, which others cannot connect to", e->election->text);
@@ -170,17 +171,17 @@ void check_addresses(struct examination *e) {
                  reached->text);
   else if (is_remote(e) && e->peers_n > 1 && !is_name(reached) && is_loopback(reached))
     findings_add(&e->findings, VERDICT_WRONG, "addresses",
-                 "Pass --http or --advertise with an address that the other hosts reach.",
-                 "%s %s is a loopback address, and --peers are on other hosts", reached->option,
+                 "Pass --http or --advertise with an address that the other hosts can reach.",
+                 "%s %s is a loopback address, but --peers lists nodes on other hosts", reached->option,
                  reached->text);
   else if (is_remote(e) && e->peers_n > 1 && is_name(e->http) && is_loopback(e->http))
     findings_add(&e->findings, VERDICT_WRONG, "addresses",
-                 "Pass --http 0.0.0.0 with that port, and the name as --advertise.",
+                 "Listen on all addresses with --http 0.0.0.0:PORT, and pass the host name with --advertise.",
                  "--http %s resolves to %s on this host, which other hosts cannot reach", e->http->text,
                  place_ip(e->http, ip));
   if (is_wildcard(e->http) && !is_ip6_alone(e->http) && is_ip6_alone(reached))
     findings_add(&e->findings, VERDICT_LOOK, "addresses",
-                 "Pass --http [::] with that port, unless a proxy is in front of the node.",
+                 "Listen on IPv6 too with --http [::]:PORT, unless a proxy is in front of the node.",
                  "--http %s accepts only IPv4, but %s %s has only an IPv6 address", e->http->text,
                  reached->option, reached->text);
   if (e->peers_n > 0 && e->findings.counts[VERDICT_WRONG] == wrong)
@@ -322,12 +323,13 @@ static bool check_address(struct examination *e, const char *check, const struct
   const int error = try_address(place);
   if (place->found == NULL) return false; /* check_names() has reported it */
   if (error == 0) return true;
-  findings_add(&e->findings, VERDICT_WRONG, check,
-               error == EADDRNOTAVAIL
-                   ? "Give an address that 'ip address' shows, or a name that resolves to one."
-               : error == EACCES ? "Use a port of 1024 or higher, or give the service CAP_NET_BIND_SERVICE."
-                                 : "Give another address.",
-               "%s %s cannot be bound on this host: %s", place->option, place->text, strerror(error));
+  findings_add(
+      &e->findings, VERDICT_WRONG, check,
+      error == EADDRNOTAVAIL
+          ? "Give an IP address of this host (see 'ip address'), or a name that resolves to such an address."
+      : error == EACCES ? "Use a port of 1024 or higher, or give the service CAP_NET_BIND_SERVICE."
+                        : "Give another address.",
+      "%s %s cannot be bound on this host: %s", place->option, place->text, strerror(error));
   return false;
 }
 
@@ -358,15 +360,15 @@ void check_election_port(struct examination *e) {
   if (!holder.is_taken)
     findings_add(&e->findings, VERDICT_OK, "election port", NULL, "UDP %s is free", e->election->text);
   else if (strcmp(holder.program, "coracle") == 0)
-    findings_add(&e->findings, VERDICT_OK, "election port", NULL, "UDP %s is held by a node: %s",
+    findings_add(&e->findings, VERDICT_OK, "election port", NULL, "UDP %s is in use by a Coracle node: %s",
                  e->election->text, describe_holder(&holder, text));
   else
-    findings_add(
-        &e->findings, holder.pid != 0 ? VERDICT_WRONG : VERDICT_LOOK, "election port",
-        holder.pid != 0
-            ? "Stop that program, or give all nodes another election address."
-            : "This is fine if that process is a Coracle node; run this command as root to find out.",
-        "UDP %s is taken by %s", e->election->text, describe_holder(&holder, text));
+    findings_add(&e->findings, holder.pid != 0 ? VERDICT_WRONG : VERDICT_LOOK, "election port",
+                 holder.pid != 0
+                     ? "Stop the program that uses the port, or give all nodes another --election address."
+                     : "This is fine if the process that uses the port is a Coracle node; run this command "
+                       "as root to find out.",
+                 "UDP %s is taken by %s", e->election->text, describe_holder(&holder, text));
 }
 
 static void judge_http_holder(struct examination *e, const struct holder *holder) {
@@ -385,7 +387,8 @@ static void judge_http_holder(struct examination *e, const struct holder *holder
     findings_add(&e->findings, VERDICT_LOOK, "HTTP port", "The node may still be starting: check its log.",
                  "%s listens on TCP %s but does not respond: %s", text, e->http->text, node->fault);
   else if (e->http_is_given)
-    findings_add(&e->findings, VERDICT_WRONG, "HTTP port", "Stop that program, or give another --http.",
+    findings_add(&e->findings, VERDICT_WRONG, "HTTP port",
+                 "Stop the program that uses the port, or choose another port with --http.",
                  "TCP %s is taken by %s, and no Coracle node answers there: %s", e->http->text, text,
                  node->fault);
   else

@@ -31,7 +31,8 @@ static void report_certificate(struct examination *e, const struct tls_identity 
                  e->tls_cert, tls_date(until, date));
   if (place_is_for_others(reached) && !tls_identity_is_for(identity, reached->host))
     findings_add(&e->findings, VERDICT_WRONG, check,
-                 "Get a certificate for that name, or pass --advertise with a name from the certificate.",
+                 "Get a certificate for the node's advertised host name, or pass --advertise with a name "
+                 "from the certificate.",
                  "%s is not valid for %s, the name by which others reach this node (%s), so clients will "
                  "reject the node",
                  e->tls_cert, reached->host, reached->option);

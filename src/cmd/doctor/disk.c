@@ -102,7 +102,7 @@ static bool check_kind(struct examination *e, const char *folder) {
   for (size_t i = 0; i < sizeof networks / sizeof *networks; i++)
     if (networks[i].magic == magic)
       findings_add(&e->findings, VERDICT_LOOK, "file system",
-                   "Use a local disk: the cluster replicates the data itself.",
+                   "Use a local disk; shared storage is not needed, because the cluster replicates the data.",
                    "%s is on %s: a network file system may report a full disk or a lost server only at "
                    "fsync, which stops the node",
                    folder, networks[i].name);
@@ -111,14 +111,15 @@ static bool check_kind(struct examination *e, const char *folder) {
                  "Use a local disk, unless you know that this file system honors fsync.",
                  "%s is on a FUSE file system, which may not make synced data durable", folder);
   if (magic == OVERLAYFS_SUPER_MAGIC)
-    findings_add(&e->findings, VERDICT_LOOK, "file system", "In a container, mount a volume there.",
+    findings_add(&e->findings, VERDICT_LOOK, "file system",
+                 "In a container, mount a volume at the data directory.",
                  "%s is on an overlay file system, as in a container: the data may be lost when the "
                  "container is removed",
                  folder);
   if (magic != TMPFS_MAGIC && magic != RAMFS_MAGIC) return true;
   findings_add(&e->findings, VERDICT_LOOK, "file system",
                "Use a directory on a disk if the data must survive a reboot.",
-               "%s is in memory: its data is lost at a reboot", folder);
+               "%s is on an in-memory file system: its data is lost at a reboot", folder);
   return false;
 }
 
@@ -153,7 +154,7 @@ static void check_syncs(struct examination *e, const char *folder, bool is_on_di
   const bool is_slow = took.median_us >= SYNC_SLOW_US;
   const double median_ms = (double)took.median_us / 1000, longest_ms = (double)took.longest_us / 1000;
   findings_add(&e->findings, is_slow ? VERDICT_LOOK : VERDICT_OK, "disk syncs",
-               is_slow ? "A disk with a power-safe write cache syncs faster." : NULL,
+               is_slow ? "For faster writes, use a disk whose write cache has power-loss protection." : NULL,
                "fsync takes %.1f ms (median), at most %.1f ms in %zu tries: each write waits for one fsync, "
                "which concurrent writes share",
                median_ms, longest_ms, took.n);

@@ -76,7 +76,7 @@ static int findings_close(struct findings *findings) {
     printf("\n%zu wrong, %zu to look at.\n", wrong, look);
   }
   if (fflush(stdout) == 0 && !ferror(stdout)) return wrong == 0 ? 0 : 1;
-  fprintf(stderr, "coracle doctor: cannot write the findings\n");
+  fprintf(stderr, "coracle doctor: cannot write the report to standard output\n");
   return 1;
 }
 
@@ -108,9 +108,9 @@ static void check_host(struct examination *e) {
     findings_add(&e->findings, VERDICT_OK, "clock", NULL, "%s UTC", text);
   else
     findings_add(&e->findings, VERDICT_LOOK, "clock",
-                 "Set the clock, or start the node after NTP has set it.",
-                 "the clock says %s UTC, which is in the past: other nodes may ignore a node whose data "
-                 "directory was restored from a copy",
+                 "Set the clock, or start the node after NTP has set the clock.",
+                 "the clock says %s UTC, which is in the past. If this node is restored from a copy of its "
+                 "data directory, the other nodes may ignore its messages as outdated",
                  text);
 }
 
@@ -126,7 +126,7 @@ static void check_reach(struct examination *e, const struct cluster_view *view) 
     if (node == NULL) continue;
     if (strcmp(node->view.leader, view->leader) != 0)
       findings_add(&e->findings, VERDICT_LOOK, "reach",
-                   "Check that node's log for its connections to the other nodes.",
+                   "Look in the node's log for failed connections to the other nodes.",
                    "%s is reachable from this host, but does not follow the leader %s", member->name,
                    leader->name);
     else if (member->contact != CLUSTER_CONTACT_SILENT)
@@ -215,15 +215,16 @@ static const struct option OPTIONS[] = {
         .max = HTTP_URL_AUTHORITY_MAX - 1,
         .allowed = ADDRESS,
         .refuse = refuse_address,
-        .help = "The node's UDP address, as for 'coracle serve'.",
+        .help = "The node's UDP address for leader elections, as given to 'coracle serve'.",
     },
     {
         TEXT_OPTION("peers", "HOST:PORT,...", FIELD(peers)),
-        .initial_help = "none, and all nodes run on one host",
+        .initial_help = "no list, which means that all nodes run on one host",
         .max = (PEERS_MAX + 1) * HTTP_URL_AUTHORITY_MAX,
         .allowed = "up to 16 addresses, separated by commas",
         .refuse = refuse_peers,
-        .help = "The election addresses of all nodes. This command sends nothing to them.",
+        .help = "The UDP addresses of all nodes, as given to 'coracle serve'. The list is checked for "
+                "mistakes, but the nodes are not contacted.",
     },
     {
         TEXT_OPTION("http", "HOST:PORT", FIELD(http)),
@@ -231,7 +232,7 @@ static const struct option OPTIONS[] = {
         .max = HTTP_URL_AUTHORITY_MAX - 1,
         .allowed = ADDRESS,
         .refuse = refuse_address,
-        .help = "The node's TCP address. If a node runs there, its cluster is checked too.",
+        .help = "The node's HTTP address. If a node is running at this address, its cluster is checked too.",
     },
     {
         TEXT_OPTION("advertise", "HOST[:PORT]", FIELD(advertise)),
@@ -248,12 +249,12 @@ static const struct option OPTIONS[] = {
     },
     {
         PATH_OPTION("tls-cert", "PATH", FIELD(tls_cert)),
-        .initial_help = "none, and the node does not use TLS",
-        .help = "The certificate that the node shows to clients.",
+        .initial_help = "no certificate, so the node does not use TLS",
+        .help = "The file with the node's TLS certificate, as given to 'coracle serve'.",
     },
     {
         PATH_OPTION("tls-key", "PATH", FIELD(tls_key)),
-        .initial_help = "the key is in the file of --tls-cert",
+        .initial_help = "the private key is read from the --tls-cert file",
         .help = "The certificate's key.",
     },
     CLIENT_OPTION_CA(struct doctor_options, ca),
@@ -288,7 +289,7 @@ static void check_variables(struct examination *e) {
   serve_check_environment(&refusal, &warnings);
   if (refusal.n > 0)
     findings_add(&e->findings, VERDICT_WRONG, "settings",
-                 "A node will not start with this setting; see 'man coracle-serve'.", "%s",
+                 "Correct the setting, or the node will not start; see 'man coracle-serve'.", "%s",
                  (const char *)refusal.data);
   for (size_t at = 0; at < warnings.n; at += strlen((const char *)warnings.data + at) + 1)
     findings_add(&e->findings, VERDICT_LOOK, "settings", NULL, "%s", (const char *)warnings.data + at);

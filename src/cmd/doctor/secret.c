@@ -50,7 +50,7 @@ static void check_node(struct examination *e, const char *file) {
   const bool has_leader = node->view.leader[0] != '\0';
   findings_add(
       &e->findings, has_leader ? VERDICT_LOOK : VERDICT_WRONG, "secret",
-      "Give all hosts the same secret file, and restart the nodes that had a different one.", "%s",
+      "Give all hosts the same secret file, and restart the nodes whose file you changed.", "%s",
       has_leader
           ? "the node follows its leader, but also receives messages from a node with a different secret"
           : "the node cannot decrypt the messages of other nodes: they use a different secret");

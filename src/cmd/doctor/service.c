@@ -85,7 +85,7 @@ static bool find_service_user(struct examination *e, uid_t *uid) {
     *uid = user->pw_uid;
   else
     findings_add(&e->findings, VERDICT_WRONG, "service",
-                 "Create that user, or set another User= in the unit.",
+                 "Create the missing user, or set another User= in the systemd unit.",
                  "%s runs as %s, and there is no such user", e->unit_name, name);
   return user != NULL;
 }
@@ -117,15 +117,16 @@ static void leave_root(struct examination *e, uid_t service_uid) {
   user_name(is_known ? uid : folder.st_uid, name);
   if (!is_known)
     findings_add(&e->findings, VERDICT_LOOK, "user",
-                 has_run
-                     ? "If that user is to run the node, make it the owner of all files there with chown -R."
-                     : "If that user is to run the node, run this command as that user.",
+                 has_run ? "If the directory's owner should run the node, give that user all files in the "
+                           "directory with chown -R."
+                         : "If the directory's owner should run the node, run this command as that user.",
                  "%s belongs to %s, and %s", existing, name,
-                 has_run ? "root has run a node there" : "this command runs as root");
+                 has_run ? "a node has run in that directory as root" : "this command runs as root");
   else if (uid != 0 && !become(uid, folder.st_gid))
-    findings_add(&e->findings, VERDICT_LOOK, "user", "Run this command as that user.",
-                 "the node runs as %s, but this command cannot switch to that user and checks as root: %s",
-                 name, strerror(errno));
+    findings_add(
+        &e->findings, VERDICT_LOOK, "user", "Run this command as the user who runs the node.",
+        "the node runs as %s, but this command cannot switch to that user, so the checks run as root: %s",
+        name, strerror(errno));
   else if (uid != 0)
     findings_add(&e->findings, VERDICT_OK, "user", NULL,
                  "the node runs as %s, so the remaining checks run as that user", name);
@@ -258,8 +259,8 @@ void check_service(struct examination *e) {
   for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
     if (*string_field(e->unit, others[i]) == '\0') continue;
     findings_add(&e->findings, VERDICT_LOOK, "service", NULL,
-                 "%s has %s=%s, so the node may see other directories than this command; its access to them "
-                 "was not checked",
+                 "%s has %s=%s, so the node may see a different file system than this command does; the "
+                 "node's file access was not checked",
                  e->unit_name, others[i], string_field(e->unit, others[i]));
     return;
   }
@@ -271,8 +272,8 @@ void check_service(struct examination *e) {
     findings_add(&e->findings, VERDICT_OK, "service", NULL, "%s lets a node write in %s", e->unit_name, data);
   } else if (rule.permission == MAY_WRITE_FOR_NOW) {
     findings_add(&e->findings, VERDICT_WRONG, "service", "Give another --data-dir.",
-                 "%s discards the contents of %s when it stops: it has %s=%s", e->unit_name, data,
-                 rule.property, value);
+                 "%s discards the contents of %s when the service stops, because the unit has %s=%s",
+                 e->unit_name, data, rule.property, value);
   } else {
     char remedy[TEXT_BYTES_MAX];
     snprintf(remedy, sizeof remedy,
@@ -281,7 +282,7 @@ void check_service(struct examination *e) {
              e->unit_name, data);
     findings_add(&e->findings, VERDICT_WRONG, "service",
                  rule.permission == MAY_READ ? remedy : "Give another --data-dir.",
-                 "%s keeps a node from %s %s: it has %s=%s", e->unit_name,
+                 "%s keeps a node from %s %s, because the unit has %s=%s", e->unit_name,
                  rule.permission == MAY_READ ? "writing in" : "seeing", data, rule.property, value);
   }
   free(data);

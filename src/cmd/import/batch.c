@@ -176,7 +176,7 @@ static void compare(struct import_target *target, struct slice there) {
   } else {
     refuse(target, item,
            slice_of("a different document with this id already exists. Pass --existing=replace or "
-                    "--existing=merge to change it"));
+                    "--existing=merge to change the existing document"));
   }
 }
 

@@ -135,7 +135,7 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
   }
   struct slice other_name, other;
   if (!slice_is(member, "\"id\"") && import_member(object, slice_of("\"id\""), &other_name, &other)) {
-    bytes_append_string(why, "the document has both an \"id\" and the chosen id field ");
+    bytes_append_string(why, "the document has an \"id\" field in addition to the field chosen with --id ");
     import_show(member, SIZE_MAX, why);
     return false;
   }

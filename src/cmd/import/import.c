@@ -58,7 +58,7 @@ static const struct option OPTIONS[] = {
     CLIENT_OPTIONS(struct import_options),
     {
         NAME_OPTION("collection", "NAME", offsetof(struct import_options, collection)),
-        .initial_help = "the file's name without its extension",
+        .initial_help = "the name of the imported file, without its extension",
         .max = COLLECTION_BYTES_MAX,
         .refuse = refuse_collection,
         .help = "The collection to import into.",
@@ -83,20 +83,20 @@ static const struct option OPTIONS[] = {
     },
     {
         TEXT_OPTION("first-id", "ID", offsetof(struct import_options, first_id)),
-        .initial_help = "an id based on the current time",
+        .initial_help = "a new id based on the current time",
         .max = 64,
         .allowed = "an id printed by an earlier import",
         .refuse = refuse_first_id,
-        .help = "The first generated id. An interrupted import prints it. Pass it to resume without "
-                "duplicating the documents that are already stored.",
+        .help = "Resume an interrupted import that generated ids. Pass the first generated id, which that "
+                "import printed, so that stored documents are not duplicated.",
     },
     {
         TEXT_OPTION("documents", "FIELD", offsetof(struct import_options, documents)),
-        .initial_help = "the top level of the file",
+        .initial_help = "the documents are at the top level of the JSON file",
         .max = 1024,
-        .help = "The field of a JSON file that contains the documents, such as features or hits/hits; . is "
-                "the whole file. It must be an array, or an object whose keys become the ids of documents "
-                "that have none.",
+        .help = "The field of a JSON file that contains the documents, such as features or hits/hits. A "
+                "single dot means the whole file. The field must be an array, or an object whose keys serve "
+                "as ids for documents without an id.",
     },
     TABLE_OPTIONS(struct import_options),
     {
@@ -196,8 +196,8 @@ static bool check_wrapper(struct import *import, struct slice first) {
   bytes_append_string(
       &text,
       makes_new
-          ? "the whole file is stored as one document. To import the documents inside it instead, pass one "
-            "of:"
+          ? "the whole file is stored as one document. To import the documents inside the file instead, pass "
+            "one of:"
           : "the file is a single object without an id. To import the documents inside it, pass one of:");
   const size_t sentence_n = text.n;
   if (source->form != IMPORT_TABLE && options->documents == NULL && source->elements.rest.at == NULL &&
@@ -206,7 +206,7 @@ static bool check_wrapper(struct import *import, struct slice first) {
   const bool is_wrapper = text.n > sentence_n && !import_next(source, &second, &ignored);
   if (!makes_new)
     bytes_append_string(&text, "\n"
-                               "To import it as one document, pass --id=FIELD or --new-ids.");
+                               "To import the whole file as one document, pass --id=FIELD or --new-ids.");
   if (is_wrapper) refuse_file(import, bytes_text(&text));
   bytes_close(&id);
   bytes_close(&text);
@@ -486,7 +486,7 @@ static void tell_refused(struct import *import) {
       bytes_append_string(&text, ", the reasons in ");
       import_show(slice_of(refused->reasons.name), SIZE_MAX, &text);
     }
-    bytes_append_string(&text, ". Correct them there, and import them:\n");
+    bytes_append_string(&text, ". Correct the documents in that file, and import it with:\n");
     append_command_for_refused(import, &text);
   } else {
     import_show(slice_of(refused->documents.name), SIZE_MAX, &text);

@@ -176,7 +176,7 @@ char *import_ask_id(struct import_source *source, bool *is_answered) {
   bytes_append_string(&question, source->form == IMPORT_TABLE ? "No column is called \"id\"."
                                                               : "The documents have no \"id\".");
   bytes_append_string(&question, " With stable ids, importing again creates no duplicates.\n"
-                                 "Which column or field has the ids? Type its name, or - for new ids [");
+                                 "Which column or field has the ids? Type its name, or - to generate ids [");
   if (proposal != NULL) json_decode(slice_of(proposal), &name);
   import_show(proposal != NULL ? slice_of_bytes(&name) : slice_of("-"), SIZE_MAX, &question);
   bytes_append(&question, "]: ", 4);

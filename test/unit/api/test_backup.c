@@ -198,9 +198,9 @@ static void what_is_no_whole_backup_is_told(void **state) {
       {FIRST LINE_A "{\"collection\":\"d\",\"docu", "incomplete_backup", "2 documents, but received 1", 400,
        1},
       {FIRST LINE_A "{\"collection\":\"d\",\"document\":{\"id\"}", "incomplete_backup", "received 1", 400, 1},
-      {FIRST LINE_A LAST, "incomplete_backup", "lines are missing", 400, 1},
+      {FIRST LINE_A LAST, "incomplete_backup", "lines were removed", 400, 1},
       {FIRST LINE_A LINE_B LAST LINE_A, "invalid_backup", "after the last line", 400, 0},
-      {FIRST LINE_A FIRST, "invalid_backup", "second backup begins", 400, 0},
+      {FIRST LINE_A FIRST, "invalid_backup", "second backup that begins", 400, 0},
       {FIRST "{\"index\":\"c\"}\n" LAST, "invalid_backup", "newer version", 400, 0},
       {FIRST "{\"collection\":\"c/d\",\"document\":{}}\n" LAST, "invalid_collection", "Line 2", 400, 0},
       {FIRST "{\"collection\":\"c\",\"document\":[]}\n" LAST, "not_an_object", "Line 2", 400, 0},
@@ -524,7 +524,7 @@ static void one_that_does_not_fit_says_how_much_it_needs(void **state) {
   client_open_limited(&c, 20);
   restore(&c, "", FIRST LINE_A LINE_B LAST);
   assert_problem(&c, 507, "store_full");
-  assert_non_null(strstr(c.body, "would have 24 bytes, but the limit is 20"));
+  assert_non_null(strstr(c.body, "would take 24 bytes, but the limit is 20"));
   client_close(&c);
 }
 

@@ -261,7 +261,7 @@ static void a_revision_is_waited_for(void **state) {
   c.read_verdict = REPLICA_TOO_LATE;
   get(&c, ITEMS "/a", "consistency=stale&min_revision=18&wait_ms=7");
   assert_problem(&c, 504, "revision_not_reached");
-  assert_non_null(strstr(detail(&c), "has applied revision 17, not 18, after waiting 7 ms"));
+  assert_non_null(strstr(detail(&c), "is at revision 17, and did not reach revision 18 within 7 ms"));
   assert_header(&c, "Coracle-Revision", "17");
   client_close(&c);
 
@@ -408,7 +408,7 @@ static void who_is_not_ready_says_how_far_it_is(void **state) {
   c.view.leader_commit = 400000;
   ask(&c, "GET", "/readyz", NULL, NULL);
   assert_problem(&c, 503, "not_ready");
-  assert_non_null(strstr(detail(&c), "applied 12,345 of 400,000 entries"));
+  assert_non_null(strstr(detail(&c), "applied 12,345 of 400,000 log entries"));
   assert_int_equal(number(&c, "applied"), 12345);
   assert_int_equal(number(&c, "commit"), 400000);
   c.view.snapshot_bytes = 1000000;
@@ -459,7 +459,7 @@ static void who_may_lack_old_documents_says_so(void **state) {
   c.view.complete_at = 12345;
   get(&c, "/readyz", "consistency=stale");
   assert_problem(&c, 503, "not_ready");
-  assert_non_null(strstr(detail(&c), "of 12,345 entries"));
+  assert_non_null(strstr(detail(&c), "of 12,345 log entries"));
   c.view.incomplete = false;
   get(&c, "/readyz", "consistency=stale");
   assert_int_equal(c.status, 200);

@@ -372,7 +372,7 @@ static const struct {
     {"GET", ITEMS "?_page=2", NULL, NULL, 200, "[]"},
     {"GET", ITEMS "?_limit=5&n=1", NULL, NULL, 200, "\"id\":\"a\""},
     {"GET", ITEMS "?_start=1&_limit=5", NULL, NULL, 200, "[]"},
-    {"GET", ITEMS "?_page=0", NULL, NULL, 400, "from 1 on"},
+    {"GET", ITEMS "?_page=0", NULL, NULL, 400, "1 or greater"},
     {"GET", ITEMS "?_page=1&_end=5", NULL, NULL, 400, "only one pair"},
 };
 

@@ -268,7 +268,7 @@ static void what_is_wrong_is_named(void **state) {
       {"", "Last-Event-ID: 17\r\n", "invalid_parameter", "Last-Event-ID is \"17\""},
       {"?limit=5", NULL, "invalid_parameter", "limit is not a parameter"},
       {"?sort=x", NULL, "invalid_parameter", "sort is not a parameter"},
-      {"?left=5", NULL, "invalid_parameter", "left:lt=5"},
+      {"?left=5", NULL, "invalid_parameter", "price:lt=5"},
       {"?wait_ms=60001", NULL, "invalid_parameter", "60000"},
       {"?wait_ms=5", EVENTS, "invalid_parameter", "wait_ms applies only with Accept: application/json"},
       {"?collection=a/b", NULL, "invalid_collection", "letters"},

@@ -52,12 +52,12 @@ static void other_nodes_report_on_themselves(void **state) {
   assert_health(&c, "size 2, 2 voters; no leader, so no writes"
                     " | critical no_leader a | warning disk_full a | warning secret_differs a" OPEN);
   c.view.leader = &c.members[1], c.view.report.size = 1, c.members[0].storage = STORAGE_FINE;
-  assert_health(&c,
-                "size 1, 2 voters; only the leader knows how many may fail | info too_many_voters -" OPEN);
+  assert_health(
+      &c, "size 1, 2 voters; only the leader knows how many voters may fail | info too_many_voters -" OPEN);
   client_close(&c);
 }
 
-#define FOLLOWS "size 2, 2 voters; only the leader knows how many may fail"
+#define FOLLOWS "size 2, 2 voters; only the leader knows how many voters may fail"
 
 static void a_token_that_expires_soon(void **state) {
   (void)state;

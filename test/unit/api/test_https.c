@@ -159,13 +159,15 @@ static void a_token_in_the_clear_is_to_be_replaced(void **state) {
   snprintf(headers, sizeof headers, "Authorization: Bearer %s\r\n", token);
   ask(&c, "GET", ITEMS, headers, NULL);
   assert_problem(&c, 403, "https_required");
-  assert_non_null(strstr(c.body, "The token came unencrypted"));
-  assert_string_equal(c.call.warning, "the token shop came unencrypted from another host: replace it "
-                                      "('coracle token renew shop')");
+  assert_non_null(strstr(c.body, "The token was sent unencrypted"));
+  assert_string_equal(
+      c.call.warning,
+      "the token shop came unencrypted from another host and may have leaked: replace the token "
+      "('coracle token renew shop')");
   assert_null(strstr((char *)c.answer.data, token));
 
   ask(&c, "GET", ITEMS, BEARER("a-token-that-nobody-knows-0123456789"), NULL);
-  assert_non_null(strstr(c.body, "The token came unencrypted"));
+  assert_non_null(strstr(c.body, "The token was sent unencrypted"));
   assert_null(c.call.warning);
   /* A proof is good for one request, and tells nothing. */
   ask(&c, "GET", ITEMS, "Authorization: Coracle-Secret a:b\r\n", NULL);

@@ -308,11 +308,12 @@ static void a_refused_page_is_warned_of_once(void **state) {
   struct client c;
   open_at(&c, true, NULL);
   assert_warned(&c, NULL, FROM(ALLOWED),
-                " of " ALLOWED " was refused: to let it in, start each node with --cors-origin " ALLOWED);
+                " of " ALLOWED
+                " was refused: to allow this origin (CORS), start each node with --cors-origin " ALLOWED);
   assert_warned(&c, NULL, FROM(ALLOWED), NULL);
   assert_warned(&c, NULL, FROM("http://[::1]:3000"), "--cors-origin http://[::1]:3000");
   assert_warned(&c, NULL, FROM("null"), "--cors-origin '*'");
-  assert_warned(&c, "db.example:8001", "", "the host db.example was refused");
+  assert_warned(&c, "db.example:8001", "", "the Host header db.example was refused");
   assert_warned(&c, "db.example", FROM(ALLOWED), NULL);
   assert_warned(&c, NULL, FROM(ALLOWED), NULL);
   /* No browser sends these. */
@@ -325,7 +326,7 @@ static void a_refused_page_is_warned_of_once(void **state) {
   client_close(&c);
   open_at(&c, true, "https://other.example");
   assert_warned(&c, NULL, FROM(ALLOWED),
-                " of " ALLOWED " was refused: to let it in, add it to --cors-origin");
+                " of " ALLOWED " was refused: to allow this origin (CORS), add it to --cors-origin");
   client_close(&c);
 }
 

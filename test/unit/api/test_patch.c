@@ -203,12 +203,15 @@ static void what_cannot_be_incremented_is_named(void **state) {
        "At \\\"/l\\\\u0065ft\\\": The field to increment does not exist; give the operation an initial "
        "value, such as \\\"from\\\": 0."},
       {"\"path\":\"/left\",\"from\":0,\"min\":4", "increment_out_of_range",
-       "At \\\"/left\\\": The sum would be below \\\"min\\\". The current value is not set, and the limit is "
+       "At \\\"/left\\\": The incremented number would be below \\\"min\\\". The current value is not set, "
+       "and the limit is "
        "4."},
       {"\"path\":\"/n\",\"min\":4", "increment_out_of_range",
-       "At \\\"/n\\\": The sum would be below \\\"min\\\". The current value is 2, and the limit is 4."},
+       "At \\\"/n\\\": The incremented number would be below \\\"min\\\". The current value is 2, and the "
+       "limit is 4."},
       {"\"path\":\"/n\",\"max\":2.5", "increment_out_of_range",
-       "At \\\"/n\\\": The sum would be above \\\"max\\\". The current value is 2, and the limit is 2.5."},
+       "At \\\"/n\\\": The incremented number would be above \\\"max\\\". The current value is 2, and the "
+       "limit is 2.5."},
       {"\"path\":\"/n\",\"min\":1,\"max\":0", "patch_not_applicable",
        "At \\\"/n\\\": \\\"min\\\" of an increment must not be greater than \\\"max\\\"."},
   };

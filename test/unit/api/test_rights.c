@@ -389,11 +389,11 @@ static void a_full_store_hides_its_size_from_a_limited_token(void **state) {
   client_open_limited(&c, 1);
   add_tokens(&c);
   ask(&c, "PUT", COLLECTIONS "/news/m", JSON BEARER(ADMIN), "{}");
-  assert_true(c.status == 507 && answer_has(&c, "would have") && answer_has(&c, "\"data_bytes\""));
+  assert_true(c.status == 507 && answer_has(&c, "would take") && answer_has(&c, "\"data_bytes\""));
   ask(&c, "PUT", COLLECTIONS "/news/m", JSON BEARER(APP), "{}");
-  assert_true(c.status == 507 && !answer_has(&c, "would have") && !answer_has(&c, "\"data_bytes\""));
+  assert_true(c.status == 507 && !answer_has(&c, "would take") && !answer_has(&c, "\"data_bytes\""));
   ask(&c, "GET", "/v1/cluster", BEARER(APP), NULL);
-  assert_true(answer_has(&c, "size limit") && !answer_has(&c, "would have"));
+  assert_true(answer_has(&c, "size limit") && !answer_has(&c, "would take"));
   client_close(&c);
 }
 

@@ -202,8 +202,8 @@ static void what_is_wrong_is_said(void **state) {
   static const char *const rows[][2] = {
       {"price:like=5", "startsWith"},
       {"where=price:like=5", "startsWith"},
-      {"where=price", "where=left:lt=5"},
-      {"where=", "where=left:lt=5"},
+      {"where=price", "where=price:lt=5"},
+      {"where=", "where=price:lt=5"},
       {"a..b:eq=1", "address.city"},
       {"sort=+price", "a plus means a space"},
       {"sort=a&sort=b", "sort=price,name"},

@@ -284,7 +284,7 @@ static void names_that_are_not(void **state) {
       {"0x:1", NULL},
       {"12:1", NULL},
       {"a:1:1", NULL},
-      {"http://a:1", "has a scheme"},
+      {"http://a:1", "begins with a scheme"},
       {"a", "has no port"},
       {"a:", "has an invalid port"},
       {"a:65536", "has an invalid port"},

@@ -280,7 +280,7 @@ static void test_names(void **state) {
   expect_error("--there a..b",
                "coracle try: --there a..b has a host name that begins with a dot, or has two dots in a row; "
                "allowed: " THERE);
-  expect_error("--there http://a:1", "coracle try: --there http://a:1 has a scheme such as http:// in front: "
+  expect_error("--there http://a:1", "coracle try: --there http://a:1 begins with a scheme such as http://: "
                                      "give only HOST:PORT; allowed: " THERE);
   expect_error("--anywhere a:1,b", "coracle try: --anywhere a:1,b: b has no port" ANYWHERE);
   expect_error("--anywhere a:1,A:1", "coracle try: --anywhere a:1,A:1: A:1 is listed twice");

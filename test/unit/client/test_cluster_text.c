@@ -105,13 +105,14 @@ static void a_follower_says_that_it_is_one(void **state) {
                  "a     1   leader  127.0.0.1:8001  up         9\n"
                  "b     2   voter   127.0.0.1:8001  up         9\n"
                  "2 voters; none may fail\n"
-                 "this is the view of the node b; the leader a, which has the current view, is not reachable "
+                 "this is the cluster as seen by the node b; the leader a, which has up-to-date information, "
+                 "is not reachable "
                  "from this host\n");
   assert_members("{\"self\":\"2\",\"leader\":null,\"members\":[" B "]}",
                  "NAME  ID  ROLE   HTTP            CONTACT  LOG\n"
                  "b     2   voter  127.0.0.1:8001  up         9\n"
                  "1 voter; no leader, so no writes\n"
-                 "this is the view of the node b\n");
+                 "this is the cluster as seen by the node b\n");
 }
 
 static void a_node_without_a_cluster(void **state) {

@@ -145,11 +145,9 @@ static void test_tokens_are_told(void **state) {
     enum inspect_status status;
     char *text = printed(scene.table, &options, &status);
     assert_int_equal(status, INSPECT_SOUND);
-    assert_non_null(strstr(
-        text,
-        json == 1
-            ? "\"tokens\": 1,\n  \"anyone\": \"nothing\""
-            : "\ntokens        1; requests without a token may do nothing, so the cluster is closed\n"));
+    assert_non_null(strstr(text, json == 1 ? "\"tokens\": 1,\n  \"anyone\": \"nothing\""
+                                           : "\ntokens        1; requests without a token may do nothing, so "
+                                             "every request needs a token\n"));
     free(text);
   }
   scene_close(&scene);
@@ -424,8 +422,8 @@ static void test_commands_are_told(void **state) {
       "batch        1 operation: put c/d if-base 7, 2 bytes, once, key ab0000000000000000000000000000cd",
       "\"operation\":\"batch\",\"operations\":[" PUT "]," ONCE "}");
   assert_told(&drop,
-              "drop         c, the whole collection ('coracle recover --until 62' restores the state "
-              "before), once, key "
+              "drop         c, the whole collection ('coracle recover --until 62' restores the data as it "
+              "was before this entry), once, key "
               "ab0000000000000000000000000000cd",
               "\"operation\":\"drop\",\"collection\":\"c\"," ONCE "}");
 }

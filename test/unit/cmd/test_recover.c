@@ -354,10 +354,9 @@ static void test_tokens_stay(void **state) {
       recovery_text(&options, &recovery, &text);
       bytes_append(&text, "", 1);
       const char *told = (const char *)text.data;
-      assert_non_null(strstr(
-          told, goes_back == 1 ? "\n  tokens     1; requests without a token may manage\n"
-                               : "\n  tokens     1; requests without a token may do nothing, so the cluster "
-                                 "is closed\n"));
+      assert_non_null(strstr(told, goes_back == 1 ? "\n  tokens     1; requests without a token may manage\n"
+                                                  : "\n  tokens     1; requests without a token may do "
+                                                    "nothing, so every request needs a token\n"));
       assert_int_equal(strstr(told, "a revoked\ntoken becomes valid again") != NULL, goes_back);
       bytes_close(&text);
     }

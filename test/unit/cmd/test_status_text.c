@@ -98,8 +98,8 @@ static void two_that_do_not_answer(void **state) {
       "b     voter   no    up           9       0  ok            ?       ?  ?\n"
       "c     voter   no    silent 2h    5       4  ?             ?       ?  ?\n"
       "Node c has a problem (out_of_contact). Check the node and its log.\n"
-      "Node b cannot be reached from here: timed out. The leader does reach it, so check for a firewall, or "
-      "for an --advertise address that only the nodes can reach.\n"
+      "Node b cannot be reached from here: timed out. The leader can reach the node, so a firewall may block "
+      "this host, or the node's --advertise address may be internal to the cluster.\n"
       "Node c cannot be reached from here: refused\n");
 }
 
@@ -171,7 +171,8 @@ static void another_cluster_at_a_members_address(void **state) {
   snprintf(survey.cluster_id, sizeof survey.cluster_id, "f");
   assert_null(survey_find(&survey, "2"));
   health_merge(&survey, &health);
-  assert_non_null(memmem(health.notes.data, health.notes.n, "another node answers at its address", 35));
+  assert_non_null(
+      memmem(health.notes.data, health.notes.n, "a different node answers at this node's address", 47));
   health_close(&health);
   survey_close(&survey);
 }
@@ -229,11 +230,11 @@ static void versions_that_differ(void **state) {
       {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "6") "," SPEAKS("3", "c", "10")),
        {"aaaa", NULL, "aaaa"},
        "versions differ: a has 1.2 (commit aaaa, protocol 10), b has 1.2 (protocol 6), "
-       "c has 1.2 (commit aaaa, protocol 10); upgrade the older ones\n"},
+       "c has 1.2 (commit aaaa, protocol 10); upgrade the older nodes\n"},
       {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "10") "," SPEAKS("3", "c", "10")),
        {NULL, "bbbb", "cccc"},
        "versions differ: a has 1.2 (protocol 10), b has 1.2 (commit bbbb, protocol 10), "
-       "c has 1.2 (commit cccc, protocol 10); upgrade the older ones\n"},
+       "c has 1.2 (commit cccc, protocol 10); upgrade the older nodes\n"},
       {VIEW("1", LEADER, "", SPEAKS("1", "a", "10") "," SPEAKS("2", "b", "10") "," UP("3", "c")),
        {"aaaa", NULL, "aaaa"},
        ""},

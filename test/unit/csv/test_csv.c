@@ -211,7 +211,7 @@ static void messages(void **state) {
       {"n\n\xB1\xB1\xBE\xA9\n", "--encoding=gbk           “北京”", {0}},
       {"n\nI\xFE\xFDk\n", "--encoding=windows-1254  “Işık”", {0}},
       {"n\n\xE7\xE2\xEE\xED\n", "“звон”", {0}},
-      {"n\n\xE1\xE8\n", "or name another", {0}},
+      {"n\n\xE1\xE8\n", "or specify another", {0}},
       {"n\r\na\r\n\x81\n", "line 3 is not valid “windows-1252”", {.encoding = "windows-1252"}},
       {"day,A,B,C\nd,1.5,2.5,N/A\ne,1.6,2.6,N/A\nf,N/A,N/A,0.58\n",
        "line 4 has “N/A” in the column “A”, which otherwise has numbers. The same applies to “B”, “C”",
@@ -222,8 +222,10 @@ static void messages(void **state) {
       {"\x1F\x8B\x08", "the file is compressed", {0}},
       {"", "the file is empty", {0}},
       {"\n;;\n", "the file is empty", {0}},
-      {"a\n1\n", "--header is 5, but no row begins in that line", {.header = 5}},
-      {"a;b\n1;2\n", "--text names the unknown column “c”; line 1 has the columns “a”, “b”", {.text = "a,c"}},
+      {"a\n1\n", "--header names line 5, but no row begins in that line", {.header = 5}},
+      {"a;b\n1;2\n",
+       "--text names the unknown column “c”; line 1 has these columns: “a”, “b”",
+       {.text = "a,c"}},
       {"a;b\n1;2\n", "--id names the unknown column “A”", {.id = "A"}},
       {"a;b\n1;2\n\x1b[2J;x\n3;4\n", "has “ [2J” in the column “a”", {0}},
   };
@@ -326,8 +328,9 @@ static void a_request_has_limits(void **state) {
     bytes_close(&out);
   }
   struct bytes out = convert((struct slice){(const char *)text.data + 2, CSV_NAMES_BYTES_MAX + 1}, &options);
-  assert_string_equal((const char *)out.data,
-                      "line 1 has more than 64 KiB of column names. 'coracle import' accepts such a table");
+  assert_string_equal(
+      (const char *)out.data,
+      "line 1 has more than 64 KiB of column names. Use 'coracle import', which has no such limit");
   bytes_close(&out);
   assert_true(csv_set_option(&options, "encoding", "Shift_JIS", &text));
   assert_false(csv_set_option(&options, "encoding", "iso-2022-cn-ext", &text));

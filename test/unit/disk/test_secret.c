@@ -165,7 +165,7 @@ static const struct form {
 } forms[] = {
     {"Kubernetes, the default mode", MEMORY, 0, 0644, true, NULL},
     {"Kubernetes, defaultMode 0440 and fsGroup", MEMORY, 0, 0440, true, NULL},
-    {"Kubernetes, defaultMode 0400 and no fsGroup", MEMORY, 0, 0400, true, "'chgrp' it"},
+    {"Kubernetes, defaultMode 0400 and no fsGroup", MEMORY, 0, 0400, true, "'chgrp'"},
     {"Kubernetes, defaultMode 0666", MEMORY, 0, 0666, true, "others may have changed it"},
     {"Docker, the default mode", ENGINE_FOLDER, 0, 0444, true, NULL},
     {"Docker, uid and mode 0440", ENGINE_FOLDER, USER, 0440, false, NULL},
@@ -173,9 +173,9 @@ static const struct form {
     {"Docker, another uid", ENGINE_FOLDER, USER + 1, 0444, false, "belongs to user 12346"},
     {"Docker, mode 0777", ENGINE_FOLDER, 0, 0777, false, "others may have changed it"},
     {"a host's, root's, for a group", HERE, 0, 0640, false, NULL},
-    {"a host's, root's, for all", HERE, 0, 0644, false, "'chgrp' it"},
+    {"a host's, root's, for all", HERE, 0, 0644, false, "'chgrp'"},
     {"a host's, the user's, for all", HERE, USER, 0644, false, "'chmod 600' it"},
-    {"a host's /dev/shm", SHARED_MEMORY, 0, 0444, false, "'chgrp' it"},
+    {"a host's /dev/shm", SHARED_MEMORY, 0, 0444, false, "'chgrp'"},
 };
 
 static bool mount_tmpfs(const char *point) {

@@ -93,7 +93,7 @@ static void a_fresh_winner_founds_nothing_beside_an_established_cluster(void **s
     scene_run(&s, HEARTBEAT_MS);
     scene_hear(&s, JOIN_NOT_YET, voter);
   }
-  assert_not_logged(&s, "founded cluster");
+  assert_not_logged(&s, "created the new cluster");
   assert_int_equal(join_id(s.join), 1);
   /* It falls silent and the address comes free: there is nothing left to wait for. */
   s.address = ADDRESS_FREE;

@@ -53,7 +53,8 @@ static void a_name_without_an_address_is_waited_for_and_named(void **state) {
   assert_script(&s, "0 PROBE to b\n"
                     "0 ACCEPT to b\n");
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b'});
-  assert_reason(&s, "this node will found a cluster once all --peers confirm that they have none; cannot "
+  assert_reason(&s, "this node will create a cluster once all nodes in --peers confirm that they belong to "
+                    "no cluster; cannot "
                     "resolve the host name c.test:8000: check its spelling, and that the host is up");
   resolve(&s, 'c', 'c');
   scene_run(&s, HEARTBEAT_MS);
@@ -67,16 +68,19 @@ static void the_others_name_the_founder(void **state) {
   struct scene s;
   open_named(&s, 'b', "abc");
   scene_run(&s, 0);
-  assert_logged(&s, "step 3: only a.test:8000, the lowest address in --peers, may found a cluster");
+  assert_logged(&s, "step 3: only a.test:8000, the lowest address in --peers, may create a new cluster");
   assert_script(&s, "");
-  assert_reason(&s, "only a.test:8000 may found the cluster, and its name cannot be resolved: check the "
+  assert_reason(&s, "only a.test:8000 (the lowest address in --peers) may create the cluster, but its host "
+                    "name cannot be resolved: check the "
                     "spelling, and that the host is up");
   resolve(&s, 'a', 'a');
-  assert_reason(&s, "only a.test:8000 may found the cluster, and it does not answer");
+  assert_reason(&s, "only a.test:8000 (the lowest address in --peers) may create the cluster, but that node "
+                    "does not answer");
   scene_run(&s, HEARTBEAT_MS);
   assert_script(&s, "50 ACCEPT to a\n");
   scene_hear(&s, JOIN_NOT_YET, (struct voice){.node = 'a'});
-  assert_reason(&s, "only a.test:8000 may found the cluster, and it reports: need 2 of 3 voters, reached 1");
+  assert_reason(&s, "only a.test:8000 (the lowest address in --peers) may create the cluster, and that node "
+                    "reports: need 2 of 3 voters, reached 1");
   scene_close(&s);
 }
 
@@ -92,7 +96,8 @@ static void two_names_of_one_node_found_nothing(void **state) {
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b', .round = last});
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b', .round = last - 1});
   assert_false(founds(&s));
-  assert_reason(&s, "this node will found a cluster once all --peers confirm that they have none; b at "
+  assert_reason(&s, "this node will create a cluster once all nodes in --peers confirm that they belong to "
+                    "no cluster; b at "
                     "b.test:8000 is listed twice in --peers, under different names");
   scene_close(&s);
 }
@@ -243,7 +248,7 @@ static void the_log_says_https_while_all_can_read_it(void **state) {
   s.situation.level = PROTOCOL_HTTPS - 1;
   scene_mark(&s);
   scene_run(&s, 0);
-  assert_logged(&s, "a node runs an older version without HTTPS, so clients reach a at "
+  assert_logged(&s, "a node runs an older version without HTTPS support, so clients reach a at "
                     "http://127.0.0.1:8001; clients reach b at http://b.test:8001");
   assert_false(has_tls(&s, 'a') || has_tls(&s, 'b') || has_tls(&s, 'c'));
   assert_string_equal(host_of(&s, 'b', &(struct join_member){0}), "b.test");

@@ -171,7 +171,8 @@ static void a_dead_memory_member_is_removed(void **state) {
   scene_run(&s, ELECTION_TIMEOUT_MS - 1);
   assert_script(&s, "");
   scene_run(&s, HEARTBEAT_MS);
-  assert_logged(&s, "membership: removing c (0000000000000003): it is down, and its in-memory data is lost");
+  assert_logged(&s, "membership: removing c (0000000000000003): it is down, and it kept its data only in "
+                    "memory, so the data is lost");
   assert_non_null(memmem(s.script.data, s.script.n, "change -c\n", 10));
   scene_close(&s);
 }

@@ -46,7 +46,7 @@ static void it_waits_for_its_founder_and_asks_about(void **state) {
     assert_true(is_itself(&s));
     assert_string_equal(
         join_no_leader_reason(s.join, &s.situation, s.now_ms),
-        "this node is a learner and waits for b, which founded the cluster: start that node and all other "
+        "this node is a learner and waits for b, which created the cluster: start that node and all other "
         "members again. If their data is lost, restart this node with an empty data directory");
     /* It comes back, and the node follows it. */
     scene_follow(&s, 'b', 2);
@@ -64,7 +64,7 @@ static void alone_with_a_founder_that_is_gone_it_starts_afresh(void **state) {
     struct scene s;
     open_orphan(&s, false, "a");
     scene_hear(&s, JOIN_PROBED, instead[i]);
-    assert_logged(&s, "the founding node has lost its data");
+    assert_logged(&s, "the node that created the cluster has lost its data");
     assert_false(is_itself(&s));
     scene_close(&s);
   }

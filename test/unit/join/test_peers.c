@@ -27,9 +27,8 @@ static void the_lowest_founds_when_all_others_are_fresh(void **state) {
   open_peer(&s, 'a', "cab"); /* the order of the list is no matter */
   scene_run(&s, 0);
   assert_logged(&s, "step 1: bound this node's election address 127.0.0.1:7001, one of 3");
-  assert_logged(
-      &s,
-      "step 2: this node has the lowest address in --peers; it founds a cluster if no other node has one");
+  assert_logged(&s, "step 2: this node has the lowest address in --peers, so it creates the cluster unless a "
+                    "peer already belongs to one");
   assert_script(&s, "0 PROBE to b\n"
                     "0 PROBE to c\n"
                     "0 ACCEPT to b\n"
@@ -37,7 +36,7 @@ static void the_lowest_founds_when_all_others_are_fresh(void **state) {
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'c'});
   assert_script(&s, "");
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b'});
-  assert_logged(&s, "step 2: founded cluster");
+  assert_logged(&s, "step 2: created the new cluster");
   assert_script(&s, "0 found\n"
                     "0 CREDENTIALS without token to b\n"
                     "0 CREDENTIALS without token to c\n"
@@ -73,8 +72,9 @@ static void while_one_is_missing_nobody_founds(void **state) {
     scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b'});
   }
   assert_false(did(&s, "found"));
-  assert_reason(&s, "this node will found a cluster once all --peers confirm that they have none; "
-                    "127.0.0.1:7003 does not answer");
+  assert_reason(
+      &s, "this node will create a cluster once all nodes in --peers confirm that they belong to no cluster; "
+          "127.0.0.1:7003 does not answer");
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'c'});
   assert_true(did(&s, "found"));
   scene_close(&s);
@@ -185,8 +185,9 @@ static void only_the_lowest_founds(void **state) {
   struct scene s;
   open_peer(&s, 'b', "abc");
   scene_run(&s, 60);
-  assert_logged(&s, "step 3: only 127.0.0.1:7001, the lowest address in --peers, may found a cluster, so "
-                    "this node becomes a follower");
+  assert_logged(&s,
+                "step 3: only 127.0.0.1:7001, the lowest address in --peers, may create a new cluster, so "
+                "this node becomes a follower");
   assert_logged(&s, "step 4: sent ACCEPT to all other --peers");
   assert_script(&s, "0 ACCEPT to a\n"
                     "0 ACCEPT to c\n"
@@ -196,10 +197,11 @@ static void only_the_lowest_founds(void **state) {
   assert_script(&s, "0 PROBED to a\n");
   assert_int_equal(s.sent.round, 17);
   assert_int_equal(s.sent.peers.n, 3);
-  assert_reason(&s, "only 127.0.0.1:7001 may found the cluster, and it does not answer");
+  assert_reason(&s, "only 127.0.0.1:7001 (the lowest address in --peers) may create the cluster, but that "
+                    "node does not answer");
   scene_hear(&s, JOIN_NOT_YET, (struct voice){.node = 'a'});
-  assert_reason(&s,
-                "only 127.0.0.1:7001 may found the cluster, and it reports: need 2 of 3 voters, reached 1");
+  assert_reason(&s, "only 127.0.0.1:7001 (the lowest address in --peers) may create the cluster, and that "
+                    "node reports: need 2 of 3 voters, reached 1");
   scene_run(&s, 100 * ELECTION_TIMEOUT_MS);
   assert_false(did(&s, "found"));
   scene_close(&s);
@@ -245,7 +247,8 @@ static void beside_an_unestablished_cluster_nobody_founds_either(void **state) {
     scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'c', .cluster = 'x'});
   }
   assert_false(did(&s, "found"));
-  assert_reason(&s, "this node will found a cluster once all --peers confirm that they have none; c at "
+  assert_reason(&s, "this node will create a cluster once all nodes in --peers confirm that they belong to "
+                    "no cluster; c at "
                     "127.0.0.1:7003 already belongs to a cluster");
   scene_run(&s, HEARTBEAT_MS);
   scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'b'});
@@ -283,13 +286,14 @@ static void lists_that_differ_found_nothing_and_say_so(void **state) {
     scene_hear(&s, JOIN_PROBED, (struct voice){.node = 'c', .peers = &other});
     if (i == 0)
       assert_logged(&s, "c at 127.0.0.1:7003 has a different --peers list: 127.0.0.1:7005 is missing from "
-                        "this node's list. No cluster is founded until");
+                        "this node's list. No cluster is created until");
     else
       assert_not_logged(&s, "--peers"); /* once in ten seconds */
     assert_false(did(&s, "found"));
     scene_run(&s, HEARTBEAT_MS);
   }
-  assert_reason(&s, "this node will found a cluster once all --peers confirm that they have none; c at "
+  assert_reason(&s, "this node will create a cluster once all nodes in --peers confirm that they belong to "
+                    "no cluster; c at "
                     "127.0.0.1:7003 has a different --peers list");
   scene_close(&s);
 }

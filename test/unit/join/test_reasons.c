@@ -25,8 +25,8 @@ static void the_holder_that_listens(void **state) {
   struct scene s;
   scene_open(&s);
   scene_run(&s, 100);
-  assert_reason(&s, "this node has bound the election address 127.0.0.1:8000 and listens for an existing "
-                    "cluster before it founds one");
+  assert_reason(&s, "this node has bound the election address 127.0.0.1:8000 and waits to see whether a "
+                    "cluster already exists before it creates a new cluster");
   scene_close(&s);
 }
 
@@ -91,8 +91,9 @@ static void a_voter_counts_whom_it_reaches(void **state) {
   assert_reason(&s, "need 2 of 3 voters, reached 2; no message from b for 1.1 s; an election is under way");
   scene_run(&s, 3100);
   assert_reason(&s, "need 2 of 3 voters, reached 1; no message from b for 4.2 s; no message from c for 3.1 "
-                    "s. Nodes with --storage=memory lose their data when they stop. Save this node's "
-                    "documents with ?consistency=stale before you restart it as a new, empty cluster");
+                    "s. Nodes with --storage=memory lose their data when they stop. This node may have the "
+                    "last copy: export its documents with ?consistency=stale, then restart the node, which "
+                    "starts a new, empty cluster");
   scene_peer(&s, 'b')->last_contact_ms = s.now_ms - 100; /* the core has heard it */
   assert_reason_has(&s, "reached 2; no message from c for 3.1 s");
   scene_close(&s);
@@ -151,7 +152,7 @@ static void the_remedy_is_there_with_long_names_too(void **state) {
   }
   scene_run(&s, 100000);
   assert_reason_has(&s, "need 9 of 16 voters, reached 1; no message from nnnn");
-  assert_reason_has(&s, " as a new, empty cluster");
+  assert_reason_has(&s, " starts a new, empty cluster");
   /* Nor does it fit in one datagram: what does is sent. */
   s.address = ADDRESS_FREE;
   scene_run(&s, 2000);

@@ -249,7 +249,7 @@ static void details_name_the_cause(void **state) {
       {TEXT("{\"a\":None}"), JSON_SYNTAX, 5, "write null instead of None"},
       {TEXT("{\"a\":True}"), JSON_SYNTAX, 5, "true must be in lower case"},
       {TEXT("{\"a\":FALSE}"), JSON_SYNTAX, 5, "false must be in lower case"},
-      {TEXT("{\"a\":undefined}"), JSON_SYNTAX, 5, "JSON has no undefined; send null, or leave it out"},
+      {TEXT("{\"a\":undefined}"), JSON_SYNTAX, 5, "JSON has no undefined; send null, or leave the field out"},
       {TEXT("[.5]"), JSON_SYNTAX, 1, "a number must start with a digit or a minus sign"},
       /* Comments. */
       {TEXT("// a\n{}"), JSON_SYNTAX, 0, "JSON does not allow comments"},

@@ -412,7 +412,7 @@ static void the_last_of_three_says_what_it_lacks(void **state) {
     assert_answer(w, survivor, "PUT", "/v1/collections/c/x?wait_ms=0", "{}", 503,
                   "need 2 of 3 voters, reached 1; ");
     assert_answer(w, survivor, "GET", "/v1/collections/c/k1?wait_ms=0", NULL, 503,
-                  "before you restart it as a new, empty cluster");
+                  "which starts a new, empty cluster");
     assert_has(w, survivor, 1);
 
     /* The restarted found nothing beside it, and say why. */
@@ -507,7 +507,7 @@ static void two_established_clusters_wait_for_people(void **state) {
   /* Alone it takes none: people might stop the other, not knowing what is here only. It still reads. */
   world_kill(w, 7 - second);
   world_run(w, 3 * ELECTION_TIMEOUT_MS);
-  assert_answer(w, second, "PUT", "/v1/collections/c/x", "{}", 503, "another established cluster");
+  assert_answer(w, second, "PUT", "/v1/collections/c/x", "{}", 503, "another cluster uses the same");
   assert_has(w, second, 4);
   world_kill(w, second);
   for (int i = 0; i < 5; i++)

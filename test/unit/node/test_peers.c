@@ -42,7 +42,7 @@ static bool takes_writes(struct world *w) {
 
 static int foundings(struct world *w, int nodes) {
   int n = 0;
-  for (int i = 0; i < nodes; i++) n += world_has_logged(w, i, "founded cluster");
+  for (int i = 0; i < nodes; i++) n += world_has_logged(w, i, "created the new cluster");
   return n;
 }
 
@@ -53,7 +53,7 @@ static void they_found_one_cluster(void **state) {
   for (uint64_t seed = 1; seed <= SEEDS; seed++) {
     const int nodes = (int)(1 + seed % 7);
     struct world *w = formed(seed, nodes, seed % 2 == 0);
-    WORLD_CHECK(w, world_has_logged(w, 0, "founded cluster") && foundings(w, nodes) == 1);
+    WORLD_CHECK(w, world_has_logged(w, 0, "created the new cluster") && foundings(w, nodes) == 1);
     WORLD_UNTIL(w, takes_writes(w), 200);
     world_free(w);
   }
@@ -131,7 +131,7 @@ static void a_wiped_node_takes_its_own_place(void **state) {
     world_start(w, victim);
     WORLD_UNTIL(w, world_is_formed(w), 2 * FORM_MS);
     WORLD_CHECK(w, world_id(w, victim) != id);
-    WORLD_CHECK(w, !world_has_logged(w, victim, "founded cluster"));
+    WORLD_CHECK(w, !world_has_logged(w, victim, "created the new cluster"));
     world_free(w);
   }
 }

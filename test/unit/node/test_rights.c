@@ -66,15 +66,15 @@ static void who_comes_without_a_token_is_told(void **state) {
   (void)state;
   struct world *w = with_admin((struct world_options){.seed = 2, .nodes = 1});
   world_run(w, 1000);
-  WORLD_CHECK(w, !world_has_logged(w, 0, "came without a token"));
+  WORLD_CHECK(w, !world_has_logged(w, 0, "a request without a token"));
   ask(w, 0, "GET", "/v1/collections", NULL, WITH_TOKEN, 200);
   ask(w, 0, "GET", "/livez", NULL, "", 200);
-  WORLD_CHECK(w, !world_has_logged(w, 0, "came without a token"));
+  WORLD_CHECK(w, !world_has_logged(w, 0, "a request without a token"));
 
   ask(w, 0, "GET", "/v1/collections/items?q=secret", NULL, "User-Agent: python-requests/2.31\r\n", 200);
   WORLD_UNTIL(w,
               world_has_logged(w, 0,
-                               "a request came without a token, from an unknown address: GET "
+                               "received a request without a token from an unknown address: GET "
                                "/v1/collections/items (python-requests/2.31)"),
               10);
   for (int i = 0; i < 6; i++) ask(w, 0, "GET", "/v1/collections", NULL, "", 200);
@@ -83,10 +83,10 @@ static void who_comes_without_a_token_is_told(void **state) {
       "31mre\r\n",
       200);
   world_run(w, 50000);
-  WORLD_CHECK(w, !world_has_logged(w, 0, "requests of the last minute"));
+  WORLD_CHECK(w, !world_has_logged(w, 0, "requests in the last minute"));
   world_run(w, 11000);
   WORLD_CHECK(w, world_has_logged(w, 0,
-                                  "7 requests of the last minute came without a token, the last one from an "
+                                  "7 requests in the last minute had no token; the latest came from an "
                                   "unknown address, a proxy, for 203.0.113.9: GET /v1/indexes (\?\?31mre)"));
 
   /* Then there are none: nothing is told, and what is refused is another matter. */

@@ -279,7 +279,8 @@ static void a_closed_tcp_port_is_named(void **state) {
   WORLD_CHECK(w, leader == 0);
   assert_answer(w, 0, "PUT", "/v1/collections/c/x", "{}", 503,
                 "is reachable over UDP, but its HTTP address 127.0.0.1:800");
-  assert_answer(w, 1, "GET", "/readyz", NULL, 503, "it must be able to reach 127.0.0.1:8002 over TCP");
+  assert_answer(w, 1, "GET", "/readyz", NULL, 503,
+                "the leader must be able to reach 127.0.0.1:8002 over TCP");
   world_unblock_all(w);
   WORLD_UNTIL(w, world_is_formed(w), 1000);
   world_free(w);

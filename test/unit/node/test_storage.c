@@ -125,7 +125,7 @@ static void what_an_identity_had_to_say_ends_with_it(void **state) {
   WORLD_UNTIL(w, world_has_event(w, 0, EVENT_LEFT_CLUSTER), 100);
   world_run(w, 60);
   world_kill(w, 1);
-  WORLD_UNTIL(w, world_has_logged(w, 0, "founded cluster"), 1000);
+  WORLD_UNTIL(w, world_has_logged(w, 0, "created the new cluster"), 1000);
   world_run(w, 2000);
   put(w, "/v1/collections/c/x", "{}");
   world_free(w);

@@ -62,8 +62,10 @@ static void who_waits_for_disks_is_named(void **state) {
   }
   for (int i = 0; i < CLIENTS; i++) WORLD_UNTIL(w, client_answers(&clients[i]) == 1, 2 * HANG_MS);
   WORLD_UNTIL(w, world_has_logged(w, leader, PUT_TOOK "2"), 10);
-  WORLD_CHECK(w, world_has_logged(w, leader, "ms, with status 200: a majority had stored it after 2"));
-  WORLD_CHECK(w, world_has_logged(w, leader, "this node's own disk after "));
+  WORLD_CHECK(w,
+              world_has_logged(w, leader,
+                               "ms, with status 200: a majority of the voters had stored the write after 2"));
+  WORLD_CHECK(w, world_has_logged(w, leader, "and this node's own disk had stored it after "));
   WORLD_CHECK(w, !world_has_logged(w, leader, "more requests"));
   world_run(w, 61000);
   WORLD_CHECK(w, world_has_logged(w, leader, "3 more requests took longer than 2000 ms within a minute"));

@@ -125,7 +125,7 @@ static void who_is_needed_is_not_removed(void **state) {
   snprintf(target, sizeof target, "/v1/cluster/members/%c", 'a' + third);
   assert_told(w, leader, follower, WHY_NOT("memory_short"), "0");
   world_run(w, LONG_MS / 2);
-  assert_answer(w, leader, "DELETE", target, NULL, 409, "is short of memory: fix that first");
+  assert_answer(w, leader, "DELETE", target, NULL, 409, "is short of memory: fix that node first");
   set_memory(w, follower, true);
   assert_told(w, leader, follower, COUNTS, "1");
   assert_answer(w, leader, "DELETE", target, NULL, 200, NULL);

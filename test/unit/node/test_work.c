@@ -307,7 +307,7 @@ static void a_node_that_starts_afresh_ends_them(void **state) {
   }
   world_kill(w, node);
   world_start(w, node);
-  WORLD_UNTIL(w, world_has_logged(w, node, "founded cluster") && world_http_is_open(w, node), 1000);
+  WORLD_UNTIL(w, world_has_logged(w, node, "created the new cluster") && world_http_is_open(w, node), 1000);
   talk_open(&t, w, node);
   say(&t, IMPORT(CODING));
   say_chunk(&t, "{", 1);
