@@ -7,7 +7,6 @@
 #include "api/access.h"
 #include "api/content.h"
 #include "api/job.h"
-#include "api/leader.h"
 #include "api/origin.h"
 #include "api/parameters.h"
 #include "api/reads.h"

@@ -6,8 +6,8 @@
 
 #include "api/access.h"
 #include "api/content.h"
-#include "api/leader.h"
 #include "api/origin.h"
+#include "api/writes.h"
 
 bool leader_can_write(const struct api_view *view, struct error *error) {
   if (view->role != CORACLE_RAFT_LEADER)

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "api/access.h"
-#include "api/leader.h"
+#include "api/writes.h"
 #include "base/memory.h"
 
 /* ---- Reporting this node's progress ---- */

@@ -4,8 +4,6 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#include "api/leader.h"
-
 /* ---- Free space ---- */
 
 enum { REPLACEMENT_GROWTH = 1 }; /* bytes charged for a write that does not grow, while memory is full */

@@ -18,7 +18,6 @@
 #include <stdlib.h>
 
 #include "api/content.h"
-#include "api/leader.h"
 #include "api/parameters.h"
 #include "api/writes.h"
 #include "base/memory.h"

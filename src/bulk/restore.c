@@ -20,7 +20,6 @@
 
 #include "api/access.h"
 #include "api/content.h"
-#include "api/leader.h"
 #include "api/parameters.h"
 #include "api/writes.h"
 #include "base/memory.h"

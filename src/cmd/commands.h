@@ -33,4 +33,10 @@ COMMANDS(COMMAND_DECLARATION)
  * and to `warnings` a sentence for each variable that looks misspelled. Each text ends with a NUL. */
 void serve_check_environment(struct bytes *refusal, struct bytes *warnings);
 
+struct survey;
+struct health;
+/* Appends the output of `coracle status`: the overall health, a table of the nodes, and the problems found.
+ */
+void status_text(const struct survey *, const struct health *, struct bytes *out);
+
 #endif

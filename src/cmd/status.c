@@ -1,7 +1,7 @@
 /* `coracle status` shows a cluster's health, once or every second. */
-#include "cmd/status.h"
 #include "cli/clock.h"
 #include "client/client.h"
+#include "client/survey.h"
 #include "cmd/commands.h"
 
 #include <jansson.h>

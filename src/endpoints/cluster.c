@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "api/leader.h"
 #include "api/parameters.h"
 #include "api/reads.h"
 #include "api/writes.h"

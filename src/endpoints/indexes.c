@@ -5,7 +5,6 @@
 #include "api/access.h"
 #include "api/content.h"
 #include "api/job.h"
-#include "api/leader.h"
 #include "api/writes.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"

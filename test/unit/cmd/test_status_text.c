@@ -9,7 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/status.h"
+#include "client/survey.h"
+#include "cmd/commands.h"
 #include "unit.h"
 
 #define MEMBER(id, name, more)                                                                               \
