@@ -11,10 +11,13 @@ enum { INDEXES_RESERVED = 4 }; /* indexes kept free for tokens with access to al
 /* Counts the index declarations that are proposed to Raft but not yet applied. */
 static const struct job_slot_kind pending_indexes = {STORE_INDEXES_MAX, "index declarations"};
 
-static bool is_within_share(const struct exchange *x, struct error *error) {
+bool index_may_be_declared(const struct exchange *x, struct slice collection, struct slice field,
+                           struct error *error) {
   size_t own_n = job_slots_count(x->api, &pending_indexes, x->call->grant->name);
   size_t all_n = job_slots_count(x->api, &pending_indexes, NULL);
   struct store_index index;
+  if (store_find_index(replica_store(x->replica), collection, field, &index)) return true;
+  if (!protocol_check(x, PROTOCOL_INDEXES, error)) return false;
   if (x->call->grant->collections.n == 0) return true;
   for (size_t i = 0; store_index_at(replica_store(x->replica), i, &index); i++, all_n++)
     own_n += access_sees(x, index.collection);
@@ -26,11 +29,4 @@ static bool is_within_share(const struct exchange *x, struct error *error) {
         own_n);
   if (x->call->slot == NULL) job_slot_add(x, &pending_indexes);
   return true;
-}
-
-bool index_may_be_declared(const struct exchange *x, struct slice collection, struct slice field,
-                           struct error *error) {
-  struct store_index index;
-  return store_find_index(replica_store(x->replica), collection, field, &index) ||
-         (protocol_check(x, PROTOCOL_INDEXES, error) && is_within_share(x, error));
 }
