@@ -33,10 +33,10 @@ void body_syntax_error(const struct json_error *syntax, struct error *error) {
                     "send it again.",
       [JSON_UNQUOTED] =
           "JSON needs double quotes around names and strings: {\"name\": \"value\"}. The Windows command "
-          "line removes them; there, write \"{\\\"name\\\": \\\"value\\\"}\".",
+          "line removes these quotes; on Windows, write \"{\\\"name\\\": \\\"value\\\"}\".",
       [JSON_SEVERAL] =
-          "There is extra text after the end of the JSON value. An import needs one document per line; "
-          "with curl, use --data-binary, because -d removes the line breaks.",
+          "There is extra text after the end of the JSON value. An import needs one document per line. If "
+          "you send the file with curl, use --data-binary, because -d removes the line breaks.",
       [JSON_NAME_TWICE] =
           "A JSON object has two fields with the same name; the second is at the given offset. Remove one.",
   };
@@ -78,7 +78,7 @@ bool body_require_json(struct exchange *x) {
   }
   if (syntax.fault == JSON_FINE) return true;
   body_syntax_error(&syntax, &error);
-  error.offset += x->request->body.n - x->body.n; /* counts the byte order mark too */
+  error.offset += x->request->body.n - x->body.n; /* the client's offset includes the byte order mark */
   body_reject(x, &error);
   return false;
 }

@@ -8,7 +8,7 @@
 
 /* Removes the text up to the first `separator` from *rest, and returns it trimmed. A separator inside a
  * quoted string (RFC 9110, 5.6.4) does not count. */
-struct slice header_take(struct slice *rest, char separator);
+struct slice header_split_off(struct slice *rest, char separator);
 /* Removes the next non-empty item from a comma-separated list. Returns false at the end of the list. */
 bool header_next_item(struct slice *list, struct slice *item);
 /* Returns true if a comma-separated list without quoted strings has the item, ignoring case. */
@@ -18,14 +18,13 @@ bool prefers_minimal(const struct http_request *);
 
 /* ---- Media types: content.c ---- */
 
-/* Returns the name of a media type, such as "application/json". */
 const char *media_name(enum media);
-/* Returns the type among `produced` (enum media bits) that Accept prefers, or 0 if it allows none. */
+/* Returns the media type in the bit set `produced` that the Accept header prefers, or 0 if it allows none. */
 enum media preferred_media(const struct http_request *, unsigned produced);
 /* Sets x->media to the best type that the route produces, or rejects the request with 406. */
-bool accept_choose(struct exchange *);
+bool content_negotiate(struct exchange *);
 /* Returns true if the request's Content-Type, without its parameters, is one of the comma-separated types. */
-bool content_is(const struct http_request *, const char *types);
+bool content_type_is_one_of(const struct http_request *, const char *types);
 /* Rejects a compressed or otherwise encoded body with 415. */
 bool content_check_encoding(struct exchange *);
 /* Rejects a body with 415 if the route does not accept its media type. */
@@ -45,7 +44,7 @@ enum { BODY_SMALL_BYTES = 16 * 1024 }; /* a longer text is validated over severa
 struct slice body_text(struct slice sent);
 /* Validates JSON text, and returns the raw value of its "id" field; .at is NULL if it has none. */
 struct slice body_check(const struct api *, struct slice text, struct json_error *);
-/* Starts the same validation in steps, for a long text. json_checker_found() then returns the id. */
+/* Like body_check(), but validates a long text in steps. json_checker_found() then returns the "id" field. */
 struct json_checker *body_checker_new(const struct api *, struct slice text);
 /* Turns a JSON syntax error into an error for the client. */
 void body_syntax_error(const struct json_error *, struct error *);

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "api/access.h"
-#include "api/leader.h"
+#include "api/writes.h"
 #include "base/memory.h"
 
 /* ---- Reporting this node's progress ---- */
@@ -19,9 +19,10 @@ uint64_t known_commit_index(const struct api_view *view) {
 enum api_action respond_not_ready(const struct response *r, const char *detail) {
   struct bytes body = {0};
   if (r->hides_node_details)
-    return respond_problem(r, PROBLEM_NOT_READY,
-                           "This node is not ready yet; try again. Send a token to see the reason.");
-  problem_open(&body, PROBLEM_NOT_READY, "%s", detail);
+    return respond_problem(
+        r, PROBLEM_NOT_READY,
+        "This node is not ready yet; try again. The reason is shown only to requests with a token.");
+  problem_begin_body(&body, PROBLEM_NOT_READY, "%s", detail);
   field_u64(&body, "applied", r->view->applied);
   field_u64(&body, "commit", known_commit_index(r->view));
   return respond_problem_body(r, PROBLEM_NOT_READY, &body);
@@ -35,8 +36,8 @@ enum api_action respond_catching_up(const struct response *r, uint64_t until) {
              "This node is receiving a snapshot of all documents; it has %s of %s bytes.",
              GROUPED(view->snapshot_received), GROUPED(view->snapshot_bytes));
   else
-    snprintf(detail, sizeof detail, "This node has applied %s of %s entries.", GROUPED(view->applied),
-             GROUPED(until));
+    snprintf(detail, sizeof detail, "This node is catching up: it has applied %s of %s log entries.",
+             GROUPED(view->applied), GROUPED(until));
   return respond_not_ready(r, detail);
 }
 
@@ -65,9 +66,8 @@ enum api_action respond_read_failed(const struct exchange *x, enum replica_verdi
     return respond_not_leader(&x->response);
   if (wanted->min_revision > x->view->applied)
     return respond_problem(&x->response, PROBLEM_REVISION_NOT_REACHED,
-                           "This node has applied revision %" PRIu64 ", not %" PRIu64
-                           ", after waiting %" PRIu64
-                           " ms; try again, wait longer with wait_ms, or ask the leader.",
+                           "This node is at revision %" PRIu64 ", and did not reach revision %" PRIu64
+                           " within %" PRIu64 " ms; try again, wait longer with wait_ms, or ask the leader.",
                            x->view->applied, wanted->min_revision, wanted->wait_ms);
   return respond_problem(&x->response, PROBLEM_READ_TIMED_OUT,
                          "The leader did not confirm the read within %" PRIu64
@@ -87,23 +87,21 @@ static enum api_action run_read(struct exchange *x, endpoint *run) {
   if (!wanted->bounded || (view->freshness_known && view->staleness_ms <= wanted->stale_ms_max))
     return run(x);
   if (view->freshness_known)
-    respond_problem(&x->response, PROBLEM_TOO_STALE,
-                    "This node's data may be %" PRIu64
-                    " ms old; ask another node, or allow more than %" PRIu64 " ms with max_stale_ms.",
-                    view->staleness_ms, wanted->stale_ms_max);
-  else
-    respond_problem(&x->response, PROBLEM_TOO_STALE,
-                    "This node does not know yet how old its data is; ask another node, or leave out "
-                    "max_stale_ms.");
-  return API_RESPONDED;
+    return respond_problem(&x->response, PROBLEM_TOO_STALE,
+                           "This node's data may be %" PRIu64
+                           " ms old; ask another node, or raise max_stale_ms, which is %" PRIu64 " ms.",
+                           view->staleness_ms, wanted->stale_ms_max);
+  return respond_problem(&x->response, PROBLEM_TOO_STALE,
+                         "This node does not know yet how old its data is; ask another node, or leave out "
+                         "max_stale_ms.");
 }
 
-enum api_action reads_begin(struct exchange *x, endpoint *run) {
+enum api_action read_begin(struct exchange *x, endpoint *run) {
   struct consistency *wanted = &x->consistency;
   const bool asks_leader = !wanted->stale || x->call->needs_token_check;
   if (!asks_leader && wanted->min_revision <= replica_applied(x->replica)) return run_read(x, run);
   if (asks_leader && x->view->leader == NULL) {
-    const uint64_t until_ms = leaderless_until_ms(x);
+    const uint64_t until_ms = leader_wait_deadline_ms(x);
     if (x->route->responder != BY_READER || x->view->now_ms >= until_ms)
       return respond_not_leader(&x->response);
     wanted->wait_ms = until_ms - x->view->now_ms; /* the replica retries until then */
@@ -180,7 +178,7 @@ enum api_action reads_wait(struct exchange *x, endpoint *run, read_failure_handl
   return API_WAITING;
 }
 
-enum api_action reads_complete(struct exchange *x, enum replica_verdict verdict) {
+enum api_action read_on_confirmed(struct exchange *x, enum replica_verdict verdict) {
   struct saved_read *saved = x->call->saved;
   struct http_request request = {.path = saved->path,
                                  .parameters = saved->fields + saved->headers_n,

@@ -18,31 +18,28 @@
 #include <stdlib.h>
 
 #include "api/content.h"
-#include "api/leader.h"
 #include "api/parameters.h"
 #include "api/writes.h"
 #include "base/memory.h"
 #include "bulk/backup.h"
 #include "bulk/bulk.h"
-#include "bulk/import_reader.h"
-#include "bulk/import_table.h"
 #include "write/patch.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
 
-static const struct slot_kind import_slots = {16, "imports"};
+static const struct job_slot_kind import_slots = {16, "imports"};
 
 /* ---- For imports and restores ---- */
 
 bool imports_begin(struct exchange *x, size_t line_bytes_max) {
-  if (!preconditions_forbid(
+  if (!preconditions_reject_any(
           x,
           "Preconditions apply to a single document; leave If-Match and If-None-Match out of an import.") ||
-      !idempotency_forbid(x,
-                          "An import does not support Idempotency-Key, because it consists of many writes. "
-                          "Give the documents ids, so that repeating the import creates no duplicates."))
+      !idempotency_reject_key(
+          x, "An import does not support Idempotency-Key, because it consists of many writes. "
+             "Give the documents ids, so that repeating the import creates no duplicates."))
     return false;
-  if (!slot_take(x, &import_slots)) return false;
+  if (!job_slot_acquire(x, &import_slots)) return false;
   /* The body is read to its end, so the next request can come behind it. */
   x->call->keep_alive = x->request->keep_alive;
   x->call->body_bytes_max = line_bytes_max + BODY_AHEAD_BYTES;
@@ -66,11 +63,11 @@ bool import_batch_put(struct exchange *x, struct import_batch *batch, uint64_t n
                       struct slice collection, const struct new_document *document, struct error *error) {
   const struct command put = {
       .type = COMMAND_PUT, .collection = collection, .id = document->id, .body = document->text};
-  const uint64_t growth = batch->growth_bytes + writes_growth(x, &put);
+  const uint64_t growth = batch->growth_bytes + write_added_bytes(x, &put);
   const struct store *store = replica_store(x->replica);
   struct store_index index;
-  if (!writes_fit(x, growth)) {
-    writes_space_error(x, growth, error);
+  if (!write_has_space(x, growth)) {
+    write_explain_no_space(x, growth, error);
     return false;
   }
   struct import_line *line = add_line(batch, number);
@@ -125,7 +122,6 @@ void import_batch_empty(struct import_batch *batch) {
 
 struct import {
   struct job job;
-  struct api *api;
   struct bytes collection; /* owned */
   bool replaces, merges;   /* ?existing= */
   bool summarizes;         /* ?summary=true */
@@ -201,30 +197,27 @@ static bool merge_later(struct import *i, const struct import_line *line) {
 static void append_outcome(struct import *i, const struct import_line *line,
                            const struct store_operation *operation, bool minimal, struct bytes *out) {
   const struct slice id = import_line_id(&i->batch, line);
-  const bool is_new = operation->outcome == STORE_CREATED;
   struct error error;
   switch (operation->outcome) {
   case STORE_CREATED:
   case STORE_REPLACED:
-    if (is_new)
-      i->created++;
-    else
-      i->replaced++;
+    i->created += operation->outcome == STORE_CREATED;
+    i->replaced += operation->outcome == STORE_REPLACED;
     if (minimal) return;
-    open_result(out, line->number, outcome_status(operation->outcome), id);
+    open_result(out, line->number, outcome_http_status(operation->outcome), id);
     bytes_append_string(out, ",\"revision\":");
     bytes_append_u64(out, operation->record->revision);
     bytes_append_string(out, "}\n");
     return;
   case STORE_EXISTS:
     if (merge_later(i, line)) return;
-    error_set(&error, outcome_problem(operation->outcome),
+    error_set(&error, outcome_to_problem(operation->outcome),
               "A document with this id exists and was not changed; import with existing=replace to replace "
               "it, or with existing=merge to update only the fields in this line.");
     break;
   default:
     if (operation->outcome == STORE_BASE_MOVED && merge_later(i, line)) return;
-    outcome_error(operation->outcome, NULL, &error);
+    outcome_to_error(operation->outcome, NULL, &error);
   }
   i->failed++;
   append_failure(out, line->number, id, &error);
@@ -236,7 +229,7 @@ static void begin_response(struct exchange *x, struct import *i) {
   response_begin(&x->response, 200, CACHE_NO_STORE);
   if (x->call->minimal)
     http_response_header(x->response.out, "Preference-Applied", slice_of("return=minimal"));
-  response_stream(&x->response, media_name(MEDIA_NDJSON));
+  response_begin_stream(&x->response, media_name(MEDIA_NDJSON));
 }
 
 /* Answers the lines of the batch, and empties it. `result` has an operation for each put; or `all` says why
@@ -262,7 +255,7 @@ static void respond_batch(struct exchange *x, struct import *i, const struct sto
   }
   import_batch_empty(&i->batch);
   if (text.n > 0) begin_response(x, i);
-  response_chunk(&x->response, &text);
+  response_write_chunk(&x->response, &text);
 }
 
 /* ---- Lines ---- */
@@ -270,8 +263,9 @@ static void respond_batch(struct exchange *x, struct import *i, const struct sto
 static void fail_not_led(const struct exchange *x, struct import *i) {
   struct error error;
   if (x->view->leader != NULL)
-    error_set(&error, PROBLEM_NOT_LEADER,
-              "The line was not stored, because this node is no longer the leader; send it to the leader.");
+    error_set(
+        &error, PROBLEM_NOT_LEADER,
+        "The line was not stored, because this node is no longer the leader; send the line to the leader.");
   else
     error_set(&error, PROBLEM_NO_LEADER,
               "The line was not stored, because the cluster has no leader now; send it again.");
@@ -345,7 +339,7 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
     return;
   }
   bool is_taken =
-      new_document_take(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &error);
+      new_document_prepare(x, json_trim(json), own_id, collection, (struct slice){0}, &document, &error);
   document.lasts_ms = i->lasts_ms;
   if (is_taken && i->merges && !document.has_generated_id)
     begin_merging(i, document.id, json_trim(json), 0);
@@ -363,13 +357,13 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
   if (i->table == NULL) import_reader_take(&i->reader);
   i->number = i->table != NULL ? import_table_take(i->table) : i->reader.number;
   if (found == IMPORT_LONG && i->table != NULL) {
-    error_set_too_large(&error, i->api);
+    error_set_too_large(&error, x->api);
     fail(i, (struct slice){0}, &error);
   } else if (found == IMPORT_LONG) {
     error_set(&error, PROBLEM_DOCUMENT_TOO_LARGE,
               "A document can have at most %zu bytes, its id included; split it. If these are several "
               "documents, put each on its own line, and use curl's --data-binary: -d removes line breaks.",
-              i->api->document_bytes_max);
+              x->api->document_bytes_max);
     fail(i, (struct slice){0}, &error);
   } else if (found == IMPORT_OPEN_END) {
     error_set(
@@ -411,13 +405,14 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   case REPLICA_UNKNOWN:
     i->is_over = true;
     error_set(&error, PROBLEM_OUTCOME_UNKNOWN,
-              "The leader was lost before it confirmed the line, which may or may not be stored. Read the "
-              "document before you send the line again.");
+              "Contact with the leader was lost, so this line of the import may or may not be stored. Read "
+              "the document before you send the line again.");
     break;
   case REPLICA_NOT_LEADER:
     i->is_over = true;
-    error_set(&error, x->view->leader != NULL ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER,
-              "The line was not stored, because this node is no longer the leader; send it to the leader.");
+    error_set(
+        &error, x->view->leader != NULL ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER,
+        "The line was not stored, because this node is no longer the leader; send the line to the leader.");
     break;
   default:
     if (x->view->disk_full != NULL)
@@ -458,7 +453,7 @@ static enum api_action finish(struct exchange *x, struct import *i) {
     field_u64(&text, "replaced", i->replaced);
     field_u64(&text, "failed", i->failed);
     bytes_append_string(&text, "}}\n");
-    response_chunk(&x->response, &text);
+    response_write_chunk(&x->response, &text);
   }
   return response_end_stream(&x->response);
 }
@@ -501,7 +496,7 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
       if (i->again_offset == i->again.n) i->again_offset = i->again.n = 0;
       continue;
     }
-    const size_t bytes_max = i->api->document_bytes_max;
+    const size_t bytes_max = x->api->document_bytes_max;
     const enum import_found found = i->table != NULL
                                         ? import_table_next(i->table, bytes_max, budget, &text)
                                         : import_reader_next(&i->reader, x->call, bytes_max, budget, &text);
@@ -567,7 +562,7 @@ enum api_action collection_import(struct exchange *x) {
   struct error error;
   if (parameter_ttl_ms(x) > 0 && !protocol_check(x, PROTOCOL_EXPIRY, &error))
     return respond_error(&x->response, &error);
-  const bool is_table = content_is(x->request, API_TABLE_TYPE);
+  const bool is_table = content_type_is_one_of(x->request, API_TABLE_TYPE);
   struct import_table *table = is_table ? import_table_new(x) : NULL;
   if (is_table && table == NULL) return API_RESPONDED;
   if (!imports_begin(x, is_table ? API_TABLE_BYTES_MAX : x->api->document_bytes_max)) {
@@ -576,10 +571,9 @@ enum api_action collection_import(struct exchange *x) {
   }
   struct import *i = memory_zalloc(sizeof *i);
   i->table = table;
-  i->api = x->api;
-  i->replaces = parameter_is(x, "existing", "replace");
-  i->merges = parameter_is(x, "existing", "merge");
-  i->summarizes = parameter_is(x, "summary", "true");
+  i->replaces = parameter_equals(x, "existing", "replace");
+  i->merges = parameter_equals(x, "existing", "merge");
+  i->summarizes = parameter_equals(x, "summary", "true");
   i->lasts_ms = parameter_ttl_ms(x);
   bytes_append_slice(&i->collection, x->collection);
   x->call->streams = !is_table;

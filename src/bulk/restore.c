@@ -20,14 +20,12 @@
 
 #include "api/access.h"
 #include "api/content.h"
-#include "api/leader.h"
 #include "api/parameters.h"
 #include "api/writes.h"
 #include "base/memory.h"
 #include "bulk/backup.h"
 #include "bulk/bulk.h"
 #include "bulk/import.h"
-#include "bulk/import_reader.h"
 #include "write/document.h"
 #include "write/index.h"
 
@@ -54,7 +52,6 @@ static const char *const token_outcomes[] = {[TOKEN_ADDED] = "added",
 
 struct restore {
   struct job job;
-  struct api *api;
   bool replaces;     /* ?existing=replace */
   bool skips_tokens; /* ?tokens=false */
   bool has_looked;   /* the store may take the backup */
@@ -190,14 +187,14 @@ static enum api_action respond_over(struct exchange *x, const struct restore *r)
   if (r->error_line > 0) snprintf(where, sizeof where, "Line %" PRIu64 ": ", r->error_line);
   if (stored > 0)
     snprintf(what_is_stored, sizeof what_is_stored,
-             " %" PRIu64 " documents are stored; the next attempt needs existing=replace.", stored);
+             " %" PRIu64 " documents are stored; to repeat the restore, use existing=replace.", stored);
   else
     snprintf(what_is_stored, sizeof what_is_stored, "%s",
              error->problem == PROBLEM_OUTCOME_UNKNOWN
-                 ? " Some documents may be stored; the next attempt needs existing=replace."
+                 ? " Some documents may be stored; to repeat the restore, use existing=replace."
                  : " Nothing was stored.");
   x->call->keep_alive = x->response.keep_alive = x->call->keep_alive && x->call->body_ended;
-  problem_open(&body, error->problem, "%s%s%s", where, error->detail, what_is_stored);
+  problem_begin_body(&body, error->problem, "%s%s%s", where, error->detail, what_is_stored);
   if (r->error_line > 0) field_u64(&body, "line", r->error_line);
   if (error->has_offset) field_u64(&body, "offset", error->offset);
   field_u64(&body, "stored", stored);
@@ -248,7 +245,7 @@ static enum token_outcome decide_token(const struct exchange *x, struct restored
   if (current == NULL) return TOKEN_ADDED;
   /* Lifetimes are in whole seconds, and the cluster's clock falls a little behind the time of day. */
   const uint64_t slack_ms = 2000 + (saved_ms - token->lasts_ms) / 100;
-  const uint64_t left_ms = expiry_left_s(current, x->response.clock_ms) * 1000;
+  const uint64_t left_ms = seconds_until_expiry(current, x->response.clock_ms) * 1000;
   const bool expires_alike = (left_ms == 0) == (token->lasts_ms == 0) &&
                              left_ms < token->lasts_ms + slack_ms && token->lasts_ms < left_ms + slack_ms;
   return expires_alike && slice_equal(store_record_body(current), slice_of_bytes(&token->record))
@@ -300,8 +297,9 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
     error_set(&error, PROBLEM_INCOMPLETE_BACKUP,
               "The backup is incomplete: %s. Expected %" PRIu64 " documents, but received %" PRIu64
               ". Send the whole file, or use another backup.",
-              r->has_ended ? "lines are missing or were added" : "its last line is missing", r->promised,
-              r->documents);
+              r->has_ended ? "lines were removed from the file or added to it"
+                           : "the file's last line is missing",
+              r->promised, r->documents);
     return stop(x, r, 0, &error);
   }
   if (r->declared_n < r->indexes_n) {
@@ -325,7 +323,7 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
   field_u64(&body, "replaced", r->replaced);
   if (r->tokens_n > 0) {
     field_u64(&body, "tokens", r->tokens_n);
-    field_open(&body, "token_outcomes", "{");
+    field_open_nested(&body, "token_outcomes", "{");
     for (size_t i = 0; i < r->tokens_n; i++) {
       if (i > 0) bytes_append_string(&body, ",");
       json_append_string(&body, slice_of_bytes(&r->tokens[i].name));
@@ -384,7 +382,7 @@ static bool open_document(const struct exchange *x, struct restore *r, const str
 static bool add_index(const struct exchange *x, struct restore *r, const struct backup_line *line,
                       struct error *error) {
   struct json_error syntax;
-  if (r->indexes_n == STORE_INDEXES_MAX) return outcome_error(STORE_FULL, NULL, error);
+  if (r->indexes_n == STORE_INDEXES_MAX) return outcome_to_error(STORE_FULL, NULL, error);
   if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
   struct restored_index *index = &r->indexes[r->indexes_n++];
   bool is_valid = collection_name_is_valid(line->collection) &&
@@ -418,8 +416,8 @@ static bool read_token(const struct backup_line *line, struct restored_token *to
   is_valid = is_valid && token_name_is_valid(slice_of_bytes(&token->name)) &&
              grant_decode(slice_of_bytes(&token->record), grant);
   struct slice patterns = slice_of_bytes(&grant->collections);
-  while (is_valid && names_next(&patterns, &pattern))
-    is_valid = token_pattern_is_valid(pattern) && ++patterns_n <= GRANT_COLLECTIONS_MAX;
+  while (is_valid && collection_list_next(&patterns, &pattern))
+    is_valid = collection_pattern_is_valid(pattern) && ++patterns_n <= GRANT_COLLECTIONS_MAX;
   /* Without its record "anyone" may do everything, so it must not go by itself. */
   return is_valid && (token->lasts_ms == 0 || !slice_is(slice_of_bytes(&token->name), GRANT_ANYONE));
 }
@@ -443,13 +441,14 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
   const int n = (int)name.n;
   for (size_t i = 0; i + 1 < r->tokens_n; i++)
     if (slice_equal(slice_of_bytes(&r->tokens[i].name), name))
-      return reject(error, "The backup has this token twice: the file was changed.");
+      return reject(error, "The backup contains the same token twice, so the file must have been edited.");
   const bool is_there = store_get(replica_store(x->replica), slice_of(TOKENS_COLLECTION), name) != NULL;
   if (is_there && !r->replaces)
-    return error_set(error, PROBLEM_TOKEN_EXISTS,
-                     "The cluster has a token %.*s already. Use existing=replace to overwrite it with the "
-                     "backup's token and rights (a newer token is kept), or tokens=false to skip all tokens.",
-                     n, name.at);
+    return error_set(
+        error, PROBLEM_TOKEN_EXISTS,
+        "The cluster has a token %.*s already. To restore no tokens, use tokens=false. To overwrite the "
+        "cluster's tokens, except those that are newer than the backup, use existing=replace.",
+        n, name.at);
   r->names_added += !is_there;
   if (grants->n + r->names_added > GRANTS_MAX)
     return error_set(error, PROBLEM_TOKEN_EXISTS,
@@ -467,7 +466,7 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
 
 static bool take_line(const struct exchange *x, struct restore *r, struct slice text, struct error *error) {
   struct backup_line line;
-  backup_line_read(text, r->api->secret, &line);
+  backup_line_read(text, x->api->secret, &line);
   if (!r->has_begun) return take_first_line(x, r, text, &line, error);
   if (r->has_ended)
     return reject(error, "There is more data after the last line of the backup. If the file holds several "
@@ -485,7 +484,8 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
     r->promised = line.documents;
     return true;
   case BACKUP_FIRST:
-    return reject(error, "A second backup begins in this line, and the first backup is cut off.");
+    return reject(
+        error, "The file holds an incomplete backup, followed by a second backup that begins in this line.");
   case BACKUP_UNKNOWN:
     break;
   }
@@ -505,9 +505,9 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
   bool is_fine = false;
   if (!is_long) {
     budget_spend(budget, text.n);
-    own_id = body_check(r->api, text, &syntax);
+    own_id = body_check(x->api, text, &syntax);
   } else {
-    if (r->document.checker == NULL) r->document.checker = body_checker_new(r->api, text);
+    if (r->document.checker == NULL) r->document.checker = body_checker_new(x->api, text);
     if (json_checker_go_on(r->document.checker, budget, &syntax) == JSON_CHECK_MORE) return true;
     own_id = json_checker_found(r->document.checker);
     json_checker_free(r->document.checker);
@@ -531,7 +531,7 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
   } else {
     struct new_document document;
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
-    is_fine = new_document_take(x, json, own_id, collection, (struct slice){0}, &document, error);
+    is_fine = new_document_prepare(x, json, own_id, collection, (struct slice){0}, &document, error);
     document.lasts_ms = r->document.lasts_ms;
     is_fine = is_fine &&
               import_batch_put(x, &r->batches[r->filled], r->reader.number, collection, &document, error);
@@ -573,9 +573,8 @@ static uint64_t take_batch(struct restore *r, const struct store_result *result)
     const struct import_batch *batch = &r->batches[at];
     if (r->is_proposed[at] && batch->lines_n == result->operations_n &&
         slice_equal(import_line_id(batch, &batch->lines[0]), store_record_id(first)) &&
-        slice_equal(import_line_collection(batch, &batch->lines[0]), store_record_collection(first))) {
+        slice_equal(import_line_collection(batch, &batch->lines[0]), store_record_collection(first)))
       break;
-    }
   }
   assert(at < BATCHES_MAX && "the result is for a batch that was proposed");
   for (size_t i = 0; i < result->operations_n; i++) {
@@ -620,7 +619,7 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
     r->attempts = 0;
     if (awaited == AWAITS_INDEX) {
       r->declared_n++;
-      return of->store.outcome != STORE_FULL || outcome_error(STORE_FULL, NULL, error);
+      return of->store.outcome != STORE_FULL || outcome_to_error(STORE_FULL, NULL, error);
     }
     if (awaited == AWAITS_TOKENS) {
       r->tokens_done = r->tokens_proposed;
@@ -637,9 +636,9 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
                                    "A document with this id already exists: another client wrote it during "
                                    "the restore, or the backup has it twice.");
   case REPLICA_UNKNOWN:
-    return error_set(
-        error, PROBLEM_OUTCOME_UNKNOWN,
-        "The leader was lost before it confirmed the last documents; send the whole backup again.");
+    return error_set(error, PROBLEM_OUTCOME_UNKNOWN,
+                     "Contact with the leader was lost before it confirmed the last documents; send the "
+                     "whole backup again.");
   case REPLICA_NOT_LEADER:
     return error_set(error, x->view->leader != NULL ? PROBLEM_NOT_LEADER : PROBLEM_NO_LEADER,
                      "The leader changed during the restore; send the whole backup again.");
@@ -649,7 +648,7 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
   }
 }
 
-/* Once a token is stored, the client's rights may have ended, and api_work() would end the restore. */
+/* Once a token is stored, the client's rights may have ended, and api_step_job() would end the restore. */
 static enum api_action step_after_result(struct exchange *x, struct restore *r) {
   return r->tokens_done > 0 ? finish(x, r) : API_WORKING;
 }
@@ -693,7 +692,7 @@ static enum api_action end_lines(struct exchange *x, struct restore *r, enum imp
   struct error error;
   if (found == IMPORT_PART) return API_NEEDS_BODY;
   if (found == IMPORT_LONG && r->has_begun) {
-    error_set_too_large(&error, r->api);
+    error_set_too_large(&error, x->api);
     return stop(x, r, r->reader.number + 1, &error);
   }
   if (found == IMPORT_UTF_16)
@@ -716,7 +715,7 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
       const struct import_batch *batch = &r->batches[r->filled];
       struct slice text;
       const enum import_found found =
-          import_reader_next(&r->reader, x->call, line_bytes_max(r->api), budget, &text);
+          import_reader_next(&r->reader, x->call, line_bytes_max(x->api), budget, &text);
       if (found == IMPORT_MORE) break;
       /* Where more of the body has to come, a batch waits for further lines as long as others are in the log.
        */
@@ -741,7 +740,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct restore *r = CONTAINER_OF(job, struct restore, job);
   if (!r->has_looked) {
     r->awaited = AWAITS_LOOK;
-    return job_read(x, job);
+    return job_await_read(x, job);
   }
   const enum api_action action = take_lines(x, r, budget);
   import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
@@ -779,8 +778,7 @@ enum api_action backup_post(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   if (!imports_begin(x, line_bytes_max(x->api))) return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
-  r->api = x->api;
-  r->replaces = parameter_is(x, "existing", "replace");
-  r->skips_tokens = parameter_is(x, "tokens", "false");
+  r->replaces = parameter_equals(x, "existing", "replace");
+  r->skips_tokens = parameter_equals(x, "tokens", "false");
   return job_begin(x, &r->job, &type);
 }

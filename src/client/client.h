@@ -1,4 +1,4 @@
-/* The part that all commands share that talk to a running cluster: their options, finding the leader,
+/* Shared code for the subcommands that talk to a running cluster: common options, finding the leader,
  * following redirects, and reporting an error.
  *
  *     static bool run(struct client *client, const void *options) {
@@ -18,14 +18,14 @@
 
 enum client_output { CLIENT_TEXT, CLIENT_JSON };
 
-/* The options that all these commands share. Each command's options have them as the field `client`. */
+/* The options of all subcommands that talk to a cluster. Each embeds this struct as the field `client`. */
 struct client_options {
   const char *node;             /* the value of --node, as the user typed it */
   const char *ca, *secret_file; /* file paths; NULL if the option was not given */
   enum client_output output;
 };
 
-/* Rows for the option tables of these commands; `type` is the command's struct of options. */
+/* The option table rows for struct client_options; `type` is the subcommand's struct of options. */
 #define CLIENT_OPTIONS(type)                                                                                 \
   {                                                                                                          \
       TEXT_OPTION("node", "HOST:PORT", offsetof(type, client.node)),                                         \
@@ -40,9 +40,9 @@ struct client_options {
       {                                                                                                      \
           PATH_OPTION("secret-file", "PATH", offsetof(type, client.secret_file)),                            \
           .initial_help = "/etc/coracle/secret, or ~/.config/coracle/secret",                                \
-          .help = "The file with the cluster secret, which gives a command all rights. A token in "          \
-                  "CORACLE_TOKEN, "                                                                          \
-                  "or in the file that CORACLE_TOKEN_FILE names, takes precedence.",                         \
+          .help = "The file with the cluster secret, which authenticates this command with full access. "    \
+                  "The secret is not used if the environment variable CORACLE_TOKEN or CORACLE_TOKEN_FILE "  \
+                  "gives a token.",                                                                          \
       },                                                                                                     \
       CLIENT_OPTION_OUTPUT(type, client.output)
 #define CLIENT_OPTION_CA(type, member)                                                                       \
@@ -58,7 +58,7 @@ struct client_options {
         .help = "The output format: text for people, or one JSON object for programs.",                      \
   }
 
-/* Validates the value of --node; see `refuse` in struct option. */
+/* Returns NULL if the value of --node is valid, or else an error message. */
 const char *client_validate_node(const void *field);
 
 struct client {
@@ -78,7 +78,7 @@ struct client {
 int client_run(const struct option_command *, int argc, char **argv, void *options,
                bool (*run)(struct client *, const void *options));
 
-/* The strings in the options must outlive the client. */
+/* Initialises the client. The strings in the options must outlive it. */
 void client_open(struct client *, const char *command, const struct client_options *);
 void client_close(struct client *);
 
@@ -91,12 +91,12 @@ bool client_request(struct client *, const char *method, const char *path, const
 bool client_stream(struct client *, const char *method, const char *path, const struct http_client_stream *);
 /* Like client_request(), for a response that describes the cluster. The caller closes the view, also after an
  * error. */
-bool client_request_view(struct client *, const char *method, const char *path, const char *json,
-                         struct cluster_view *);
+bool client_request_cluster_view(struct client *, const char *method, const char *path, const char *json,
+                                 struct cluster_view *);
 
-/* Directs later requests to the leader and fetches its view of the cluster. If the leader is unreachable, it
- * stays with the current node and gives that node's view. Fails only if no node responds. The caller closes
- * the view, also after an error; it may pass NULL instead. */
+/* Sends later requests to the leader, and fetches the cluster's state from it. If the leader is unreachable,
+ * the current node is used instead. Fails only if no node responds. The view may be NULL; otherwise the
+ * caller closes it, also after an error. */
 bool client_find_leader(struct client *, struct cluster_view *);
 
 /* Finds a member by name or id. If there is none, it returns NULL and client->error lists the members. */
@@ -106,15 +106,15 @@ const struct cluster_member *client_find_member(struct client *, const struct cl
 /* ---- Errors ---- */
 
 /* Tells whether the response is a problem (RFC 9457) with the given code, such as "not_found". */
-bool client_has_code(const struct http_client_reply *, const char *code);
+bool reply_has_error_code(const struct http_client_reply *, const char *code);
 /* Returns the message for an error response from `node`: the problem's detail, or advice on credentials if
  * the request lacked a right. The caller frees it. */
-char *client_problem(const char *node, const struct http_client_reply *, const struct credentials *);
+char *reply_error_message(const char *node, const struct http_client_reply *, const struct credentials *);
 
 /* Sets client->error, without tokens or control characters. Always returns false. */
 __attribute__((format(printf, 2, 3))) bool client_fail(struct client *, const char *format, ...);
 /* Like client_fail(), with the message "NAME TEXT: strerror(error)". An `error` of 0 is left out. */
-bool client_fail_file(struct client *, const char *name, const char *text, int error);
+bool client_fail_on_file(struct client *, const char *name, const char *text, int error);
 /* Like client_fail(), for a feature that the node's version lacks. */
 bool client_fail_too_old(struct client *, const char *feature);
 /* Prints client->error, if there is one, to standard error and clears it. */

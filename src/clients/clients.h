@@ -28,8 +28,9 @@ enum {
   CLIENT_BYTES_SPARED = 64 * 1024,          /* of buffers that an idle connection keeps while there is room */
   HELD_ANSWER_BYTES_MAX = 4 * 1024 * 1024,  /* results that wait for the end of an import's body */
   ANSWER_KEPT_BYTES = 2 * API_STREAM_BYTES, /* larger buffers of answers are released at once */
-  STRANGERS_UNITS = NODE_TURN_UNITS / 4,    /* of a turn, for requests without a token, where one is needed */
-  SLICE_UNITS = 32 * 1024,                  /* for one call of api_work(), before the next request's turn */
+  UNAUTHENTICATED_UNITS =
+      NODE_TURN_UNITS / 4,               /* of a turn, for requests without a token, where one is needed */
+  SLICE_UNITS = 32 * 1024,               /* for one call of api_step_job(), before the next request's turn */
   YIELDING_SLICE_UNITS = 8 * 1024,       /* the least that long requests get of a turn while they give way */
   YIELDING_UNITS = 16 * NODE_TURN_UNITS, /* of their work, for which they give way after a short request */
   REQUEST_UNITS = 512,                   /* that any request takes */

@@ -76,10 +76,11 @@ static void slots_refuse(struct clients *c, struct client *client) {
   const uint64_t now_ms = c->outbox->now_ms;
   if (c->refused_ms == 0 || now_ms >= c->refused_ms + REFUSALS_LOG_MS) {
     c->refused_ms = now_ms;
-    outbox_log(c->outbox, NODE_LOG_WARN,
-               "new clients are refused: %zu are connected, and none is idle. To allow more, %s",
-               c->slots_max,
-               c->slots_max < c->connections_max ? "give the node more memory" : "raise --max-connections");
+    outbox_log(
+        c->outbox, NODE_LOG_WARN,
+        "new clients are refused: %zu clients are connected, and none is idle. To allow more connections, %s",
+        c->slots_max,
+        c->slots_max < c->connections_max ? "give the node more memory" : "raise --max-connections");
   }
   struct call *call = call_new(client);
   if (api_reject_connection(c->api, c->view, client->request, &call->answer)) {
@@ -225,7 +226,7 @@ void slots_limit_memory(struct clients *c, uint64_t bytes) {
     while (count_taken(c) > c->slots_max && make_room(c)) continue;
 }
 
-void places_end_turn(struct clients *c) {
+void connection_slots_end_turn(struct clients *c) {
   for (struct list_link *at = list_first(&c->newcomers); at != NULL; at = list_next(&c->newcomers, at)) {
     struct client *client = CONTAINER_OF(at, struct client, idle);
     if (client->is_guest && (slots_are_free(c) || make_room(c))) slots_take(c, client);

@@ -114,11 +114,11 @@ bool forward_submit(struct clients *c, struct call *call, const struct http_requ
   const struct slice head = {(const char *)out->data + before, out->n - before - request->body.n};
   if (f->stream->peer_level < PROTOCOL_LONG_FORWARDED_HEADS && !fits_older_leader(head)) {
     static const struct http_error error = {431, "headers_too_large",
-                                            "The leader is of an older version, and takes no forwarded "
-                                            "request with so many headers; leave some out."};
+                                            "The request has too many headers to be forwarded to the leader, "
+                                            "which runs an older version; send fewer headers."};
     out->n = before;
     if (call->in_doubt) return false;
-    api_malformed(c->api, c->view, request, &error, &call->answer);
+    api_reject_malformed(c->api, c->view, request, &error, &call->answer);
     call->api.keep_alive = false;
     call_done(call);
     return true;
@@ -198,7 +198,7 @@ static void fail_all(struct clients *c, struct forward *f) {
     struct call *call = *first;
     queue_pop(&f->calls);
     if (f->connected) call->in_doubt = true;
-    const bool may_repeat = !f->connected || (call->request != NULL && idempotency_is_asked(call->request));
+    const bool may_repeat = !f->connected || (call->request != NULL && idempotency_has_key(call->request));
     if (may_repeat && resend_later(c, call)) continue;
     forward_fail(c, call);
     call_complete(c, call);

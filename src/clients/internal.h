@@ -30,7 +30,7 @@ struct call {
   struct api_call api;
   enum call_state state;
   struct list_link runnable; /* in clients->runnable, while it can be worked at */
-  size_t worked_units;       /* of api_work() since it last had to wait, up to SLICE_UNITS: then it is long */
+  size_t worked_units; /* of api_step_job() since it last had to wait, up to SLICE_UNITS: then it is long */
   bool was_long;             /* at any time */
   struct account *account;   /* a reference; NULL: the request was not begun */
   size_t bytes;              /* that are counted there */
@@ -63,7 +63,7 @@ struct call {
 enum rank {
   RANK_FIRST, /* probes, and streams between nodes: a node that answers late is taken for one that does not */
   RANK_USUAL,
-  RANK_STRANGER, /* without a good token, where one is needed: a part of the turn */
+  RANK_UNAUTHENTICATED, /* without a good token, where one is needed: a part of the turn */
   RANKS_N,
 };
 
@@ -214,7 +214,7 @@ struct clients {
   uint64_t cut_off_told_ms; /* when the log last said that it was too much; 0: never */
 
   /* The turn. */
-  bool turn_worked;             /* some of the turn's units were taken by api_work() */
+  bool turn_worked;             /* some of the turn's units were taken by api_step_job() */
   bool turn_worked_long;        /* some were taken for a long request */
   size_t yielding_units;        /* long requests give way until they have done so much more work */
   struct list runnable;         /* of struct call, in the order in which they are worked at */
@@ -324,7 +324,7 @@ bool slots_admit(struct clients *, struct client *);
 /* Counts the client among the guests no more, if it is one. */
 void slots_end_guest(struct clients *, struct client *);
 /* Gives slots to the newcomers of this turn, and closes idle clients for that. */
-void places_end_turn(struct clients *);
+void connection_slots_end_turn(struct clients *);
 /* The client waits for nothing but a next request, or the rest of it, and may make room for others. */
 void slots_rest(struct clients *, struct client *);
 /* The client is a guest whose first request is not here yet. */
@@ -343,7 +343,7 @@ struct client *unauthenticated_find(struct clients *);
  * turned away. */
 bool unauthenticated_are_turned_away(struct clients *, const struct client *);
 /* The call's answer has begun. */
-void strangers_note(struct clients *, struct client *, const struct call *);
+void unauthenticated_note(struct clients *, struct client *, const struct call *);
 
 /* calls.c */
 struct call *call_new(struct client *);

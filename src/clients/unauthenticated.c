@@ -104,7 +104,7 @@ bool unauthenticated_are_turned_away(struct clients *c, const struct client *cli
   return s != NULL && s->forgotten_ms >= now_ms + REFUSED_SPAN_MS && !is_command(client);
 }
 
-void strangers_note(struct clients *c, struct client *client, const struct call *call) {
+void unauthenticated_note(struct clients *c, struct client *client, const struct call *call) {
   enum { EACH_MS = REFUSED_SPAN_MS / REFUSED_MAX };
   const uint64_t now_ms = c->outbox->now_ms;
   if (client->is_follower) return;
@@ -126,6 +126,7 @@ void strangers_note(struct clients *c, struct client *client, const struct call 
   c->turned_away_told_ms = now_ms;
   char text[ADDRESS_TEXT_MAX];
   *strrchr(address_format(&client->stream->client, text), ':') = '\0'; /* no port */
-  outbox_log(c->outbox, NODE_LOG_WARN, "requests from %s are turned away: %d within %d s had no valid token",
-             text, REFUSED_MAX, REFUSED_SPAN_MS / 1000);
+  outbox_log(c->outbox, NODE_LOG_WARN,
+             "requests from %s are now rate-limited: %d requests within %d s had no valid token", text,
+             REFUSED_MAX, REFUSED_SPAN_MS / 1000);
 }

@@ -53,7 +53,7 @@ static bool is_last(struct slice line) {
   return is;
 }
 
-void backup_text_pass(struct backup_text *text, struct slice piece) {
+void backup_text_feed(struct backup_text *text, struct slice piece) {
   static const char last[] = "{\"end\"";
   text->bytes += piece.n;
   while (piece.n > 0) {
@@ -74,12 +74,12 @@ void backup_text_pass(struct backup_text *text, struct slice piece) {
   }
 }
 
-uint64_t backup_text_documents(const struct backup_text *text) {
+uint64_t backup_text_document_count(const struct backup_text *text) {
   const uint64_t others = 1 + text->is_whole;
   return text->lines > others ? text->lines - others : 0;
 }
 
-const char *backup_text_fault(int fd, uint64_t size) {
+const char *backup_file_validate(int fd, uint64_t size) {
   char bytes[2 * BACKUP_TEXT_LINE_MAX];
   struct backup_text ignored = {0};
   const ssize_t begin_n = pread(fd, bytes, sizeof bytes, 0);
@@ -101,9 +101,8 @@ const char *backup_text_fault(int fd, uint64_t size) {
   const char *before = n > 0 ? memrchr(bytes, '\n', n) : NULL;
   const char *last = before != NULL ? before + 1 : bytes;
   if (is_last((struct slice){last, n - (size_t)(last - bytes)})) return NULL;
-  return "is truncated: its last line is missing, so documents may be missing too. Restore another backup; "
-         "if there is none, 'coracle restore - <FILE' restores the documents that this file has, and reports "
-         "how many";
+  return "is truncated: its last line is missing, so documents may be missing too. Restore another backup. "
+         "To restore this incomplete file anyway, run 'coracle restore - <FILE'";
 }
 
 bool backup_file_has_tokens(const char *name) {
@@ -147,20 +146,20 @@ static bool open_file(struct client *client, struct file *file, const char *name
   struct stat there;
   *file = (struct file){.fd = -1, .overwrites = overwrites, .name = name};
   if (lstat(name, &there) != 0) {
-    if (errno != ENOENT) return client_fail_file(client, name, "cannot be accessed", errno);
+    if (errno != ENOENT) return client_fail_on_file(client, name, "cannot be accessed", errno);
   } else if (!S_ISREG(there.st_mode)) {
-    return client_fail_file(
+    return client_fail_on_file(
         client, name, "exists and is not a regular file; choose another name, or write to standard output",
         0);
   } else if (!overwrites) {
-    return client_fail_file(client, name, "already exists; choose another name, or pass --overwrite", 0);
+    return client_fail_on_file(client, name, "already exists; choose another name, or pass --overwrite", 0);
   }
 
   catch_interrupt_once(remove_and_end);
   if (asprintf(&file->temporary, "%s.XXXXXX", name) < 0) memory_exhausted();
   file->fd = mkostemp(file->temporary, O_CLOEXEC); /* mode 0600 */
   if (file->fd < 0) {
-    client_fail_file(client, name, "cannot be written", errno);
+    client_fail_on_file(client, name, "cannot be written", errno);
     drop_file(file);
     return false;
   }
@@ -189,7 +188,7 @@ static bool keep_file(struct client *client, struct file *file) {
   if (is_kept) unfinished = NULL;
   const int error = is_kept ? files_sync_directory_of(file->name) : errno;
   is_kept = is_kept && (error == 0 || error == EINVAL); /* some file systems cannot sync a directory */
-  if (!is_kept) client_fail_file(client, file->name, "cannot be written", error);
+  if (!is_kept) client_fail_on_file(client, file->name, "cannot be written", error);
   drop_file(file);
   return is_kept;
 }
@@ -202,7 +201,7 @@ static bool keep_file(struct client *client, struct file *file) {
 static bool find_whether_partial(struct client *client, struct backup_text *text) {
   struct cluster_view view;
   if (text->is_partial || text->version != BACKUP_TEXT_VERSION_LIMITED) return text->is_partial;
-  const bool is_answered = client_request_view(client, "GET", "/v1/cluster", NULL, &view);
+  const bool is_answered = client_request_cluster_view(client, "GET", "/v1/cluster", NULL, &view);
   text->is_partial = is_answered && !view.data_bytes.known;
   cluster_view_close(&view);
   return text->is_partial || !is_answered;
@@ -214,7 +213,8 @@ static bool were_credentials_taken(struct client *client, const struct backup_te
   if (!text->is_partial || text->is_of_token || !credentials_exist(&client->credentials)) return true;
   if (client_request(client, "GET", "/v1/tokens", NULL))
     return client_fail(client,
-                       "the backup from %s has only some collections, although you may read all; try again",
+                       "the backup from %s lacks some collections, although your credentials allow reading "
+                       "all collections; try again",
                        client->current);
   return client->reply.status == 403; /* the token is good, and limited */
 }
@@ -228,10 +228,11 @@ static bool may_read(struct client *client, const char *file, const char *collec
   const bool is_readable = client_request(client, "GET", (const char *)text.data, NULL);
   bytes_close(&text);
   if (client->reply.status != 401 && client->reply.status != 403) return is_readable;
-  return client_fail(client,
-                     "%s contains the collection %s, which you may not read, so the file was not "
-                     "overwritten. Choose another file name, or use a token for all collections",
-                     file, collection);
+  return client_fail(
+      client,
+      "%s contains the collection %s, which your token may not read and the new backup would lack, so the "
+      "file was not overwritten. Choose another file name, or use a token for all collections",
+      file, collection);
 }
 
 /* Adds the collections of a backup to `known`, an object that serves as a set. With `asks`, the client must
@@ -279,20 +280,21 @@ static const struct option OPTIONS[] = {
     CLIENT_OPTIONS(struct backup_options),
     {
         FLAG_OPTION("overwrite", offsetof(struct backup_options, overwrite)),
-        .help = "Replace FILE if it exists, once the new backup is complete. A FILE with collections that "
-                "you may not read is never replaced.",
+        .help = "Replace FILE if it exists, once the new backup is complete. FILE is kept if it contains "
+                "collections that your token may not read, because the new backup would lack them.",
     },
     {
         FLAG_OPTION("tokens", offsetof(struct backup_options, tokens)),
         .help = "Also save the cluster's tokens, as hashes, so that clients can keep their tokens after a "
-                "restore. This needs the right 'manage'.",
+                "restore. This requires the 'manage' permission.",
     },
 };
 
 static const struct option_command COMMAND = {
     .name = "backup",
     .summary = "Saves a consistent snapshot of all documents of a cluster to FILE, or by default to standard "
-               "output. FILE appears only when the backup is complete. 'coracle restore' restores it.",
+               "output. FILE appears only when the backup is complete. To restore the backup, use 'coracle "
+               "restore'.",
     OPTION_TABLE(OPTIONS),
     .argument = "[FILE]",
     .argument_offset = offsetof(struct backup_options, file),
@@ -310,10 +312,10 @@ struct sink {
 
 static bool write_piece(void *context, struct slice piece) {
   struct sink *sink = context;
-  backup_text_pass(&sink->text, piece);
+  backup_text_feed(&sink->text, piece);
   sink->error = files_write_all(sink->fd, piece.at, piece.n);
   if (sink->error != 0) return false;
-  progress_show(&sink->progress, backup_text_documents(&sink->text), sink->text.documents);
+  progress_show(&sink->progress, backup_text_document_count(&sink->text), sink->text.documents);
   return true;
 }
 

@@ -9,7 +9,7 @@
 
 enum {
   VOTERS_MAX = 16,
-  POLL_INTERVAL_MS = 100,      /* between two requests for the progress of a change */
+  POLL_INTERVAL_MS = 100,      /* time between two requests for the progress of a change */
   NO_CANDIDATE_WAIT_MS = 2000, /* how long to wait for a joining node when no member could become a voter */
 };
 
@@ -20,7 +20,7 @@ struct membership_options {
   const char *argument;
 };
 
-/* ---- members ---- */
+/* ---- coracle members ---- */
 
 static bool list_members(struct client *client, const void *values) {
   const struct membership_options *options = values;
@@ -41,15 +41,16 @@ int members_command(int argc, char **argv) {
   static const struct option table[] = {CLIENT_OPTIONS(struct membership_options)};
   static const struct option_command command = {
       .name = "members",
-      .summary = "Lists the members of a cluster: name, id, role, HTTP address, contact with the leader, and "
-                 "last log entry. A summary follows: the configured number of voters, the actual number, and "
-                 "how many may fail before writes stop. For the cluster's health, see 'coracle status'.",
+      .summary =
+          "Lists the members of a cluster: name, id, role, HTTP address, contact with the leader, and last "
+          "log entry. A summary follows: the configured number of voters, the actual number, and how many "
+          "voters may fail before writes stop. For the cluster's health, see 'coracle status'.",
       OPTION_TABLE(table),
   };
   return client_run(&command, argc, argv, &(struct membership_options){0}, list_members);
 }
 
-/* ---- Changes ---- */
+/* ---- coracle remove and coracle resize ---- */
 
 static const struct option CHANGE_OPTIONS[] = {
     CLIENT_OPTIONS(struct membership_options),
@@ -57,9 +58,9 @@ static const struct option CHANGE_OPTIONS[] = {
         NUMBER_OPTION("wait-ms", "MS", offsetof(struct membership_options, wait_ms)),
         .initial = "30000",
         .max = 3600000,
-        .help = "How long to wait until the number of voters equals the cluster's size, in milliseconds. The "
-                "wait is at most two seconds if no node could become a voter. Ctrl-C stops the waiting, but "
-                "not the change.",
+        .help = "How long to wait until the number of voters reaches the configured cluster size, in "
+                "milliseconds. If no node is available to become a voter, the command waits at most two "
+                "seconds. Ctrl-C stops the waiting, but not the change.",
     },
     {
         FLAG_OPTION("yes", offsetof(struct membership_options, yes)),
@@ -67,16 +68,15 @@ static const struct option CHANGE_OPTIONS[] = {
     },
 };
 
-/* A change of membership in progress. */
-struct change {
+struct membership_change {
   const struct membership_options *options;
   struct cluster_view view; /* the newest view of the cluster */
   struct bytes awaited;     /* the last line printed about pending promotions and demotions */
 };
 
-/* Takes over a newer view. Prints what has changed and what is still pending, so a user who interrupts the
- * command knows where the change stands. */
-static void print_progress(struct change *change, struct cluster_view *view) {
+/* Replaces change->view by the newer `view`, and takes ownership of it. Prints what has changed and what is
+ * still pending, so a user who interrupts the command knows where the change stands. */
+static void print_progress(struct membership_change *change, struct cluster_view *view) {
   struct bytes text = {0}, awaited = {0};
   cluster_text_changes(&change->view, view, &text);
   cluster_text_awaited(view, &awaited);
@@ -92,7 +92,7 @@ static void print_progress(struct change *change, struct cluster_view *view) {
 
 /* Waits until the number of voters equals the cluster's size. A failed request is retried, because the change
  * may demote the leader itself. */
-static bool wait_for_voters(struct client *client, struct change *change) {
+static bool wait_for_voters(struct client *client, struct membership_change *change) {
   const uint64_t begin_ms = clock_now_ms(), wait_ms = change->options->wait_ms;
   while (change->awaited.n > 0) {
     const bool has_no_candidate = !cluster_text_is_under_way(&change->view) && wait_ms > NO_CANDIDATE_WAIT_MS;
@@ -118,13 +118,13 @@ static bool change_members(struct client *client, const struct membership_option
                            change_precheck *precheck, const char *method, const char *path,
                            const char *json) {
   struct cluster_view view = {0};
-  struct change change = {.options = options};
+  struct membership_change change = {.options = options};
   struct bytes text = {0};
-  /* The view from before the change is the base for printing differences. */
+  /* Fetch the membership before the change, so that the differences can be printed afterwards. */
   const bool is_accepted = client_find_leader(client, &change.view) &&
                            precheck(client, options, &change.view, &text) &&
                            (text.n == 0 || options->yes || client_confirm(client, bytes_text(&text))) &&
-                           client_request_view(client, method, path, json, &view);
+                           client_request_cluster_view(client, method, path, json, &view);
   if (is_accepted) {
     text.n = 0;
     print_progress(&change, &view);
@@ -147,7 +147,7 @@ static bool change_members(struct client *client, const struct membership_option
 static bool precheck_removal(struct client *client, const struct membership_options *options,
                              const struct cluster_view *view, struct bytes *text) {
   const struct cluster_member *member = client_find_member(client, view, options->argument);
-  if (member == NULL) return !cluster_view_is_leaders(view); /* a follower may not know a new member yet */
+  if (member == NULL) return !cluster_view_is_leaders(view); /* only the leader knows all members for sure */
   if (member->leads)
     return client_fail(client, "%s is the leader. Transfer leadership first, with 'coracle lead'",
                        member->name);
@@ -165,7 +165,7 @@ static bool precheck_removal(struct client *client, const struct membership_opti
                member->contact == CLUSTER_CONTACT_UP ? "is running" : "may be running", remaining,
                remaining == 1 ? " is" : "s are");
   if (reachable <= remaining / 2)
-    bytes_append_string(text, "too few of them are reachable for a majority");
+    bytes_append_string(text, "too few of these voters are reachable to form a majority");
   else if (may_fail == 0)
     bytes_append_string(text, "none may fail");
   else
@@ -200,14 +200,14 @@ int remove_command(int argc, char **argv) {
   return client_run(&command, argc, argv, &(struct membership_options){0}, remove_member);
 }
 
-static bool read_size(const char *text, uint64_t *size) {
+static bool parse_cluster_size(const char *text, uint64_t *size) {
   return slice_to_u64(slice_of(text), size) && *size >= 1 && *size <= VOTERS_MAX;
 }
 
 static bool check_resize(const void *values, struct bytes *why) {
   const struct membership_options *options = values;
   uint64_t size;
-  if (read_size(options->argument, &size)) return true;
+  if (parse_cluster_size(options->argument, &size)) return true;
   options_show(options->argument, why);
   bytes_printf(why, " is not a number from 1 to %d", VOTERS_MAX);
   return false;
@@ -218,11 +218,11 @@ static bool precheck_resize(struct client *client, const struct membership_optio
   uint64_t size = 0, working = 0;
   (void)client;
   for (size_t i = 0; i < view->members_n; i++) working += view->members[i].counts;
-  if (!read_size(options->argument, &size) || size >= working) return true;
+  if (!parse_cluster_size(options->argument, &size) || size >= working) return true;
   const uint64_t demoted = working - size, may_fail = (size - 1) / 2;
   bytes_printf(text,
-               "This demotes %" PRIu64 " working voter%s. %" PRIu64 " may fail now, and %" PRIu64
-               " with a size of %" PRIu64 ".\n",
+               "This demotes %" PRIu64 " working voter%s. The cluster tolerates %" PRIu64
+               " voter failure(s) now, and would tolerate %" PRIu64 " with %" PRIu64 " voter(s).\n",
                demoted, demoted == 1 ? "" : "s", view->may_fail, may_fail, size);
   return true;
 }
@@ -231,7 +231,7 @@ static bool resize(struct client *client, const void *values) {
   const struct membership_options *options = values;
   uint64_t size = 0;
   char json[40];
-  (void)read_size(options->argument, &size); /* cannot fail: the argument was validated */
+  (void)parse_cluster_size(options->argument, &size); /* cannot fail: the argument was validated */
   snprintf(json, sizeof json, "{\"size\":%" PRIu64 "}", size);
   return change_members(client, options, precheck_resize, "PUT", "/v1/cluster/size", json);
 }
@@ -239,10 +239,11 @@ static bool resize(struct client *client, const void *values) {
 int resize_command(int argc, char **argv) {
   static const struct option_command command = {
       .name = "resize",
-      .summary = "Sets the number of voting members, from 1 to 16. The cluster accepts writes while more "
-                 "than half of the voters are up: with 3 or 4 voters one may fail, with 5 two. Further nodes "
-                 "are learners, which have all documents but no vote. Asks for confirmation if working "
-                 "voters would be demoted. Fails if the cluster would lose its majority.",
+      .summary =
+          "Sets the number of voting members, from 1 to 16. The cluster accepts writes while more than half "
+          "of the voters are up: 3 or 4 voters tolerate one failure, and 5 voters tolerate two. Further "
+          "nodes are learners, which have all documents but no vote. Asks for confirmation if working voters "
+          "would be demoted. Fails if the cluster would lose its majority.",
       OPTION_TABLE(CHANGE_OPTIONS),
       .argument = "N",
       .argument_offset = offsetof(struct membership_options, argument),

@@ -1,7 +1,7 @@
 /* The field `health` of GET /v1/cluster: a summary of the voters, and the problems that this node knows of.
  *
- * This is the only place that evaluates health. `coracle status` and the console print the result, and add
- * what only a client can know: which nodes it cannot reach, and how the nodes differ from each other.
+ * This is the only place that evaluates health. `coracle status` and the web console print the result, and
+ * add what only a client can know: which nodes it cannot reach, and how the nodes differ from each other.
  *
  * The leader knows the state of every member. Any other node knows only its own. A problem that both can see
  * has the same text on both, so that a client can drop the duplicate. The codes are public, and are listed in
@@ -12,26 +12,27 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define INFO "info"         /* the operator should know, but the cluster is healthy */
-#define WARNING "warning"   /* the cluster needs attention */
-#define CRITICAL "critical" /* writes fail; a node reports at most one such finding */
+#define INFO "info"         /* severity: worth knowing, but the cluster is healthy */
+#define WARNING "warning"   /* severity: the cluster needs attention */
+#define CRITICAL "critical" /* severity: writes fail; a node reports at most one such finding */
 
 enum {
-  TOKEN_NOTICE_DAYS = 14, /* a token is reported this long before it expires */
+  TOKEN_NOTICE_DAYS = 14, /* warn this many days before an access token expires */
   SECONDS_PER_DAY = 24 * 3600,
-  FINDING_BYTES_MAX = 2048, /* a longer text is truncated */
+  FINDING_BYTES_MAX = 2048, /* a longer finding message is truncated */
 };
 
-/* The reasons why a voter does not count towards `may_fail`. The codes are those of the field `why_not`. */
+/* The problems that make a voter unhealthy. `code` is what GET /v1/cluster shows in the field `why_not`. */
 static const struct {
   const char *code;
-  const char *in_summary; /* follows a number of voters */
-  const char *in_finding; /* follows "Node NAME" */
+  const char *in_summary; /* wording for the summary, after a number: "1 of them silent" */
+  const char *in_finding; /* wording for the finding, after "Node NAME" */
 } problems[] = {
     [API_VOTER_OUT_OF_CONTACT] = {"out_of_contact", "silent",
                                   "is out of contact with the leader. Start the node. If it is running, "
                                   "check its log, its secret file, and the network (UDP and TCP)."},
-    [API_VOTER_DISK_FULL] = {"disk_full", "with a full disk", "has a full disk. Free some space on it."},
+    [API_VOTER_DISK_FULL] = {"disk_full", "with a full disk",
+                             "has a full disk. Free some disk space on that node."},
     [API_VOTER_DISK_HANGS] = {"disk_hangs", "with a disk that hangs",
                               "has not completed a disk write for several seconds. Check its disk."},
     [API_VOTER_MEMORY_SHORT] = {"memory_short", "short of memory",
@@ -46,7 +47,7 @@ const char *health_problem_code(enum api_voter_state state) {
   return problems[state].code;
 }
 
-static const char *plural(uint64_t n) {
+static const char *plural_suffix(uint64_t n) {
   return n == 1 ? "" : "s";
 }
 
@@ -54,7 +55,7 @@ static const char *plural(uint64_t n) {
 static void append_summary(struct bytes *out, const struct api_view *view, uint32_t voters) {
   uint32_t unavailable = 0, silent = 0;
   if (view->has_cluster) bytes_printf(out, "size %" PRIu32 ", ", view->report.size);
-  bytes_printf(out, "%" PRIu32 " voter%s", voters, plural(voters));
+  bytes_printf(out, "%" PRIu32 " voter%s", voters, plural_suffix(voters));
   for (size_t state = API_VOTER_OUT_OF_CONTACT; state < sizeof problems / sizeof *problems; state++) {
     uint32_t n = 0;
     for (size_t i = 0; i < view->members_n; i++) n += view->members[i].voter_state == state;
@@ -69,9 +70,9 @@ static void append_summary(struct bytes *out, const struct api_view *view, uint3
   if (view->leader == NULL)
     bytes_append_string(out, "; no leader, so no writes");
   else if (!view->report.may_fail_known)
-    bytes_append_string(out, "; only the leader knows how many may fail");
+    bytes_append_string(out, "; only the leader knows how many voters may fail");
   else if (voters - silent <= voters / 2)
-    bytes_append_string(out, "; the others are not a majority");
+    bytes_append_string(out, "; the remaining voters are not a majority");
   else if (view->report.may_fail == 0)
     bytes_printf(out, "; none%s may fail", others);
   else
@@ -88,7 +89,7 @@ __attribute__((format(printf, 5, 6))) static void add_finding(struct bytes *out,
   va_start(arguments, format);
   vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
-  element_open(out);
+  array_begin_object(out);
   field_text(out, "code", code);
   field_text(out, "severity", severity);
   if (node != NULL) field_text(out, "node", node);
@@ -99,12 +100,12 @@ __attribute__((format(printf, 5, 6))) static void add_finding(struct bytes *out,
 static void add_member_findings(struct bytes *out, const struct api_view *view,
                                 const struct api_member *member, bool accepts_writes) {
   const char *name = member->name;
-  /* Only the leader sets voter_state, and only for voters. Learners and followers have problems too. */
+  /* voter_state is set only on the leader and only for voters, so check contact and disk directly first. */
   const enum api_voter_state state = member->up_known && !member->up    ? API_VOTER_OUT_OF_CONTACT
                                      : member->storage == STORAGE_FULL  ? API_VOTER_DISK_FULL
                                      : member->storage == STORAGE_HANGS ? API_VOTER_DISK_HANGS
                                                                         : member->voter_state;
-  /* Removing a member is a write, so that advice helps only while writes succeed. */
+  /* Suggest 'coracle remove' only while writes succeed, because removing a member is itself a write. */
   if (state == API_VOTER_OUT_OF_CONTACT && accepts_writes)
     add_finding(out, problems[state].code, WARNING, name,
                 "Node %s %s If it is permanently lost, run 'coracle remove %s'.", name,
@@ -117,19 +118,20 @@ static void add_member_findings(struct bytes *out, const struct api_view *view,
 
 static void add_size_finding(struct bytes *out, const struct api_view *view, uint32_t voters) {
   if (!view->has_cluster || voters == view->report.size) return;
-  char advice[80] = "A learner gets its vote when it has caught up.";
+  char advice[80] = "A learner becomes a voter when it has caught up with the leader.";
   if (view->members_n < view->report.size)
     snprintf(advice, sizeof advice, "Start %zu more node%s, or run 'coracle resize'.",
-             view->report.size - view->members_n, plural(view->report.size - view->members_n));
+             view->report.size - view->members_n, plural_suffix(view->report.size - view->members_n));
   const bool has_too_few = voters < view->report.size;
   add_finding(out, has_too_few ? "too_few_voters" : "too_many_voters", has_too_few ? WARNING : INFO, NULL,
-              "The cluster has %" PRIu32 " voter%s, but should have %" PRIu32 ". %s", voters, plural(voters),
-              view->report.size, has_too_few ? advice : "The leader turns the extra voters into learners.");
+              "The cluster has %" PRIu32 " voter%s, but should have %" PRIu32 ". %s", voters,
+              plural_suffix(voters), view->report.size,
+              has_too_few ? advice : "The leader will demote the extra voters to learners.");
 }
 
 /* Adds the findings that only this node can make, because they concern its options and its counters. */
-static void add_own_findings(struct bytes *out, const struct api_view *view,
-                             const struct health_facts *facts) {
+static void add_local_findings(struct bytes *out, const struct api_view *view,
+                               const struct health_facts *facts) {
   static const char *const permissions[RIGHTS_N] = {[RIGHT_WATCH] = "see the cluster's status",
                                                     [RIGHT_READ] = "read documents",
                                                     [RIGHT_WRITE] = "read and write documents",
@@ -138,8 +140,8 @@ static void add_own_findings(struct bytes *out, const struct api_view *view,
     add_finding(out, "secret_differs", WARNING, view->name,
                 "Node %s has dropped %" PRIu64 " datagram%s encrypted with a different secret. Give all "
                 "nodes the same secret file, and restart the nodes whose file you changed.",
-                view->name, view->report.undecrypted_n, plural(view->report.undecrypted_n));
-  /* The leader's own limit is reported as writes_refused. */
+                view->name, view->report.undecrypted_n, plural_suffix(view->report.undecrypted_n));
+  /* Check --max-data-bytes only on a follower. A leader over its limit already reports writes_refused. */
   if (view->role != CORACLE_RAFT_LEADER && facts->data_bytes_max > 0 &&
       facts->data_bytes > facts->data_bytes_max)
     add_finding(out, "data_limit_too_low", WARNING, view->name,
@@ -158,11 +160,11 @@ void health_append(struct bytes *out, const struct api_view *view, const struct 
   uint32_t voters = 0;
   for (size_t i = 0; i < view->members_n; i++) voters += view->members[i].voter;
   append_summary(&summary, view, voters);
-  field_open(out, "health", "{");
+  field_open_nested(out, "health", "{");
   field_string(out, "summary", slice_of_bytes(&summary));
   bytes_close(&summary);
 
-  field_open(out, "findings", "[");
+  field_open_nested(out, "findings", "[");
   if (facts->writes_refused != NULL)
     add_finding(out, "writes_refused", CRITICAL, NULL, "%s", facts->writes_refused);
   else if (view->leader == NULL)
@@ -173,11 +175,11 @@ void health_append(struct bytes *out, const struct api_view *view, const struct 
   add_size_finding(out, view, voters);
   if (view->report.handover_failure != NULL)
     add_finding(out, "handover_failed", INFO, view->name, "%s", view->report.handover_failure);
-  add_own_findings(out, view, facts);
+  add_local_findings(out, view, facts);
   const uint64_t days = (facts->token_expiry_s + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY;
   if (days > 0 && days <= TOKEN_NOTICE_DAYS)
     add_finding(out, "token_expires", INFO, NULL,
                 "A token expires within %" PRIu64 " day%s. Run 'coracle token list' to see which one.", days,
-                plural(days));
+                plural_suffix(days));
   bytes_append_string(out, "]}");
 }

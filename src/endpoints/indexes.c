@@ -6,7 +6,6 @@
 #include "api/access.h"
 #include "api/content.h"
 #include "api/job.h"
-#include "api/leader.h"
 #include "api/writes.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
@@ -14,7 +13,7 @@
 #include "write/index.h"
 #include "json/paths.h"
 
-bool index_path_check(struct exchange *x) {
+bool index_path_validate(struct exchange *x) {
   struct json_paths paths = {0};
   const struct slice member = x->id;
   if (index_member_is_valid(member))
@@ -28,8 +27,8 @@ bool index_path_check(struct exchange *x) {
   if (error == NULL) error = member.n > MEMBER_BYTES_MAX ? "is too long" : "has control characters";
   return reject_request(
       x, PROBLEM_INVALID_MEMBER,
-      "Cannot index the field \"%.*s\": the path %s. Valid paths are price, address.city or tags.0. For a "
-      "name with a dot, use a JSON pointer with %%2F for each slash, such as %%2Fa.b.",
+      "Cannot index the field \"%.*s\": the path %s. Examples of valid paths: price, address.city, tags.0. "
+      "If a field name contains a dot, use a JSON pointer with %%2F for each slash, such as %%2Fa.b.",
       (int)member.n, member.at, error);
 }
 
@@ -47,7 +46,7 @@ static void append_fields(struct bytes *out, struct slice name) {
 }
 
 static void append_index(struct bytes *out, const struct store_index *index) {
-  element_open(out);
+  array_begin_object(out);
   field_string(out, "collection", index->collection);
   field_string(out, "member", index->member);
   const char *state = index->is_ready ? "ready" : index->lacks_memory ? "memory_short" : "building";
@@ -89,16 +88,16 @@ enum api_action indexes_get(struct exchange *x) {
 
 /* ---- Declaring and removing indexes ----
  *
- * The job reads the store first. If there is nothing to change, it responds without writing a log entry,
- * which old nodes could not read. */
+ * A request first does a linearizable read. If there is nothing to change, it responds without writing a log
+ * entry, because nodes of old versions cannot read entries about indexes. */
 
 struct index_change {
   struct job job;
-  struct command command; /* points into `names` */
+  struct command command; /* the command to propose; its collection and field point into `names` */
   struct bytes names;     /* the collection name followed by the field path; owned */
 };
 
-/* The leader decides by its own memory. A node with less memory stops building the index by itself. */
+/* Checks that the index fits into the leader's memory. A follower with less memory stops building it. */
 static bool has_memory_for(const struct exchange *x, const struct command *command, struct error *error) {
   enum { MIB = 1024 * 1024 };
   uint64_t bytes;
@@ -144,7 +143,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   case STORE_NOT_FOUND:
     return respond_not_found(x);
   default:
-    outcome_error(of->store.outcome, NULL, &error);
+    outcome_to_error(of->store.outcome, NULL, &error);
     return respond_error(&x->response, &error);
   }
 }
@@ -155,9 +154,9 @@ static void release(struct job *job) {
   free(c);
 }
 
-static enum api_action begin(struct exchange *x, enum command_type type) {
+static enum api_action begin_index_change(struct exchange *x, enum command_type type) {
   static const struct job_type job_type = {job_step_read, result, release};
-  if (!preconditions_forbid(x, "An index has no ETag; leave If-Match and If-None-Match out."))
+  if (!preconditions_reject_any(x, "An index has no ETag; leave If-Match and If-None-Match out."))
     return API_RESPONDED;
   struct index_change *c = memory_zalloc(sizeof *c);
   bytes_append_slice(&c->names, x->collection);
@@ -169,9 +168,9 @@ static enum api_action begin(struct exchange *x, enum command_type type) {
 }
 
 enum api_action index_put(struct exchange *x) {
-  return begin(x, COMMAND_DECLARE_INDEX);
+  return begin_index_change(x, COMMAND_DECLARE_INDEX);
 }
 
 enum api_action index_delete(struct exchange *x) {
-  return begin(x, COMMAND_REMOVE_INDEX);
+  return begin_index_change(x, COMMAND_REMOVE_INDEX);
 }

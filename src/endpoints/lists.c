@@ -14,15 +14,15 @@
 
 enum {
   PAGE_BYTES_MAX = 2 * 1024 * 1024,                  /* a page ends early when it reaches this size */
-  ENTRY_UNITS = 64,                                  /* cost of finding one entry of a plain page */
+  ENTRY_UNITS = 64,                                  /* work charged per listed item, in bytes of JSON */
   LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32, /* longest URL that a node accepts */
 };
 
-static const struct slot_kind list_slots = {64, "filtered or sorted lists"};
+static const struct job_slot_kind list_slots = {64, "filtered or sorted lists"};
 
 static enum api_action selection_page(struct exchange *, const struct selection *);
 
-/* ---- Plain pages ---- */
+/* ---- Pages without filters, a sort order or an offset ---- */
 
 /* Writes the Link header (RFC 8288) for the path and query in `next`, and releases `next`. */
 static void write_link(const struct response *a, struct bytes *next) {
@@ -37,7 +37,7 @@ static void write_link(const struct response *a, struct bytes *next) {
 
 /* Links to the page after the entry `last`. The link repeats the consistency parameters, so that all pages
  * are read in the same way. */
-static void link_plain_page(struct exchange *x, struct slice last) {
+static void link_next_plain_page(struct exchange *x, struct slice last) {
   const struct consistency *wanted = &x->consistency;
   struct bytes link = {0};
   bytes_append_slice(&link, x->request->path);
@@ -53,11 +53,11 @@ static void link_plain_page(struct exchange *x, struct slice last) {
 }
 
 enum api_action collection_get(struct exchange *x) {
-  const struct listing *listing = listing_of(x);
+  const struct list_parameters *listing = list_parameters_of(x);
   if (listing != NULL) {
     const struct selection *s = &listing->selection;
     if (x->media == MEDIA_CSV) return csv_export(x, s);
-    if (!slot_take(x, &list_slots)) return API_RESPONDED;
+    if (!job_slot_acquire(x, &list_slots)) return API_RESPONDED;
     return x->media == MEDIA_NDJSON ? selection_export(x, s) : selection_page(x, s);
   }
   const uint64_t limit = list_limit(x);
@@ -79,7 +79,7 @@ enum api_action collection_get(struct exchange *x) {
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_header_u64(x->response.out, "X-Total-Count", store_count(store, x->collection));
   explain_plain_timing(x->response.out, n);
-  if (record != NULL) link_plain_page(x, last);
+  if (record != NULL) link_next_plain_page(x, last);
   response_end_json(&x->response, &body);
   return API_RESPONDED;
 }
@@ -94,7 +94,7 @@ enum api_action collections_get(struct exchange *x) {
                                     &name, &count);
   bytes_append_string(&body, "[");
   for (uint64_t n = 0; more && n < limit; n++) {
-    element_open(&body);
+    array_begin_object(&body);
     field_string(&body, "name", name);
     field_u64(&body, "count", count);
     bytes_append_string(&body, "}");
@@ -104,14 +104,14 @@ enum api_action collections_get(struct exchange *x) {
   }
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
-  if (more) link_plain_page(x, last);
+  if (more) link_next_plain_page(x, last);
   response_end_json(&x->response, &body);
   return API_RESPONDED;
 }
 
 /* ---- Pages with filters, a sort order or an offset ---- */
 
-struct page {
+struct page_job {
   struct job job;
   struct bytes head; /* of the answer, as of the view */
   struct scan scan;
@@ -123,7 +123,7 @@ struct page {
 };
 
 /* Returns false if the budget ran out. */
-static bool find_rows(struct page *p, size_t *budget) {
+static bool find_rows(struct page_job *p, size_t *budget) {
   const struct selection *s = p->scan.selection;
   for (;;) {
     const enum scan_result matching = scan_next(&p->scan, budget);
@@ -133,7 +133,7 @@ static bool find_rows(struct page *p, size_t *budget) {
   }
 }
 
-static bool write_rows(struct page *p, size_t *budget) {
+static bool write_rows(struct page_job *p, size_t *budget) {
   while (p->written_n < p->rows_n && (p->row.has_begun || p->body.n < PAGE_BYTES_MAX)) {
     if (*budget == 0) return false;
     if (!p->row.has_begun) bytes_append_string(&p->body, p->written_n == 0 ? "[" : ",");
@@ -146,7 +146,8 @@ static bool write_rows(struct page *p, size_t *budget) {
 }
 
 /* Links to the next page by a cursor, or by an offset if the cursor would make the URL too long. */
-static void link_next_page(const struct page *p, const struct listing *listing, const struct response *a) {
+static void link_next_page(const struct page_job *p, const struct list_parameters *listing,
+                           const struct response *a) {
   const struct selection *s = p->scan.selection;
   const uint64_t next = s->offset + p->written_n;
   const struct place *last = &p->rows[p->written_n - 1].place;
@@ -173,11 +174,11 @@ static void link_next_page(const struct page *p, const struct listing *listing, 
   write_link(a, &link);
 }
 
-static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
-  struct page *p = CONTAINER_OF(job, struct page, job);
+static enum api_action page_job_step(struct exchange *x, struct job *job, size_t *budget) {
+  struct page_job *p = CONTAINER_OF(job, struct page_job, job);
   const struct selection *s = p->scan.selection;
   struct bytes *out = x->response.out;
-  const struct listing *listing = listing_of(x);
+  const struct list_parameters *listing = list_parameters_of(x);
   job->bytes = scan_bytes(&p->scan) + (size_t)s->limit * sizeof *p->rows + p->body.capacity;
   if (!p->has_rows && !find_rows(p, budget)) return API_WORKING;
   p->has_rows = true;
@@ -193,7 +194,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 }
 
 static void release(struct job *job) {
-  struct page *p = CONTAINER_OF(job, struct page, job);
+  struct page_job *p = CONTAINER_OF(job, struct page_job, job);
   job_release_view(job->replica, scan_close(&p->scan));
   free(p->rows);
   bytes_close(&p->head);
@@ -202,10 +203,10 @@ static void release(struct job *job) {
 }
 
 static enum api_action selection_page(struct exchange *x, const struct selection *s) {
-  static const struct job_type type = {.step = step, .release = release};
+  static const struct job_type type = {.step = page_job_step, .release = release};
   const bool is_sorted = s->query.keys_n > 0;
   const uint64_t total = store_count(replica_store(x->replica), x->collection);
-  /* A sorted list keeps all documents up to the end of the page, unless the page is beyond the collection. */
+  /* Sorting keeps offset + limit documents in memory, or just one if the offset is past the end. */
   const uint64_t kept = s->offset < total ? s->offset + s->limit : 1;
   if (is_sorted && kept > SELECTION_SORTED_MAX)
     return respond_problem(
@@ -213,7 +214,7 @@ static enum api_action selection_page(struct exchange *x, const struct selection
         "Paging by offset reaches only the first %d documents of a sorted list, but this page ends at "
         "%" PRIu64 ". Follow the Link header from page to page, which has no such limit, or add filters.",
         SELECTION_SORTED_MAX, kept);
-  struct page *p = memory_zalloc(sizeof *p);
+  struct page_job *p = memory_zalloc(sizeof *p);
   p->rows = memory_alloc((size_t)s->limit * sizeof *p->rows);
   /* One match behind the page shows that there is a next page. */
   const struct scan_goal goal = {.first = kept + 1, .counts = !s->is_uncounted};

@@ -1,5 +1,5 @@
-/* The route table. The framework also derives 405 responses and the Allow header from it, and a test compares
- * it with openapi.json. Routes are searched in order, so the most frequent ones come first. */
+/* The route table. The 405 responses and the Allow header are also derived from it, and a test compares it
+ * with openapi.json. Routes are searched in order, so the most frequent ones come first. */
 #include "endpoints/routes.h"
 
 #include "api/parameters.h"
@@ -29,31 +29,32 @@ static const struct route routes[] = {
      TAKES(wait_parameters, expiry_parameters, patch_parameters),
      .body_types = TYPE_MERGE_PATCH ", application/json-patch+json, " TYPE_JSON},
     {PATH_DOCUMENT, HTTP_DELETE_, BY_WRITER, NEED_WRITE, document_delete, TAKES(wait_parameters),
-     .flags = ROUTE_IGNORES_BODY, .check = document_delete_check},
+     .flags = ROUTE_IGNORES_BODY, .check = document_delete_validate},
     {PATH_COLLECTIONS, HTTP_GET_, BY_READER, NEED_READ, collections_get,
      TAKES(READ_PARAMETERS, paging_parameters, backup_parameters), .produces = MEDIA_JSON | MEDIA_NDJSON},
     {PATH_COLLECTIONS, HTTP_POST_, BY_WRITER, NEED_WRITE, backup_post,
      TAKES(wait_parameters, restore_parameters), .body_types = API_STREAMED_TYPE},
     {PATH_COLLECTION, HTTP_GET_, BY_READER, NEED_READ, collection_get,
      TAKES(READ_PARAMETERS, paging_parameters, order_parameters, filter_parameters),
-     .produces = MEDIA_JSON | MEDIA_EXPORTS, .check = listing_check},
+     .produces = MEDIA_JSON | MEDIA_EXPORTS, .check = list_parse_parameters},
     {PATH_COLLECTION, HTTP_POST_, BY_WRITER, NEED_WRITE, document_post,
      TAKES(wait_parameters, expiry_parameters, import_parameters, csv_parameters),
-     .body_types = TYPE_JSON ", " API_STREAMED_TYPES, .check = document_post_check},
+     .body_types = TYPE_JSON ", " API_STREAMED_TYPES, .check = document_post_validate},
     {PATH_COLLECTION, HTTP_DELETE_, BY_WRITER, NEED_WRITE, collection_drop,
-     TAKES(wait_parameters, drop_parameters), .check = collection_drop_check},
+     TAKES(wait_parameters, drop_parameters), .check = collection_drop_validate},
 
     {PATH_INDEX, HTTP_GET_, BY_READER, NEED_READ, index_get, TAKES(READ_PARAMETERS), .produces = MEDIA_JSON,
-     .flags = ROUTE_ANY_ID, .check = index_path_check},
+     .flags = ROUTE_ANY_ID, .check = index_path_validate},
     {PATH_INDEX, HTTP_PUT_, BY_WRITER, NEED_WRITE, index_put, TAKES(wait_parameters), .flags = ROUTE_ANY_ID,
-     .check = index_path_check},
+     .check = index_path_validate},
     {PATH_INDEX, HTTP_DELETE_, BY_WRITER, NEED_WRITE, index_delete, TAKES(wait_parameters),
-     .flags = ROUTE_ANY_ID, .check = index_path_check},
+     .flags = ROUTE_ANY_ID, .check = index_path_validate},
     {"/v1/indexes", HTTP_GET_, BY_READER, NEED_READ, indexes_get, TAKES(READ_PARAMETERS),
      .produces = MEDIA_JSON},
     {"/v1/changes", HTTP_GET_, BY_ANY, NEED_READ, changes_get,
      TAKES(wait_parameters, changes_parameters, filter_parameters),
-     .produces = MEDIA_JSON | MEDIA_NDJSON | MEDIA_EVENTS, .flags = ROUTE_ENDLESS, .check = listing_check},
+     .produces = MEDIA_JSON | MEDIA_NDJSON | MEDIA_EVENTS, .flags = ROUTE_ENDLESS,
+     .check = list_parse_parameters},
 
     {"/", HTTP_GET_, BY_ANY, NEED_STATUS, root_get, .produces = MEDIA_JSON | MEDIA_PAGE},
     {"/page/{id}", HTTP_GET_, BY_ANY, NEED_NOTHING, page_file_get, .flags = ROUTE_FOR_BROWSERS},
@@ -64,13 +65,13 @@ static const struct route routes[] = {
     {"/openapi.json", HTTP_GET_, BY_ANY, NEED_NOTHING, openapi_get, .produces = MEDIA_JSON},
 
     {"/v1/cluster", HTTP_GET_, BY_ANY, NEED_STATUS, cluster_get, .produces = MEDIA_JSON,
-     .flags = ROUTE_ALL_COLLECTIONS, .respond_to_member = cluster_respond_to_member},
+     .flags = ROUTE_ALL_COLLECTIONS, .respond_to_member = respond_with_may_fail},
     {"/v1/cluster/events", HTTP_GET_, BY_ANY, NEED_WATCH, events_get, TAKES(events_parameters),
      .produces = MEDIA_JSON},
     {"/v1/cluster/members/{id}", HTTP_DELETE_, BY_LEADER, NEED_MANAGE, member_delete, TAKES(wait_parameters)},
-    {"/v1/cluster/size", HTTP_PUT_, BY_LEADER, NEED_MANAGE, size_put, TAKES(wait_parameters),
+    {"/v1/cluster/size", HTTP_PUT_, BY_LEADER, NEED_MANAGE, cluster_size_put, TAKES(wait_parameters),
      .body_types = TYPE_JSON},
-    {"/v1/cluster/leader", HTTP_POST_, BY_LEADER, NEED_MANAGE, leader_post, TAKES(wait_parameters),
+    {"/v1/cluster/leader", HTTP_POST_, BY_LEADER, NEED_MANAGE, leader_transfer_post, TAKES(wait_parameters),
      .body_types = TYPE_JSON},
 
     {PATH_TOKENS, HTTP_GET_, BY_READER, NEED_MANAGE, tokens_get, TAKES(READ_PARAMETERS),
@@ -90,7 +91,7 @@ static const struct route routes[] = {
     {PATH_TOKEN "/latter", HTTP_DELETE_, BY_WRITER, NEED_MANAGE, token_remove_latter, TAKES(wait_parameters),
      .flags = ROUTE_ALWAYS_AUDITED},
 
-    {"/v1/replication", HTTP_GET_, BY_ANY, NEED_NOTHING, replication_get, .flags = ROUTE_PLAIN_HTTP},
+    {"/v1/replication", HTTP_GET_, BY_ANY, NEED_NOTHING, replication_upgrade_get, .flags = ROUTE_PLAIN_HTTP},
     {"/v1/transactions", HTTP_POST_, BY_WRITER, NEED_WRITE, transaction_post, TAKES(wait_parameters),
      .body_types = TYPE_JSON, .flags = ROUTE_READS_FIRST},
 };

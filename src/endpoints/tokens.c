@@ -10,16 +10,12 @@
 #include "api/access.h"
 #include "api/content.h"
 #include "api/job.h"
-#include "api/leader.h"
 #include "api/parameters.h"
 #include "api/writes.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 
-enum {
-  ATTEMPTS_MAX = 8, /* while others change the same name */
-  COLLECTIONS_BYTES_MAX = GRANT_COLLECTIONS_MAX * (COLLECTION_BYTES_MAX + 2),
-};
+enum { ATTEMPTS_MAX = 8 }; /* while others change the same name */
 
 enum kind { TOKEN_ADDED, TOKEN_SET, TOKEN_RENEWED, TOKEN_REMOVED, FORMER_REMOVED, LATTER_REMOVED };
 
@@ -49,8 +45,8 @@ static void token_state_init(const struct api *api, void *state) {
 }
 
 static struct token_state *token_state_of(struct api *api) {
-  static const struct state_type type = {sizeof(struct token_state), token_state_init};
-  return api_state(api, &type);
+  static const struct endpoint_state_type type = {sizeof(struct token_state), token_state_init};
+  return api_endpoint_state(api, &type);
 }
 
 /* ---- Showing ---- */
@@ -58,14 +54,14 @@ static struct token_state *token_state_of(struct api *api) {
 /* Appends an entry without its closing brace. `record`: of the grant; NULL: there is none. */
 static void append_grant(struct bytes *out, const struct grant *grant, const struct store_record *record,
                          uint64_t clock_ms) {
-  const uint64_t expires_in = record != NULL ? expiry_left_s(record, clock_ms) : 0;
+  const uint64_t expires_in = record != NULL ? seconds_until_expiry(record, clock_ms) : 0;
   struct slice rest = slice_of_bytes(&grant->collections), pattern;
   bytes_append_string(out, "{");
   field_text(out, "name", grant->name);
   field_text(out, "may", right_name(grant->may));
   if (rest.n > 0) {
     field_name(out, "collections");
-    for (const char *separator = "["; names_next(&rest, &pattern); separator = ",") {
+    for (const char *separator = "["; collection_list_next(&rest, &pattern); separator = ",") {
       bytes_append_string(out, separator);
       json_append_string(out, pattern);
     }
@@ -121,7 +117,7 @@ static bool read_collections(struct slice value, bool is_patch, struct bytes *co
     if (!is_fine) break;
     pattern.n = 0;
     json_decode(element, &pattern);
-    is_fine = token_pattern_is_valid(slice_of_bytes(&pattern));
+    is_fine = collection_pattern_is_valid(slice_of_bytes(&pattern));
     if (collections->n > 0) bytes_append_string(collections, ",");
     bytes_append_slice(collections, slice_of_bytes(&pattern));
   }
@@ -132,8 +128,8 @@ static bool read_collections(struct slice value, bool is_patch, struct bytes *co
     return true;
   }
   return (is_fine && n > 0) ||
-         reject(error, "\"collections\" must list 1 to 64 collection names, or prefixes that end in *: "
-                       "[\"items\", \"carts-*\"]. null stands for all collections.");
+         reject(error, "\"collections\" must list 1 to 64 collection names, or prefixes that end in *, such "
+                       "as [\"items\", \"carts-*\"]. Use null for all collections.");
 }
 
 /* A token that was made elsewhere. */
@@ -143,21 +139,18 @@ static bool read_token(struct slice value, struct grant *wanted, struct error *e
   if (is_fine) json_decode(value, &token);
   const struct slice text = slice_of_bytes(&token);
   is_fine = is_fine && text.n >= HTTP_TOKEN_BYTES_MIN && text.n <= HTTP_TOKEN_BYTES_MAX &&
-            (!token_is_ours(text) || token_is_whole(text)); /* else a part of one */
-  for (size_t i = 0; i < text.n && is_fine; i++) {
-    const char c = text.at[i];
-    is_fine = c != '\0' && strchr(HTTP_TOKEN_CHARACTERS, c) != NULL;
-  }
+            (!token_has_prefix(text) || token_checksum_is_valid(text)); /* else a part of one */
+  for (size_t i = 0; i < text.n && is_fine; i++)
+    is_fine = text.at[i] != '\0' && strchr(HTTP_TOKEN_CHARACTERS, text.at[i]) != NULL;
   if (is_fine) {
     token_hash(text, wanted->tokens[0]);
     wanted->tokens_n = 1;
   }
   if (token.data != NULL) sodium_memzero(token.data, token.n);
   bytes_close(&token);
-  return is_fine ||
-         reject(error,
-                "A token that you supply must have 32 to 256 letters, digits and -._~+/=, without a line "
-                "break, or exactly 40 if it begins with cor_. Leave \"token\" out to have one generated.");
+  return is_fine || reject(error, "A token that you supply must have 32 to 256 letters, digits and -._~+/=, "
+                                  "without a line break. A token that begins with cor_ must have exactly 40 "
+                                  "characters. To have a token generated, leave the field \"token\" out.");
 }
 
 static bool read_right(struct slice value, enum right *may, struct error *error) {
@@ -202,7 +195,8 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
   }
   if (!is_fine) return false;
   if (has_rights && !c->has_right && !c->is_patch)
-    return reject(error, "Say what the token may do: {\"may\": \"read\"}, or watch, write, manage, nothing.");
+    return reject(error, "Say what the token may do in the field \"may\", as in {\"may\": \"read\"}. The "
+                         "values are nothing, watch, read, write and manage.");
   if (!c->is_patch && c->wanted.collections.n > 0 && c->wanted.may != RIGHT_READ &&
       c->wanted.may != RIGHT_WRITE)
     return reject(error, "Only the rights to read and to write can be limited to some collections; leave "
@@ -250,10 +244,11 @@ static bool set_rights(const struct token_change *c, struct grant *grant, struct
     bytes_append_slice(&grant->collections, slice_of_bytes(&c->wanted.collections));
   }
   if (grant->collections.n == 0 || (grant->may != RIGHT_WATCH && grant->may != RIGHT_MANAGE)) return true;
-  return error_set(error, PROBLEM_INVALID_TOKEN,
-                   "The right to %s cannot be limited to some collections. Send \"collections\": [\"*\"] "
-                   "with it, or grant the right to read or write instead.",
-                   right_name(grant->may));
+  return error_set(
+      error, PROBLEM_INVALID_TOKEN,
+      "The right to %s cannot be limited to some collections. To lift the token's limit, also send "
+      "\"collections\": [\"*\"]. To keep the limit, grant the right to read or write instead.",
+      right_name(grant->may));
 }
 
 /* Makes the record of now into that which is wanted. `grant` has the one of now, if there is one. */
@@ -287,16 +282,16 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
     break;
   case TOKEN_RENEWED:
     if (grant->tokens_n == GRANT_TOKENS_MAX)
-      return error_set(
-          error, PROBLEM_TOKEN_EXISTS,
-          "This token is already being renewed; revoke its old value first: 'coracle token renew %s --done'.",
-          wanted->name);
+      return error_set(error, PROBLEM_TOKEN_EXISTS,
+                       "This token is already being renewed. Finish that renewal first, which revokes the "
+                       "old token: 'coracle token renew %s --done'.",
+                       wanted->name);
     break;
   case FORMER_REMOVED:
   case LATTER_REMOVED:
     if (grant->tokens_n < GRANT_TOKENS_MAX)
       return error_set(error, PROBLEM_TOKEN_NOT_FOUND,
-                       "This token is not being renewed, so it has no second value to revoke.");
+                       "This token is not being renewed, so there is no renewal to finish or cancel.");
     if (c->kind == FORMER_REMOVED) memcpy(grant->tokens[0], grant->tokens[1], TOKEN_HASH_BYTES);
     grant->tokens_n = 1;
     return true;
@@ -306,7 +301,7 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
   if (wanted->tokens_n > 0) {
     if (grants_find(&x->api->grants, wanted->tokens[0]) != NULL || is_proposed(x->api, c))
       return error_set(error, PROBLEM_TOKEN_EXISTS,
-                       "This token value is already in use; supply a different one.");
+                       "The token that you supplied is already in use; supply a different token.");
     memcpy(grant->tokens[grant->tokens_n++], wanted->tokens[0], TOKEN_HASH_BYTES);
     /* A restore tells the newer token by this time, and the last leader's clock may have been ahead. */
     grant->made_ms = x->view->wall_ms > grant->made_ms ? x->view->wall_ms : grant->made_ms + 1;
@@ -330,7 +325,9 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
   bool is_fine = x->view->has_reserve || leader_can_write(x->view, &error);
   is_fine = is_fine && protocol_check(x, PROTOCOL_TOKENS, &error);
   if (is_fine && current != NULL && !grant_decode(store_record_body(current), &grant))
-    is_fine = reject(&error, "A newer version of Coracle has made this token; upgrade the leader.");
+    is_fine = reject(
+        &error,
+        "This token was created by a newer version of Coracle than the leader runs; upgrade the leader.");
   if (!is_fine || !change_grant(x, c, current != NULL, &grant, &error)) {
     bytes_close(&grant.collections);
     return respond_error(&x->response, &error);
@@ -383,7 +380,7 @@ static void make_token(struct api *api, struct token_change *c) {
   const uint64_t number = ++token_state_of(api)->created_n;
   crypto_generichash(random, sizeof random, (const uint8_t *)&number, sizeof number, api->token_key,
                      sizeof api->token_key);
-  token_write(random, c->token);
+  token_format(random, c->token);
   token_hash(slice_of(c->token), c->wanted.tokens[0]);
   c->wanted.tokens_n = 1;
   sodium_memzero(random, sizeof random);
@@ -396,10 +393,11 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
   struct error error;
   /* Proxies may give keys to PUT and DELETE, which can be sent twice anyway. */
   const bool makes_token = kind == TOKEN_ADDED || kind == TOKEN_RENEWED;
-  if (!preconditions_forbid(x, "A token has no ETag; leave If-Match and If-None-Match out.") ||
-      (makes_token && !idempotency_forbid(x, "Token requests do not support Idempotency-Key; leave it out.")))
+  if (!preconditions_reject_any(x, "A token has no ETag; leave If-Match and If-None-Match out.") ||
+      (makes_token &&
+       !idempotency_reject_key(x, "Token requests do not support Idempotency-Key; leave it out.")))
     return API_RESPONDED;
-  if ((object.n > 0 || kind == TOKEN_ADDED || kind == TOKEN_SET) && has_body && !body_require_json(x))
+  if ((object.n > 0 || kind == TOKEN_ADDED || kind == TOKEN_SET) && !body_require_json(x))
     return API_RESPONDED;
 
   struct token_change *c = memory_zalloc(sizeof *c);
@@ -419,7 +417,7 @@ static enum api_action begin(struct exchange *x, enum kind kind) {
     release(&c->job);
     return respond_error(&x->response, &error);
   }
-  if ((kind == TOKEN_ADDED || kind == TOKEN_RENEWED) && c->wanted.tokens_n == 0) make_token(x->api, c);
+  if (makes_token && c->wanted.tokens_n == 0) make_token(x->api, c);
   return job_begin(x, &c->job, &job_type);
 }
 

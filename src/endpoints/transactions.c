@@ -21,7 +21,7 @@
 #include "write/patch.h"
 
 enum {
-  OPERATION_UNITS = 1024, /* fixed cost of parsing one operation, in units of the budget */
+  OPERATION_UNITS = 1024, /* work charged for parsing one operation, in bytes of JSON */
   PATCH_WAIT_MS = 200,    /* longest single wait for another patch of the same document */
 };
 
@@ -31,40 +31,40 @@ struct operation {
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
 
-  bool is_patch;             /* if set, the command holds the client's condition, checked against `base` */
+  bool is_patch;             /* for a patch, `command` has the client's precondition, checked on `base` */
   enum json_patch_kind kind; /* merge patch or JSON patch */
   struct slice patch;        /* points into the request text */
   bool is_plain;             /* the patch was sent as plain application/json */
-  bool creates;              /* a missing document is treated as an empty one */
+  bool creates;              /* ?create=true: a missing document is patched as if it were {} */
   struct store_record *base; /* a reference to the document being patched, or NULL */
   uint64_t base_revision;    /* revision of `base` when the patch was proposed, or 0 */
-  struct list_link proposed; /* linked in bucket_of() while the proposal is pending */
+  struct list_link proposed; /* links the patch into the table of proposed, unapplied patches */
   struct bytes patched;      /* the document after the patch; owned */
 };
 
-enum awaited { AWAITED_READ, AWAITED_OTHER, AWAITED_OUTCOME };
+enum wait_reason { AWAITED_READ, AWAITED_OTHER, AWAITED_OUTCOME };
 
-struct change {
+struct transaction {
   struct job job;
   struct bytes text;       /* a copy of the request body; owned */
   bool is_transaction;     /* false for a PATCH, which has one operation */
   struct json_cursor left; /* the operations that are not parsed yet */
   bool is_parsed;          /* all operations are parsed */
-  enum awaited awaited;    /* which result from the replica comes next */
-  unsigned attempts;       /* number of rounds that ended in a conflict */
+  enum wait_reason awaited; /* what the job waits for: a read, another patch, or its own proposal */
+  unsigned attempts;        /* how often a conflicting write has forced the patches to be redone */
   size_t at;               /* index of the operation being patched */
   size_t patched_bytes;    /* total size of the documents patched so far */
   struct patcher patcher;  /* applies the patch of operation `at` */
   uint64_t deadline_ms;    /* the job waits for other patches of its documents until this time */
   size_t operations_n;
-  struct operation operations[]; /* one element for a PATCH, else COMMAND_TRANSACTION_MAX */
+  struct operation operations[]; /* room for one operation (PATCH) or COMMAND_TRANSACTION_MAX */
 };
 
 /* ---- Reading an operation of a transaction ----
  *
  *     {"method": "put", "path": "items/1", "if_match": "17", "expires_in": 30, "body": {...}} */
 
-enum field {
+enum operation_field {
   FIELD_METHOD,
   FIELD_PATH,
   FIELD_IF_MATCH,
@@ -81,7 +81,7 @@ static const char *const method_names[METHODS_N] = {"put", "post", "patch", "del
 static bool read_fields(struct slice value, struct slice fields[FIELDS_N], struct error *error) {
   static const char *const names[FIELDS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
                                               "\"if_none_match\"", "\"expires_in\"", "\"body\""};
-  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* if every character is escaped */
+  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* longest name, all in \u escapes */
   struct slice name, field;
   if (json_type(value) != JSON_OBJECT)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
@@ -92,16 +92,15 @@ static bool read_fields(struct slice value, struct slice fields[FIELDS_N], struc
     while (i < FIELDS_N && !json_strings_equal(name, slice_of(names[i]))) i++;
     if (i == FIELDS_N)
       return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                       "An operation has the unknown field %.*s; it can have method, path, if_match, "
-                       "if_none_match, expires_in and body.",
+                       "An operation has the unknown field %.*s; the valid fields are method, path, "
+                       "if_match, if_none_match, expires_in and body.",
                        (int)(name.n < 32 ? name.n : 32), name.at);
     fields[i] = field;
   }
   return true;
 }
 
-/* Percent-decodes one path segment. Returns false for an invalid escape, or a character that needs
- * escaping. */
+/* Percent-decodes one path segment. Returns false for an invalid escape, or an unescaped /, ? or #. */
 static bool decode_segment(struct slice segment, struct bytes *out) {
   for (size_t i = 0; i < segment.n; i++) {
     char c = segment.at[i];
@@ -139,7 +138,7 @@ static bool read_path(struct slice value, bool has_id, struct operation *op, str
     return error_set(
         error, PROBLEM_INVALID_TRANSACTION, "%s",
         has_id ? "The path of this operation must be COLLECTION/ID, escaped as in a URL, such as \"items/1\"."
-               : "The path of a post operation must be the collection alone, such as \"items\".");
+               : "The path of a post operation must be a collection name without an id, such as \"items\".");
   const struct slice names = slice_of_bytes(&op->names);
   op->command.collection = (struct slice){names.at, collection_bytes};
   if (has_id) op->command.id = (struct slice){names.at + collection_bytes, names.n - collection_bytes};
@@ -152,7 +151,7 @@ static bool read_path(struct slice value, bool has_id, struct operation *op, str
 
 static bool read_conditions(const struct slice fields[FIELDS_N], struct command *command,
                             struct error *error) {
-  static const enum field names[] = {FIELD_IF_MATCH, FIELD_IF_NONE_MATCH};
+  static const enum operation_field names[] = {FIELD_IF_MATCH, FIELD_IF_NONE_MATCH};
   struct bytes texts[2] = {{0}, {0}};
   struct slice values[2] = {{0}, {0}};
   for (size_t i = 0; i < 2; i++) {
@@ -167,9 +166,9 @@ static bool read_conditions(const struct slice fields[FIELDS_N], struct command 
   return wrong == NULL || error_set(error, PROBLEM_INVALID_PRECONDITION, "%s", wrong);
 }
 
-/* Returns false if the object is obviously another kind of patch, whose operators a merge patch would store
- * as fields. The error shows the correct request. `override_hint` explains what to do if those fields are
- * intended. */
+/* Returns false if the object is obviously not a merge patch, but a JSON patch operation or a MongoDB update.
+ * Merging would store its operators as fields. The error shows the correct request, and ends with
+ * `override_hint`, which tells the client what to do if it does mean such fields. */
 static bool is_merge_patch(struct slice patch, const char *override_hint, struct error *error) {
   enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
   static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
@@ -198,8 +197,8 @@ static bool is_merge_patch(struct slice patch, const char *override_hint, struct
     for (size_t u = 0; u < sizeof updates / sizeof *updates; u++)
       if (slice_is(name, updates[u].name))
         return error_set(error, PROBLEM_INVALID_PATCH,
-                         "%s is not an operator here, and would become a field of the document. Send %s. If "
-                         "you do mean a field of that name, %s.",
+                         "%s is not an operator in a merge patch, and would become a field of the document. "
+                         "Send %s. If you do mean a field of that name, %s.",
                          updates[u].name, updates[u].equivalent, override_hint);
   }
   if (!has_op || !has_path) return true;
@@ -223,12 +222,14 @@ static bool read_body(struct exchange *x, struct slice value, enum method method
     op->patch = value;
     op->kind = json_type(value) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
     if (json_type(value) == JSON_ARRAY) return true;
-    if (json_type(value) == JSON_OBJECT) return is_merge_patch(value, "add it with a JSON patch", error);
+    if (json_type(value) == JSON_OBJECT)
+      return is_merge_patch(value, "add the field with a JSON patch", error);
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "The body of a patch must be an object (a merge patch) or an array (a JSON patch).");
   }
   const struct slice id = method == METHOD_POST ? (struct slice){0} : op->command.id;
-  if (!new_document_take(x, value, document_find_id(value), op->command.collection, id, &op->document, error))
+  if (!new_document_prepare(x, value, document_find_id(value), op->command.collection, id, &op->document,
+                            error))
     return false;
   op->command.id = op->document.id;
   op->command.body = op->document.text;
@@ -262,9 +263,9 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
 
   const struct slice expires_in = fields[FIELD_EXPIRES_IN];
   if (expires_in.at != NULL && method == METHOD_DELETE)
-    return error_set(
-        error, PROBLEM_INVALID_TRANSACTION,
-        "A delete operation takes no expires_in. On a put, post or patch, it is " EXPIRES_IN_ALLOWED ".");
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "A delete operation takes no expires_in. On a put, post or patch, expires_in must "
+                     "be " EXPIRES_IN_ALLOWED ".");
   if (expires_in.at != NULL && !expiry_parse(expires_in, &command->lasts_ms))
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "expires_in is %.*s; it must be " EXPIRES_IN_ALLOWED ".",
@@ -272,7 +273,7 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
   return read_body(x, fields[FIELD_BODY], (enum method)method, op, error);
 }
 
-static bool are_on_one_document(const struct operation *a, const struct operation *b) {
+static bool target_same_document(const struct operation *a, const struct operation *b) {
   return slice_equal(a->command.id, b->command.id) &&
          slice_equal(a->command.collection, b->command.collection);
 }
@@ -280,7 +281,7 @@ static bool are_on_one_document(const struct operation *a, const struct operatio
 /* ---- Responses ---- */
 
 /* Responds with an error about an invalid operation, and gives its index in a transaction. */
-static enum api_action reject_operation(struct exchange *x, const struct change *c, size_t operation,
+static enum api_action reject_operation(struct exchange *x, const struct transaction *c, size_t operation,
                                         struct error *error) {
   if (c->is_transaction) {
     error->has_operation = true;
@@ -290,7 +291,7 @@ static enum api_action reject_operation(struct exchange *x, const struct change 
 }
 
 /* Responds to an operation that failed. A transaction gets 409, which embeds the operation's own problem. */
-static enum api_action fail_operation(struct exchange *x, const struct change *c, size_t operation,
+static enum api_action fail_operation(struct exchange *x, const struct transaction *c, size_t operation,
                                       struct error *error) {
   const struct response *a = &x->response;
   struct bytes body = {0}, inner = {0};
@@ -299,10 +300,11 @@ static enum api_action fail_operation(struct exchange *x, const struct change *c
   error_write(error, &inner);
   if (error->current != NULL) field_etag(&inner, error->current->revision);
   bytes_append_string(&inner, "}");
-  problem_open(&body, PROBLEM_TRANSACTION_FAILED,
-               "Operation %zu (the first is 0) failed, so no operation took effect. The field \"problem\" "
-               "has the reason.",
-               operation);
+  problem_begin_body(
+      &body, PROBLEM_TRANSACTION_FAILED,
+      "Operation %zu (the first is 0) failed, so no operation took effect. The field \"problem\" "
+      "has the reason.",
+      operation);
   field_u64(&body, "operation", operation);
   field_name(&body, "problem");
   bytes_append_slice(&body, slice_of_bytes(&inner));
@@ -311,10 +313,10 @@ static enum api_action fail_operation(struct exchange *x, const struct change *c
 }
 
 /* Responds with 413 when the documents do not fit into one log entry. */
-static enum api_action reject_size(struct exchange *x) {
+static enum api_action reject_too_large(struct exchange *x) {
   struct error error;
   error_set(&error, PROBLEM_TRANSACTION_TOO_LARGE,
-            "The documents of one transaction can have about %d bytes together; split it.",
+            "The documents of one transaction are limited to about %d bytes in total; split the transaction.",
             CORACLE_RAFT_ENTRY_BYTES_MAX);
   error.limit = CORACLE_RAFT_ENTRY_BYTES_MAX;
   return respond_error(&x->response, &error);
@@ -327,8 +329,8 @@ static void append_operation_result(struct bytes *body, const struct command *co
   percent_encode(&path, command->collection);
   bytes_append_string(&path, "/");
   percent_encode(&path, command->id);
-  element_open(body);
-  field_u64(body, "status", (uint64_t)outcome_status(done->outcome));
+  array_begin_object(body);
+  field_u64(body, "status", (uint64_t)outcome_http_status(done->outcome));
   field_string(body, "path", slice_of_bytes(&path));
   if (done->record != NULL) {
     field_etag(body, done->record->revision);
@@ -340,7 +342,7 @@ static void append_operation_result(struct bytes *body, const struct command *co
 }
 
 /* Responds when all operations have taken effect. */
-static enum api_action respond_success(struct exchange *x, const struct change *c,
+static enum api_action respond_success(struct exchange *x, const struct transaction *c,
                                        const struct store_result *result) {
   const struct response *a = &x->response;
   struct bytes body = {0};
@@ -370,41 +372,41 @@ static enum api_action respond_success(struct exchange *x, const struct change *
  * If several patches of one document are in the log at once, only the first succeeds, and the others must be
  * applied again. To avoid that wasted work, patches wait for each other on the leader. */
 
-/* Returns 0 for a missing document, since no document has that revision. */
+/* Returns the document's revision, or 0 if it is missing. No document has revision 0. */
 static uint64_t revision_of(const struct store_record *record) {
   return record != NULL ? record->revision : 0;
 }
 
 enum { PROPOSED_BUCKETS = 256 };
 
-static void buckets_init(const struct api *api, void *state) {
+static void patch_table_init(const struct api *api, void *state) {
   (void)api;
   for (size_t i = 0; i < PROPOSED_BUCKETS; i++) list_init((struct list *)state + i);
 }
 
-/* The node keeps all proposed patches in a hash table, by document. */
-static struct list *bucket_of(struct api *api, const struct operation *op) {
-  static const struct state_type type = {PROPOSED_BUCKETS * sizeof(struct list), buckets_init};
-  struct list *buckets = api_state(api, &type);
-  return &buckets[secret_hash(api, op->names.data, op->names.n) % PROPOSED_BUCKETS];
+/* Returns the bucket for the operation's document in the hash table of proposed, unapplied patches. */
+static struct list *patch_table_bucket(struct api *api, const struct operation *op) {
+  static const struct endpoint_state_type type = {PROPOSED_BUCKETS * sizeof(struct list), patch_table_init};
+  struct list *buckets = api_endpoint_state(api, &type);
+  return &buckets[api_keyed_hash(api, op->names.data, op->names.n) % PROPOSED_BUCKETS];
 }
 
-/* Returns true if a pending patch is based on the same revision of one of this job's documents. A patch based
- * on an older revision no longer matters, even if its request is still waiting for the result. */
-static bool has_to_wait(struct exchange *x, const struct change *c) {
+/* Returns true if another request has proposed a patch of the same revision of one of these documents, so
+ * that this one would conflict. A patch of an older revision cannot conflict any more, and is ignored. */
+static bool has_to_wait(struct exchange *x, const struct transaction *c) {
   for (size_t i = 0; i < c->operations_n; i++) {
     const struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
-    const struct list *bucket = bucket_of(x->api, op);
+    const struct list *bucket = patch_table_bucket(x->api, op);
     for (struct list_link *link = list_first(bucket); link != NULL; link = list_next(bucket, link)) {
       const struct operation *other = CONTAINER_OF(link, struct operation, proposed);
-      if (other->base_revision == revision_of(op->base) && are_on_one_document(other, op)) return true;
+      if (other->base_revision == revision_of(op->base) && target_same_document(other, op)) return true;
     }
   }
   return false;
 }
 
-static void forget_proposed(struct change *c) {
+static void unlink_proposed_patches(struct transaction *c) {
   for (size_t i = 0; i < c->operations_n; i++)
     if (list_is_linked(&c->operations[i].proposed)) list_remove(&c->operations[i].proposed);
 }
@@ -414,7 +416,7 @@ static void forget_proposed(struct change *c) {
  * One round applies all patches to the documents as of one revision. If any of them changes meanwhile, a new
  * round starts. */
 
-static void end_round(struct change *c) {
+static void end_attempt(struct transaction *c) {
   patcher_close(&c->patcher);
   for (size_t i = 0; i < c->operations_n; i++) {
     store_record_unref(c->operations[i].base);
@@ -423,9 +425,9 @@ static void end_round(struct change *c) {
 }
 
 /* Starts a round once the store is readable, by taking references to all documents that are to be patched. */
-static enum api_action begin_round(struct exchange *x, struct change *c) {
+static enum api_action begin_attempt(struct exchange *x, struct transaction *c) {
   if (c->operations[0].creates) idempotency_skip_lost_create(x);
-  if (replay_if_known(x)) return API_RESPONDED;
+  if (replay_if_key_known(x)) return API_RESPONDED;
   for (size_t i = 0; i < c->operations_n; i++) {
     struct operation *op = &c->operations[i];
     struct error error;
@@ -437,7 +439,7 @@ static enum api_action begin_round(struct exchange *x, struct change *c) {
       return fail_operation(x, c, i, &error);
     }
     if (!store_condition_holds(&op->command, base)) {
-      outcome_error(STORE_PRECONDITION_FAILED, base, &error);
+      outcome_to_error(STORE_PRECONDITION_FAILED, base, &error);
       return fail_operation(x, c, i, &error);
     }
     if (base != NULL) op->base = store_record_ref(base);
@@ -449,18 +451,18 @@ static enum api_action begin_round(struct exchange *x, struct change *c) {
 
 /* Starts a new round after a conflict. No new read is needed, because the store has already applied the
  * conflicting write. */
-static enum api_action try_again(struct exchange *x, struct change *c) {
-  end_round(c);
-  if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_round(x, c);
+static enum api_action retry_after_conflict(struct exchange *x, struct transaction *c) {
+  end_attempt(c);
+  if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_attempt(x, c);
   struct error error;
-  outcome_error(STORE_BASE_MOVED, NULL, &error);
+  outcome_to_error(STORE_BASE_MOVED, NULL, &error);
   return respond_error(&x->response, &error);
 }
 
-/* Returns the command to propose. A patch is conditional on its base being unchanged, or still missing.
- * Without expires_in it keeps the document's time to live. That is encoded only for documents that expire, so
- * that older nodes can still read all other commands. */
-static struct command command_of(const struct operation *op) {
+/* Returns the command to propose. A patch applies only if its document is unchanged, or still missing.
+ * Without expires_in, a patch keeps the document's time to live. The command says so only if the document
+ * does expire, because older nodes cannot read that flag. */
+static struct command operation_to_command(const struct operation *op) {
   struct command command = op->command;
   if (!op->is_patch) return command;
   if (op->base == NULL) {
@@ -474,7 +476,7 @@ static struct command command_of(const struct operation *op) {
   return command;
 }
 
-static enum api_action propose(struct exchange *x, struct change *c) {
+static enum api_action propose(struct exchange *x, struct transaction *c) {
   struct command operations[COMMAND_TRANSACTION_MAX];
   struct error error;
   uint64_t growth_bytes = 0;
@@ -482,14 +484,15 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     if (!protocol_check(x, command_protocol(&c->operations[i].command), &error))
       return reject_operation(x, c, i, &error);
   for (size_t i = 0; i < c->operations_n; i++) {
-    operations[i] = command_of(&c->operations[i]);
+    operations[i] = operation_to_command(&c->operations[i]);
     preconditions_adjust_delete(x, &operations[i]);
-    growth_bytes += writes_growth(x, &operations[i]);
+    growth_bytes += write_added_bytes(x, &operations[i]);
   }
   struct command transaction = {
       .type = COMMAND_TRANSACTION, .operations = operations, .operations_n = c->operations_n};
   idempotency_add_key(x, &transaction);
-  if (c->is_transaction && command_size(&transaction) > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_size(x);
+  if (c->is_transaction && command_size(&transaction) > CORACLE_RAFT_ENTRY_BYTES_MAX)
+    return reject_too_large(x);
   if (!writes_check_space(x, growth_bytes)) return API_RESPONDED;
 
   c->awaited = AWAITED_OUTCOME;
@@ -499,13 +502,13 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
     op->base_revision = revision_of(op->base);
-    list_append(bucket_of(x->api, op), &op->proposed);
+    list_append(patch_table_bucket(x->api, op), &op->proposed);
   }
-  end_round(c);
+  end_attempt(c);
   return action;
 }
 
-static bool base_has_changed(struct exchange *x, const struct change *c) {
+static bool base_has_changed(struct exchange *x, const struct transaction *c) {
   for (size_t i = 0; i < c->operations_n; i++) {
     const struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
@@ -516,7 +519,7 @@ static bool base_has_changed(struct exchange *x, const struct change *c) {
   return false;
 }
 
-/* A patch with many small values takes far more memory than its text. The factors were measured. */
+/* Estimates whether applying the patch fits in memory. The factors over the text size were measured. */
 static bool has_memory_for(const struct exchange *x, struct slice document, struct slice patch) {
   enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
   const struct measures *measures = x->view->measures;
@@ -526,18 +529,17 @@ static bool has_memory_for(const struct exchange *x, struct slice document, stru
          measures->memory_left_bytes / 2;
 }
 
-static enum api_action apply_patches(struct exchange *x, struct change *c, size_t *budget) {
+static enum api_action apply_patches(struct exchange *x, struct transaction *c, size_t *budget) {
   struct error error;
-  if (x->view->memory_full && !writes_check_space(x, 1))
-    return API_RESPONDED; /* applying a patch takes memory too */
-  if (base_has_changed(x, c)) return try_again(x, c);
+  if (x->view->memory_full && !writes_check_space(x, 1)) return API_RESPONDED; /* patching needs memory */
+  if (base_has_changed(x, c)) return retry_after_conflict(x, c);
   if (has_to_wait(x, c)) {
-    end_round(c);
+    end_attempt(c);
     if (x->view->now_ms >= c->deadline_ms)
       return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
                              "This patch waited too long for other patches of the same document, so nothing "
                              "has taken effect; try again.");
-    /* Wait for the next applied entry, but only briefly, because the other patch may end without one. */
+    /* Wait for the next applied entry, but only briefly: the other patch may fail and never be applied. */
     c->awaited = AWAITED_OTHER;
     return job_wait(x, &c->job, PATCH_WAIT_MS);
   }
@@ -559,15 +561,15 @@ static enum api_action apply_patches(struct exchange *x, struct change *c, size_
       return fail_operation(x, c, c->at, &error);
     op->command.body = slice_of_bytes(&op->patched);
     patcher_close(&c->patcher);
-    c->patched_bytes += op->command.body.n; /* bounded by the size of a log entry */
-    if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_size(x);
+    c->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
+    if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_too_large(x);
   }
   return propose(x, c);
 }
 
 /* ---- The job ---- */
 
-static enum api_action read_operations(struct exchange *x, struct change *c, size_t *budget) {
+static enum api_action read_operations(struct exchange *x, struct transaction *c, size_t *budget) {
   struct slice value;
   struct error error;
   bool has_patches = false;
@@ -575,11 +577,11 @@ static enum api_action read_operations(struct exchange *x, struct change *c, siz
     const size_t i = c->operations_n++;
     if (!read_operation(x, value, &c->operations[i], &error)) return reject_operation(x, c, i, &error);
     for (size_t other = 0; other < i; other++) {
-      if (!are_on_one_document(&c->operations[other], &c->operations[i])) continue;
-      error_set(
-          &error, PROBLEM_DUPLICATE_OPERATION,
-          "Operation %zu (the first is 0) targets the same document; combine the two operations into one.",
-          other);
+      if (!target_same_document(&c->operations[other], &c->operations[i])) continue;
+      error_set(&error, PROBLEM_DUPLICATE_OPERATION,
+                "Operation %zu (the first is 0) targets the same document as this operation; combine the two "
+                "operations into one.",
+                other);
       return reject_operation(x, c, i, &error);
     }
     budget_spend(budget, OPERATION_UNITS + value.n);
@@ -590,31 +592,32 @@ static enum api_action read_operations(struct exchange *x, struct change *c, siz
                            "A transaction must have 1 to %d operations.", COMMAND_TRANSACTION_MAX);
   c->is_parsed = true;
   for (size_t i = 0; i < c->operations_n; i++) has_patches = has_patches || c->operations[i].is_patch;
-  if (has_patches) return job_read(x, &c->job);
-  return replay_if_known(x) ? API_RESPONDED : propose(x, c);
+  if (has_patches) return job_await_read(x, &c->job);
+  return replay_if_key_known(x) ? API_RESPONDED : propose(x, c);
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
-  struct change *c = CONTAINER_OF(job, struct change, job);
+  struct transaction *c = CONTAINER_OF(job, struct transaction, job);
   const enum api_action action = c->is_parsed ? apply_patches(x, c, budget) : read_operations(x, c, budget);
-  /* Each patched document is also copied into the log and into the response. */
+  /* Patched documents count three times, because each is also copied into the log and into the response. */
   job->bytes = c->text.capacity + c->patcher.text_bytes + 3 * c->patched_bytes;
   return action;
 }
 
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *reply) {
-  struct change *c = CONTAINER_OF(job, struct change, job);
+  struct transaction *c = CONTAINER_OF(job, struct transaction, job);
   const struct store_result *stored = &reply->store;
   if (c->awaited != AWAITED_OUTCOME) {
     const bool may_read = reply->verdict == REPLICA_READABLE ||
                           (c->awaited == AWAITED_OTHER && reply->verdict == REPLICA_TOO_LATE);
-    return may_read ? begin_round(x, c) : job_reject_read(x, reply->verdict);
+    return may_read ? begin_attempt(x, c) : job_reject_read(x, reply->verdict);
   }
-  forget_proposed(c);
+  unlink_proposed_patches(c);
   if (reply->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, reply->verdict);
-  if (stored->outcome == STORE_EXISTS) return try_again(x, c); /* another write created it; patch that */
+  if (stored->outcome == STORE_EXISTS)
+    return retry_after_conflict(x, c); /* lost the race to create the document */
   if (replay_result(&x->response, x->call, stored)) return API_RESPONDED;
-  if (stored->outcome == STORE_BASE_MOVED) return try_again(x, c);
+  if (stored->outcome == STORE_BASE_MOVED) return retry_after_conflict(x, c);
   if (stored->outcome != STORE_REFUSED) return respond_success(x, c, stored);
 
   struct error error;
@@ -622,14 +625,14 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   enum store_outcome outcome = stored->failed_outcome;
   if (c->operations[stored->failed].command.type == COMMAND_DELETE)
     outcome = outcome_of_delete(x->call, outcome, current);
-  outcome_error(outcome, current, &error);
+  outcome_to_error(outcome, current, &error);
   return fail_operation(x, c, stored->failed, &error);
 }
 
 static void release(struct job *job) {
-  struct change *c = CONTAINER_OF(job, struct change, job);
-  forget_proposed(c);
-  end_round(c);
+  struct transaction *c = CONTAINER_OF(job, struct transaction, job);
+  unlink_proposed_patches(c);
+  end_attempt(c);
   for (size_t i = 0; i < c->operations_n; i++) {
     bytes_close(&c->operations[i].names);
     bytes_close(&c->operations[i].patched);
@@ -643,8 +646,8 @@ static void release(struct job *job) {
 
 static const struct job_type change_type = {step, result, release};
 
-static struct change *change_new(struct exchange *x, size_t operations_max) {
-  struct change *c = memory_zalloc(sizeof *c + operations_max * sizeof c->operations[0]);
+static struct transaction *transaction_new(struct exchange *x, size_t operations_max) {
+  struct transaction *c = memory_zalloc(sizeof *c + operations_max * sizeof c->operations[0]);
   bytes_append_slice(&c->text, json_trim(x->body));
   c->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
   return c;
@@ -656,7 +659,7 @@ const struct parameter patch_parameters[] = {
 };
 
 enum api_action document_patch(struct exchange *x) {
-  const bool creates = parameter_is(x, "create", "true");
+  const bool creates = parameter_equals(x, "create", "true");
   struct command command = {.type = COMMAND_PUT,
                             .condition = COMMAND_ALWAYS,
                             .collection = x->collection,
@@ -668,16 +671,16 @@ enum api_action document_patch(struct exchange *x) {
   /* Most clients send plain application/json for either kind of patch. An array is then taken as a JSON
    * patch, and an object as a merge patch, unless it is obviously something else. */
   const struct slice patch = json_trim(x->body);
-  const bool is_plain = content_is(x->request, "application/json");
-  const bool is_json_patch =
-      content_is(x->request, "application/json-patch+json") || (is_plain && json_type(patch) == JSON_ARRAY);
+  const bool is_plain = content_type_is_one_of(x->request, "application/json");
+  const bool is_json_patch = content_type_is_one_of(x->request, "application/json-patch+json") ||
+                             (is_plain && json_type(patch) == JSON_ARRAY);
   if (is_plain && json_type(patch) == JSON_OBJECT &&
       !is_merge_patch(patch, "send Content-Type: application/merge-patch+json", &error))
     return respond_error(&x->response, &error);
   if (!preconditions_of_write(x, &command) || !idempotency_begin(x, creates ? "create" : NULL))
     return API_RESPONDED;
 
-  struct change *c = change_new(x, 1);
+  struct transaction *c = transaction_new(x, 1);
   struct operation *op = &c->operations[0];
   bytes_append_slice(&op->names, x->collection);
   bytes_append_slice(&op->names, x->id);
@@ -694,7 +697,7 @@ enum api_action document_patch(struct exchange *x) {
   c->is_parsed = true;
   if (creates) idempotency_set_location(x, x->id, false);
   job_begin(x, &c->job, &change_type);
-  return job_read(x, &c->job);
+  return job_await_read(x, &c->job);
 }
 
 /* Finds the array of operations in the body, or rejects the request. */
@@ -713,11 +716,12 @@ static bool find_operations(struct exchange *x, struct slice text, struct slice 
 
 enum api_action transaction_post(struct exchange *x) {
   struct slice operations;
-  if (!preconditions_forbid(x, "A transaction takes no If-Match or If-None-Match header; use if_match and "
-                               "if_none_match in its operations.") ||
+  if (!preconditions_reject_any(x,
+                                "A transaction takes no If-Match or If-None-Match header; use if_match and "
+                                "if_none_match in its operations.") ||
       !body_require_json(x))
     return API_RESPONDED;
-  struct change *c = change_new(x, COMMAND_TRANSACTION_MAX);
+  struct transaction *c = transaction_new(x, COMMAND_TRANSACTION_MAX);
   c->is_transaction = true;
   if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_begin(x, NULL)) {
     release(&c->job);

@@ -48,8 +48,7 @@ struct slice document_with_id(const struct parsed_document *parsed, struct slice
     return slice_of_bytes(storage);
   }
   const struct slice rest = {object.at + 1, object.n - 1}; /* everything after the opening brace */
-  bytes_reserve(storage,
-                sizeof "\"id\":\"\"," + id.n + object.n); /* one allocation, unless the id has escapes */
+  bytes_reserve(storage, sizeof "\"id\":\"\"," + id.n + object.n); /* usually enough for the result */
   bytes_append_string(storage, "{\"id\":");
   append_id(storage, id, current);
   if (*json_trim(rest).at != '}') bytes_append_string(storage, ",");
@@ -57,8 +56,9 @@ struct slice document_with_id(const struct parsed_document *parsed, struct slice
   return slice_of_bytes(storage);
 }
 
-bool new_document_take(struct exchange *x, struct slice value, struct slice raw_id, struct slice collection,
-                       struct slice id, struct new_document *d, struct error *error) {
+bool new_document_prepare(struct exchange *x, struct slice value, struct slice raw_id,
+                          struct slice collection, struct slice id, struct new_document *d,
+                          struct error *error) {
   struct parsed_document parsed;
   bool has_valid_id = true;
   *d = (struct new_document){0};

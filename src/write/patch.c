@@ -7,14 +7,14 @@
 
 enum {
   PATCHERS_MAX = 16,             /* number of patches that a node applies at a time */
-  PATCH_SMALL_BYTES = 32 * 1024, /* only one of these patches may be larger, together with its document */
+  PATCH_SMALL_BYTES = 32 * 1024, /* only one patch at a time may exceed this, counting its document */
 };
 
-struct patch_load {
-  size_t open_n;  /* number of open patchers */
-  bool has_large; /* one of them exceeds PATCH_SMALL_BYTES */
+struct running_patches {
+  size_t open_n;  /* number of patches that are being applied */
+  bool has_large; /* one of those patches, with its document, exceeds PATCH_SMALL_BYTES */
 };
-static const struct state_type patch_load_type = {.bytes = sizeof(struct patch_load)};
+static const struct endpoint_state_type patch_load_type = {.bytes = sizeof(struct running_patches)};
 
 bool patcher_is_open(const struct patcher *p) {
   return p->patch != NULL;
@@ -22,7 +22,7 @@ bool patcher_is_open(const struct patcher *p) {
 
 bool patcher_open(struct patcher *p, struct api *api, enum json_patch_kind kind, struct slice document,
                   struct slice patch, size_t *budget) {
-  struct patch_load *load = api_state(api, &patch_load_type);
+  struct running_patches *load = api_endpoint_state(api, &patch_load_type);
   const bool is_large = document.n + patch.n > PATCH_SMALL_BYTES;
   if (load->open_n == PATCHERS_MAX || (is_large && load->has_large)) {
     *budget = 0; /* leaves the rest of this turn to the running patches */
@@ -40,7 +40,7 @@ bool patcher_open(struct patcher *p, struct api *api, enum json_patch_kind kind,
 
 void patcher_close(struct patcher *p) {
   if (!patcher_is_open(p)) return;
-  struct patch_load *load = api_state(p->api, &patch_load_type);
+  struct running_patches *load = api_endpoint_state(p->api, &patch_load_type);
   load->open_n--;
   if (p->text_bytes > PATCH_SMALL_BYTES) load->has_large = false;
   json_patch_free(p->patch);
@@ -56,7 +56,7 @@ enum json_patch_progress patcher_step(struct patcher *p, size_t *budget, struct 
     return progress;
   }
   enum problem problem = PROBLEM_PATCH_NOT_APPLICABLE; /* RFC 5789, 2.2: "unprocessable request" */
-  if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* "malformed patch document" */
+  if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* RFC 5789, 2.2: malformed patch */
   if (found.kind == JSON_PATCH_TEST_FAILED) problem = PROBLEM_PATCH_TEST_FAILED;
   if (found.kind == JSON_PATCH_OUT_OF_RANGE) problem = PROBLEM_INCREMENT_OUT_OF_RANGE;
   /* The client's text is truncated to these lengths, so that the rest of the message fits. */
@@ -93,8 +93,8 @@ bool patcher_result(const struct patcher *p, struct slice id, struct bytes *docu
   }
   bytes_close(&parsed.id);
   if (!keeps_id)
-    return error_set(
-        error, PROBLEM_PATCH_NOT_APPLICABLE,
-        "The patch would change the document's id; store a new document instead, and delete this one.");
+    return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
+                     "The patch would change the document's id; to change an id, store a new document and "
+                     "delete the old document.");
   return document->n <= p->api->document_bytes_max || error_set_too_large(error, p->api);
 }

@@ -1,12 +1,12 @@
-/* The certificate that a node shows to its clients, and its key. */
+/* The `coracle doctor` check of the TLS certificate and key that the node would use for HTTPS. */
 #include "cmd/doctor/doctor.h"
 
 #include "tls/tls.h"
 
 #include <time.h>
 
-/* Judges a certificate that a node can use. */
-static void judge(struct examination *e, const struct tls_identity *identity) {
+/* Reports whether a loaded certificate is valid now, expires soon, and matches the node's host name. */
+static void report_certificate(struct examination *e, const struct tls_identity *identity) {
   static const char check[] = "certificate";
   const struct place *reached = e->advertise != NULL ? e->advertise : e->http;
   const int64_t now = time(NULL), from = tls_identity_from(identity), until = tls_identity_until(identity);
@@ -31,7 +31,8 @@ static void judge(struct examination *e, const struct tls_identity *identity) {
                  e->tls_cert, tls_date(until, date));
   if (place_is_for_others(reached) && !tls_identity_is_for(identity, reached->host))
     findings_add(&e->findings, VERDICT_WRONG, check,
-                 "Get a certificate for that name, or pass --advertise with a name from the certificate.",
+                 "Get a certificate for the node's advertised host name, or pass --advertise with a name "
+                 "from the certificate.",
                  "%s is not valid for %s, the name by which others reach this node (%s), so clients will "
                  "reject the node",
                  e->tls_cert, reached->host, reached->option);
@@ -45,7 +46,7 @@ void check_certificate(struct examination *e) {
   if (e->tls_cert == NULL) return;
   struct tls_identity *identity = tls_identity_read(e->tls_cert, e->tls_key, why);
   if (identity != NULL)
-    judge(e, identity);
+    report_certificate(e, identity);
   else
     findings_add(&e->findings, VERDICT_WRONG, "certificate", NULL, "%s", why);
   tls_identity_free(identity);

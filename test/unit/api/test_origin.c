@@ -308,11 +308,12 @@ static void a_refused_page_is_warned_of_once(void **state) {
   struct client c;
   open_at(&c, true, NULL);
   assert_warned(&c, NULL, FROM(ALLOWED),
-                " of " ALLOWED " was refused: to let it in, start each node with --cors-origin " ALLOWED);
+                " of " ALLOWED
+                " was refused: to allow this origin (CORS), start each node with --cors-origin " ALLOWED);
   assert_warned(&c, NULL, FROM(ALLOWED), NULL);
   assert_warned(&c, NULL, FROM("http://[::1]:3000"), "--cors-origin http://[::1]:3000");
   assert_warned(&c, NULL, FROM("null"), "--cors-origin '*'");
-  assert_warned(&c, "db.example:8001", "", "the host db.example was refused");
+  assert_warned(&c, "db.example:8001", "", "the Host header db.example was refused");
   assert_warned(&c, "db.example", FROM(ALLOWED), NULL);
   assert_warned(&c, NULL, FROM(ALLOWED), NULL);
   /* No browser sends these. */
@@ -325,7 +326,7 @@ static void a_refused_page_is_warned_of_once(void **state) {
   client_close(&c);
   open_at(&c, true, "https://other.example");
   assert_warned(&c, NULL, FROM(ALLOWED),
-                " of " ALLOWED " was refused: to let it in, add it to --cors-origin");
+                " of " ALLOWED " was refused: to allow this origin (CORS), add it to --cors-origin");
   client_close(&c);
 }
 
@@ -452,13 +453,13 @@ static void what_is_no_request_tells_it_too(void **state) {
   struct client c;
   http_request_add_header(&head, (struct http_field){slice_of("origin"), slice_of(ALLOWED)});
   open_at(&c, true, ALLOWED);
-  api_malformed(c.api, &c.view, &head, &error, &c.answer);
+  api_reject_malformed(c.api, &c.view, &head, &error, &c.answer);
   read_answer(&c);
   assert_problem(&c, 413, "document_too_large");
   assert_header(&c, "Access-Control-Allow-Origin", ALLOWED);
   c.answer.n = 0;
   head.headers_n = 0;
-  api_malformed(c.api, &c.view, &head, &error, &c.answer);
+  api_reject_malformed(c.api, &c.view, &head, &error, &c.answer);
   read_answer(&c);
   assert_header(&c, "Access-Control-Allow-Origin", NULL);
   assert_header(&c, "Vary", "Origin");
@@ -510,7 +511,7 @@ static void origins_are_taken_as_browsers_send_them(void **state) {
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     char headers[128];
     struct client c;
-    assert_null(api_origins_fault(rows[i].option));
+    assert_null(api_origins_validate(rows[i].option));
     open_at(&c, true, rows[i].option);
     snprintf(headers, sizeof headers, "Origin: %s\r\n", rows[i].sent);
     ask(&c, "GET", ITEMS, headers, NULL);
@@ -553,9 +554,9 @@ static void a_list_of_origins_is_checked(void **state) {
       "http://[::1",
       "http://::1",
   };
-  for (size_t i = 0; i < sizeof good / sizeof *good; i++) assert_null(api_origins_fault(good[i]));
+  for (size_t i = 0; i < sizeof good / sizeof *good; i++) assert_null(api_origins_validate(good[i]));
   for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
-    if (api_origins_fault(bad[i]) == NULL) fail_msg("'%s' is taken", bad[i]);
+    if (api_origins_validate(bad[i]) == NULL) fail_msg("'%s' is taken", bad[i]);
 }
 
 UNIT(origin) {
