@@ -78,7 +78,7 @@ bool body_require_json(struct exchange *x) {
   }
   if (syntax.fault == JSON_FINE) return true;
   body_syntax_error(&syntax, &error);
-  error.offset += x->request->body.n - x->body.n; /* the client's offset includes the byte order mark */
+  error.offset += x->request->body.n - x->body.n; /* the reported offset must count the byte order mark */
   body_reject(x, &error);
   return false;
 }

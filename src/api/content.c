@@ -14,7 +14,7 @@ struct slice header_split_off(struct slice *rest, char separator) {
     if (s.at[n] == '"') is_quoted = !is_quoted;
     if (s.at[n] == '\\' && is_quoted) n++;
   }
-  if (n > s.n) n = s.n; /* the text ended with a backslash */
+  if (n > s.n) n = s.n; /* a final backslash made n skip past the end */
   const size_t taken = n < s.n ? n + 1 : n;
   *rest = (struct slice){s.at + taken, s.n - taken};
   return http_trim((struct slice){s.at, n});
@@ -58,14 +58,15 @@ bool prefers_minimal(const struct http_request *request) {
 static const struct {
   enum media media;
   const char *name;
-  bool is_fallback; /* chosen only if no other type is acceptable, whatever its q value */
+  bool is_fallback; /* has a lower priority than every other acceptable type, whatever its q value */
 } media_types[] = {
     {MEDIA_JSON, "application/json", false},
     {MEDIA_NDJSON, API_STREAMED_TYPE, false},
     {MEDIA_CSV, "text/csv", true}, /* clients that accept both CSV and JSON expect JSON */
     {MEDIA_TEXT, "text/plain", false},
     {MEDIA_EVENTS, "text/event-stream", false},
-    /* Only browsers ask for application/xhtml+xml. Java and others list text/html first, but want JSON. */
+    /* Only browsers ask for application/xhtml+xml, so it selects an HTML page. text/html is only a fallback,
+     * because Java and other clients list it first although they want JSON. */
     {MEDIA_PAGE, "application/xhtml+xml", false},
     {MEDIA_PAGE, "text/html", true},
 };
@@ -88,7 +89,7 @@ struct accept_preference {
 };
 
 static enum media_match match_media_range(struct slice range, const char *name) {
-  const size_t type_n = (size_t)(strchr(name, '/') - name) + 1; /* length of "TYPE/", with the slash */
+  const size_t type_n = (size_t)(strchr(name, '/') - name) + 1;
   if (slice_is(range, "*/*")) return MATCH_ANY;
   if (slice_is_caseless(range, name)) return MATCH_EXACT;
   const bool whole_type = range.n == type_n + 1 && range.at[type_n] == '*';
@@ -213,7 +214,7 @@ bool content_type_is_one_of(const struct http_request *request, const char *type
 }
 
 void request_append_url(const struct exchange *x, struct bytes *out) {
-  const struct slice authority = http_request_header(x->request, HTTP_HOST); /* HTTP/1.0 may have none */
+  const struct slice authority = http_request_header(x->request, HTTP_HOST); /* HTTP/1.0 may omit Host */
   struct bytes url = {0};
   bytes_append_string(&url, api_scheme(x->call->by_https));
   bytes_append_slice(&url, authority.n > 0 ? authority : slice_of(x->api->http_text));
@@ -239,7 +240,7 @@ void request_append_upload_command(const struct exchange *x, const char *type, s
   request_append_url(x, out);
 }
 
-/* Unsupported media types that clients use for files of many documents. The error explains how to import. */
+/* Unsupported media types of files with many documents. For these, the 415 error explains how to import. */
 static const char line_types[] =
     "application/ndjson, application/jsonl, application/x-jsonl, application/jsonlines, "
     "application/x-ldjson, application/x-jsonlines, text/x-ndjson, text/jsonl";
@@ -247,7 +248,7 @@ static const char table_types[] = "application/csv, application/vnd.ms-excel, te
                                   "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet, "
                                   "application/vnd.oasis.opendocument.spreadsheet";
 
-/* Appends advice for a body of the wrong media type. The usual cause is `curl -d`, which declares a form. */
+/* Appends advice to a 415 error. The usual cause is `curl -d`, which sends the Content-Type of a form. */
 static void append_upload_advice(const struct exchange *x, struct bytes *out) {
   const struct http_request *request = x->request;
   const struct slice accepted = slice_of(x->route->body_types);

@@ -1,4 +1,4 @@
-/* The content of requests: header values, media types, and JSON bodies. */
+/* Declares functions that parse header values, choose media types, and validate JSON request bodies. */
 #ifndef CORACLE_API_CONTENT_H
 #define CORACLE_API_CONTENT_H
 
@@ -13,13 +13,12 @@ struct slice header_split_off(struct slice *rest, char separator);
 bool header_next_item(struct slice *list, struct slice *item);
 /* Returns true if a comma-separated list without quoted strings has the item, ignoring case. */
 bool header_has_item(struct slice list, struct slice item);
-/* Returns true if the client sent Prefer: return=minimal (RFC 7240). */
 bool prefers_minimal(const struct http_request *);
 
 /* ---- Media types: content.c ---- */
 
 const char *media_name(enum media);
-/* Returns the media type in the bit set `produced` that the Accept header prefers, or 0 if it allows none. */
+/* Returns the type that Accept prefers among the enum media bits in `produced`, or 0 if it allows none. */
 enum media preferred_media(const struct http_request *, unsigned produced);
 /* Sets x->media to the best type that the route produces, or rejects the request with 406. */
 bool content_negotiate(struct exchange *);
@@ -38,15 +37,14 @@ void request_append_upload_command(const struct exchange *, const char *type, st
 
 /* ---- JSON bodies: body.c ---- */
 
-enum { BODY_SMALL_BYTES = 16 * 1024 }; /* a longer text is validated over several turns of the event loop */
+enum { BODY_SMALL_BYTES = 16 * 1024 }; /* larger bodies are validated over several event loop turns */
 
 /* Returns the text without a leading byte order mark (RFC 8259, 8.1). */
 struct slice body_text(struct slice sent);
 /* Validates JSON text, and returns the raw value of its "id" field; .at is NULL if it has none. */
 struct slice body_check(const struct api *, struct slice text, struct json_error *);
-/* Like body_check(), but validates a long text in steps. json_checker_found() then returns the "id" field. */
+/* Starts validating a long JSON text in steps. At the end, json_checker_found() returns its "id" field. */
 struct json_checker *body_checker_new(const struct api *, struct slice text);
-/* Turns a JSON syntax error into an error for the client. */
 void body_syntax_error(const struct json_error *, struct error *);
 /* Rejects the request unless its body is valid JSON. Sets x->body_id. */
 bool body_require_json(struct exchange *);

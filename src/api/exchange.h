@@ -1,5 +1,5 @@
-/* The state that request handling (api/) and the endpoints share: struct api for the node, and struct
- * exchange for one request.
+/* Defines the state that api/ shares with the endpoints. struct api holds the state of the whole node, and
+ * struct exchange holds that of one request.
  *
  * By convention, a function that takes an exchange and returns false or API_RESPONDED has already written the
  * response. A function that takes a struct error only fills that in, and its caller responds. */
@@ -19,11 +19,11 @@ enum {
   IN_FLIGHT_BUCKETS = 1024,
   WARNING_BYTES_MAX = 480,
   WARNINGS_PER_HOUR = 16,
-  WAIT_DEFAULT_MS = 5000, /* how long a request waits for a leader or a read, without ?wait_ms= */
+  WAIT_DEFAULT_MS = 5000, /* the default of ?wait_ms=, the time limit for waiting for a leader or a read */
 };
 
 struct origins {
-  struct bytes text; /* the origins in the form that browsers send, each followed by a NUL; owned */
+  struct bytes text; /* the allowed CORS origins, as browsers send them, each ending in NUL; owned */
   bool any;          /* --cors-origin is "*", which allows every origin */
 };
 
@@ -35,7 +35,6 @@ struct logged_warnings {
   char text[WARNING_BYTES_MAX]; /* the most recent warning */
 };
 
-/* Caches the text of the Date header for one second. */
 struct date_cache {
   time_t s;
   char text[sizeof "Sun, 06 Nov 1994 08:49:37 GMT" + 8]; /* empty before the first response */
@@ -57,26 +56,26 @@ struct api {
   uint64_t level;
   struct origins origins;
 
-  char token[TOKEN_DIGITS + 1];                /* hex of the token that other nodes must send to this one */
+  char token[TOKEN_DIGITS + 1];                /* the hex token that other nodes must send to this node */
   uint8_t proof_keys[2][HTTP_PROOF_KEY_BYTES]; /* keys to verify that a client knows a cluster secret */
   uint8_t token_key[HTTP_PROOF_KEY_BYTES];     /* the key from which new access tokens are derived */
   uint8_t secret[API_SECRET_BYTES];            /* this process's random key for hash tables */
   struct grants grants;
   struct nonces nonces;
-  bool has_logged_open;   /* the warning that other hosts need no token has been logged */
+  bool has_logged_open;   /* api_is_unprotected() is true, and a warning about that was logged */
   uint64_t rejected_n[3]; /* numbers of TOKEN_NEEDED, NOT_ALLOWED and TOO_MANY_REQUESTS responses */
   struct logged_warnings warnings;
   char notice[WARNING_BYTES_MAX]; /* the most recent audit log message */
   struct date_cache date;
-  uint64_t leader_seen_ms;                  /* when a leader was last known, or else when the node started */
+  uint64_t leader_seen_ms;                  /* the last time a leader was known; initially the start time */
   struct watchers *watchers;                /* the requests that wait for documents to change; owned */
   struct list in_flight[IN_FLIGHT_BUCKETS]; /* running requests, hashed by their idempotency key */
-  struct list slots;                        /* concurrency slots that running jobs hold, oldest first */
-  struct list displaced;                    /* concurrency slots that were revoked; their jobs must end */
-  struct state *states;                     /* the endpoints' own state, see api_endpoint_state(); owned */
+  struct list slots;                        /* one entry per running job of a limited kind, oldest first */
+  struct list displaced;                    /* entries evicted from `slots`; their jobs must be ended */
+  struct state *states;                     /* the objects that api_endpoint_state() created; owned */
 };
 
-/* Describes node-wide state that an endpoint keeps between requests. Its address is the lookup key. */
+/* Describes state that an endpoint keeps between requests. Its address identifies that state. */
 struct endpoint_state_type {
   size_t bytes;
   void (*init)(const struct api *, void *state); /* optional; the state starts as all zero */
@@ -100,16 +99,16 @@ struct request_attachment {
 
 /* How current the store must be for a read, according to the query parameters. */
 struct consistency {
-  bool stale;            /* ?consistency=stale: this node's own state is good enough */
+  bool stale;            /* ?consistency=stale: read local data without asking the leader */
   bool bounded;          /* ?max_stale_ms= was given */
   uint64_t stale_ms_max; /* the value of ?max_stale_ms= */
   uint64_t min_revision; /* the value of ?min_revision=, or 0 */
   uint64_t wait_ms;      /* the value of ?wait_ms=, or WAIT_DEFAULT_MS */
-  bool has_wait_ms;      /* ?wait_ms= was given: wait for a leader even during a long outage */
+  bool has_wait_ms;      /* ?wait_ms= was given, so the request waits even if the leader is long gone */
 };
 
-/* One HTTP request and its response, as an endpoint sees them. A long-running request (job.h) gets a new
- * exchange for each step, in which only the fields up to `waiter` are set. */
+/* One HTTP request and its response, as an endpoint sees them. A request that runs in several steps (job.h)
+ * gets a new exchange for each step. In such an exchange, only the fields up to `waiter` are set. */
 struct exchange {
   struct response response;
   struct api *api;
@@ -119,14 +118,14 @@ struct exchange {
   const struct route *route;
   void *waiter; /* identifies the request to the replica, which returns it with each result */
   const struct http_request *request;
-  const struct api_arrival *arrival; /* when and how the request arrived; all zero after a wait */
+  const struct api_arrival *arrival; /* when and how the request arrived; zeroed when it is resumed */
   struct slice collection;           /* the collection in the path; .at is NULL if the route has none */
   struct slice id;                   /* the id in the path; .at is NULL if the route has none */
   struct slice body;                 /* the request body without a byte order mark */
-  const struct json_error *checked;  /* the result of validating a large body; NULL for a small body */
+  const struct json_error *checked;  /* a large body's JSON validation result; NULL for a small body */
   struct slice body_id;              /* the body's "id" field; set by body_require_json() */
   struct consistency consistency;
-  enum media media; /* the media type that was chosen for the response */
+  enum media media;
 };
 
 /* Returns an exchange in which only the fields up to `waiter` are set. Its `request` is NULL. */

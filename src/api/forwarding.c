@@ -17,7 +17,7 @@ bool leader_can_write(const struct api_view *view, struct error *error) {
                : error_set(error, PROBLEM_NO_LEADER, "%s", view->no_leader_reason);
   if (view->writes_stopped != NULL)
     return error_set(error, PROBLEM_WRITES_STOPPED, "%s", view->writes_stopped);
-  /* Report a full disk first, since it may be the reason why no entry of this term is committed. */
+  /* Check for a full disk before the next check, because a full disk can keep a leader from committing. */
   if (view->disk_full != NULL) return error_set(error, PROBLEM_DISK_FULL, "%s", view->disk_full);
   /* A new leader may serve only after committing an entry of its own term. Until then it does not know which
    * earlier entries are committed (Raft dissertation, section 6.4). */
@@ -28,7 +28,7 @@ bool leader_can_write(const struct api_view *view, struct error *error) {
 
 /* ---- No leader ---- */
 
-/* Adds the fields "leader" and "term" to a problem, and ends the response. */
+/* Adds the fields "leader" and "term" to the JSON error in `body`, and ends the response. */
 static void end_problem_with_leader(const struct response *r, struct bytes *body) {
   field_leader(body, r->view);
   field_u64(body, "term", r->view->term);
@@ -80,17 +80,17 @@ enum api_action respond_outcome_unknown(const struct response *r) {
 
 /* ---- Redirecting, forwarding or rejecting a write on a follower ---- */
 
-/* Returns true if the client can probably follow a redirect to the leader's own address. A client behind a
- * proxy or a published port can reach only one node. A proxy that adds no headers usually shows itself by
- * using HTTP/1.0, or by a foreign name in Host. Web pages are recognised by Origin. */
+/* Returns true if the client can probably follow a redirect to the leader's own address. Web pages, which
+ * send Origin, cannot. Nor can a client behind a proxy or a port mapping, which reaches only one node. A
+ * proxy that adds no headers is usually detected because it uses HTTP/1.0, or a Host other than this node. */
 static bool can_follow_redirect(const struct exchange *x) {
   const struct http_request *request = x->request;
   if (http_request_is_of_proxy(request) || http_request_header(request, HTTP_ORIGIN).at != NULL) return false;
   /* Do not redirect between HTTP and HTTPS. A plain HTTP client may not trust the leader's certificate, and
    * an HTTPS client must not lose its encryption. */
   if (x->call->by_https != x->view->leader->has_tls) return false;
-  /* A client that generates a chunked import on the fly cannot send it again after a 307. It would send an
-   * empty import, which would succeed unnoticed. */
+  /* Do not redirect a chunked import. A client that generates the data on the fly cannot resend it after a
+   * 307. It would send an empty import instead, which would succeed without anyone noticing the loss. */
   if (request->streams && http_request_header(request, HTTP_TRANSFER_ENCODING).at != NULL) return false;
   return origin_host_is_own(x);
 }
@@ -109,7 +109,7 @@ static enum api_action handle_write_at_follower(struct exchange *x) {
     end_problem_with_leader(&x->response, &body);
     return API_RESPONDED;
   case API_REDIRECT:
-    /* Do not redirect another node's web console: the browser would send "Origin: null" and be rejected. */
+    /* Do not redirect a page that another node served: after a redirect, browsers send "Origin: null". */
     redirects = x->call->member_origin == NULL;
     break;
   case API_AUTO:
@@ -148,8 +148,7 @@ static enum api_action handle_write_at_follower(struct exchange *x) {
 bool require_leader(struct exchange *x, enum api_action *action) {
   *action = API_RESPONDED;
   if (x->view->role == CORACLE_RAFT_LEADER) return true;
-  /* A request is never forwarded twice. Two nodes that each believe the other leads would pass it back and
-   * forth. */
+  /* Never forward a request twice, or two nodes that each take the other for the leader would loop. */
   const bool is_forwarded = request_is_forwarded(x->request);
   if (x->view->leader != NULL && !is_forwarded)
     *action = handle_write_at_follower(x);
@@ -210,7 +209,7 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
     if (is_copied) append_header_line(out, field->name, field->value);
   }
   access_write_sender(api, call, out);
-  if (view->leader_token == NULL) access_write_token(call, out);      /* old leaders know no access tokens */
+  if (view->leader_token == NULL) access_write_token(call, out);      /* old leaders lack access tokens */
   bytes_printf(out, "Via: 1.1 coracle-%016" PRIx64 "\r\n", view->id); /* RFC 9110, 7.6.3 */
   if (request->streams) {
     bytes_append_string(out, "Transfer-Encoding: chunked\r\n\r\n");
@@ -239,7 +238,7 @@ static void begin_response(struct api *api, const struct api_call *call, int sta
     const char *end = memchr(head.at, '\r', head.n);
     if (end == NULL) break;
     const struct slice line = {head.at, (size_t)(end - head.at)};
-    const size_t taken = line.n + 2 < head.n ? line.n + 2 : head.n; /* includes the CRLF */
+    const size_t taken = line.n + 2 < head.n ? line.n + 2 : head.n;
     struct slice rest = line;
     head = (struct slice){head.at + taken, head.n - taken};
     if (is_one_of(header_split_off(&rest, ':'), dropped)) continue;
@@ -283,10 +282,10 @@ bool api_forward_can_retry(int status, struct slice body, bool sent_before) {
   }
 }
 
-/* Returns true if the leader's response to a resent write shows whether the write took effect. A 5xx does
- * not, because the leader has not checked the first attempt. Nor does a 4xx to a patch, unless it is a
- * replay: the rejected patch never reached the log, so its idempotency key is not recorded and the first
- * attempt may succeed. */
+/* Returns true if the leader's response to a resent write also shows whether the first attempt took effect. A
+ * 5xx does not, because the leader has not checked the first attempt. Nor does a 4xx to a patch, unless it is
+ * marked as a replay. The leader rejects a patch before logging it, so the idempotency key stays unused and
+ * the first attempt may still succeed. */
 bool api_forward_is_final(const struct api_call *call, struct slice response) {
   static const char version[] = "HTTP/1.1 ", replayed[] = "\r\nIdempotency-Replayed: ";
   enum { VERSION_BYTES = sizeof version - 1 };

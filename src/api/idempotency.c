@@ -1,4 +1,4 @@
-/* Reads idempotency keys, and replays the outcome of the original request for a retry. */
+/* Reads idempotency keys, and responds to a retried request with the outcome of the original request. */
 #include <sodium.h>
 
 #include "api/parameters.h"
@@ -30,7 +30,7 @@ static bool is_printable(char c) {
   return c >= 0x20 && c <= 0x7e;
 }
 
-/* Parses a key that is bare, or a quoted string (RFC 8941, 3.3.3). Returns false if it is malformed. */
+/* Parses an idempotency key, with or without quotes (RFC 8941, 3.3.3). Returns false if it is malformed. */
 static bool parse_key(struct slice text, struct bytes *key) {
   size_t i = 0;
   if (text.n > 0 && text.at[0] == '"') {
@@ -55,9 +55,9 @@ static void add_to_digest(crypto_generichash_state *state, struct slice part) {
   crypto_generichash_update(state, (const uint8_t *)part.at, part.n);
 }
 
-/* Hashes the parts of the request that determine its effect. Prefer and the sender are left out, because a
- * retry may come through another node. All versions of Coracle must compute the same hash, so a parameter
- * that is absent must add nothing. */
+/* Hashes the parts of the request that determine its effect. The Prefer header and the client's identity are
+ * left out, because a retry may come through another node. All versions of Coracle must compute the same
+ * hash, so an optional query parameter is hashed only if the request has it. */
 static void hash_request(const struct exchange *x, const char *variant,
                          uint8_t digest[COMMAND_DIGEST_BYTES]) {
   static const enum http_header headers[] = {HTTP_IF_MATCH, HTTP_IF_NONE_MATCH, HTTP_CONTENT_TYPE};
@@ -90,10 +90,10 @@ static void hash_request(const struct exchange *x, const char *variant,
   bytes_close(&text);
 }
 
-/* Sets call->once.key, the hash under which the store records the idempotency key. A token that is limited to
- * some collections gets its own namespace of keys, if all members support that; the hash without the
- * namespace is then returned, else NULL. This runs for each lookup and proposal, because the cluster may be
- * upgraded meanwhile. */
+/* Sets call->once.key, the hash under which the store records the idempotency key. Usually that is
+ * call->shared_key, and NULL is returned. If the access token is limited to some collections and all members
+ * support per-token keys, the token's name is hashed in too, and call->shared_key is returned. This runs for
+ * each lookup and proposal, because the cluster may be upgraded between them. */
 static const uint8_t *select_key_digest(struct exchange *x) {
   struct api_call *call = x->call;
   const struct grant *grant = call->grant;
@@ -159,8 +159,8 @@ void idempotency_set_location(struct exchange *x, struct slice id, bool is_gener
   if (is_generated) ulid_pack(id.at, call->once.note);
 }
 
-/* The request stays in the in-flight table under its original idempotency key, so a concurrent retry does not
- * find it and gets no 409. That is harmless: the store still applies only one of the two. */
+/* This changes the request's idempotency key, but not its bucket in api->in_flight. A concurrent retry
+ * therefore does not find it and gets no 409. That is harmless: the store applies only one of the two. */
 void idempotency_skip_lost_create(struct exchange *x) {
   uint8_t *key = x->call->shared_key, next[COMMAND_DIGEST_BYTES];
   struct store_result first;
@@ -172,7 +172,7 @@ void idempotency_skip_lost_create(struct exchange *x) {
 
 /* ---- Responding to a retry with the original outcome ---- */
 
-/* Replays a successful response. The original body is not stored, so the replay has none. */
+/* Repeats the original request's successful response, but without a body, since bodies are not stored. */
 static void replay_success(const struct response *a, const struct api_call *call,
                            const struct store_result *first) {
   const int status = outcome_http_status(first->outcome);
@@ -186,7 +186,7 @@ static void replay_success(const struct response *a, const struct api_call *call
     struct bytes location = {0};
     char made[ULID_CHARACTERS];
     bytes_append_slice(&location, slice_of_bytes(&call->location));
-    /* `location` ends with an id generated for this retry. Replace it by the original id, saved in `note`. */
+    /* `location` ends with an id generated for this retry. Restore the original id from first->note. */
     if (memcmp(first->note, none, sizeof none) != 0) {
       ulid_unpack(first->note, made);
       memcpy(&location.data[location.n - sizeof made], made, sizeof made);
@@ -197,7 +197,7 @@ static void replay_success(const struct response *a, const struct api_call *call
   response_end_empty(a);
 }
 
-/* Replays a failure without the field "current", because the document may have changed since. */
+/* Repeats the original error. It leaves out the "current" document, which may have changed since then. */
 static void replay_problem(const struct response *a, const struct store_result *first) {
   const enum problem problem = outcome_to_problem(first->outcome);
   struct bytes body = {0};

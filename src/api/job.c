@@ -59,8 +59,9 @@ bool job_try_propose(struct exchange *x, struct job *job, const struct command *
   return true;
 }
 
-/* The replica frees one view at a time, a little in each turn, but many short lists can finish in one turn.
- * Most of their views share all records with the store, and are freed here at once. */
+/* The replica frees store snapshots one at a time, a little in each event loop turn, so it could fall behind
+ * when many list requests end in one turn. Most snapshots share all their records with the store and are
+ * cheap to free, so they are freed here at once. */
 void job_release_view(struct replica *replica, struct store_view *view) {
   enum { RECORDS_AT_ONCE = 64 };
   if (replica == NULL)
@@ -78,7 +79,6 @@ void job_close(struct replica *replica, struct api_call *call) {
   job_slot_release(call);
 }
 
-/* Releases the job if `action` shows that its response is complete. Returns `action`. */
 static enum api_action close_job_if_responded(struct exchange *x, enum api_action action) {
   const struct job *job = x->call->job;
   assert(action != API_RESPONDED || job == NULL || job->proposals_n == 0);
@@ -86,7 +86,7 @@ static enum api_action close_job_if_responded(struct exchange *x, enum api_actio
   return action;
 }
 
-/* Ends a job whose client has lost its rights, but only after all of its proposals have results. */
+/* Ends a request whose client has lost its access rights, once all of its Raft proposals have results. */
 static enum api_action reject_job(struct exchange *x, struct job *job) {
   job->is_denied = true;
   x->call->body_bytes_max = 0;

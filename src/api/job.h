@@ -23,7 +23,7 @@
 #include "api/exchange.h"
 
 struct job_type {
-  /* Does some work, and subtracts its cost from *budget (see api_step_job()). */
+  /* Does part of the request's work, and subtracts the cost from *budget, in the units of api_step_job(). */
   enum api_action (*step)(struct exchange *, struct job *, size_t *budget);
   /* Handles a result from the replica, unless the client has disconnected. NULL if the job never waits. */
   enum api_action (*result)(struct exchange *, struct job *, struct replica_result *result);
@@ -31,23 +31,23 @@ struct job_type {
 };
 
 struct job {
-  size_t bytes; /* size of the job's buffers, which counts against the clients' memory; set by the job */
+  size_t bytes; /* the job sets this to its buffer size, which counts against the client memory limit */
   const struct job_type *type;
   struct replica *replica; /* valid only in release(); NULL if the node is shutting down */
-  bool is_reading;         /* the job waits for a read, and has no pending proposals */
+  bool is_reading;         /* a replica read is pending; no proposal is pending at the same time */
   unsigned proposals_n;    /* number of proposals that have no result yet */
   bool abandoned;          /* the client has disconnected */
-  bool is_denied;          /* the client has lost its rights; the job ends when all proposals have results */
+  bool is_denied;          /* the client lost its access rights; the job ends once no proposal is pending */
 };
 
-/* Turns the request into a job. x->call owns the job from then on. Returns API_WORKING. */
+/* Makes the request continue in steps, by the callbacks of the type. x->call takes ownership of the job. */
 enum api_action job_begin(struct exchange *, struct job *, const struct job_type *);
-/* Waits until a linearizable read is possible. If the wait fails, job_reject_read() writes the response. */
+/* Waits until a linearizable read is possible. If the wait fails, call job_reject_read() to respond. */
 enum api_action job_await_read(struct exchange *, struct job *);
 enum api_action job_reject_read(struct exchange *, enum replica_verdict);
 /* A step() callback that only calls job_await_read(), for a job that does all its work in result(). */
 enum api_action job_step_read(struct exchange *, struct job *, size_t *budget);
-/* Waits until the next log entry is applied (REPLICA_READABLE), or for `wait_ms` (REPLICA_TOO_LATE). */
+/* Waits for the next applied log entry. The result is REPLICA_READABLE, or REPLICA_TOO_LATE on timeout. */
 enum api_action job_wait(struct exchange *, struct job *, uint64_t wait_ms);
 /* Proposes a command to Raft; call writes_check_space() first. Returns API_WAITING, or responds with an error
  * if memory runs out. If the command is not applied in the end, respond with respond_not_applied(). */
@@ -55,7 +55,7 @@ enum api_action job_propose(struct exchange *, struct job *, const struct comman
 /* Like job_propose(), but returns false and writes no response if memory runs out. */
 bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes,
                      struct error *);
-/* Frees a store view without blocking the event loop. Without a replica it is freed at once. */
+/* Frees a store snapshot in steps, so as not to block the event loop, or at once if the replica is NULL. */
 void job_release_view(struct replica *, struct store_view *);
 
 /* job_complete() delivers a result from the replica to the request's job. job_close() frees the job. */
@@ -64,17 +64,17 @@ void job_close(struct replica *, struct api_call *);
 
 /* ---- Concurrency slots, which limit how many jobs of one kind run at once: slots.c ---- */
 
-/* A kind of job whose concurrency is limited. Kinds are compared by the address of this struct. */
+/* Limits how many requests of one kind, such as exports, run at once. Its address identifies the kind. */
 struct job_slot_kind {
-  size_t max;       /* most jobs of this kind that a node runs at once */
-  const char *name; /* the jobs' name in the error message, such as "exports" */
+  size_t max;       /* the maximum number of such requests on one node */
+  const char *name; /* the plural noun for them in error messages, such as "exports" */
 };
 
-/* Counts the request against the concurrency limit until its job ends. At the limit, rejects it with 503. */
+/* Counts the request against the concurrency limit until it ends. Rejects it with 503 if there is no room. */
 bool job_slot_acquire(struct exchange *, const struct job_slot_kind *);
-/* Like job_slot_acquire(), but succeeds even if the concurrency limit is reached. */
+/* Counts the request against the concurrency limit, even if that exceeds the limit. */
 void job_slot_add(const struct exchange *, const struct job_slot_kind *);
-/* Counts the running jobs of a kind for the access token `name`, or for all clients if `name` is NULL. */
+/* Returns how many requests of this kind run with the access token `name`, or in total if `name` is NULL. */
 size_t job_slots_count(const struct api *, const struct job_slot_kind *, const char *name);
 /* Stops counting the request against its concurrency limit, if it was counted. */
 void job_slot_release(struct api_call *);

@@ -28,7 +28,6 @@
 
 enum { PORT_OF_HTTP = 80, PORT_OF_HTTPS = 443 };
 
-/* Splits HOST[:PORT], and returns the host. *port is empty if there is none. */
 static struct slice split_host(struct slice authority, struct slice *port) {
   size_t n = authority.n;
   while (n > 0 && isdigit((unsigned char)authority.at[n - 1])) n--;
@@ -71,7 +70,6 @@ static const char *split_origin(struct slice origin, struct slice *scheme, struc
   return NULL;
 }
 
-/* Removes the next origin from a comma-separated list. Returns false at the end of the list. */
 static bool next_origin(const char **list, struct slice *origin) {
   if (*list == NULL) return false;
   const size_t n = strcspn(*list, ",");
@@ -121,7 +119,6 @@ void origins_init(struct origins *origins, const char *list) {
   }
 }
 
-/* Parses the host as an IP address. Returns false if it is a name. */
 static bool is_address(struct slice host, struct address *address) {
   static const char port[] = ":0";
   char text[ADDRESS_TEXT_MAX];
@@ -143,10 +140,10 @@ static bool is_localhost(struct slice host) {
          (host.n > n && strncasecmp(host.at + host.n - n, end, n) == 0);
 }
 
-/* Returns true for localhost, a loopback address, or this node's configured name or address. DNS rebinding
- * cannot produce any of these. */
+/* Returns true if `authority` is localhost, a loopback address, or this node's configured name or address. A
+ * DNS rebinding attack cannot make a browser send any of these as Host. */
 static bool is_name_of_this_host(const struct api *api, struct slice authority) {
-  if (slice_is(authority, api->http_text)) return true; /* fast path for the usual case */
+  if (slice_is(authority, api->http_text)) return true;
   struct slice port, host = split_host(authority, &port);
   struct address address;
   if (is_localhost(host) || (api->host != NULL && slice_is_caseless(host, api->host))) return true;
@@ -188,7 +185,8 @@ bool origin_host_is_own(const struct exchange *x) {
   struct address address;
   uint64_t number = x->call->by_https ? PORT_OF_HTTPS : PORT_OF_HTTP;
   if ((port.n > 0 && !is_port(port, &number)) || number != api->http.port) return false;
-  /* If nodes have names, a client that used an IP address may be unable to resolve the leader's name. */
+  /* If this node has a host name, Host must be that name. A client that used an IP address instead may be
+   * unable to resolve the leader's name in a redirect. */
   if (api->host != NULL) return slice_is_caseless(host, api->host);
   return (is_address(host, &address) && is_same_host(&address, &api->http)) ||
          (api->loopback && is_name_of_this_host(api, authority));
@@ -234,8 +232,8 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
     struct slice member_port, member_host = split_host(slice_of(member->http), &member_port);
     uint64_t member_number;
     if (!is_port(member_port, &member_number) || member_number != number) continue;
-    /* The origin's scheme must be the one that the member serves. A member with HTTPS also serves plain HTTP,
-     * but such a page is trusted only on loopback, because elsewhere it may have been forged in transit. */
+    /* The page's scheme must match the member's. A member with HTTPS also serves plain HTTP pages, but these
+     * are trusted only on loopback, because on a network they may have been forged in transit. */
     if (is_https != member->has_tls && (is_https || !is_loopback)) continue;
     /* The page's host must be the member's name, or the address that the name resolves to. */
     if (slice_equal_caseless(host, member_host) ||
@@ -301,9 +299,9 @@ bool origin_check(struct exchange *x) {
 }
 
 void cors_headers(const struct origins *origins, const char *granted, struct bytes *out) {
-  /* Vary: Origin stops a cache from serving one origin's response to another. Without configured origins,
-   * only responses to pages need it: a cache revalidates each response (Cache-Control: no-cache), and then
-   * gets the headers for the requesting page. */
+  /* Vary: Origin stops a cache from serving one origin's response to another. Without --cors-origin, only
+   * responses that allow an origin need it. Other responses are safe without it, because Cache-Control:
+   * no-cache makes a cache revalidate them, and the cache then gets the right CORS headers. */
   const bool names_member = granted != NULL && !origins->any;
   if (origins->text.n > 0 || names_member) http_response_header(out, "Vary", slice_of("Origin"));
   if (granted == NULL) return;
@@ -316,10 +314,10 @@ void cors_headers(const struct origins *origins, const char *granted, struct byt
                "Location, Preference-Applied, Retry-After, Server, Server-Timing, X-Total-Count"));
 }
 
-/* Allows the headers that the API knows, and every other header that the page asks for, because libraries add
- * their own (X-Requested-With, traceparent, ...). This is safe: only allowed origins get here, and no header
- * gives them more rights, since there are no cookies and no page knows the token that nodes use with each
- * other. The wildcard "*" is not used because it does not cover Authorization. */
+/* Allows the API's own request headers and any others that the page asks for, because libraries add their own
+ * (X-Requested-With, traceparent, ...). This is safe, because only allowed origins get here and no header
+ * gives them more rights: there are no cookies, and no page knows the token that nodes send each other. The
+ * wildcard "*" is not used because it does not cover Authorization. */
 void cors_preflight_headers(const struct exchange *x, struct slice methods) {
   enum { PREFLIGHT_MAX_AGE_S = 7200 }; /* the largest value that all browsers accept */
   const struct http_request *request = x->request;
@@ -364,8 +362,8 @@ bool https_check(struct exchange *x) {
   const struct api_arrival *arrival = x->arrival;
   struct bytes url = {0}, body = {0};
   if (!x->api->has_tls || arrival->is_encrypted || arrival->is_local || arrival->by_follower) return true;
-  /* Plain HTTP is allowed for health probes, which reveal nothing. It is also allowed for other nodes, which
-   * show this node's token: a follower's status query and writes from old followers are not encrypted. */
+  /* Health probes may use plain HTTP, because they reveal nothing. So may other nodes that send this node's
+   * token, because followers do not encrypt status queries, and old versions do not encrypt writes. */
   if (x->route->flags & ROUTE_PLAIN_HTTP) return true;
   if (request_is_forwarded(request) || authorization_of(x->api, request) == AUTHORIZATION_RIGHT) return true;
 

@@ -1,4 +1,4 @@
-/* Checks where a request comes from: the web page (Origin and CORS), the host name, a proxy, and HTTPS. */
+/* Checks a request's Origin and Host headers and its use of HTTPS, and handles CORS and proxy prefixes. */
 #ifndef CORACLE_API_ORIGIN_H
 #define CORACLE_API_ORIGIN_H
 
@@ -14,7 +14,7 @@ bool origin_host_is_own(const struct exchange *);
 bool https_check(struct exchange *);
 
 /* Returns the value for Access-Control-Allow-Origin, or NULL. An origin is allowed if --cors-origin lists it,
- * or if another member served the page. In the second case the caller must free() *member_origin. */
+ * or if it is another cluster member. In the second case the caller must free() *member_origin. */
 const char *cors_allowed_origin(const struct api *, const struct api_view *, const struct http_request *,
                                 char **member_origin);
 /* Writes the headers that let a page of the `granted` origin read the response. `granted` may be NULL. */
@@ -22,8 +22,8 @@ void cors_headers(const struct origins *, const char *granted, struct bytes *out
 /* Writes the headers of a response to a CORS preflight request. `methods` is the value of Allow. */
 void cors_preflight_headers(const struct exchange *, struct slice methods);
 
-/* Appends the path prefixes from X-Forwarded-Prefix, without a trailing slash. Appends nothing unless they
- * form a plain path, because a Location or Link header must never lead to another host. */
+/* Appends the path prefixes from X-Forwarded-Prefix, without a trailing slash. Appends nothing if they
+ * contain special characters or dot segments, which could make a Location or Link lead to another host. */
 void proxy_prefix_append(const struct http_request *, struct bytes *);
 
 #endif

@@ -8,13 +8,12 @@
 enum { EXPIRES_IN_MAX_S = 315360000 };
 #define EXPIRES_IN_ALLOWED "a whole number of seconds from 1 to 315360000 (ten years)"
 
-/* Query parameters that api/ handles itself for every route that lists them, so endpoints need not. */
+/* Parameter tables that many routes share. api/ applies these parameters, so endpoints need not read them. */
 extern const struct parameter staleness_parameters[], revision_parameters[], wait_parameters[],
     expiry_parameters[];
 
 /* Validates all query parameters, and fills in x->consistency. */
 bool parameters_check(struct exchange *);
-/* Returns the table's row for a parameter name, or NULL. */
 const struct parameter *parameter_find(const struct parameter *table, struct slice name);
 
 /* Returns a parameter's value; .at is NULL if the request does not have the parameter. */
@@ -34,7 +33,7 @@ uint64_t parameter_ttl_ms(const struct exchange *);
 /* Parses a time to live in seconds from a request body or a backup. Returns false if it is out of range. */
 bool expiry_parse(struct slice seconds, uint64_t *ttl_ms);
 
-/* Rejects the request for an invalid value. `allowed` describes the valid values. */
+/* Rejects the request because a parameter has an invalid value. `allowed` describes the valid values. */
 bool parameter_reject_value(const struct exchange *, struct slice name, struct slice value,
                             const char *allowed);
 /* Rejects the request for an unknown parameter. The message suggests a similar name if there is one, and

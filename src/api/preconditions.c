@@ -10,7 +10,7 @@
  * count as "17", although RFC 9110, 13.1.1, says that a weak tag never matches. */
 struct etag_list {
   bool present;
-  bool any;        /* the value is "*" */
+  bool any;
   bool matches;    /* one of the tags is the document's revision */
   uint64_t newest; /* the highest revision in any tag, or 0 */
 };
@@ -96,7 +96,7 @@ static void set_condition(struct command *command, uint64_t revision, const stru
                           const struct etag_list *none_match) {
   const bool creates = command->condition == COMMAND_CREATE;
   if (match->present && (none_match->present || creates)) {
-    /* If-Match cannot hold together with If-None-Match or a create, so require the impossible revision 0. The
+    /* No document can satisfy If-Match and also be absent, so require revision 0, which always fails. The
      * command is still proposed, so that the 412 shows the document as it is at that point in the log. */
     command->condition = COMMAND_IF_REVISION;
     command->revision = 0;
@@ -105,7 +105,7 @@ static void set_condition(struct command *command, uint64_t revision, const stru
   } else if (match->any) {
     command->condition = COMMAND_IF_PRESENT;
   } else if (match->present) {
-    /* A command can require only one revision. Of several ETags, use the current one, or else the newest. */
+    /* A command can require only one revision. Use the current one if an ETag names it, else the highest. */
     command->condition = COMMAND_IF_REVISION;
     command->revision = match->matches ? revision : match->newest;
   }
@@ -117,10 +117,10 @@ void preconditions_adjust_delete(const struct exchange *x, struct command *comma
   if (command->condition == COMMAND_IF_PRESENT) {
     command->condition = COMMAND_ALWAYS;
   } else if (command->condition == COMMAND_IF_REVISION) {
-    /* If the document is missing here, require that it is absent, which yields 404. That is safe only if it
-     * cannot still appear with the If-Match revision: the revision is already applied here, or is
-     * uncommitted, so no client has seen it. A revision in between may have been read on a node that is ahead
-     * of this one. */
+    /* If the document is missing on this node, change the condition to "absent", which yields 404. That is
+     * safe only if the document cannot still appear with the If-Match revision. It cannot if that revision is
+     * already applied here, or is uncommitted, so that no client has seen it. But a client may have read a
+     * committed revision that is not applied here from a node that is further ahead. */
     const bool cannot_reappear =
         command->revision <= store_revision(store) || command->revision > x->view->commit;
     if (!cannot_reappear || store_get(store, command->collection, command->id) != NULL) return;
@@ -184,7 +184,7 @@ void etags_append_normalized(struct bytes *out, struct slice value) {
     if (revision != 0) {
       bytes_append_string(out, "\"");
       bytes_append_u64(out, revision);
-      at = close; /* the closing quote is copied next */
+      at = close; /* the next iteration copies the closing quote */
     }
     if (end - at > 2 && at[0] == 'W' && at[1] == '/' && at[2] == '"') {
       at += 2;

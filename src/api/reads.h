@@ -4,23 +4,21 @@
 
 #include "api/exchange.h"
 
-/* Runs the endpoint now if the store is current enough. Otherwise the request waits. */
+/* Runs the endpoint at once if the store is as current as the request demands, and otherwise when it is. */
 enum api_action read_begin(struct exchange *, endpoint *);
-/* reads_wait() delays the endpoint until the store is current. If that fails, this handler responds. */
+/* reads_wait() runs the endpoint once the store is current, or calls this handler if the wait fails. */
 typedef enum api_action read_failure_handler(const struct exchange *, enum replica_verdict);
 enum api_action reads_wait(struct exchange *, endpoint *, read_failure_handler *);
 /* Continues a read after its wait: runs the endpoint, or the failure handler if the wait failed. */
 enum api_action read_on_confirmed(struct exchange *, enum replica_verdict);
 
-/* Returns the highest commit index that this node knows of. */
 uint64_t known_commit_index(const struct api_view *);
-/* Responds with an error to a read whose wait for a current store has failed. */
 enum api_action respond_read_failed(const struct exchange *, enum replica_verdict);
-/* Rejects a stale read because this node has not finished loading its store after a join or a restart. */
+/* Rejects a ?consistency=stale read because the store is still being loaded after a join or a restart. */
 enum api_action respond_store_incomplete(const struct exchange *);
 /* Responds with 503 not_ready, the given detail, and this node's applied and commit indexes. */
 enum api_action respond_not_ready(const struct response *, const char *detail);
-/* Responds with 503 not_ready, and reports how far this node has caught up with log index `until`. */
+/* Responds with 503 not_ready, and reports this node's progress in applying the log up to index `until`. */
 enum api_action respond_catching_up(const struct response *, uint64_t until);
 
 #endif

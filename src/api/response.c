@@ -190,9 +190,9 @@ void response_etag(const struct response *r, uint64_t revision) {
   bytes_append_string(r->out, "\"\r\n");
 }
 
-/* An expired document stays visible until its deletion is applied from the log, and shows one second left
- * until then. If reads hid it by the clock, one node could report it gone while another node, or the next
- * write, still finds it.
+/* An expired document stays visible until the log entry that deletes it is applied. Until then this returns
+ * one second. If reads hid the document as soon as its time ran out, one node could report it as gone while
+ * another node, or the next write, still finds it.
  *
  * The store extends each time to live by 0.2 % to allow for clock drift. That margin is subtracted here. */
 uint64_t seconds_until_expiry(const struct store_record *record, uint64_t clock_ms) {
@@ -277,7 +277,7 @@ void response_begin_problem(const struct response *r, enum problem problem) {
   r->api->rejected_n[2] += problem == PROBLEM_TOO_MANY_REQUESTS;
   response_begin(r, status, CACHE_NO_STORE);
   if (status == 503 || status == 429) http_response_header_u64(r->out, "Retry-After", RETRY_AFTER_S);
-  /* Until tokens are loaded, a 503 also gets WWW-Authenticate, so the CLI can use the cluster secret. */
+  /* While this node lacks the access tokens, a 503 invites the CLI to authenticate by cluster secret. */
   if (problem == PROBLEM_TOKEN_NEEDED || (status == 503 && r->view->lacks_tokens)) access_challenge(r);
 }
 

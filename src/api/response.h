@@ -22,8 +22,8 @@ struct response {
   bool keep_alive;
   bool head_only;          /* the request is HEAD, so the body is left out */
   bool http_1_0;           /* the client does not understand chunked encoding */
-  bool stale;              /* this is a stale read, so the response reports the age of the data */
-  bool hides_node_details; /* the client has no rights, so it gets no Coracle-* headers */
+  bool stale;              /* the read has ?consistency=stale, so the response reports the data's age */
+  bool hides_node_details; /* the client has no access rights, so it gets no Coracle-* headers */
   bool offers_basic;       /* a 401 also offers Basic authentication */
   const char *origin;      /* value of Access-Control-Allow-Origin, or NULL */
   struct slice prefix;     /* a reverse proxy's path prefix, which goes before every path in the response */
@@ -39,11 +39,10 @@ enum api_action respond_json(const struct response *, int status, struct bytes *
 enum api_action respond_empty(const struct response *, int status);
 __attribute__((format(printf, 3, 4))) enum api_action respond_problem(const struct response *, enum problem,
                                                                       const char *detail, ...);
-/* Responds with a body that the caller began with problem_begin_body() and then extended by further fields.
- */
+/* Sends the error in `body`, which the caller began with problem_begin_body() and may have extended. */
 enum api_action respond_problem_body(const struct response *, enum problem, struct bytes *body);
 enum api_action respond_error(const struct response *, const struct error *);
-/* Like respond_problem(), but returns false, for functions that validate a request. */
+/* Responds like respond_problem(), but returns false so that a validating function can return the result. */
 __attribute__((format(printf, 3, 4))) bool reject_request(const struct exchange *, enum problem,
                                                           const char *detail, ...);
 
@@ -91,7 +90,6 @@ void field_string(struct bytes *, const char *name, struct slice value);
 void field_text(struct bytes *, const char *name, const char *value);
 /* Writes the name and `bracket`, "{" or "[". The caller writes the content and the closing bracket. */
 void field_open_nested(struct bytes *, const char *name, const char *bracket);
-/* Opens an object as the next element of an array. */
 void array_begin_object(struct bytes *);
 void field_u64(struct bytes *, const char *name, uint64_t value);
 void field_bool(struct bytes *, const char *name, bool value);
@@ -104,7 +102,6 @@ void field_node_id(struct bytes *, const char *name, uint64_t id);
 void field_time(struct bytes *, const char *name, uint64_t wall_ms);
 /* Writes a member's base URL, such as "https://HOST:PORT". */
 void field_url(struct bytes *, const char *name, const struct api_member *);
-/* Writes the field "role" with this node's Raft role. */
 void field_role(struct bytes *, const struct api_view *);
 /* Writes the field "leader": an object with "id", "name" and "http", or null. */
 void field_leader(struct bytes *, const struct api_view *);

@@ -16,7 +16,7 @@
 
 struct exchange;
 
-/* An endpoint responds to the request, or returns what the request waits for. */
+/* An endpoint is a request handler. It returns API_RESPONDED, or a value that says what it is waiting for. */
 typedef enum api_action endpoint(struct exchange *);
 
 /* ---- Query parameters ----
@@ -27,7 +27,7 @@ typedef enum api_action endpoint(struct exchange *);
 
 enum parameter_kind {
   PARAMETER_TEXT,    /* any text */
-  PARAMETER_LIST,    /* comma-separated values; the field `allowed` then holds an example */
+  PARAMETER_LIST,    /* comma-separated values; parameter.allowed holds an example */
   PARAMETER_NUMBER,  /* an integer from `min` to `max` */
   PARAMETER_BOOLEAN, /* "true" or "false" */
   PARAMETER_CHOICE,  /* one of `choices` */
@@ -35,13 +35,13 @@ enum parameter_kind {
 
 /* One row of a parameter table. A row without a name ends the table. */
 struct parameter {
-  const char *name; /* the name "*" matches any parameter that no earlier row names, even a repeated one */
+  const char *name; /* "*" matches all names that no earlier row has, and allows them to be repeated */
   enum parameter_kind kind;
   uint64_t min, max;      /* inclusive limits of a number */
   const char *choices;    /* comma-separated valid values */
-  const char *allowed;    /* completes the error message "... it can be " with the valid values */
+  const char *allowed;    /* describes the valid values; follows "it can be" in the error message */
   const char *body_types; /* Content-Types with which the parameter may be used; NULL means all */
-  const char *wrong_type; /* error text for any other Content-Type; follows "The parameter NAME" */
+  const char *wrong_type; /* follows "The parameter NAME" in the error for any other Content-Type */
   /* Optionally validates or parses the value further. Returns false if it has rejected the request. */
   bool (*read)(struct exchange *, struct slice name, struct slice value);
 };
@@ -58,16 +58,16 @@ enum media {
   MEDIA_CSV = 32,
 };
 
-/* Which nodes may run an endpoint. */
+/* Says which nodes may serve a route's requests. */
 enum serving_node {
-  BY_ANY,    /* every node, at any time */
-  BY_READER, /* a node whose store is as current as the request demands */
-  BY_WRITER, /* a leader that accepts writes */
-  BY_LEADER, /* a leader, even if it rejects writes */
+  BY_ANY,    /* any node may serve it, even without a leader or current data */
+  BY_READER, /* any node may serve it, once its store is as current as the request demands */
+  BY_WRITER, /* only the leader may serve it, and only while it accepts writes */
+  BY_LEADER, /* only the leader may serve it, even while it rejects writes */
 };
 
 enum route_flag {
-  ROUTE_ENDLESS = 1 << 0,         /* the response may never end */
+  ROUTE_ENDLESS = 1 << 0,         /* the response is a stream that may never end */
   ROUTE_PLAIN_HTTP = 1 << 1,      /* other hosts may use plain HTTP even if the node has a certificate */
   ROUTE_FOR_BROWSERS = 1 << 2,    /* a request in plain HTTP is redirected to HTTPS instead of rejected */
   ROUTE_ALL_COLLECTIONS = 1 << 3, /* the response depends on which collections the token may read */
@@ -75,24 +75,24 @@ enum route_flag {
   ROUTE_OPTIONAL_BODY = 1 << 5,   /* a write with an empty body needs no Content-Type */
   ROUTE_IGNORES_BODY = 1 << 6,    /* an unexpected body is ignored, as it is for GET, instead of rejected */
   ROUTE_ANY_ID = 1 << 7,          /* the path's {id} need not be a valid document id */
-  ROUTE_READS_FIRST = 1 << 8,     /* the write reads first, and may fail with 4xx before it is proposed */
+  ROUTE_READS_FIRST = 1 << 8,     /* the write reads the store, and may get a 4xx before it is proposed */
 };
 
 struct route {
   const char *pattern; /* the URL path; a {placeholder} matches any one segment */
   enum http_method method;
   enum serving_node responder;
-  enum required_right need; /* the right that the client must have */
+  enum required_right need;
   endpoint *run;
   const struct parameter *const *parameters; /* NULL-terminated list of parameter tables; may be NULL */
   unsigned produces;      /* enum media bits; 0 if the response does not depend on Accept */
   const char *body_types; /* comma-separated media types of the request body; NULL if it takes no body */
-  unsigned flags;         /* bit set of enum route_flag */
+  unsigned flags;
   /* Optionally validates the request on the node that receives it, before the request waits or is forwarded.
    * Returns false if it has rejected the request. */
   bool (*check)(struct exchange *);
-  /* Optionally responds to another cluster node, which has authenticated with this node's token but lacks the
-   * right that the route needs. Returns false if it has not responded. */
+  /* Optionally handles a request from another cluster node. It is called if that node sent this node's token,
+   * which does not grant the access right in `need`. Returns false if it has not responded. */
   bool (*respond_to_member)(struct exchange *);
 };
 
@@ -102,7 +102,6 @@ struct api_routes {
   endpoint *not_found; /* responds to a path that matches no route */
 };
 
-/* Returns the route's method as text, or "HEAD" if `head_only` is set. */
 const char *route_method_name(const struct route *, bool head_only);
 /* Returns the request's route, and sets the exchange's collection and id. HEAD uses the route of GET. Returns
  * NULL if it has responded instead, as it does to OPTIONS and to an unknown path or method. */
@@ -123,7 +122,6 @@ const struct route *route_find(struct exchange *);
 enum status_index { STATUS_OTHER, STATUSES(STATUS_INDEX) STATUSES_N };
 /* clang-format on */
 
-/* Counting a request takes only a few additions. */
 struct route_counters {
   uint64_t responses[STATUSES_N];
   struct histogram durations;
@@ -133,7 +131,7 @@ struct api_requests {
   const struct api_routes *routes;
   uint64_t without_token; /* number of requests that were allowed without a token, although tokens exist */
   size_t rows_n;
-  /* Row 0 counts requests without a route. Then each route has two rows: for its own method, and for HEAD. */
+  /* Row 0 counts requests that match no route. Two rows per route follow: for its method, and for HEAD. */
   struct route_counters rows[];
 };
 

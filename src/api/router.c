@@ -29,8 +29,8 @@ static bool path_matches(const char *pattern, struct exchange *x) {
   return next_segment(&pattern).at == NULL;
 }
 
-/* Detects a document request whose path ends in "COLLECTION/", without an id. An empty shell variable causes
- * this, and so does an id that starts with '#' or '?'. The request must not be treated as one for the whole
+/* Returns true if the path ends in "COLLECTION/" without a document id. That happens if the id came from an
+ * empty shell variable, or starts with '#' or '?'. The request must not be treated as one for the whole
  * collection, because a DELETE would drop the collection. */
 static bool path_lacks_id(const char *pattern, const struct http_request *request) {
   const struct slice path = request->path;
@@ -38,7 +38,6 @@ static bool path_lacks_id(const char *pattern, const struct http_request *reques
          (request->method == HTTP_DELETE_ || request->method == HTTP_PUT_ || request->method == HTTP_PATCH_);
 }
 
-/* Responds to OPTIONS, or with 405 to a method that the path does not support. */
 static void respond_options_or_405(struct exchange *x, const char *pattern) {
   const struct route *first = x->api->routes->all, *end = first + x->api->routes->n;
   const struct slice method = x->request->method_name;
@@ -73,7 +72,7 @@ const struct route *route_find(struct exchange *x) {
   const struct route *first = x->api->routes->all, *end = first + x->api->routes->n;
   const struct http_request *request = x->request;
   const enum http_method method = request->method == HTTP_HEAD_ ? HTTP_GET_ : request->method;
-  const char *pattern = NULL; /* a pattern that matched the path, but has another method */
+  const char *pattern = NULL; /* the pattern of a route that matches the path but not the method */
   if (slice_is(request->path, "*")) {
     const struct slice allow = slice_of("GET, HEAD, OPTIONS, POST, PUT, PATCH, DELETE");
     response_begin(&x->response, 204, CACHE_NO_STORE);

@@ -1,4 +1,4 @@
-/* The state of the node as requests see it. node/view.c fills it in, and the API only reads it. */
+/* Defines the read-only copy of the node's state that request handlers use. node/view.c fills it in. */
 #ifndef CORACLE_API_VIEW_H
 #define CORACLE_API_VIEW_H
 
@@ -8,7 +8,7 @@
 #include "base/node.h"
 #include "replica/replica.h"
 
-/* Whether a voter is healthy enough to count towards fault tolerance, or why not. Set by node/voters.c. */
+/* Says if a voter is healthy enough to count towards fault tolerance, or why not. node/voters.c sets it. */
 enum api_voter_state {
   API_VOTER_UNKNOWN, /* this node is not the leader, or the member is a learner */
   API_VOTER_COUNTS,
@@ -17,7 +17,7 @@ enum api_voter_state {
   API_VOTER_DISK_HANGS,
   API_VOTER_MEMORY_SHORT,
   API_VOTER_STANDS_STILL, /* the voter is behind, and its replication has stalled */
-  API_VOTER_CATCHING_UP,  /* the voter is receiving a snapshot, or is an election timeout behind */
+  API_VOTER_CATCHING_UP,  /* the voter is receiving a snapshot, or lags by an election timeout */
 };
 
 /* A member of the cluster, as this node sees it. */
@@ -29,7 +29,7 @@ struct api_member {
   struct address address; /* the IP address of the HTTP port, since HOST may be a name */
   bool voter;
   bool self;
-  bool match_known; /* `match` is valid, which it is only on the leader */
+  bool match_known; /* true only on the leader, since no other node knows `match` */
   uint64_t match;   /* the member's Raft match index */
   bool contact_known;
   uint64_t last_contact_ms; /* time since the last message from the member */
@@ -44,14 +44,14 @@ static inline const char *api_scheme(bool has_tls) {
   return has_tls ? "https://" : "http://";
 }
 
-/* Statistics of the log. They last as long as the process, even if the node joins another cluster. */
+/* Statistics of the Raft log. A restart resets them, but joining another cluster does not. */
 struct api_progress {
   uint64_t leaders_seen;     /* number of changes of the leader or its term */
   uint64_t committed_before; /* entries committed in clusters that this node has since left */
   uint64_t pending;          /* number of entries that this leader has proposed but not committed */
   struct histogram commits;  /* durations from an entry's proposal to its commit */
-  uint64_t commit_us;        /* time from proposal to commit of the latest committed entries */
-  uint64_t commit_stored_us; /* time from their proposal to this node's disk; 0 if not stored yet */
+  uint64_t commit_us;        /* time from proposal to commit, for the last committed batch of entries */
+  uint64_t commit_stored_us; /* time from proposal to local disk write, for that batch; 0 if unwritten */
 };
 
 enum { API_EVENTS_MAX = 64 };
@@ -65,7 +65,7 @@ struct api_event {
   const char *name; /* a static string; openapi.json lists all names */
   uint64_t term;    /* the term that the event concerns, or 0 */
   char *peer;       /* the name of the other node involved, or NULL; owned */
-  char *text;       /* a description for people; owned */
+  char *text;       /* a human-readable description; owned */
 };
 
 struct api_events {
@@ -73,33 +73,33 @@ struct api_events {
   uint64_t n; /* total number of events so far; the next goes into ring[n % API_EVENTS_MAX] */
 };
 
-/* Node state that is only reported, by status endpoints, metrics and the log. No read or write depends on it.
- * Every pointer may be NULL. */
+/* Node state that is only shown in status responses, metrics and log messages. It does not affect how reads
+ * and writes are handled. Every pointer may be NULL. */
 struct api_report {
   uint64_t uptime_ms;
   uint64_t founded_wall_ms;     /* Unix time at which the cluster was founded; 0 if unknown */
   uint32_t size;                /* the configured number of voters */
-  bool may_fail_known;          /* `may_fail` is valid, which it is only on the leader */
+  bool may_fail_known;          /* true only on the leader, since no other node knows `may_fail` */
   uint32_t may_fail;            /* number of voters that can fail without losing the majority */
   const char *no_vote_reason;   /* why some learners are not promoted */
   const char *writes_stalled;   /* why this leader's writes do not reach a majority */
   const char *handover_failure; /* why this leader could not transfer its leadership */
   const struct api_progress *progress;
-  const struct api_requests *requests; /* request counters for the metrics */
+  const struct api_requests *requests;
   const struct api_events *events;
   const uint64_t *drops; /* numbers of dropped datagrams, one for each of `drop_reasons` */
   const char *const *drop_reasons;
   size_t drops_n;
-  uint64_t undecrypted_n; /* number of datagrams that were encrypted with a different secret */
+  uint64_t undecrypted_n; /* number of datagrams that this node's cluster secrets could not decrypt */
   size_t connections;     /* number of open client connections */
 };
 
-/* The node's state for one API function call. It is rebuilt for the next, so keep no pointers into it. */
+/* A copy of the node's state. It is valid for only one call into api/, so do not keep pointers into it. */
 struct api_view {
   /* The identity, clocks and settings of this node. */
   uint64_t now_ms;  /* monotonic time */
   uint64_t wall_ms; /* Unix time */
-  uint64_t id;      /* this node's id; a start with an empty data directory makes a new one */
+  uint64_t id;      /* this node's id, newly generated whenever it starts with an empty data directory */
   const char *name;
   uint64_t heartbeat_ms, election_timeout_ms; /* the Raft timing options of this node */
   size_t connections_max;
@@ -115,35 +115,35 @@ struct api_view {
   const struct api_member *members;
   size_t members_n;
   const struct api_member *leader; /* points into `members`; NULL if no leader is in contact */
-  const char *no_leader_reason;    /* tells clients why no leader is known or connected */
+  const char *no_leader_reason;    /* a message for clients that explains why `leader` is NULL */
 
-  /* How current the store is. */
+  /* These fields say how far the local store has caught up with the cluster. */
   uint64_t commit, applied;                   /* the Raft commit index, and the last applied log index */
   uint64_t leader_commit;                     /* on a follower, the leader's last known commit index */
   uint64_t snapshot_bytes, snapshot_received; /* size and progress of an incoming snapshot, or 0 */
   bool incomplete;                            /* the store is still being loaded after a join or a restart */
-  uint64_t complete_at;                       /* log index at which that loading ends; 0 if unknown */
+  uint64_t complete_at;                       /* the log index that completes that loading; 0 if unknown */
   bool freshness_known;        /* the node has learned the commit index at least once */
   uint64_t staleness_ms;       /* how far the store may lag behind the leader, if `freshness_known` */
   bool lacks_tokens;           /* the cluster has access tokens that this node has not received yet */
-  uint64_t tokens_known_by_ms; /* deadline for a new node to learn whether tokens exist; or 0 */
+  uint64_t tokens_known_by_ms; /* until this time, a new node may not know yet if tokens exist; or 0 */
 
-  /* On the leader: whether it accepts writes. Each text is a message for clients, or NULL if all is well. */
+  /* These fields say whether the leader accepts writes. Each string is an error message, or else NULL. */
   bool committed_own_term;    /* the leader has committed an entry of its term, so it may serve */
   bool is_transferring;       /* leadership is being transferred, so writes wait */
   const char *writes_stopped; /* why the leader must not accept any write */
-  bool writes_resume_soon;    /* the cause of `writes_stopped` is about to end */
+  bool writes_resume_soon;    /* `writes_stopped` is set, but is expected to clear shortly */
   const char *disk_full;      /* set if the leader's disk, or too many voters' disks, are full */
-  bool has_reserve;           /* the disk is full, but reserved space still allows token changes */
+  bool has_reserve;           /* the disk is full, but reserved space still allows access token changes */
   const char *memory_short;   /* set if memory is low, so writes that add data are rejected */
-  bool memory_full;           /* memory is too low even to replace documents, until the next snapshot */
-  bool has_older_follower;    /* a follower of an old version forwards its writes over plain HTTP */
+  bool memory_full;           /* until the next snapshot, memory is too low even to replace a document */
+  bool has_older_follower;    /* some follower runs an old version that forwards writes over plain HTTP */
 
-  /* On a follower: how it reaches the leader. */
+  /* These fields say how a follower can reach the leader. */
   bool leader_linked;           /* the leader's replication stream is open */
   bool leader_http_unreachable; /* the last attempt to reach the leader's HTTP port failed */
   bool can_forward;             /* this follower can currently forward writes to the leader */
-  const uint8_t *leader_token;  /* token for forwarding writes to an old leader over HTTP; or NULL */
+  const uint8_t *leader_token;  /* authenticates HTTP forwarding to a leader of an old version; or NULL */
 
   struct api_report report;
 };

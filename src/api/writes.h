@@ -9,10 +9,10 @@
 
 /* Returns true if this node is the leader and accepts writes. */
 bool leader_can_write(const struct api_view *, struct error *);
-/* Returns true if this node is the leader. Otherwise *action says to wait, forward or just respond. */
+/* Returns true on the leader. Otherwise it sets *action to wait or to forward, or it responds itself. */
 bool require_leader(struct exchange *, enum api_action *action);
-/* Returns the time until which the request may wait for a leader, or 0. Once the cluster has been without a
- * leader for WAIT_DEFAULT_MS, only requests with ?wait_ms= wait. */
+/* Returns the deadline for this request's wait for a leader, or 0 if it must not wait. Once the cluster has
+ * had no leader for WAIT_DEFAULT_MS, the deadline has passed for all requests without ?wait_ms=. */
 uint64_t leader_wait_deadline_ms(const struct exchange *);
 /* Returns true, and sets *action to API_LEADERLESS, if the request may still wait for a leader. */
 bool waits_for_leader(struct exchange *, enum api_action *action);
@@ -36,16 +36,16 @@ enum preconditions {
 
 /* Evaluates the preconditions of GET and HEAD against a document's revision. */
 enum preconditions preconditions_of_read(struct exchange *, uint64_t revision);
-/* Sets the command's condition from the headers. Without them the command keeps its default condition. */
+/* Sets the command's condition from If-Match and If-None-Match. Leaves it unchanged if both are missing. */
 bool preconditions_of_write(struct exchange *, struct command *);
-/* Sets the command's condition from the fields of a transaction's operation; .at is NULL for a missing field.
- * Returns NULL, or an error message. */
+/* Sets the command's condition from the precondition fields of one operation in a transaction. A missing
+ * field has .at == NULL. Returns NULL, or an error message. */
 const char *preconditions_of_operation(struct slice if_match, struct slice if_none_match, struct command *);
 /* A DELETE of a missing document must get 404 whatever its If-Match says (RFC 9110, 13.2.1), but the store
  * checks the condition first. This replaces the condition by an equivalent one that lets the store report
  * the missing document. Other commands are unchanged. preconditions_of_write() already calls this. */
 void preconditions_adjust_delete(const struct exchange *, struct command *);
-/* Rejects the request with `detail` if it has preconditions. Use this for resources without an ETag. */
+/* Rejects the request with `detail` if it has If-Match or If-None-Match. Use this where there is no ETag. */
 bool preconditions_reject_any(struct exchange *, const char *detail);
 /* Appends a list of ETags without the changes that proxies make to them, such as W/ or a -gzip suffix. */
 void etags_append_normalized(struct bytes *out, struct slice value);
@@ -57,46 +57,44 @@ void etags_append_normalized(struct bytes *out, struct slice value);
  * there. The API also looks the key up beforehand. Otherwise a retry could be rejected because of the first
  * request's own changes, such as a PATCH whose test no longer holds. */
 
-/* Reads the key, if there is one, and hashes the request. `variant` names an option that changes the write's
- * effect, or is NULL. Rejects a malformed key with 400. Rejects a key that is in flight on this node with
- * 409, so that the client learns that its timeout is too short. */
+/* Reads the Idempotency-Key header, if any, hashes the request, and marks the key as in use. `variant` names
+ * an option that changes the write's effect, or is NULL. Rejects a malformed key with 400. Responds with 409
+ * if a running request on this node has the same key, so the client learns that its timeout is too short. */
 bool idempotency_begin(struct exchange *, const char *variant);
-/* Saves the new document's path for the Location header of a replay. A generated id is also recorded with the
- * key, because a retry would generate a different one. */
+/* Saves the new document's path, for the Location header in case this request turns out to be a retry. A
+ * generated id is also stored with the idempotency key, because each retry generates a different id. */
 void idempotency_set_location(struct exchange *, struct slice id, bool is_generated);
-/* Call this before a PATCH with ?create=true is tried again. If another write created the document first, the
- * idempotency key is used up by a failure. This switches to a key derived from it, the same for every
- * retry. */
+/* Call this before retrying a PATCH with ?create=true. If another write created the document first, the store
+ * has recorded that failure under the idempotency key. This then switches the request to a new key, a hash of
+ * the old one, so that every retry arrives at the same new key. */
 void idempotency_skip_lost_create(struct exchange *);
-/* Copies the request's idempotency key, if it has one, into the command. */
 void idempotency_add_key(struct exchange *, struct command *);
 /* Returns the request's idempotency key and request hash, or NULL if it has no key. */
 const struct command_once *idempotency_record(const struct api_call *);
-/* Rejects the request with `detail` if it has an idempotency key. */
 bool idempotency_reject_key(struct exchange *, const char *detail);
 /* Removes the request's idempotency key from the table of keys in flight, when the request ends. */
 void idempotency_end(struct api_call *);
-/* Returns true, and sends the original outcome or a 422, if the idempotency key was used before. */
+/* If the idempotency key was used before, responds with the original outcome or a 422, and returns true. */
 bool replay_if_key_known(struct exchange *);
-/* If `result` shows a retry or a reused idempotency key, responds accordingly and returns true. */
+/* If `result` marks a retry or a misused key, responds with the original outcome or 422, and returns true. */
 bool replay_result(const struct response *, const struct api_call *, const struct store_result *);
 
 /* ---- Proposing: writes.c ---- */
 
-/* Returns true if commands that need this protocol version may be proposed: the cluster already uses the
- * version, or this node is the leader and knows that every member supports it. */
+/* Returns true if every member can apply commands of this protocol version. That is known if the cluster
+ * already uses the version, or if this node is the leader and all members have reported support for it. */
 bool protocol_is_available(const struct exchange *, uint64_t version);
 /* Like protocol_is_available(), but fills in a 409 error that names the members that are too old. Every
  * proposal is checked this way, so an endpoint calls this itself only to fail early. */
 bool protocol_check(const struct exchange *, uint64_t version, struct error *);
-/* Returns the number of bytes by which the command would grow the store. While memory is full, every PUT
- * counts as at least one byte, because the replaced document stays in memory for a while. */
+/* Returns the number of bytes by which the command would grow the store. While memory is full, it returns at
+ * least 1 for a PUT, so that the PUT is rejected: a replaced document stays in memory for a while. */
 uint64_t write_added_bytes(const struct exchange *, const struct command *);
 /* Returns true if the disk, the memory and --max-data-bytes let the store grow by `growth_bytes`. */
 bool write_has_space(const struct exchange *, uint64_t growth_bytes);
 /* Describes why write_has_space() returned false. */
 void write_explain_no_space(const struct exchange *, uint64_t growth_bytes, struct error *);
-/* Rejects a write that does not fit with 507, or with 503 if space will soon be free. */
+/* Rejects the request if the store has no room for `growth_bytes`: with 507, or 503 if it will have soon. */
 bool writes_check_space(const struct exchange *, uint64_t growth_bytes);
 /* Proposes the command with the request's idempotency key. Rejects the request if a member is too old for
  * the command, or if memory runs out. */
@@ -106,16 +104,13 @@ bool writes_try_propose(struct exchange *, const struct command *, uint64_t grow
 
 /* ---- Turning the outcome of an applied command into a response: writes.c ---- */
 
-/* Returns the HTTP status for a store outcome. */
 int outcome_http_status(enum store_outcome);
-/* Returns the API error code for a command that the store has rejected. */
 enum problem outcome_to_problem(enum store_outcome);
-/* Fills in the error for an outcome that is a failure, and returns false. `current` is the document as it is
- * now, or NULL. */
+/* Describes a failed outcome in the error, and returns false. `current` is the stored document, or NULL. */
 bool outcome_to_error(enum store_outcome, const struct store_record *current, struct error *);
-/* Returns the outcome of a DELETE for the client: a precondition that failed because the document is gone
- * becomes STORE_NOT_FOUND. With an idempotency key the outcome is kept, because a retry must get the same
- * response, and the key's record does not say whether the document existed. */
+/* Returns the outcome to report for a DELETE. If its precondition failed because the document is missing,
+ * that is STORE_NOT_FOUND. With an idempotency key the outcome is returned unchanged, because a retry must
+ * get the same response, and the stored outcome does not say whether the document existed. */
 enum store_outcome outcome_of_delete(const struct api_call *, enum store_outcome,
                                      const struct store_record *current);
 /* Turns 200 into 204 for Prefer: return=minimal. 201 is kept, since it reports a creation (RFC 7240, 4.2). */
@@ -126,7 +121,7 @@ static inline int preferred_status(const struct api_call *call, int status) {
 enum api_action respond_stored(const struct exchange *, const struct store_result *, bool with_location);
 /* Responds with 503 or 504 to a write that was proposed but is not known to have been applied. */
 enum api_action respond_not_applied(const struct response *, enum replica_verdict);
-/* Responds to a simple write, one that did not start a job, when the result of its proposal arrives. */
+/* Responds to a write when the result of its Raft proposal arrives. Multi-step writes use job.h instead. */
 enum api_action write_on_result(struct exchange *, const struct replica_result *);
 
 #endif
