@@ -33,12 +33,12 @@ enum required_right {
   NEED_NOTHING,
   NEED_STATUS, /* any right except RIGHT_NOTHING */
   NEED_WATCH,  /* at least RIGHT_WATCH, and not limited to some collections */
-  NEED_READ,   /* read access to the path's collection; if it has none, the endpoint checks */
+  NEED_READ,   /* read access to the collection in the URL; without one, the endpoint checks access */
   NEED_WRITE,  /* like NEED_READ, but for writing */
   NEED_MANAGE,
 };
 
-/* A grant holds the rights of one named access token, as of one revision of its record in the store. */
+/* A grant is a cached copy of one revision of a token's record: its name, rights and token hashes. */
 struct grant {
   uint32_t references;
   bool has_ended;
@@ -51,24 +51,24 @@ struct grant {
   size_t tokens_n;
 
   /* Rejected requests are logged at a limited rate per token name, so one client cannot flood the log. */
-  uint64_t logged_until_ms; /* state of the rate limit; each logged rejection adds one minute */
-  uint64_t unlogged_n;      /* number of denials that were not logged since the last line */
-  uint64_t exposed_ms;      /* when the log last warned that the token came unencrypted, or 0 */
+  uint64_t logged_until_ms; /* rate limit: each log line adds a minute; logging pauses if far in the future */
+  uint64_t unlogged_n;      /* number of rejections left unlogged since the last logged one */
+  uint64_t exposed_ms;      /* time of the last warning that the token was sent without TLS, or 0 */
 };
 
 struct grant *grant_ref(struct grant *);
 void grant_unref(struct grant *); /* accepts NULL */
 
-/* Encodes the record that the store keeps for a name: u8 version, u8 may, u64 made_ms, u16 length and the
- * collections, u8 count and the hashes. A record can expire like a document. */
+/* Encodes a grant as its record in the store: u8 format version, u8 `may`, u64 made_ms, u16 length of
+ * `collections`, their text, u8 tokens_n, the token hashes. The record can expire like a document. */
 void grant_encode(const struct grant *, struct bytes *out);
-/* Returns false if the record is malformed or too new. The caller closes grant->collections either way. */
+/* Returns false if the record is malformed or of a newer format. Always close grant->collections after. */
 MUST_CHECK bool grant_decode(struct slice record, struct grant *);
 
-/* Returns true if the grant is for all collections, or has a pattern that matches this one. */
+/* Returns true if the grant is unrestricted, or one of its collection patterns matches `collection`. */
 bool grant_has_collection(const struct grant *, struct slice collection);
-/* Returns the first collection name or prefix, in sort order from `name` on, that the grant allows; .at is
- * NULL if there is none. */
+/* Returns the smallest string >= `name` that the grant allows as a collection name, so that a scan can skip
+ * forbidden collections. The result's .at is NULL if there is none. */
 struct slice grant_first_name_from(const struct grant *, struct slice name);
 /* Returns true if the grant allows everything that `other` allows. */
 bool grant_covers(const struct grant *, const struct grant *other);
@@ -82,7 +82,7 @@ bool grant_next_collection(const struct grant *, const struct store *, struct sl
 bool token_name_is_valid(struct slice);
 /* Returns true for a collection name such as "items", or a prefix such as "carts-*". */
 bool collection_pattern_is_valid(struct slice);
-/* Removes the next name from a comma-separated list of collections. Returns false at the end of the list. */
+/* Moves the first name of the comma-separated *list into *name. Returns false if the list is empty. */
 bool collection_list_next(struct slice *list, struct slice *name);
 
 struct token_entry;
@@ -114,7 +114,6 @@ struct grant *grants_find(const struct grants *, const uint8_t token[TOKEN_HASH_
 enum { TOKEN_TEXT_BYTES = 4 + 36 + 1 }; /* includes the NUL */
 
 void token_format(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]);
-/* Returns true if the text starts with TOKEN_PREFIX. */
 bool token_has_prefix(struct slice);
 /* Returns true if the text is a complete Coracle token with a valid checksum. */
 bool token_checksum_is_valid(struct slice);
@@ -122,9 +121,8 @@ void token_hash(struct slice token, uint8_t hash[TOKEN_HASH_BYTES]);
 
 /* ---- Nonces, with which the CLI proves that it knows the cluster secret (http/authorization.h) ---- */
 
-/* A nonce is valid once, for one minute, and only while it is among the newest NONCES_KEPT. Each 401 response
- * issues a nonce. The number is large so that other clients' 401s cannot invalidate a nonce before it is
- * used. */
+/* Each 401 response issues a nonce, which is valid once, for one minute, and only while it is among the
+ * newest NONCES_KEPT. That limit is high so that other clients' 401s cannot push out an unused nonce. */
 enum { NONCES_KEPT = 1 << 18, NONCE_KEY_BYTES = 32, NONCE_TEXT_BYTES = 64 + 1 };
 struct nonces {
   uint8_t key[NONCE_KEY_BYTES];  /* this process's key for signing nonces */

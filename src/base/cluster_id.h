@@ -16,26 +16,24 @@
 
 enum { CLUSTER_ID_BYTES = 16, CLUSTER_ID_TEXT_BYTES = 2 * CLUSTER_ID_BYTES + 1 };
 enum { CLUSTER_ID_SIGNATURE_OFFSET = 6, CLUSTER_ID_PROTOCOL_OFFSET = 9 };
-#define CLUSTER_ID_SIGNATURE "\xc0\x7a\xc1" /* a random id has these bytes once in 16 million */
+#define CLUSTER_ID_SIGNATURE "\xc0\x7a\xc1" /* 1 in 16 million fully random ids matches by chance */
 
 static inline bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_BYTES]) {
   static const uint8_t none[CLUSTER_ID_BYTES];
   return memcmp(id, none, sizeof none) == 0;
 }
 
-/* Writes the founding time into a random id. */
 static inline void cluster_id_set_time(uint8_t id[CLUSTER_ID_BYTES], uint64_t wall_ms) {
   for (size_t i = CLUSTER_ID_SIGNATURE_OFFSET; i-- > 0; wall_ms >>= 8) id[i] = (uint8_t)wall_ms;
 }
 
-/* Returns the founding time. Ids from the first release are entirely random, so their time is meaningless. */
+/* Returns when the cluster was created. The result is meaningless for the first release's all-random ids. */
 static inline uint64_t cluster_id_created_ms(const uint8_t id[CLUSTER_ID_BYTES]) {
   uint64_t wall_ms = 0;
   for (size_t i = 0; i < CLUSTER_ID_SIGNATURE_OFFSET; i++) wall_ms = wall_ms << 8 | id[i];
   return wall_ms;
 }
 
-/* Writes the protocol version of the founding node into a random id. */
 static inline void cluster_id_set_protocol(uint8_t id[CLUSTER_ID_BYTES], uint8_t protocol) {
   memcpy(id + CLUSTER_ID_SIGNATURE_OFFSET, CLUSTER_ID_SIGNATURE, sizeof CLUSTER_ID_SIGNATURE - 1);
   id[CLUSTER_ID_PROTOCOL_OFFSET] = protocol;

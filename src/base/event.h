@@ -10,8 +10,8 @@
 #define EVENT_KINDS(X)                                                                                       \
   X(EVENT_STEP_1, "step_1")             /* startup: the node tries to bind the shared election port */       \
   X(EVENT_STEP_2, "step_2")             /* startup: the node has bound the election port */                  \
-  X(EVENT_STEP_3, "step_3")             /* startup: the election port is taken, so the node follows */       \
-  X(EVENT_STEP_4, "step_4")             /* startup: a follower offers to follow the leader (ACCEPT) */       \
+  X(EVENT_STEP_3, "step_3")             /* startup: the port is taken, so the node becomes a follower */     \
+  X(EVENT_STEP_4, "step_4")             /* startup: a follower sends ACCEPT to accept the leader */          \
   X(EVENT_STEP_5, "step_5")             /* startup: the leader sends its HTTP address and token */           \
   X(EVENT_STEP_6, "step_6")             /* startup: the follower sends its HTTP address and token */         \
   X(EVENT_STEP_7, "step_7")             /* startup: the leader saves the follower's address and token */     \
@@ -24,12 +24,12 @@
   X(EVENT_LEADING, "leading")           /* the node became the leader */                                     \
   X(EVENT_FOLLOWING, "following")       /* the node follows a new leader, or its leader in a new term */     \
   X(EVENT_STEPPED_DOWN, "stepped_down") /* the node is no longer the leader */                               \
-  X(EVENT_HANDS_OVER, "hands_over")     /* the leader cannot serve writes and transfers leadership */        \
+  X(EVENT_HANDS_OVER, "hands_over")     /* a leader that cannot serve writes transfers leadership */         \
   X(EVENT_LEADERLESS, "leaderless")     /* the node has had no leader for ten election timeouts */           \
   X(EVENT_MEMBERS, "members")           /* the membership changes, or a learner cannot become a voter */     \
   X(EVENT_FOLLOWER_LOST, "lost")        /* the leader lost contact with a follower */                        \
   X(EVENT_FOLLOWER_BACK, "back")        /* the leader is in contact with a lost follower again */            \
-  X(EVENT_LEFT_CLUSTER, "afresh")       /* the node abandoned a cluster that was still forming */            \
+  X(EVENT_LEFT_CLUSTER, "afresh")       /* the node left a cluster that had not finished forming */          \
   X(EVENT_STOPPING, "stopping")         /* the node begins to shut down */
 
 #define EVENT_ENUMERATOR(kind, name) kind,

@@ -13,7 +13,7 @@
 
 #include "base/bytes.h"
 
-/* Versions 1, 6 and 9 were all released as Coracle 0.1.0. Version 10 is Coracle 0.2.0. */
+/* Coracle 0.1.0 was released with protocol versions 1, 6 and 9. Coracle 0.2.0 has protocol version 10. */
 enum {
   PROTOCOL_FIRST = 1, /* the first release, which announces no version */
 
@@ -22,7 +22,7 @@ enum {
   PROTOCOL_MEMORY_REPORTS = 6, /* a follower reports low memory to its leader */
   PROTOCOL_CLUSTER_SIZE = 6,   /* a Raft configuration holds the target number of voters */
   PROTOCOL_HOST_NAMES = 6,     /* a Raft configuration holds the host names that clients connect to */
-  PROTOCOL_INDEXES = 6,        /* commands and snapshots declare indexes */
+  PROTOCOL_INDEXES = 6,        /* commands and snapshots can hold definitions of secondary indexes */
   PROTOCOL_EXPIRY = 6,         /* documents can expire, by a clock that is replicated in the log */
 
   PROTOCOL_FOUNDER_IN_ID = 7,  /* a cluster id holds the protocol version of the founding node */
@@ -39,15 +39,14 @@ enum {
   PROTOCOL_CSV_IMPORT = 10,  /* a node accepts an import in CSV */
   PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader accepts larger headers in forwarded requests */
 
-  PROTOCOL_VERSION = 10, /* the version of this program */
+  PROTOCOL_VERSION = 10, /* the protocol version of this build */
 };
 
-/* Returns true if this program supports the version, and a log command can raise the cluster to it. */
+/* Returns true if `version` is a valid target for the log command that raises the cluster's version. */
 static inline bool protocol_is_valid_upgrade(uint64_t version) {
   return version >= PROTOCOL_RAISE && version <= PROTOCOL_VERSION;
 }
 
-/* The header in which a node announces its protocol version. */
 #define PROTOCOL_HEADER "Coracle-Level"
 /* A leader sends this header in its upgrade request if the cluster has tokens. The follower then reveals
  * nothing about the cluster until it has received the tokens. */
@@ -57,7 +56,7 @@ static inline bool protocol_is_valid_upgrade(uint64_t version) {
 #define REPLICATION_PROTOCOL "coracle-replication/1"
 #define WRITES_PROTOCOL "coracle-writes/1" /* for forwarded writes, since PROTOCOL_WRITE_STREAMS */
 
-/* Parses the value of a PROTOCOL_HEADER. A missing (at == NULL) or invalid value means PROTOCOL_FIRST. */
+/* Parses the version that a node announces in PROTOCOL_HEADER. Returns PROTOCOL_FIRST if missing or bad. */
 static inline uint64_t protocol_parse(struct slice header) {
   uint64_t version;
   const bool is_number = header.at != NULL && slice_to_u64(header, &version);

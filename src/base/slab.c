@@ -14,8 +14,8 @@ enum {
   SMALL_PAGE_BYTES = 4096,
   HUGE_ORDER = 9, /* a huge page consists of 2^9 small pages */
   HUGE_PAGE_BYTES = SMALL_PAGE_BYTES << HUGE_ORDER,
-  /* Some free huge pages are left alone, because the kernel reserves 1/256 of all memory for devices and
-   * other processes may allocate at the same moment. */
+  /* Leave 1/128 of all memory plus 16 huge pages free, because the kernel reserves 1/256 of all memory for
+   * devices, and other processes may allocate at the same moment. */
   SPARE_MEMORY_DIVISOR = 128,
   SPARE_HUGE_PAGES = 16,
   ZONE_LINE_BYTES_MAX = 256,
@@ -38,11 +38,9 @@ uint64_t slab_count_free_huge_pages(const char *buddyinfo) {
   return pages;
 }
 
-/* Tries to back an unused address range with one huge page. Returns true if the range has memory now.
- *
- * If the kernel had no free huge page, it would compact memory during the page fault and stall the event
- * loop, so none is requested then. MADV_HUGEPAGE is revoked after the fault, because khugepaged would
- * otherwise refill slabs that were returned to the system. */
+/* Tries to back an unused address range with one huge page. Returns true if the range is now resident. It
+ * gives up if few huge pages are free, because the kernel would then compact memory in the page fault and
+ * stall the event loop. MADV_HUGEPAGE is cleared afterwards, or khugepaged would refill released slabs. */
 static bool request_huge_page(uint8_t *at) {
   const uint64_t spare =
       ((uint64_t)sysconf(_SC_PHYS_PAGES) >> HUGE_ORDER) / SPARE_MEMORY_DIVISOR + SPARE_HUGE_PAGES;
@@ -71,17 +69,17 @@ enum {
 };
 
 struct free_slot {
-  struct free_slot *next; /* the next slot in the slab's free list */
+  struct free_slot *next;
 };
 
 /* The header at the start of a slab. The slots follow it. */
 struct slab {
   struct slab *next, *previous;        /* links in the list of its size class, or in a list of empty slabs */
   _Alignas(16) struct free_slot *free_list; /* slots that were allocated and freed again */
-  uint32_t slot_bytes;                 /* size of each slot */
-  uint32_t slots_n;                    /* number of slots in the slab */
+  uint32_t slot_bytes;
+  uint32_t slots_n;
   uint32_t used_n;                     /* number of slots that are allocated now */
-  uint32_t touched_n; /* number of slots ever allocated; with small pages the rest have no physical memory */
+  uint32_t touched_n; /* number of slots ever used; the others are not resident unless is_huge is set */
   bool is_huge;       /* the slab is part of a huge page */
 };
 
@@ -99,13 +97,13 @@ struct size_class {
 
 static struct {
   struct size_class classes[SLAB_POOLS][SIZE_CLASSES];
-  struct slab *returned[SLAB_POOLS]; /* empty slabs whose memory was returned, except for the header's page */
+  struct slab *returned[SLAB_POOLS]; /* empty slabs whose pages, except the first, went back to the OS */
   struct address_reservation small, huge; /* unused addresses for slabs in small pages and in huge pages */
   uint64_t used_bytes[SLAB_POOLS];   /* bytes in allocated slots */
   uint64_t touched_bytes;            /* bytes backed by physical memory: touched slots and whole huge pages */
-  struct slab *waiting[SLAB_POOLS];  /* empty slabs whose memory is yet to be returned to the system */
-  bool is_throttled;                 /* returns to the system are limited per event loop iteration */
-  size_t returns_left;               /* slabs that may still be returned in this iteration */
+  struct slab *waiting[SLAB_POOLS];  /* empty slabs whose memory has not been released to the OS yet */
+  bool is_throttled;                 /* only returns_left more slabs may be released to the OS */
+  size_t returns_left;               /* reset in each iteration of the event loop */
   uint64_t returned_bytes;           /* total size of the slabs in `returned` */
 } allocator;
 
@@ -121,8 +119,8 @@ static struct {
 #define IS_SANITIZED false
 #endif
 
-/* Detects use by a second thread. The allocator has no lock, so two threads could get the same slot, and the
- * corruption would show up much later. This check has no measurable cost. */
+/* Returns true on the thread that first used the allocator. There is no lock, so a second thread could get
+ * the same slot, and the corruption would show up much later. This check has no measurable cost. */
 static bool is_owner_thread(void) {
   static _Thread_local char this_thread; /* has a different address in each thread */
   static const char *owner; /* address of the first caller's this_thread; NULL before the first call */
@@ -170,8 +168,8 @@ static void reserve_addresses(struct address_reservation *reservation) {
   if (before < alignment) munmap(reservation->end, alignment - before);
 }
 
-/* Reuses a returned slab, or else takes a new one from the reserved addresses. A caller that wants huge pages
- * does not reuse the log's slabs: those have small pages, and startup leaves many of them behind. */
+/* Reuses a released slab, or else takes unused addresses. With wants_huge it skips the other pool's released
+ * slabs, because startup leaves many log slabs behind and those have small pages. */
 static struct slab *new_slab(enum slab_pool pool, uint32_t slot_bytes, bool wants_huge) {
   const enum slab_pool other = pool == SLAB_LOG ? SLAB_DOCUMENTS : SLAB_LOG;
   struct slab **returned = &allocator.returned[allocator.returned[pool] != NULL || wants_huge ? pool : other];
@@ -197,14 +195,14 @@ static struct slab *new_slab(enum slab_pool pool, uint32_t slot_bytes, bool want
   return slab;
 }
 
-/* Returns the memory of an empty slab to the system, except for the page that holds its header. */
+/* Releases the memory of an empty slab to the OS, except for the page that holds its header. */
 static void release_slab_memory(enum slab_pool pool, struct slab *slab) {
   const size_t page = (size_t)sysconf(_SC_PAGESIZE);
   uint8_t *rest = (uint8_t *)slab + page;
   allocator.touched_bytes -= slab->is_huge ? SLAB_BYTES : (uint64_t)slab->touched_n * slab->slot_bytes;
   if (memory_has_mapping_limit() && munmap(slab, SLAB_BYTES) == 0) return;
-  /* MADV_FREE splits a huge page. MADV_DONTNEED alone would make the process look smaller, while the kernel
-   * keeps the whole page until it runs out of memory. */
+  /* Split the huge page first, with MADV_FREE. After MADV_DONTNEED alone the process would look smaller, but
+   * the kernel would keep the whole huge page until it runs out of memory. */
   if (slab->is_huge) madvise(rest, page, MADV_FREE);
   madvise(rest, SLAB_BYTES - page, MADV_DONTNEED);
   slab->next = allocator.returned[pool];
@@ -212,7 +210,7 @@ static void release_slab_memory(enum slab_pool pool, struct slab *slab) {
   allocator.returned_bytes += SLAB_BYTES;
 }
 
-/* Returns the memory of one queued empty slab to the system. The result is false if none was queued. */
+/* Releases the memory of one slab in allocator.waiting to the OS. Returns false if there is none. */
 static bool release_one_empty_slab(void) {
   for (enum slab_pool pool = 0; pool < SLAB_POOLS; pool++) {
     struct slab *slab = allocator.waiting[pool];

@@ -24,16 +24,16 @@ enum slab_pool { SLAB_DOCUMENTS, SLAB_LOG, SLAB_POOLS };
 __attribute__((malloc, returns_nonnull)) void *slab_alloc(enum slab_pool, size_t bytes);
 void slab_free(enum slab_pool, void *, size_t bytes);
 
-/* Limits how many empty slabs are returned to the system until the next call. The event loop calls this in
- * every iteration, because returning a slab takes about 50 microseconds and a dropped collection can empty
- * thousands. Returns true if empty slabs are still waiting to be returned. */
+/* Releases a few empty slabs to the OS, and returns true if more remain. The event loop calls this in every
+ * iteration. Releases between two calls are capped, because each takes about 50 microseconds and dropping a
+ * collection can empty thousands of slabs. */
 bool slab_release_empty_slabs(void);
 
 /* Returns the bytes in allocated slots. Objects that came from malloc are not counted. */
 uint64_t slab_used_bytes(void);
 /* Returns the bytes in free slots that are already backed by physical memory. */
 uint64_t slab_unused_bytes(void);
-/* Returns the bytes of slabs that were returned to the system, but whose addresses are still mapped. */
+/* Returns the size of the slabs whose memory was released to the OS, but whose addresses are still mapped. */
 uint64_t slab_returned_bytes(void);
 
 /* Returns how many huge pages the kernel can provide without compacting memory. `buddyinfo` is the path of a

@@ -1,5 +1,5 @@
 /* Bulk transfers stream many documents in one request: export and import of a collection, and backup and
- * restore of the whole store. The functions here start them, and each runs as a job (api/job.h). */
+ * restore of the store. Each runs in steps over many event loop iterations (struct job in api/job.h). */
 #ifndef CORACLE_BULK_BULK_H
 #define CORACLE_BULK_BULK_H
 

@@ -95,7 +95,7 @@ char *reply_error_message(const char *node, const struct http_client_reply *repl
   const char *detail = json_string_value(json_object_get(problem, "detail"));
   const bool lacks_right =
       reply_has_error_code(reply, "token_needed") || reply_has_error_code(reply, "not_allowed");
-  /* Suggest https:// only if the node's message has such a URL. Without one, a proxy has removed the TLS. */
+  /* Suggest HTTPS only if the node's error names an https:// URL; otherwise a proxy terminated the TLS. */
   const bool needs_tls =
       reply_has_error_code(reply, "https_required") && detail != NULL && strstr(detail, "https://") != NULL;
   char status[HTTP_CLIENT_TEXT_MAX];
@@ -133,8 +133,8 @@ static bool is_same_host_and_port(const char *node, const struct http_url *url) 
   return parse_node_address(node, &parsed) && strcasecmp(parsed.authority, url->authority) == 0;
 }
 
-/* Credentials follow a redirect only to a member of the same cluster, or to the same host over TLS. A proxy
- * in front of the cluster may redirect elsewhere, for example to a login page. */
+/* Returns true if credentials may be sent to the redirect target: a member of the same cluster, or the same
+ * host over TLS. A proxy in front of the cluster may redirect elsewhere, such as to a login page. */
 static bool may_send_credentials(struct client *client, const struct http_url *next) {
   struct http_url previous;
   if (!credentials_exist(&client->credentials) || is_same_host_and_port(client->current, next)) return true;

@@ -72,9 +72,8 @@ struct client {
   char error[HTTP_CLIENT_TEXT_MAX]; /* the last error message, in printable ASCII */
 };
 
-/* Runs a whole command: parses the command line into `options`, which must begin with a struct
- * client_options, and calls `run` with an open client. Prints client->error if `run` fails. Returns the exit
- * status. */
+/* Parses the command line into `options`, which must begin with a struct client_options, and calls `run` with
+ * an open client. Prints client->error if `run` fails. Returns the exit status. */
 int client_run(const struct option_command *, int argc, char **argv, void *options,
                bool (*run)(struct client *, const void *options));
 
@@ -89,14 +88,12 @@ void client_close(struct client *);
 bool client_request(struct client *, const char *method, const char *path, const char *json);
 /* Like client_request(), but streams the bodies, which may be too large for memory. */
 bool client_stream(struct client *, const char *method, const char *path, const struct http_client_stream *);
-/* Like client_request(), for a response that describes the cluster. The caller closes the view, also after an
- * error. */
+/* Like client_request(), but parses the response into *view. The caller closes it, even after an error. */
 bool client_request_cluster_view(struct client *, const char *method, const char *path, const char *json,
                                  struct cluster_view *);
 
-/* Sends later requests to the leader, and fetches the cluster's state from it. If the leader is unreachable,
- * the current node is used instead. Fails only if no node responds. The view may be NULL; otherwise the
- * caller closes it, also after an error. */
+/* Directs later requests to the leader if it is reachable, and fetches the cluster's status from the node in
+ * use. Fails only if no node responds. The caller closes *view (which may be NULL), even after an error. */
 bool client_find_leader(struct client *, struct cluster_view *);
 
 /* Finds a member by name or id. If there is none, it returns NULL and client->error lists the members. */
@@ -107,15 +104,15 @@ const struct cluster_member *client_find_member(struct client *, const struct cl
 
 /* Tells whether the response is a problem (RFC 9457) with the given code, such as "not_found". */
 bool reply_has_error_code(const struct http_client_reply *, const char *code);
-/* Returns the message for an error response from `node`: the problem's detail, or advice on credentials if
- * the request lacked a right. The caller frees it. */
+/* Returns the text to show for an error response from `node`: its `detail` field, with or replaced by advice
+ * on credentials if access was denied. The caller frees the text. */
 char *reply_error_message(const char *node, const struct http_client_reply *, const struct credentials *);
 
-/* Sets client->error, without tokens or control characters. Always returns false. */
+/* Formats a message into client->error, removing access tokens and control characters. Returns false. */
 __attribute__((format(printf, 2, 3))) bool client_fail(struct client *, const char *format, ...);
 /* Like client_fail(), with the message "NAME TEXT: strerror(error)". An `error` of 0 is left out. */
 bool client_fail_on_file(struct client *, const char *name, const char *text, int error);
-/* Like client_fail(), for a feature that the node's version lacks. */
+/* Like client_fail(), with a message that the node is too old to support `feature`. */
 bool client_fail_too_old(struct client *, const char *feature);
 /* Prints client->error, if there is one, to standard error and clears it. */
 void client_print_error(struct client *);
@@ -124,7 +121,7 @@ void client_print_error(struct client *);
 
 /* Prints a warning and asks the user whether to continue. Without a terminal it continues without asking. */
 bool client_confirm(struct client *, const char *warning);
-/* Prints to standard output and flushes, because a reader may need the text while the command waits. */
+/* Prints to standard output and flushes, so that progress shows through a pipe while the command waits. */
 void client_print(const struct bytes *text);
 /* Prints a JSON response as one line of ASCII, which is safe on a terminal. */
 void client_print_json(struct slice body);

@@ -1,4 +1,4 @@
-/* Checks of a backup's lines, shared by `coracle backup` and `coracle restore`. */
+/* Checks that a backup is complete. Shared by `coracle backup` and `coracle restore`. */
 #ifndef CORACLE_CMD_BACKUP_H
 #define CORACLE_CMD_BACKUP_H
 
@@ -6,11 +6,11 @@
 
 enum { BACKUP_TEXT_LINE_MAX = 256 }; /* the longest first or last line of a backup, in bytes */
 
-/* The backup format versions for a backup of only some collections, and for one that includes tokens. */
+/* Backup format versions: LIMITED marks a backup of only some collections, TOKENS one with access tokens. */
 enum { BACKUP_TEXT_VERSION_LIMITED = 3, BACKUP_TEXT_VERSION_TOKENS = 4 };
 
-/* Counts the documents of a backup that streams through a command, and checks that its last line arrives.
- * openapi.json describes the lines. Initialise it with zeros. */
+/* Scans a backup during its download or upload: counts the documents, and detects the end marker. Start with
+ * a zeroed struct. openapi.json describes the backup format. */
 struct backup_text {
   uint64_t bytes;
   uint64_t lines;     /* complete lines so far */
@@ -18,7 +18,7 @@ struct backup_text {
   uint64_t revision;  /* the revision in the first line, or 0 */
   uint64_t version;   /* the format version in the first line, or 0 */
   bool is_partial;    /* the backup has only the collections that its creator could read */
-  bool is_of_token;   /* the backup is partial because of a token's rights, not anonymous rights */
+  bool is_of_token;   /* the partial backup was made with a token, not anonymously */
   bool is_whole;      /* the last complete line so far is the backup's end marker */
   size_t kept_n;
   char kept[BACKUP_TEXT_LINE_MAX]; /* the first kept_n bytes of the current line */
@@ -31,7 +31,7 @@ uint64_t backup_text_document_count(const struct backup_text *);
 /* Checks the first and last bytes of a file. Returns NULL if it looks like a complete backup, or else a
  * static text such as "is empty". */
 const char *backup_file_validate(int fd, uint64_t size);
-/* Tells whether a backup contains tokens. Returns false for a pipe, which can be read only once. */
+/* Returns true if the backup file contains tokens. A pipe can be read only once, so it yields false. */
 bool backup_file_has_tokens(const char *name);
 
 #endif

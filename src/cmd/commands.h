@@ -29,8 +29,8 @@
 #define COMMAND_DECLARATION(name, summary) int name##_command(int argc, char **argv);
 COMMANDS(COMMAND_DECLARATION)
 
-/* Checks the environment variables as `coracle serve` does. Appends to `refusal` why a node would not start,
- * and to `warnings` a sentence for each variable that looks misspelled. Each text ends with a NUL. */
+/* Validates the environment variables as `coracle serve` would. Appends to `refusal` the error that would
+ * stop a node, and to `warnings` a sentence per misspelled variable. Each message ends with a NUL. */
 void serve_check_environment(struct bytes *refusal, struct bytes *warnings);
 
 struct survey;

@@ -14,7 +14,6 @@ struct csv_command_options {
   const char *file;
 };
 
-/* Prints an error message about the file, and returns the exit status. */
 static int print_error(const char *file, const char *message) {
   struct bytes name = {0};
   options_show(strcmp(file, "-") == 0 ? "standard input" : file, &name);

@@ -18,8 +18,7 @@ struct lead_options {
   const char *name; /* the name or id of the next leader; NULL lets the leader choose */
 };
 
-/* Finds the member that is to lead, by name or id; without a name *next is left unchanged. Returns false,
- * with client->error, if the transfer cannot succeed. */
+/* Sets *next to the member called `name`, if not NULL. Fails if leadership cannot be transferred to it. */
 static bool find_next_leader(struct client *client, const struct cluster_view *view, const char *name,
                              const struct cluster_member **next) {
   if (view->leader[0] == '\0')
@@ -36,8 +35,8 @@ static bool find_next_leader(struct client *client, const struct cluster_view *v
                      (*next)->name);
 }
 
-/* Asks the leader for the transfer. Returns true if it succeeded or may have, because a leader that has
- * stepped down may be unable to respond. */
+/* Asks the leader to transfer leadership. Also returns true if the outcome is unknown (503 or 504), because a
+ * leader that has stepped down may be unable to confirm the transfer. */
 static bool request_transfer(struct client *client, const struct cluster_member *next) {
   json_t *wanted = next != NULL ? json_pack("{s:s}", "name", next->name) : NULL;
   char *json = wanted != NULL ? json_dumps(wanted, JSON_COMPACT) : NULL;
@@ -63,8 +62,7 @@ static bool request_transfer(struct client *client, const struct cluster_member 
   return false;
 }
 
-/* Waits until a node other than `before` leads. `view` then comes from the new leader, or from a node that
- * knows it. */
+/* Waits until the leader's id differs from `before`, and stores the cluster's new status in *view. */
 static bool wait_for_new_leader(struct client *client, const char *before, struct cluster_view *view) {
   const uint64_t until_ms = clock_now_ms() + NEW_LEADER_TIMEOUT_MS;
   for (;;) {
@@ -106,7 +104,7 @@ static bool transfer_leadership(struct client *client, const void *values) {
   } else if (is_done) {
     const uint64_t begin_ms = clock_now_ms();
     is_done = request_transfer(client, next);
-    /* Status 200 means that the transfer is complete. Otherwise it is timed until a new leader is seen. */
+    /* Stop timing now if status 200 confirmed the transfer; otherwise stop when a new leader is seen. */
     const uint64_t confirmed_ms = client->reply.status == 200 ? clock_now_ms() : 0;
     is_done = is_done && wait_for_new_leader(client, before.leader, &after);
     if (is_done)

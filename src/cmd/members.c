@@ -10,7 +10,7 @@
 enum {
   VOTERS_MAX = 16,
   POLL_INTERVAL_MS = 100,      /* time between two requests for the progress of a change */
-  NO_CANDIDATE_WAIT_MS = 2000, /* how long to wait for a joining node when no member could become a voter */
+  NO_CANDIDATE_WAIT_MS = 2000, /* how long to wait for a node to join if no learner can be promoted */
 };
 
 struct membership_options {
@@ -70,12 +70,12 @@ static const struct option CHANGE_OPTIONS[] = {
 
 struct membership_change {
   const struct membership_options *options;
-  struct cluster_view view; /* the newest view of the cluster */
+  struct cluster_view view; /* the most recently fetched cluster status */
   struct bytes awaited;     /* the last line printed about pending promotions and demotions */
 };
 
-/* Replaces change->view by the newer `view`, and takes ownership of it. Prints what has changed and what is
- * still pending, so a user who interrupts the command knows where the change stands. */
+/* Prints how the newer cluster status `view` differs from change->view and what is still pending, so that a
+ * user who interrupts the command knows how far it got. Then moves `view` into change->view. */
 static void print_progress(struct membership_change *change, struct cluster_view *view) {
   struct bytes text = {0}, awaited = {0};
   cluster_text_changes(&change->view, view, &text);
@@ -90,8 +90,8 @@ static void print_progress(struct membership_change *change, struct cluster_view
   change->view = *view;
 }
 
-/* Waits until the number of voters equals the cluster's size. A failed request is retried, because the change
- * may demote the leader itself. */
+/* Waits until the cluster has its target number of voters, and returns false on timeout. A failed poll is
+ * retried, because the change may demote the leader itself. */
 static bool wait_for_voters(struct client *client, struct membership_change *change) {
   const uint64_t begin_ms = clock_now_ms(), wait_ms = change->options->wait_ms;
   while (change->awaited.n > 0) {
@@ -99,7 +99,7 @@ static bool wait_for_voters(struct client *client, struct membership_change *cha
     struct cluster_view view;
     if (clock_now_ms() - begin_ms >= (has_no_candidate ? NO_CANDIDATE_WAIT_MS : wait_ms)) return false;
     clock_pause_ms(POLL_INTERVAL_MS);
-    /* Ignore the view of a node that lags behind: it would show old changes as new ones. */
+    /* Ignore the status from a lagging node, which would make old changes look new. */
     if (client_find_leader(client, &view) && view.commit.n >= change->view.commit.n)
       print_progress(change, &view);
     else
@@ -108,8 +108,8 @@ static bool wait_for_voters(struct client *client, struct membership_change *cha
   return true;
 }
 
-/* Checks a change before it is sent. If it affects running nodes, appends a warning for the user to confirm.
- * Returns false, with client->error, if the change is impossible. */
+/* Checks a membership change before it is requested. Appends a warning to `text` if the change affects
+ * running nodes. Returns false and sets client->error if the change is impossible. */
 typedef bool change_precheck(struct client *, const struct membership_options *, const struct cluster_view *,
                              struct bytes *text);
 
@@ -147,7 +147,7 @@ static bool change_members(struct client *client, const struct membership_option
 static bool precheck_removal(struct client *client, const struct membership_options *options,
                              const struct cluster_view *view, struct bytes *text) {
   const struct cluster_member *member = client_find_member(client, view, options->argument);
-  if (member == NULL) return !cluster_view_is_leaders(view); /* only the leader knows all members for sure */
+  if (member == NULL) return !cluster_view_is_leaders(view); /* a follower's list may be out of date */
   if (member->leads)
     return client_fail(client, "%s is the leader. Transfer leadership first, with 'coracle lead'",
                        member->name);

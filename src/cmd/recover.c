@@ -93,7 +93,7 @@ static int build_recovery(const struct disk_found *found, const struct recovery_
   return 0;
 }
 
-/* Reads the directory and builds the requested revision. On success the caller releases *loaded_data. */
+/* Reads the directory and builds the store at the requested revision. On success, free *loaded_data after. */
 static int try_load_data(const struct files *files, const struct recovery_request *request,
                          const struct disk_options *options, const uint8_t key[STORE_HASH_KEY_BYTES],
                          struct recovery *recovery, struct loaded_data *loaded_data,
@@ -154,16 +154,16 @@ struct snapshot_source {
   uint64_t offset;
 };
 
-static size_t read_image(void *argument, uint8_t *out, size_t n) {
+static size_t read_snapshot_bytes(void *argument, uint8_t *out, size_t n) {
   struct snapshot_source *image = argument;
   const size_t got = image_encoder_read(image->encoder, image->offset, out, n);
   image->offset += got;
   return got;
 }
 
-/* Describes the snapshot that the node would have taken after leading the next term alone and appending a
- * configuration with itself as the only voter. Revisions continue after the old cluster's last one, because
- * clients may remember rolled-back revisions, which must not be reused. */
+/* Returns the metadata of the new cluster's snapshot, as if the node had led the next term and made itself
+ * the only voter. Its index follows the old log's last one, so that revisions that were rolled back, which
+ * clients may remember, are never reused. */
 static struct coracle_raft_snapshot describe_snapshot(const struct recovery *recovery, uint64_t id,
                                                       const struct snapshot_source *image) {
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
@@ -172,9 +172,8 @@ static struct coracle_raft_snapshot describe_snapshot(const struct recovery *rec
                                            .bytes = image_encoder_bytes(image->encoder),
                                            .tag = image_encoder_tag(image->encoder),
                                            .configuration_index = recovery->last_index + 1};
-  /* The member's name and addresses need not be right, because the node corrects them when it becomes leader.
-   * So a node that is missing from the configuration copies those of the first member, or zeros if the member
-   * list is lost. */
+  /* A node that is missing from the configuration takes the first member's name and addresses, or zeros if
+   * there is none. That is harmless, because the node corrects them when it becomes leader. */
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
   struct coracle_raft_member *member = &snapshot.configuration.members[0];
   snapshot.configuration.members_n = 1;
@@ -184,7 +183,7 @@ static struct coracle_raft_snapshot describe_snapshot(const struct recovery *rec
   return snapshot;
 }
 
-/* Writes the new cluster to an empty directory, as a joining node installs its leader's snapshot. */
+/* Writes the new cluster to an empty directory, the same way a follower installs a received snapshot. */
 static int create_in_new_directory(const struct files *into, const struct disk_options *options,
                                    const struct coracle_raft_snapshot *snapshot,
                                    const struct recovery_identity *identity, struct snapshot_source *image,
@@ -209,7 +208,7 @@ static int create_in_new_directory(const struct files *into, const struct disk_o
   while (error == 0 && !persist.chunk.installs) {
     batch_clear(batch);
     persist.chunk.offset = image->offset;
-    persist.chunk.n = read_image(image, piece, PIECE_BYTES);
+    persist.chunk.n = read_snapshot_bytes(image, piece, PIECE_BYTES);
     persist.chunk.installs = image->offset == snapshot->bytes;
     batch_add(batch, ++sequence, &persist, false);
     error = disk_write(disk, batch, fault);
@@ -238,7 +237,7 @@ int recovery_execute(const struct files *files, const struct recovery_request *r
                                            .term = snapshot.term,
                                            .voted_for = identity->id,
                                            .snapshot = &snapshot,
-                                           .read_image = read_image,
+                                           .read_image = read_snapshot_bytes,
                                            .image = &image};
     memcpy(replacement.cluster, identity->cluster, sizeof replacement.cluster);
     error = disk_mend(loaded_data.disk, fault);
@@ -396,7 +395,7 @@ static struct recovery_identity new_identity(void) {
   do randombytes_buf(&identity.id, sizeof identity.id);
   while (identity.id == 0);
   randombytes_buf(identity.cluster, sizeof identity.cluster);
-  /* The timestamp in the id marks the cluster as newly founded, so it waits for other nodes to join. */
+  /* A current timestamp in the cluster id makes the node treat the cluster as new and wait for others. */
   cluster_id_set_time(identity.cluster, (uint64_t)time(NULL) * 1000);
   randombytes_buf(&identity.salt_seed, sizeof identity.salt_seed);
   clock_gettime(CLOCK_REALTIME, &now);
@@ -480,7 +479,7 @@ static int is_unexpected_file(void *argument, const char *name) {
   return !files_is_system_name(name);
 }
 
-/* Tells whether the directory is missing or empty: the new node's files must not be mixed with others. */
+/* Returns true if --into is empty or missing, so no other files get mixed in. Else prints an error. */
 static bool is_empty_or_missing(const char *path) {
   struct files files;
   int error = files_open(path, &files);
@@ -526,9 +525,8 @@ static int lock_and_recover(const struct files *files, const struct recover_opti
   return status;
 }
 
-/* If the command runs as root, makes the owner of the data directory own the new files, so that the node can
- * read them. The secure bit keeps root's capabilities, which setfsuid(2) would drop. A new --into directory
- * gets the owner of the old one. */
+/* When run as root, creates new files as the owner of the --into directory if it exists, or else of the data
+ * directory, so that the node can read them. SECBIT_NO_SETUID_FIXUP keeps root's capabilities. */
 static void switch_to_directory_owner(const struct recover_options *options) {
   struct stat about;
   const int bits = prctl(PR_GET_SECUREBITS);

@@ -44,17 +44,16 @@ struct recovery_request {
   const struct files *into;   /* the empty new directory; only recovery_execute() needs it */
 };
 
-/* Random ids for the new cluster. */
+/* The newly generated values that distinguish the recovered node and cluster from the old ones. */
 struct recovery_identity {
   uint64_t id; /* the node's new id; never zero */
   uint8_t cluster[CLUSTER_ID_BYTES];
-  uint64_t start_min; /* lowest value for the node's start counter: the Unix time in ms */
+  uint64_t start_min; /* minimum for the number that grows with each node start: the Unix time in ms */
   uint64_t salt_seed;
 };
 
-/* Reads the directory and describes the recovery, without changing anything. Fails with CORACLE_ENOTFOUND if
- * there is nothing to recover or the revision is not available, and otherwise like disk_read(). `key` is a
- * random hash key. */
+/* Reads the directory and fills in *recovery, changing nothing. `key` seeds the store's hash function. Fails
+ * like disk_read(), or with CORACLE_ENOTFOUND if there is nothing to recover or no such revision. */
 MUST_CHECK int recovery_plan(const struct files *, const struct recovery_request *,
                              const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *, struct disk_fault *);
 /* Reads the directory again, performs the recovery, and verifies the result by opening it. After a crash at

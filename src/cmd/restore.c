@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 enum {
-  ATTEMPTS_MAX = 10,     /* how often the backup is sent if the leader keeps failing */
+  ATTEMPTS_MAX = 10,     /* maximum number of uploads if the leader keeps failing */
   NEXT_LEADER_MS = 1000, /* pause before the next attempt, so that a leader can be elected */
 };
 
@@ -165,7 +165,7 @@ static bool restore_all(struct client *client, struct backup_source *source,
   return false;
 }
 
-/* Appends one line per outcome (added, replaced, ...) with the names of the tokens that had it. */
+/* Appends one line per outcome of restoring tokens (added, replaced, ...), listing the tokens' names. */
 static void append_token_outcomes(json_t *outcomes, struct bytes *out) {
   static const struct {
     const char *outcome, *heading;
@@ -206,7 +206,7 @@ static void print_summary(const struct client *client, enum client_output output
     bytes_printf(&line, "; %s of them replaced existing documents", GROUPED((uint64_t)replaced));
   bytes_append_string(&line, ".");
   json_t *outcomes = json_object_get(answer, "token_outcomes");
-  if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* old leaders omit the outcomes */
+  if (json_object_get(answer, "tokens") != NULL && outcomes == NULL) /* older leaders omit this field */
     bytes_append_string(&line, " Tokens and rights are restored too: 'coracle token list' shows them.");
   bytes_append_string(&line, "\n");
   append_token_outcomes(outcomes, &line);

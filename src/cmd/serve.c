@@ -1,5 +1,4 @@
-/* `coracle serve`: the table of its options, and the rules between them. `coracle doctor` judges the
- * environment by the same table. */
+/* `coracle serve`: its options and their validation, which `coracle doctor` also uses. */
 #include "cli/options.h"
 #include "cmd/commands.h"
 #include "net/net.h"
@@ -10,7 +9,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* Refuses an address that other hosts cannot use, though a process may bind it. */
+/* Returns an error message for an address that can be bound but not used by other hosts, or else NULL. */
 static const char *refuse_odd(const void *field) {
   if (address_is_link_local6(field))
     return "is a link-local address, which other hosts cannot use: give another address";
@@ -24,8 +23,8 @@ static const char *refuse_unreachable(const void *field) {
   return refuse_odd(field);
 }
 
-/* Refuses a list with an address that the others cannot reach: each node has one UDP socket. The addresses of
- * names are not known yet. */
+/* Returns an error message if the --peers addresses cannot all reach each other, or else NULL. Each node has
+ * one UDP socket, so they must be of one kind. Host names are not resolved yet and are skipped. */
 static const char *refuse_peers(const void *field) {
   const struct address_list *peers = field;
   const struct address *first = NULL;
@@ -113,7 +112,7 @@ static const struct option serve_table[] = {
     },
     {
         CHOICE_OPTION("storage", FIELD(storage)),
-        .choices = "disk|memory", /* as enum serve_storage counts */
+        .choices = "disk|memory", /* in the order of enum serve_storage */
         .initial = "disk",
         .help = "Whether the node stores its data on disk or only in memory. With memory, every start "
                 "creates a new, empty member, and data is lost if a majority of the nodes stops at once.",
@@ -159,7 +158,7 @@ static const struct option serve_table[] = {
         NUMBER_OPTION("max-document-bytes", "BYTES", FIELD(settings.document_bytes_max)),
         .initial = "1048576",
         .min = 1024,
-        .max = 4000000, /* with its collection, id and conditions it must fit CORACLE_RAFT_ENTRY_BYTES_MAX */
+        .max = 4000000, /* a document and its metadata must fit in CORACLE_RAFT_ENTRY_BYTES_MAX */
         .help = "The maximum size of a document. Must be the same on all nodes.",
     },
     {
@@ -188,7 +187,7 @@ static const struct option serve_table[] = {
     },
     {
         CHOICE_OPTION("follower-writes", FIELD(settings.follower_writes)),
-        .choices = "redirect|reject|forward|auto", /* as enum api_follower_writes counts */
+        .choices = "redirect|reject|forward|auto", /* in the order of enum api_follower_writes */
         .initial = "auto",
         .help = "How a follower handles a write: redirect responds 307 with the leader's address, reject "
                 "responds 403, and forward passes the write to the leader. auto redirects, but forwards when "
@@ -206,13 +205,13 @@ static const struct option serve_table[] = {
     },
     {
         CHOICE_OPTION("log-level", FIELD(log_level)),
-        .choices = "error|warn|info|debug", /* as enum node_log_level counts */
+        .choices = "error|warn|info|debug", /* in the order of enum node_log_level */
         .initial = "info",
         .help = "The least severe level that is logged to stderr.",
     },
     {
         CHOICE_OPTION("log-format", FIELD(log_format)),
-        .choices = "text|logfmt|json", /* as enum log_format counts */
+        .choices = "text|logfmt|json", /* in the order of enum log_format */
         .initial = "text",
         .help = "The format of log lines: text for people, KEY=VALUE pairs, or JSON objects.",
     },
@@ -226,7 +225,7 @@ static bool check_times(const void *values, struct bytes *why) {
   return false;
 }
 
-/* Checks the rules between options. */
+/* Checks that the options are consistent with each other. */
 static bool check_serve(const void *values, struct bytes *why) {
   const struct serve_options *options = values;
   const struct node_settings *settings = &options->settings;
@@ -255,7 +254,7 @@ static bool check_serve(const void *values, struct bytes *why) {
   return check_times(values, why);
 }
 
-static void report(int argc, char **argv, const char *why);
+static void report_startup_error(int argc, char **argv, const char *why);
 
 static const struct option_command command = {
     .name = "serve",
@@ -264,20 +263,20 @@ static const struct option_command command = {
                "three-node cluster. Nodes on several hosts need the same --peers and the same --secret-file.",
     OPTION_TABLE(serve_table),
     .check = check_serve,
-    .report = report,
+    .report = report_startup_error,
 };
 
-/* A bad option is told in the format that the log would have. */
-static void report(int argc, char **argv, const char *why) {
+/* Prints a startup error in the format that --log-format selects. */
+static void report_startup_error(int argc, char **argv, const char *why) {
   struct serve_options options = {.log_format = LOG_TEXT};
   options_read_choice(&command, "log-format", argc, argv, &options);
   log_failure(options.log_format, "", why);
 }
 
-static const char *const others[] = {"log", "node", "token", "token-file", NULL}; /* of other commands */
+static const char *const others[] = {"log", "node", "token", "token-file", NULL}; /* not typos: CLI options */
 
-/* A process may be started without stderr. A file of the data directory would then get its number, and the
- * lines of the log. */
+/* Opens /dev/null on any closed standard descriptor. Otherwise a data file could become descriptor 2, and log
+ * lines would be written into it. */
 static void fill_standard_descriptors(void) {
   int fd;
   do fd = open("/dev/null", O_RDWR);
@@ -285,7 +284,7 @@ static void fill_standard_descriptors(void) {
   if (fd >= 0) close(fd);
 }
 
-/* libuv aborts without a word if it cannot open its first descriptors. */
+/* The limit is checked early because libuv aborts silently if it cannot open its first descriptors. */
 static bool has_too_few_descriptors(void) {
   enum { DESCRIPTORS_MIN = 20 };
   struct rlimit limit;
@@ -299,14 +298,14 @@ int serve_command(int argc, char **argv) {
   if (status != OPTIONS_GO_ON) return status;
   options_find_misspelled(&command, others, &warnings);
   options.warnings = bytes_text(&warnings);
-  /* Scripts that rotate logs send these, and by default they end a process. */
+  /* Log rotation scripts send SIGUSR1 and SIGUSR2, which would otherwise kill the node. */
   signal(SIGUSR1, SIG_IGN);
   signal(SIGUSR2, SIG_IGN);
-  signal(SIGXFSZ, SIG_IGN); /* the log on stderr may reach the limit on the size of files */
+  signal(SIGXFSZ, SIG_IGN); /* survive if stderr is a file that reaches the file size limit */
   fill_standard_descriptors();
   if (has_too_few_descriptors()) {
-    report(argc, argv,
-           "the limit on open files is too low to start: raise it with ulimit -n, or LimitNOFILE=");
+    report_startup_error(
+        argc, argv, "the limit on open files is too low to start: raise it with ulimit -n, or LimitNOFILE=");
     status = 1;
   } else {
     status = serve(&options);
@@ -315,7 +314,7 @@ int serve_command(int argc, char **argv) {
   return status;
 }
 
-/* The rules between addresses and files are left to the doctor, who may have them from its command line. */
+/* Skips the checks that combine addresses and files: `coracle doctor` may get those as its own options. */
 void serve_check_environment(struct bytes *refusal, struct bytes *warnings) {
   struct option_command variables = command;
   struct serve_options options = {0};

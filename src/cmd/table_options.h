@@ -1,5 +1,4 @@
-/* The options on how a table is read, for `coracle csv` and `coracle import`. `type` is the command's struct
- * of options, and `csv` its struct csv_options. */
+/* CSV options of `coracle csv` and `coracle import`. `type` must have the field `struct csv_options csv`. */
 #ifndef CORACLE_CMD_TABLE_OPTIONS_H
 #define CORACLE_CMD_TABLE_OPTIONS_H
 

@@ -17,7 +17,7 @@ struct console_file {
   const char *hash; /* hex hash of the content, which changes with each version of the file */
 };
 
-/* Returns false if there is no file of that name. The result points to static memory. */
+/* Looks up an embedded file, and returns false if there is none. The file's data is in static memory. */
 bool console_file(struct slice name, struct console_file *);
 
 /* The table behind console_file(), which CMake generates from embedded.c.in. */

@@ -84,7 +84,7 @@ static void append_member(struct bytes *out, const struct api_member *member, co
   bytes_append_string(out, "}");
 }
 
-/* Returns why this leader would reject a new document, or could not store it on a majority; else NULL. */
+/* Returns why this leader would reject a new document or fail to replicate it, or else NULL. */
 static const char *writes_refused_reason(const struct exchange *x, struct error *error) {
   if (!leader_can_write(x->view, error)) return error->detail;
   if (write_has_space(x, 1)) return x->view->report.writes_stalled;
@@ -92,8 +92,8 @@ static const char *writes_refused_reason(const struct exchange *x, struct error 
   return error->detail;
 }
 
-/* Writes the options that must be the same on all nodes, so that a client can compare them. --peers is left
- * out, because nodes that were added later rightly list more addresses. */
+/* Appends the options that must match on all nodes, so that a client can compare them. --peers is left out,
+ * because nodes that were added later may list more addresses. */
 static void field_options(struct bytes *out, const struct exchange *x) {
   const struct origins *origins = &x->api->origins;
   const char *origin = (const char *)origins->text.data, *end = origin + origins->text.n;
@@ -170,8 +170,8 @@ enum api_action cluster_get(struct exchange *x) {
   return respond_json(&x->response, 200, &body);
 }
 
-/* Responds to a follower that has lost its data directory, and asks how many voters may fail before it exits.
- * The follower authenticates with a token that travels unencrypted, so nothing else is revealed. */
+/* Responds with only the number of voters that may fail. A follower that lost its data directory asks this
+ * before it exits. Its token travels unencrypted, so the rest of the cluster status is withheld. */
 bool respond_with_may_fail(struct exchange *x) {
   struct bytes body = {0};
   if (!x->view->report.may_fail_known) return false;
@@ -221,7 +221,7 @@ enum api_action events_get(struct exchange *x) {
  * responds at once. */
 
 enum {
-  READY_WAIT_HEARTBEATS = 4, /* /readyz waits this many heartbeat intervals, so longer on slow networks */
+  READY_WAIT_HEARTBEATS = 4, /* how many heartbeat intervals /readyz waits for the leader's confirmation */
   READY_WAIT_MIN_MS = 200,
   READY_WAIT_MAX_MS = 800, /* stays below the one-second timeout of many health probes */
 };
@@ -232,7 +232,7 @@ enum api_action livez_get(struct exchange *x) {
   return respond_json(&x->response, 200, &body);
 }
 
-/* Responds with 200. A node with a full disk still serves reads, so it is ready and only reports the disk. */
+/* Responds with 200 and the storage state. A node with a full disk counts as ready, since it serves reads. */
 static enum api_action respond_ready(struct exchange *x) {
   struct bytes body = {0};
   bytes_append_string(&body, "{\"status\":\"ok\"");
@@ -252,7 +252,7 @@ static enum api_action respond_lagging(const struct exchange *x) {
   return respond_not_ready(&x->response, why);
 }
 
-/* Responds with 503 and returns true if a read is sure to fail, so that the leader need not be asked. */
+/* Responds with 503 and returns true if this node knows, without asking the leader, that reads would fail. */
 static bool respond_if_unreadable(const struct exchange *x) {
   const struct api_view *view = x->view;
   if (x->consistency.stale && !view->is_stopping) return false;

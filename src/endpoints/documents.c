@@ -18,8 +18,8 @@ enum api_action document_get(struct exchange *x) {
     return respond_problem(
         a, PROBLEM_DOCUMENT_NOT_FOUND,
         "The collection has no document with this id; list the collection to see its ids.");
-  /* Responses are no-store, because a newly created cluster reuses revision numbers. A browser's cache could
-   * then mistake an old document for a new one with the same ETag. Clients may still send If-None-Match. */
+  /* Responses have Cache-Control: no-store, because a re-created cluster reuses revisions, so a browser could
+   * mistake a cached document for a new one with the same ETag. Clients may still send If-None-Match. */
   switch (preconditions_of_read(x, record->revision)) {
   case PRECONDITIONS_INVALID:
     break;
@@ -122,8 +122,8 @@ enum api_action document_delete(struct exchange *x) {
   return propose_write(x, &command);
 }
 
-/* A DELETE of a collection with an unknown parameter is probably meant as a filter, but would drop all
- * documents. So the message must never advise to just remove the parameter. */
+/* Rejects an unknown parameter in the DELETE of a collection. It is probably meant as a filter, so the error
+ * must never advise removing it: the request would then delete all documents. */
 static bool reject_partial_drop(struct exchange *x, struct slice name, struct slice value) {
   (void)value;
   const struct slice id = http_request_parameter(x->request, "id");

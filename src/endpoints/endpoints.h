@@ -1,4 +1,4 @@
-/* Declares the endpoints, request checks and parameter tables that routes.c lists, grouped by their file. */
+/* The endpoints, request validators and parameter tables that routes.c uses, grouped by source file. */
 #ifndef CORACLE_ENDPOINTS_ENDPOINTS_H
 #define CORACLE_ENDPOINTS_ENDPOINTS_H
 
@@ -44,18 +44,18 @@ endpoint openapi_get, page_get, page_file_get;
 
 /* ---- The parameters of lists: list_parameters.c ---- */
 
-enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* lists in these media types are streamed whole */
+enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* lists in these formats are streamed, not paged */
 
 extern const struct parameter paging_parameters[], order_parameters[], filter_parameters[];
 
-/* The parsed parameters of a list request that filters, sorts or picks fields. Other requests have none. */
+/* The parsed query of a list request. It exists only if the request filters, sorts or selects fields. */
 struct list_parameters {
   struct request_attachment attachment;
   struct selection selection;
   struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
   struct bytes link_after;   /* the `after` parameter as it was sent; owned */
-  bool has_json_server_page; /* the page is given by _start, _end, _page or _limit */
-  bool explains;             /* the response has the plan in place of the documents */
+  bool has_json_server_page; /* the request uses json-server's paging: _start, _end, _page or _limit */
+  bool explains;             /* respond with the query plan instead of the documents */
 };
 
 /* Rejects conflicting list parameters, and stores the paging and sort order in the struct list_parameters. */
@@ -67,7 +67,7 @@ uint64_t list_limit(const struct exchange *);
 
 /* ---- The cluster's health, for GET /v1/cluster: health.c ---- */
 
-/* The inputs that the view lacks. Findings quote them, so they hold only values that the client may see. */
+/* Inputs of the health report beyond struct api_view. It quotes them, so omit what the client may not see. */
 struct health_facts {
   const char *writes_refused; /* why this leader rejects writes; NULL if it accepts them, or does not lead */
   uint64_t data_bytes;        /* size of all documents; 0 if the client may not see all collections */
@@ -80,7 +80,7 @@ struct health_facts {
 /* Appends the field `health` to the JSON object that is open in `out`. */
 void health_append(struct bytes *out, const struct api_view *, const struct health_facts *);
 
-/* Returns the public code for a voter's problem, such as "disk_full", or NULL if the state is no problem. */
+/* Returns the API's code for a voter's state, such as "disk_full", or NULL if the state is not a problem. */
 const char *health_problem_code(enum api_voter_state);
 
 #endif

@@ -1,4 +1,4 @@
-/* The `coracle doctor` check of the TLS certificate and key that the node would use for HTTPS. */
+/* `coracle doctor` checks here the TLS certificate and key that the node would use for HTTPS. */
 #include "cmd/doctor/doctor.h"
 
 #include "tls/tls.h"
