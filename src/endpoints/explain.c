@@ -1,11 +1,10 @@
-/* Describes a finished scan to clients and operators. */
 #include "endpoints/explain.h"
 
 #include <inttypes.h>
 
 #include "query/advice.h"
 
-/* Appends an index's name as it stands in a URL. So no field name can end a header's value or a log line. */
+/* Appends an index's name, percent-encoded so that no field name can end a header value or a log line. */
 static void append_name(struct bytes *out, struct slice name) {
   for (size_t i = 0; i < name.n; i++) {
     if (name.at[i] == ',' || name.at[i] == '*')
@@ -15,7 +14,7 @@ static void append_name(struct bytes *out, struct slice name) {
   }
 }
 
-/* Appends the request that makes the index which would help. False: there is none. */
+/* Appends the PUT request that creates a helpful index. Returns false if no index would help. */
 static bool append_advice(const struct exchange *x, const struct scan *scan, struct slice prefix,
                           struct bytes *out) {
   struct bytes name = {0};
@@ -112,7 +111,7 @@ void explain_plan(const struct exchange *x, const struct scan *scan, size_t retu
 }
 
 void explain_for_log(const struct exchange *x, const struct scan *scan) {
-  enum { EXAMINED_MIN = 1000 }; /* a list that is slow with fewer documents has another reason */
+  enum { EXAMINED_MIN = 1000 }; /* below this, a missing index is not what makes a list slow */
   struct bytes *line = &x->call->advice;
   if (scan->examined < EXAMINED_MIN) return;
   bytes_printf(line, "it examined %" PRIu64 " documents ", scan->examined);

@@ -1,7 +1,7 @@
-/* Says how a page of a list was found: in Server-Timing, for ?explain=true, and in the log.
+/* Reports how a page was found: in the Server-Timing header, for ?explain=true, and in the log.
  *
- * All of it is about one collection. A client that may read the collection may also list its indexes and
- * count its documents, so it learns nothing here that its token hides. */
+ * The reports reveal nothing that a client's access token hides. They concern one collection, and a client
+ * that may read it may also list its indexes and count its documents. */
 #ifndef CORACLE_ENDPOINTS_EXPLAIN_H
 #define CORACLE_ENDPOINTS_EXPLAIN_H
 
@@ -11,11 +11,11 @@
 /* Writes the Server-Timing header for a page that needed no scan. */
 void explain_plain_timing(struct bytes *out, uint64_t examined);
 
-/* These take a scan that has ended. */
+/* Writes the Server-Timing header. This function and the next two need a scan that has ended. */
 void explain_timing(struct bytes *out, const struct scan *);
 /* Writes the body of the response to ?explain=true. */
 void explain_plan(const struct exchange *, const struct scan *, size_t returned, struct bytes *body);
-/* Sets the call's advice, if the scan was long. */
+/* If the scan examined many documents, saves a note for the slow-request log that suggests an index. */
 void explain_for_log(const struct exchange *, const struct scan *);
 
 #endif

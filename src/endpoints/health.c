@@ -51,7 +51,7 @@ static const char *plural_suffix(uint64_t n) {
   return n == 1 ? "" : "s";
 }
 
-/* Appends a text such as "size 3, 3 voters, 1 of them silent; none of the others may fail". */
+/* Appends a summary such as "size 3, 3 voters, 1 of them silent; none of the others may fail". */
 static void append_summary(struct bytes *out, const struct api_view *view, uint32_t voters) {
   uint32_t unavailable = 0, silent = 0;
   if (view->has_cluster) bytes_printf(out, "size %" PRIu32 ", ", view->report.size);

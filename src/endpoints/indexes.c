@@ -97,7 +97,7 @@ struct index_change {
   struct bytes names;     /* the collection name followed by the field path; owned */
 };
 
-/* Checks that the index fits into the leader's memory. A follower with less memory stops building it. */
+/* Checks that the index fits in the leader's memory. A follower that runs low stops building its own copy. */
 static bool has_memory_for(const struct exchange *x, const struct command *command, struct error *error) {
   enum { MIB = 1024 * 1024 };
   uint64_t bytes;
@@ -110,7 +110,7 @@ static bool has_memory_for(const struct exchange *x, const struct command *comma
              bytes / MIB + 1);
 }
 
-/* Proposes the change once the store is readable, unless there is nothing to change. */
+/* Proposes the change, unless it would have no effect. Called once a linearizable read is allowed. */
 static enum api_action propose(struct exchange *x, struct index_change *c) {
   struct store_index index;
   struct error error;

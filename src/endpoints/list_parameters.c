@@ -60,8 +60,8 @@ static bool read_limit(struct exchange *x, struct slice name, struct slice value
          parameter_reject_value(x, name, value, is_export ? "a number from 1 on" : "a number from 1 to 1000");
 }
 
-/* Parses ?sort=, ?fields= or ?q= into the struct list_parameters. list_parse_parameters() reads the other
- * options. */
+/* Parses ?sort=, ?fields= or ?q=. Other options are only accepted here; list_parse_parameters() reads
+ * them. */
 static bool read_option(struct exchange *x, struct slice name, struct slice value) {
   struct query *query = &listing_get_or_create(x)->selection.query;
   struct bytes message = {0};
@@ -76,8 +76,8 @@ static bool has_json_server_page(const struct exchange *x) {
          parameter_is_given(x, "_limit");
 }
 
-/* Splits where=left:lt=5 into the name and value of left:lt=5. Generated clients need this form, since they
- * can only send parameters with fixed names. Any other value is left alone: a field may be called "where". */
+/* Turns where=price:lt=5 into the name "price:lt" and the value "5", for generated clients, which can only
+ * send fixed parameter names. A value of another form is left alone, since a field may be called "where". */
 static void parse_where_parameter(struct slice *name, struct slice *value) {
   const char *equals = value->n > 0 ? memchr(value->at, '=', value->n) : NULL, *op = equals;
   if (equals == NULL) return;
@@ -87,7 +87,7 @@ static void parse_where_parameter(struct slice *name, struct slice *value) {
   *value = (struct slice){equals + 1, value->n - name->n - 1};
 }
 
-/* This parameter is in no table, because it is a filter like any other name in the style of json-server. */
+/* Reads ?explain=. No parameter table has it, because in a json-server request it filters on a field. */
 static bool read_explain(struct exchange *x, struct slice name, struct slice value) {
   if (slice_is(value, "false")) return true;
   if (!slice_is(value, "true")) return parameter_reject_value(x, name, value, "true or false");
@@ -98,8 +98,8 @@ static bool read_explain(struct exchange *x, struct slice name, struct slice val
   return true;
 }
 
-/* Reads a parameter that is in no table. It is a filter if it has an operator, as in price:lt=5, or is "id".
- * In a request in the style of json-server, any field name is a filter. */
+/* Reads a parameter that no parameter table names. It is a filter if it has an operator, as in price:lt=5, or
+ * is "id". In a request with json-server's paging or sorting parameters, any field name is a filter. */
 static bool read_filter(struct exchange *x, struct slice name, struct slice value) {
   struct bytes message = {0};
   if (slice_is(name, "where")) parse_where_parameter(&name, &value);
@@ -145,7 +145,7 @@ const struct parameter order_parameters[] = {
     {0},
 };
 
-/* This table takes all remaining names, so a route must list it last. */
+/* The entry "*" matches every parameter name, so a route must list this table last. */
 const struct parameter filter_parameters[] = {
     {"fields", PARAMETER_LIST, .allowed = "price,name", .read = read_option},
     {"q", .read = read_option},
@@ -214,7 +214,7 @@ static void save_query_for_link(const struct http_request *request, struct list_
   }
 }
 
-/* Returns an upper bound of the memory that the listing and the evaluation of its filters take. */
+/* Returns an upper bound on the memory needed to hold the parsed parameters and to evaluate the filters. */
 static size_t listing_bytes(const struct list_parameters *listing) {
   enum { BYTES_PER_URL_BYTE = 32, OPERAND_BYTES = 256 };
   const struct selection *s = &listing->selection;

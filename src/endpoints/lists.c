@@ -1,7 +1,5 @@
-/* Paged lists of the collections, and of the documents in one collection.
- *
- * A plain page is answered at once. A page with filters, an order, an offset or the like is a job, which
- * takes its documents from a scan (query/scan.h). */
+/* Paged lists of the collections, and of the documents in one collection. A plain page is sent at once. A
+ * page with filters, a sort order or an offset is built over several steps, from a scan (query/scan.h). */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -14,7 +12,7 @@
 
 enum {
   PAGE_BYTES_MAX = 2 * 1024 * 1024,                  /* a page ends early when it reaches this size */
-  ENTRY_UNITS = 64,                                  /* work charged per listed item, in bytes of JSON */
+  ENTRY_UNITS = 64,                                  /* cost of listing one item, as bytes of JSON parsed */
   LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32, /* longest URL that a node accepts */
 };
 
@@ -113,7 +111,7 @@ enum api_action collections_get(struct exchange *x) {
 
 struct page_job {
   struct job job;
-  struct bytes head; /* of the answer, as of the view */
+  struct bytes head; /* the response's status line and first headers, written when the scan began */
   struct scan scan;
   bool has_rows;       /* the scan has ended */
   struct ranked *rows; /* the documents of the page, up to `limit`; owned */
@@ -122,7 +120,7 @@ struct page_job {
   struct bytes body;
 };
 
-/* Returns false if the budget ran out. */
+/* Runs the scan and collects the page's documents in p->rows. Returns false if the work budget ran out. */
 static bool find_rows(struct page_job *p, size_t *budget) {
   const struct selection *s = p->scan.selection;
   for (;;) {
@@ -216,7 +214,7 @@ static enum api_action selection_page(struct exchange *x, const struct selection
         SELECTION_SORTED_MAX, kept);
   struct page_job *p = memory_zalloc(sizeof *p);
   p->rows = memory_alloc((size_t)s->limit * sizeof *p->rows);
-  /* One match behind the page shows that there is a next page. */
+  /* Ask for one match more than the page needs, to learn whether there is a next page. */
   const struct scan_goal goal = {.first = kept + 1, .counts = !s->is_uncounted};
   scan_open(&p->scan, replica_store(x->replica), x->collection, s, &goal);
   struct response head = x->response;

@@ -23,7 +23,7 @@ static const struct api_member *find_member_by_name(const struct api_view *view,
   return NULL;
 }
 
-/* Gets the field `name` of a JSON object, if present. Returns false for a non-object or any other field. */
+/* Gets the optional field `name`. Returns false if the body is not a JSON object or has any other field. */
 static bool parse_single_field(struct slice body, const char *name, struct slice *value) {
   const struct slice object = json_trim(body);
   struct slice member;

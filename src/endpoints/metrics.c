@@ -24,7 +24,6 @@
 
 static const struct slice no_labels;
 
-/* Appends the "# HELP" and "# TYPE" lines that precede a metric's samples. */
 static void begin_metric(struct bytes *out, const char *name, const char *type, const char *help) {
   bytes_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
@@ -60,7 +59,6 @@ static void append_value(struct bytes *out, const char *name, struct slice label
   bytes_append_string(out, "\n");
 }
 
-/* Appends microseconds as decimal seconds, without trailing zeros. */
 static void append_us_as_seconds(struct bytes *out, uint64_t us) {
   enum { DECIMALS = 6 };
   char decimals[DECIMALS];

@@ -13,7 +13,6 @@
 #define PATH_TOKEN PATH_TOKENS "/{id}"
 #define PATH_INDEX PATH_COLLECTION "/indexes/{member}"
 
-/* Lists the parameter tables of a route. */
 #define TAKES(...) .parameters = ((const struct parameter *const[]){__VA_ARGS__, NULL})
 #define READ_PARAMETERS staleness_parameters, revision_parameters, wait_parameters
 

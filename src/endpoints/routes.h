@@ -4,7 +4,6 @@
 
 #include "api/api.h"
 
-/* The route table, for api_options.routes. */
 extern const struct api_routes endpoint_routes;
 
 #endif

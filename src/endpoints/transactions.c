@@ -21,7 +21,7 @@
 #include "write/patch.h"
 
 enum {
-  OPERATION_UNITS = 1024, /* work charged for parsing one operation, in bytes of JSON */
+  OPERATION_UNITS = 1024, /* cost of parsing one operation, as bytes of JSON parsed */
   PATCH_WAIT_MS = 200,    /* longest single wait for another patch of the same document */
 };
 
@@ -31,7 +31,7 @@ struct operation {
   struct bytes names;           /* the collection name followed by the id; owned */
   struct new_document document; /* the document of a put or post */
 
-  bool is_patch;             /* for a patch, `command` has the client's precondition, checked on `base` */
+  bool is_patch;             /* if so, the precondition in `command` is checked against `base` */
   enum json_patch_kind kind; /* merge patch or JSON patch */
   struct slice patch;        /* points into the request text */
   bool is_plain;             /* the patch was sent as plain application/json */
@@ -81,7 +81,7 @@ static const char *const method_names[METHODS_N] = {"put", "post", "patch", "del
 static bool read_fields(struct slice value, struct slice fields[FIELDS_N], struct error *error) {
   static const char *const names[FIELDS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
                                               "\"if_none_match\"", "\"expires_in\"", "\"body\""};
-  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* longest name, all in \u escapes */
+  enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* longest name if all \u-escaped */
   struct slice name, field;
   if (json_type(value) != JSON_OBJECT)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
@@ -290,7 +290,7 @@ static enum api_action reject_operation(struct exchange *x, const struct transac
   return respond_error(&x->response, error);
 }
 
-/* Responds to an operation that failed. A transaction gets 409, which embeds the operation's own problem. */
+/* Reports a failed operation. A transaction gets a 409 whose body includes the operation's own error. */
 static enum api_action fail_operation(struct exchange *x, const struct transaction *c, size_t operation,
                                       struct error *error) {
   const struct response *a = &x->response;
@@ -312,7 +312,6 @@ static enum api_action fail_operation(struct exchange *x, const struct transacti
   return respond_problem_body(a, PROBLEM_TRANSACTION_FAILED, &body);
 }
 
-/* Responds with 413 when the documents do not fit into one log entry. */
 static enum api_action reject_too_large(struct exchange *x) {
   struct error error;
   error_set(&error, PROBLEM_TRANSACTION_TOO_LARGE,
@@ -341,15 +340,14 @@ static void append_operation_result(struct bytes *body, const struct command *co
   bytes_close(&path);
 }
 
-/* Responds when all operations have taken effect. */
 static enum api_action respond_success(struct exchange *x, const struct transaction *c,
                                        const struct store_result *result) {
   const struct response *a = &x->response;
   struct bytes body = {0};
   if (!c->is_transaction) return respond_stored(x, result, result->outcome == STORE_CREATED);
   assert(result->operations_n == c->operations_n);
-  /* The ETag is the revision of all documents in the transaction. A replay returns it too, in case the client
-   * has lost this response. */
+  /* The ETag is the new revision, which all written documents share. A retry with the same idempotency key
+   * gets it too, in case the client has lost this response. */
   if (x->call->minimal) {
     response_begin(a, 204, CACHE_NO_STORE);
     response_etag(a, result->revision);
@@ -413,8 +411,8 @@ static void unlink_proposed_patches(struct transaction *c) {
 
 /* ---- Applying the patches, and proposing ----
  *
- * One round applies all patches to the documents as of one revision. If any of them changes meanwhile, a new
- * round starts. */
+ * One attempt applies all patches to the documents as of one revision. If any of them changes meanwhile, a
+ * new attempt starts. */
 
 static void end_attempt(struct transaction *c) {
   patcher_close(&c->patcher);
@@ -424,7 +422,7 @@ static void end_attempt(struct transaction *c) {
   }
 }
 
-/* Starts a round once the store is readable, by taking references to all documents that are to be patched. */
+/* Starts an attempt to apply the patches, by taking references to their documents as they are now. */
 static enum api_action begin_attempt(struct exchange *x, struct transaction *c) {
   if (c->operations[0].creates) idempotency_skip_lost_create(x);
   if (replay_if_key_known(x)) return API_RESPONDED;
@@ -449,8 +447,7 @@ static enum api_action begin_attempt(struct exchange *x, struct transaction *c) 
   return API_WORKING;
 }
 
-/* Starts a new round after a conflict. No new read is needed, because the store has already applied the
- * conflicting write. */
+/* Starts a new attempt after a conflict, without a new read: the store already has the conflicting write. */
 static enum api_action retry_after_conflict(struct exchange *x, struct transaction *c) {
   end_attempt(c);
   if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_attempt(x, c);
@@ -519,7 +516,7 @@ static bool base_has_changed(struct exchange *x, const struct transaction *c) {
   return false;
 }
 
-/* Estimates whether applying the patch fits in memory. The factors over the text size were measured. */
+/* Estimates whether there is enough memory to apply the patch. The two multipliers come from measurements. */
 static bool has_memory_for(const struct exchange *x, struct slice document, struct slice patch) {
   enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
   const struct measures *measures = x->view->measures;
@@ -700,7 +697,6 @@ enum api_action document_patch(struct exchange *x) {
   return job_await_read(x, &c->job);
 }
 
-/* Finds the array of operations in the body, or rejects the request. */
 static bool find_operations(struct exchange *x, struct slice text, struct slice *operations) {
   struct slice name, other;
   if (json_type(text) == JSON_OBJECT) {

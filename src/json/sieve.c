@@ -1,7 +1,7 @@
-/* Looks at the bytes of a document, 16 at a time, without a walk over its structure. */
+/* Searches the raw bytes of a document, 16 at a time, without parsing its JSON. */
 #include "json/internal.h"
 
-/* Compilers translate operations on these to vector instructions, where the processor has any. */
+/* Compilers turn operations on this type into SIMD instructions if the processor has them. */
 typedef uint8_t byte_vector __attribute__((vector_size(SIEVE_BYTES_MIN)));
 
 enum { CASE_BIT = 0x20 };
@@ -31,14 +31,14 @@ static bool resembles(const char *at, struct slice wanted) {
   return i == wanted.n;
 }
 
-/* The first and the last byte of the wanted text, in each place of a vector. */
+/* The first and the last byte of the wanted text, each repeated in every lane of a vector. */
 struct ends {
   byte_vector first, last;
   size_t distance;
 };
 
-/* Marks the places from `at` on that have both ends, with the high bit of their byte. Returns true if any do.
- */
+/* Tests the 16 positions from `at` on. Where both the first and the last byte of the wanted text match, sets
+ * that position's byte in `halves`. Returns true if any position matches. */
 static inline bool find_ends(const struct ends *ends, const char *at, uint64_t halves[2]) {
   const byte_vector hits = (byte_vector)((load(at) | CASE_BIT) == ends->first) &
                            (byte_vector)((load(at + ends->distance) | CASE_BIT) == ends->last);
@@ -54,7 +54,7 @@ const char *sieve_find(struct slice text, const char *from, struct slice wanted,
   for (const char *at = from;; at += sizeof(byte_vector)) {
     uint64_t halves[2] = {0};
     while (at < last_step && !find_ends(&ends, at, halves)) at += sizeof(byte_vector);
-    if (at >= last_step) { /* this step overlaps the one before, so that nothing behind the text is read */
+    if (at >= last_step) { /* overlap the previous step, to avoid reading past the end of the text */
       at = last_step;
       if (!find_ends(&ends, at, halves)) return NULL;
     }

@@ -1,10 +1,9 @@
-/* Finds the grams of documents and of search words. */
 #include "json/signature.h"
 
 #include "json/internal.h"
 
-/* A window holds the last four bytes of a text, the newest one lowest. It makes ASCII letters lower case,
- * so a string of plain ASCII needs no folded copy. */
+/* Shifts a byte into the low end of `window`, which holds the last four bytes of a text. ASCII letters are
+ * lowercased here, so a plain ASCII string needs no case-folded copy. */
 static uint32_t slide(uint32_t window, uint8_t byte) {
   return window << 8 | (byte >= 'A' && byte <= 'Z' ? byte | 0x20U : byte);
 }
@@ -27,7 +26,7 @@ static void add_text(uint64_t *signature, uint32_t bits_n, struct slice text) {
 }
 
 size_t signature_add(uint64_t *signature, uint32_t bits_n, struct slice document) {
-  enum { OTHER_UNITS = 12 }; /* for a character that is not ASCII */
+  enum { OTHER_UNITS = 12 }; /* extra cost of each non-ASCII character */
   size_t units = document.n;
   struct bytes folded = {0};
   const char *end = document.at + document.n;
@@ -53,7 +52,7 @@ size_t signature_add(uint64_t *signature, uint32_t bits_n, struct slice document
 size_t signature_grams(const struct query *query, uint32_t grams[SIGNATURE_GRAMS_MAX]) {
   size_t places = 0, n = 0;
   for (size_t w = 0; w < query->words_n; w++) places += query->words[w].n > 2 ? query->words[w].n - 2 : 0;
-  /* A place has up to two grams. Of a long search, places are taken at even distances. */
+  /* Up to two grams end at each position. If there are too many, use evenly spaced positions. */
   const size_t distance = (2 * places + SIGNATURE_GRAMS_MAX - 1) / SIGNATURE_GRAMS_MAX;
   for (size_t w = 0, place = 0; w < query->words_n; w++) {
     uint32_t window = 0;

@@ -49,5 +49,5 @@ void commit_latency_on_persisted(struct node *node, uint64_t sequence) {
 
 void commit_latency_on_log_discarded(struct node *node) {
   clear_timed_batches(&node->progress);
-  node->progress.shown.committed_before += node->view.commit; /* so that the metric never decreases */
+  node->progress.shown.committed_before += node->view.commit; /* keeps the commit counter monotonic */
 }

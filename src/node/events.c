@@ -20,7 +20,6 @@ void events_close(struct events *events) {
   for (size_t i = 0; i < API_EVENTS_MAX; i++) event_free_strings(&events->shown.ring[i]);
 }
 
-/* Returns the value of a log line's field, or NULL if the line has no field of that name. */
 static const char *find_field(const struct node_effect *line, const char *name) {
   for (const char *field = line->fields; *field != '\0';) {
     const char *key = field + 1, *value = key + strlen(key) + 1;

@@ -92,7 +92,6 @@ bool integrity_blocks_writes(const struct node *node) {
   return status.role == CORACLE_RAFT_LEADER && other_voters == 0;
 }
 
-/* Logs the reason and begins an orderly shutdown that ends with the given exit status. */
 static void shut_down(struct node *node, int exit_status, enum node_log_level level, const char *reason) {
   outbox_log(&node->outbox, level, "%s", reason);
   node->exit_status = exit_status;

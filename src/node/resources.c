@@ -55,8 +55,8 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   const uint64_t evicted_bytes = replica_evicted_bytes(node->replica);
   const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, evicted_bytes);
   const enum storage_condition memory = memory_condition(node->memory, max_bytes, free_bytes);
-  /* A restart also loads the documents that were deleted since the last snapshot. Their size only shrinks the
-   * log's budget, which brings the next snapshot forward. It must not block writes: users delete to free
+  /* A restart also loads the documents deleted since the last snapshot. Their size only lowers the log's
+   * memory budget, so the next snapshot comes sooner. It must not block writes: users delete to free
    * memory. */
   const uint64_t free_at_restart = free_bytes - smaller_of(free_bytes, replica_shrunk_bytes(node->replica));
   replica_limit_memory(node->replica, memory_log_budget(max_bytes, free_at_restart),

@@ -249,8 +249,8 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
   }
   free(root.at);
 
-  /* disk_read() makes the same checks as a starting node, without changing a file. The node must also be able
-   * to apply the log. */
+  /* disk_read() makes a starting node's checks, but changes no file. The log must also be possible to
+   * apply. */
   report->start_error = disk_read(files, &options, &disk, &report->start, &report->start_fault);
   if (report->start_error == 0) {
     disk_free(disk);

@@ -1,4 +1,5 @@
-/* The best index for a list has the fields with equal values first, and then the order or one range. */
+/* The best index for a list starts with the fields that are filtered by equality. After them come the sort
+ * keys, or one field that is filtered by a range. */
 #include "query/advice.h"
 
 struct fields {
@@ -19,7 +20,7 @@ static void add_field(struct fields *fields, const struct json_path *path) {
   if (fields->n < INDEX_FIELDS_MAX && !has_field(fields, path)) fields->paths[fields->n++] = path;
 }
 
-/* Writes a path with dots, or as a JSON pointer where that would mean something else. */
+/* Appends a path in dotted form, or as a JSON pointer if the dotted form would be misread. */
 static void append_path(struct bytes *out, const struct json_path *path) {
   bool is_pointer = false;
   for (size_t i = 0; i < path->n; i++) {
@@ -39,8 +40,7 @@ static void append_path(struct bytes *out, const struct json_path *path) {
   }
 }
 
-/* An index finds the elements of arrays, but no parts of strings. The first match shows which the field has.
- */
+/* An index helps `contains` on arrays, but not on strings. The scan's first match shows the field's type. */
 static bool may_be_array(const struct scan *scan, const struct condition *c) {
   return (scan->string_paths >> c->path & 1) == 0;
 }
@@ -66,7 +66,7 @@ static void choose_fields(const struct scan *scan, struct fields *fields) {
     if (range == NULL || (query->keys_n > 0 && json_path_equal(path, &paths[query->keys[0].path])))
       range = path;
   }
-  /* A count has to read every candidate unless the index answers the range too. */
+  /* Counting the matches reads every candidate, unless the index also covers the range filter. */
   const bool counts = scan->plan.count != NULL;
   if (range != NULL && (counts || query->keys_n == 0)) {
     add_field(fields, range);
@@ -83,7 +83,7 @@ static bool has_used(const struct scan *scan, const struct fields *fields) {
     size_t same = 0;
     if (!slice_equal(indexes[i].name, scan->source->index) || indexes[i].fields_n != fields->n) continue;
     while (same < fields->n && has_field(fields, &indexes[i].fields[same])) same++;
-    /* With the fields in another order, the index may lack the order of the list. */
+    /* An index with the same fields in another order may not provide the list's sort order. */
     if (same == fields->n && (scan->selection->query.keys_n == 0 || scan->source->ordered > 0)) return true;
   }
   return false;
@@ -94,7 +94,7 @@ bool advise_index(const struct scan *scan, const struct store *store, struct byt
   struct fields fields = {0};
   struct store_index declared;
   if (scan->examined <= 2 * scan->given || scan->source->type == SOURCE_ID_LIST) return false;
-  if (query->words_n > 0) { /* no index on fields can count the matches of a search */
+  if (query->words_n > 0) { /* a text search needs the word index, which is named "*" */
     bytes_append_string(name, "*");
     if (!store_find_index(store, scan->collection, slice_of_bytes(name), &declared)) return true;
     name->n = 0;

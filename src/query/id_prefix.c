@@ -6,7 +6,6 @@ static uint8_t upper_at(struct slice prefix, size_t i) {
   return c >= 'a' && c <= 'z' ? (uint8_t)(c - 'a' + 'A') : c;
 }
 
-/* Returns the length of the common prefix, ignoring case. */
 static size_t common_bytes(struct slice prefix, struct slice id) {
   size_t n = 0;
   while (n < prefix.n && n < id.n && (id.at[n] == prefix.at[n] || (uint8_t)id.at[n] == upper_at(prefix, n)))

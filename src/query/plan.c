@@ -1,14 +1,13 @@
-/* Collects the sources of a query, and compares their costs. */
 #include "query/plan.h"
 
 #include <stdlib.h>
 
 #include "base/memory.h"
 
-/* Costs are measured in documents of a scan over the collection. */
+/* A cost of 1 is the cost of reading one document during a full scan of the collection. */
 enum {
-  INDEX_WEIGHT = 3, /* of a document from an index, which may lie anywhere in memory */
-  RANGE_WEIGHT = 4, /* of beginning with a range */
+  INDEX_WEIGHT = 3, /* cost of reading a document through an index, which is a random memory access */
+  RANGE_WEIGHT = 4, /* cost of starting to read a range */
   CONTAINS_MAX = 4, /* number of `contains` filters that are considered for one index */
 };
 
@@ -21,7 +20,7 @@ static double weight_of(const struct source *source) {
   return source->type == SOURCE_INDEX || source->type == SOURCE_WORDS ? INDEX_WEIGHT : 1;
 }
 
-/* Returns the cost of a source if this share of its ordered candidates is read. */
+/* Returns the cost of reading a source's unordered candidates and the fraction `share` of the others. */
 static double cost_of(const struct source *source, const struct query *query, const struct scan_goal *goal,
                       double share) {
   const uint64_t kept = goal->first < source->candidates ? goal->first : source->candidates;
@@ -36,7 +35,7 @@ static struct source *new_source(struct plan *plan) {
   return &plan->sources[plan->sources_n++];
 }
 
-/* An index can only help if its first field is in a filter or in the order. */
+/* Adds the sources that an index offers. It offers none unless its first field is filtered or sorted by. */
 static void add_index(struct plan *plan, const struct field_index *index, const struct query *query) {
   bool helps =
       query->keys_n > 0 && json_path_equal(&index->fields[0], &query->paths.paths[query->keys[0].path]);
@@ -96,7 +95,7 @@ void plan_open(struct plan *plan, const struct store_view *view, struct slice co
     plan->counts_with_page = true;
   }
   plan->patience = (uint64_t)(whole_cost / weight_of(plan->page));
-  /* Changing over gains nothing if the rest of the first choice costs no more than the fallback. */
+  /* Drop the fallback if, at the point of switching, finishing the first choice would cost no more. */
   if (plan->page == plan->fallback || cost_of(plan->page, query, goal, 1) <= 2 * whole_cost)
     plan->fallback = NULL;
 }

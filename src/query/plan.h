@@ -1,45 +1,45 @@
-/* The planner chooses the sources (query/source.h) from which a scan takes its candidates.
+/* The planner chooses the sources (query/source.h) from which a scan takes its candidate documents.
  *
- * A source that has the order of the list is read only until the page is full. How soon that is depends on
- * where the matches lie, and the planner can only assume that they are spread evenly. So the plan also names
- * the source that is cheapest to read to its end. The scan changes over to it once the first choice has cost
- * as much. No list then costs more than twice what the better of the two would have.
+ * A source that is already in the requested order is read only until the page is full. To estimate that cost,
+ * the planner must assume that the matches are spread evenly. In case they are not, the plan has a fallback:
+ * the source that is cheapest to read completely. The scan switches to it after spending the fallback's whole
+ * cost on the first choice. So no list costs more than twice as much as with the better of the two.
  *
- * The count may come from a third source. Its sure candidates are counted by their ranks, and only the others
- * are read. */
+ * A third source may supply the total count. Its ranges that hold only matches are counted without being
+ * read. */
 #ifndef CORACLE_QUERY_PLAN_H
 #define CORACLE_QUERY_PLAN_H
 
 #include "query/source.h"
 
-/* A source that is not in the order of ids must be sorted, for an export too. Each pass over it keeps at most
- * this many documents, which bounds the memory. */
+/* A list in id order, even an export, must sort a source that is in another order. To bound the memory, it
+ * makes several passes over the source and keeps at most this many documents in each. */
 enum { PLAN_PASS_MAX = 16384 };
 
 /* Describes which part of the result the caller needs. */
 struct scan_goal {
   uint64_t first;     /* only this many matches after the cursor are needed; at least 1, or UINT64_MAX */
-  bool counts;        /* the number of all matches is needed, also of those before the cursor */
-  struct slice after; /* an id that replaces the cursor of a selection without an order; may be empty */
+  bool counts;        /* the total number of matches is needed, including those before the cursor */
+  struct slice after; /* if not empty, start after this id instead of the cursor; unsorted lists only */
 };
 
 struct plan {
-  struct source *sources; /* all that were considered; owned */
+  struct source *sources; /* all sources that were considered; owned */
   size_t sources_n;
-  const struct source *page;     /* gives the matches */
-  const struct source *count;    /* gives their number; NULL if it is not needed */
-  bool counts_with_page;         /* one pass over all of `page` gives both */
+  const struct source *page;     /* the source of the page's documents */
+  const struct source *count;    /* the source for counting the matches; NULL if no count is needed */
+  bool counts_with_page;         /* one full pass over `page` yields both the page and the count */
   const struct source *fallback; /* replaces `page` if that is too slow; may be NULL */
-  uint64_t patience;             /* number of candidates of `page` after which that is so */
+  uint64_t patience;             /* switch to `fallback` after reading this many candidates of `page` */
 };
 
-/* `listed` is the number of documents whose ids a filter lists, and `with_words` the estimate of the index of
- * words. Each is UINT64_MAX if there is no such source. */
+/* Makes a plan. `listed` is the number of documents that an id filter names, and `with_words` is the word
+ * index's estimate of its candidates. Each is UINT64_MAX if the query has no such source. */
 void plan_open(struct plan *, const struct store_view *, struct slice collection, const struct query *,
                const struct scan_goal *, uint64_t listed, uint64_t with_words);
 void plan_close(struct plan *);
 
-/* Returns true if the source's candidates come in the order of the list, so that none has to be kept. */
+/* Returns true if the list is in id order and so are the source's candidates, so nothing is sorted. */
 bool source_streams(const struct source *, const struct query *);
 
 #endif

@@ -1,7 +1,7 @@
 /* Reads a range group by group, with a stack that has one level for each sort key. */
 #include "query/reader.h"
 
-enum { PREFETCHED_MAX = 8 }; /* documents ahead of the current one */
+enum { PREFETCHED_MAX = 8 }; /* how many documents ahead of the current one are prefetched */
 
 /* ---- Groups ---- */
 
@@ -15,7 +15,7 @@ static uint64_t clamp(uint64_t rank, uint64_t least, uint64_t most) {
   return rank < least ? least : rank > most ? most : rank;
 }
 
-/* Returns the first part of the key from number `field` on. The key must have it. */
+/* Returns the part of an index key that belongs to field number `field`. The key must have that part. */
 static struct value_key part_of(const struct field_key *key, size_t field) {
   struct slice rest = field_key_slice(key);
   struct value_key part = {0};
@@ -23,8 +23,8 @@ static struct value_key part_of(const struct field_key *key, size_t field) {
   return part;
 }
 
-/* Continues with entries that are equal in the fields of all open levels. They open the next level, or are
- * the next group. */
+/* Moves on to the entries [at, end), which have equal values in the fields of all open levels. Opens the next
+ * level on them if they can be ordered further. Otherwise they become the current group. */
 static void enter(struct range_reader *r, uint64_t at, uint64_t end, bool is_exact) {
   if (!is_exact || r->depth == r->levels_n || at == end) {
     r->at = at;
@@ -44,7 +44,7 @@ static void enter(struct range_reader *r, uint64_t at, uint64_t end, bool is_exa
   r->searches++;
 }
 
-/* Takes the entries with the next value off the deepest level, and enters them. */
+/* Removes the entries that share the next value from the deepest level, and passes them to enter(). */
 static void take_value(struct range_reader *r) {
   struct reader_level *level = &r->levels[r->depth - 1];
   const bool descends = r->descends[r->depth - 1];
@@ -61,7 +61,7 @@ static void take_value(struct range_reader *r) {
   struct field_key key;
   field_cursor_key(&r->cursor, at, &key);
   field_key_cut(&key, r->range->fixed + r->depth);
-  /* Many values occur once. A look at the neighbour saves the search for them. */
+  /* Many values occur only once. Checking the neighbouring entry first avoids a tree search for those. */
   if (level->end - level->at > 1 && begins_with(r, descends ? at - 1 : end, &key)) {
     if (descends)
       at = clamp(field_tree_begin(r->cursor.tree, field_key_slice(&key)), level->at, at);
@@ -86,7 +86,7 @@ static void open_range(struct range_reader *r, const struct store_view *view, co
   r->levels_n = r->depth = r->batch_at = r->batch_n = 0;
   r->at = r->end = 0;
   r->decides_order = false;
-  /* Ids and values often grow together. Once the first documents are kept, the others are cheap to reject. */
+  /* Ids and values often grow together, so this finds the best matches early and rejects the rest cheaply. */
   r->is_backwards = query->keys_n > 0 && query->keys[0].descends;
 }
 
@@ -96,13 +96,13 @@ void reader_open_all(struct range_reader *r, const struct store_view *view, cons
   enter(r, range->at, range->end, true);
 }
 
-/* Follows the place's sort values down the levels, and removes from each level what lies before the value. */
+/* Positions the reader at the cursor `after`, by dropping from each level the entries that sort before it. */
 static void skip_to(struct range_reader *r, const struct query *query, const struct place *after) {
   const struct range *range = r->range;
-  struct field_key key; /* the fixed fields, then the place's values for the open levels */
+  struct field_key key; /* the range's constant fields, then the cursor's value for each open level */
   field_cursor_key(&r->cursor, range->at, &key);
   field_key_cut(&key, range->fixed);
-  uint64_t at = range->at, end = range->end; /* the entries that are equal to the place so far */
+  uint64_t at = range->at, end = range->end; /* the entries that equal the cursor in the keys so far */
   for (size_t i = 0; i < range->keys_n && at < end && key.is_exact; i++) {
     struct value_key value;
     value_key_of(&value, after->values[i]);
@@ -183,7 +183,7 @@ static void fill_batch(struct range_reader *r) {
   r->batch_n = n;
   for (size_t i = 0; i < n && i < PREFETCHED_MAX; i++) prefetch(r->batch[i]);
   if (r->depth == 0) return;
-  /* Groups are often single documents, so the next ones are in later groups. */
+  /* A group is often a single document, so also prefetch from the groups that follow. */
   const struct reader_level *level = &r->levels[r->depth - 1];
   const uint64_t ahead = r->descends[r->depth - 1] ? level->end - PREFETCHED_MAX : level->at + PREFETCHED_MAX;
   if (ahead - r->cursor.first < r->cursor.n) prefetch(r->cursor.documents[ahead - r->cursor.first]);

@@ -1,11 +1,11 @@
-/* Reads the documents of one range, as nearly in the order of the list as the range allows.
+/* Reads the documents of one range (query/source.h), as close to the requested sort order as the range
+ * allows.
  *
- * The documents come in groups. Each document of a group sorts behind all documents of the groups before it.
- * Within a group the order may be unknown: if the list has sort keys that the index lacks, or the values are
- * too long for their keys. A range without an order is a single group.
+ * The documents come in groups, and the groups are in sort order. Within a group the order is unknown if the
+ * index lacks some sort keys, or if values are too long for an index key. An unordered range is one group.
  *
- * A tree is not simply read backwards for a descending order. Equal values still come in the order of their
- * ids, documents without the field still come last, and each field has its own direction. */
+ * A descending sort cannot simply read the tree backwards: equal values must still come in id order,
+ * documents without the field must still come last, and each field has its own direction. */
 #ifndef CORACLE_QUERY_READER_H
 #define CORACLE_QUERY_READER_H
 
@@ -13,39 +13,39 @@
 
 enum { READER_BATCH_MAX = 64 };
 
-/* The entries that are left for one sort key, among those that are equal in the keys before it. */
+/* The state for one sort key: the unread entries among those that are equal in all earlier sort keys. */
 struct reader_level {
   uint64_t at, end;
-  uint64_t missing_at, missing_end; /* entries without the field, set aside while the level descends */
+  uint64_t missing_at, missing_end; /* entries that lack the field; a descending sort reads them last */
 };
 
 struct range_reader {
   const struct range *range;     /* not owned */
   const struct index *documents; /* the view's tree of documents */
   struct field_cursor cursor;
-  size_t searches; /* number of searches in trees; the caller charges and resets it */
+  size_t searches; /* number of tree searches; the caller charges them to its budget and resets this */
 
   bool descends[INDEX_FIELDS_MAX]; /* by level */
   struct reader_level levels[INDEX_FIELDS_MAX];
-  size_t levels_n, depth; /* number of levels that the order has, and that are open */
+  size_t levels_n, depth; /* how many levels the sort order needs, and how many are open now */
 
   uint64_t at, end;   /* the entries of the current group that are not in the batch yet */
-  bool decides_order; /* the range's, unless it is read in any order */
-  bool is_in_order;   /* the current group is in the order of the list */
-  bool is_backwards;  /* other groups are read from their end */
+  bool decides_order; /* copy of range->decides_order; false after reader_open_all() */
+  bool is_in_order;   /* the current group is already in the requested order */
+  bool is_backwards;  /* a group that is not in order is read from its end */
   const struct store_record *batch[READER_BATCH_MAX]; /* the next documents of the group */
   size_t batch_at, batch_n;
 };
 
-/* Reads all documents of the range. Only those of the collection's own tree have an order: by id. */
+/* Opens a reader for the whole range. Only a range of the document tree comes in order (by id). */
 void reader_open_all(struct range_reader *, const struct store_view *, const struct range *,
                      const struct query *);
-/* Reads in the order of the list, and skips the groups that lie before `after`, which may be NULL. */
+/* Opens a reader that follows the sort order and skips the groups before the cursor `after` (may be NULL). */
 void reader_open_ordered(struct range_reader *, const struct store_view *, struct slice collection,
                          const struct range *, const struct query *, const struct place *after);
 /* Returns the next document, or NULL at the end. */
 const struct store_record *reader_next(struct range_reader *);
-/* Ends the reader as soon as all further documents sort behind the last one that it gave. */
+/* Stops the reader early: at once if the current group is in order, and otherwise after that group. */
 void reader_finish(struct range_reader *);
 
 #endif

@@ -1,14 +1,13 @@
-/* Carries out a plan: reads the candidates, judges them, and puts the matches in order. */
 #include "query/scan.h"
 
 #include <stdlib.h>
 
 #include "base/memory.h"
 
-/* The cost of reaching a candidate, in units of the budget. Judging it costs extra. */
+/* What fetching a candidate costs, in units of the work budget. Evaluating the filters on it costs extra. */
 enum {
-  WALK_UNITS = 24,    /* by stepping to the next document of the collection */
-  ENTRY_UNITS = 64,   /* by stepping to the next entry of an index */
+  WALK_UNITS = 24,    /* for a step to the next document of the collection */
+  ENTRY_UNITS = 64,   /* for a step to the next entry of an index */
   SEARCH_UNITS = 128, /* for each search in a tree */
 };
 
@@ -17,8 +16,8 @@ static int compare_ids(const void *a, const void *b) {
   return slice_compare(store_record_id(*x), store_record_id(*y));
 }
 
-/* Looks up the ids that a filter lists, and returns the number of documents. The view was just taken, and
- * keeps these records alive. */
+/* Fills scan->listed with the documents that an id filter names, and returns their number. No references are
+ * taken, because the scan's snapshot of the store was just made and keeps these records alive. */
 static size_t find_listed(struct scan *scan, const struct store *store, struct slice collection,
                           const struct condition *ids) {
   size_t found = 0, n = 0;
@@ -33,7 +32,7 @@ static size_t find_listed(struct scan *scan, const struct store *store, struct s
   return n;
 }
 
-/* Opens scan->words. Returns false if no index of words serves the query. */
+/* Opens scan->words. Returns false if the collection has no word index that can serve the query. */
 static bool open_words(struct scan *scan) {
   const struct query *query = &scan->selection->query;
   const struct word_index *index = store_view_word_index(scan->view, scan->collection);
@@ -85,8 +84,7 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
   }
 }
 
-/* Returns the next candidate of the pass, or NULL at its end. The index of words may also run out of budget.
- */
+/* Returns the next candidate, or NULL if the pass has ended or the word index has used up the budget. */
 static const struct store_record *next_candidate(struct scan *scan, size_t *budget) {
   const struct source *source = scan->source;
   const struct query *query = &scan->selection->query;
@@ -139,12 +137,12 @@ static enum scan_result give(struct scan *scan, const struct ranked *match) {
   return SCAN_MATCH;
 }
 
-/* Returns true if the count shows that this many matches are all there are. */
+/* Returns true if the total was counted earlier and equals `matches`, so that no more can be found. */
 static bool are_all(const struct scan *scan, uint64_t matches) {
   return scan->plan.count != NULL && !scan->is_counting && matches == scan->total;
 }
 
-/* Counts, gives or keeps scan->record, which matches. */
+/* Handles the match in scan->record: counts it, returns it to the caller, or keeps it for sorting. */
 static enum scan_result take_match(struct scan *scan, size_t *budget) {
   const struct query *query = &scan->selection->query;
   struct best *best = &scan->best;
@@ -167,12 +165,12 @@ static enum scan_result take_match(struct scan *scan, size_t *budget) {
   } else if (best->n == best->max && scan->is_reading && !scan->is_counting &&
              range_is_ordered(scan->reader.range) &&
              order_compare(query, &match.place, &best->ranked[0].place) >= 0) {
-    reader_finish(&scan->reader); /* no later document of this range can be among the first */
+    reader_finish(&scan->reader); /* the rest of this range sorts after all the kept matches */
   }
   return SCAN_MORE;
 }
 
-/* Notes which `contains` filters the first match has met with a string, for query/advice.h. */
+/* Records which `contains` filters found a string in the first match. query/advice.c uses this. */
 static void note_strings(struct scan *scan) {
   const struct query *query = &scan->selection->query;
   for (size_t i = 0; i < query->conditions_n; i++) {
@@ -183,7 +181,6 @@ static void note_strings(struct scan *scan) {
   scan->has_matched = true;
 }
 
-/* Continues the pass with one candidate. */
 static enum scan_result look(struct scan *scan, size_t *budget) {
   if (!scan->is_judging) {
     if (scan->stage == SCAN_LOOKS && scan->patience-- == 0) {
@@ -196,7 +193,7 @@ static enum scan_result look(struct scan *scan, size_t *budget) {
       return SCAN_MORE;
     }
     scan->examined++;
-    /* The judge also finds the sort values, so only a list by id can do without it. */
+    /* Evaluating the filters also extracts the sort values, so only an unsorted list can skip it. */
     if (scan->is_reading && scan->reader.range->is_sure && scan->selection->query.keys_n == 0)
       return take_match(scan, budget);
     judge_begin(&scan->judge, store_record_body(scan->record));
@@ -218,7 +215,7 @@ enum scan_result scan_next(struct scan *scan, size_t *budget) {
     case SCAN_LOOKS:
       if (look(scan, budget) == SCAN_MATCH) return SCAN_MATCH;
       break;
-    case SCAN_SORTS: { /* the last match goes to the place that the heap has just given up */
+    case SCAN_SORTS: { /* heapsort: move the greatest match into the array element that the heap frees */
       const struct ranked last = best_take_last(best, budget);
       best->ranked[best->n] = last;
       if (best->n == 0) scan->stage = SCAN_GIVES;

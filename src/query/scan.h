@@ -15,49 +15,49 @@
 #include "store/word_index.h"
 
 enum scan_stage {
-  SCAN_COUNTS, /* it judges the doubtful candidates of the plan's `count` */
-  SCAN_LOOKS,  /* it makes a pass over `source`, and gives or keeps the matches */
-  SCAN_SORTS,  /* it sorts the matches that it has kept */
-  SCAN_GIVES,  /* it gives them */
+  SCAN_COUNTS, /* counting: checks those candidates of plan.count that may not match */
+  SCAN_LOOKS,  /* reading `source`, and returning the matches or keeping them for sorting */
+  SCAN_SORTS,  /* sorting the kept matches */
+  SCAN_GIVES,  /* returning the sorted matches */
   SCAN_IS_OVER,
 };
 
 struct scan {
   const struct selection *selection; /* not owned */
   struct store_view *view;           /* owned */
-  struct slice collection;           /* points into the view; empty if the collection is */
+  struct slice collection;           /* points into `view`; empty if the collection has no documents */
   struct plan plan;
 
   /* The results. */
-  const struct store_record *record; /* the last match, or the document being judged; in the view */
-  struct place place;                /* of the last match, or else the cursor */
-  bool has_place;                    /* there is one of the two */
-  uint64_t total;                    /* number of all matches, at the end, if the goal asks for it */
-  uint64_t given;                    /* number of matches that were given */
+  const struct store_record *record; /* the latest match, or the document being checked; `view` owns it */
+  struct place place;                /* sort position of the latest match, or at first of the cursor */
+  bool has_place;                    /* `place` is set */
+  uint64_t total;                    /* number of all matches; valid at the end if goal->counts was set */
+  uint64_t given;                    /* number of matches returned so far */
   uint64_t examined;                 /* number of documents that were read, for any purpose */
-  uint64_t string_paths; /* bits: the paths of `contains` filters that had a string in the first match */
-  const struct source *abandoned; /* the plan's first choice, if the scan has changed over; or NULL */
+  uint64_t string_paths; /* bit i: the first match had a string at path i of a `contains` filter */
+  const struct source *abandoned; /* the source that was given up for plan.fallback, or NULL */
 
   /* The current pass over a source. */
   enum scan_stage stage;
   const struct source *source;
-  bool is_counting;  /* it reads all candidates, and counts the matches */
-  bool streams;      /* it gives each match at once */
-  size_t next;       /* number of the next range, or listed document */
+  bool is_counting;  /* this pass reads all candidates and counts the matches */
+  bool streams;      /* this pass returns each match at once, without sorting */
+  size_t next;       /* position of the next item in source->ranges or in `listed` */
   bool is_reading;   /* `reader` is open */
-  uint64_t first;    /* as in the goal */
-  uint64_t patience; /* number of candidates until the scan changes over */
-  size_t units;      /* work of planning that is not charged yet */
+  uint64_t first;    /* number of matches that the caller needs (goal->first) */
+  uint64_t patience; /* candidates left to read before switching to plan.fallback */
+  size_t units;      /* planning work that is not yet charged to the budget */
   struct range_reader reader;
   struct word_reader words;
-  struct store_record **listed; /* the documents whose ids a filter lists, in order; owned, or NULL */
+  struct store_record **listed; /* the documents that an id filter names, by id; owned, or NULL */
 
   struct judge judge;
-  bool has_matched; /* it has accepted a document */
-  bool is_judging;  /* the budget ran out in the middle of `record` */
+  bool has_matched; /* `judge`, which evaluates the filters, has found a match */
+  bool is_judging;  /* the budget ran out while `record` was being checked */
 
-  struct best best; /* the first matches of the pass; its array also holds them once they are sorted */
-  size_t sorted_n, sorted_at; /* their number, and the next one to give */
+  struct best best; /* a heap of the matches that sort first; it is then sorted in place */
+  size_t sorted_n, sorted_at; /* number of sorted matches, and position of the next one to return */
 };
 
 /* Starts a scan. The struct must not move afterwards, and goal->after must stay valid. A scan with an order
@@ -70,9 +70,9 @@ enum scan_result {
   SCAN_END,
 };
 enum scan_result scan_next(struct scan *, size_t *budget);
-/* Returns the memory that the scan holds beside its struct. */
+/* Returns the bytes that the scan has allocated, not counting struct scan itself. */
 size_t scan_bytes(const struct scan *);
-/* Ends the scan, and returns its view for the caller to free, since freeing a view can take long. */
+/* Ends the scan. Returns its snapshot of the store for the caller to free, since that can be slow. */
 MUST_CHECK struct store_view *scan_close(struct scan *);
 
 #endif

@@ -1,4 +1,3 @@
-/* Parses the cursor of a selection, and formats the selected documents. */
 #include "query/selection.h"
 
 bool selection_set_after(struct selection *s, struct slice after) {

@@ -7,7 +7,7 @@
 #include "store/store.h"
 #include "json/order.h"
 
-enum { SELECTION_SORTED_MAX = 100000 }; /* limit of offset + limit for a sorted result, which is in memory */
+enum { SELECTION_SORTED_MAX = 100000 }; /* maximum offset + limit of a list that is sorted in memory */
 
 struct selection {
   struct query query; /* filters, search words, sort keys and fields */
@@ -21,8 +21,8 @@ struct selection {
   struct place after_place; /* the parsed cursor, which points into the two buffers above */
 };
 
-/* Sets the cursor: an id, or for a sorted selection the sort values and the id. Set the sort keys first.
- * Returns false if the cursor does not fit them. */
+/* Sets the cursor: an id, or for a sorted selection the sort values and the id. The sort keys must be set
+ * before this call. Returns false if the cursor does not match the sort keys. */
 bool selection_set_after(struct selection *, struct slice after);
 void selection_close(struct selection *);
 

@@ -1,11 +1,10 @@
-/* Fills a shortlist from a scan, and answers from it until it is used up. */
 #include "query/shortlist.h"
 
 #include <stdlib.h>
 
 #include "base/memory.h"
 
-enum { IDS_MAX = 4096, IDS_BYTES_MAX = 128 * 1024 }; /* of one filling */
+enum { IDS_MAX = 4096, IDS_BYTES_MAX = 128 * 1024 }; /* limits on the ids that one scan collects */
 
 static struct store_view *end_scan(struct shortlist *list) {
   struct store_view *view = list->scan != NULL ? scan_close(list->scan) : NULL;
@@ -14,7 +13,7 @@ static struct store_view *end_scan(struct shortlist *list) {
   return view;
 }
 
-/* Sets *id to the first id on the list behind `after`. False: there is none. */
+/* Sets *id to the first id on the list that is greater than `after`. Returns false if there is none. */
 static bool find(struct shortlist *list, struct slice after, struct slice *id) {
   for (; list->at < list->ids.n; list->at += id->n + 1) {
     *id = slice_of((const char *)list->ids.data + list->at);

@@ -1,5 +1,5 @@
-/* Turns filters into ranges of ranks. Each filter gives a set of spans, and the filters on one field are
- * combined by intersecting their sets. */
+/* Turns filters into spans, which are intervals of ranks (positions in a sorted tree). Each filter yields a
+ * set of spans, and the filters on one field are combined by intersecting their sets. */
 #include "query/source.h"
 
 #include <stdlib.h>
@@ -7,17 +7,17 @@
 #include "base/memory.h"
 #include "query/id_prefix.h"
 
-/* Planning is not sliced, so it is bounded. Filters beyond the bounds are left to the judge. */
+/* Planning cannot pause, so its work is limited. Filters past these limits are checked on each document. */
 enum {
-  KEY_RANGES_MAX = 512, /* that are looked up in one index */
-  SPELLINGS_MAX = 128,  /* of an id prefix that are looked up */
+  KEY_RANGES_MAX = 512, /* most key ranges to look up in one index */
+  SPELLINGS_MAX = 128,  /* most upper/lower case spellings of an id prefix to look up */
 };
 
 /* ---- Sets of ranks ---- */
 
 struct span {
   uint64_t at, end;
-  bool is_sure; /* the filters hold for all its entries; otherwise they may hold */
+  bool is_sure; /* all its entries match the filters; if false, each must be checked */
 };
 
 /* Spans that are not empty, in order and without overlap. */
@@ -40,7 +40,7 @@ static int compare_spans(const void *a, const void *b) {
   return x->at < y->at ? -1 : x->at > y->at;
 }
 
-/* Sorts the spans of one filter, and removes repeated ones. They overlap in no other way. */
+/* Sorts the spans of one filter and removes duplicates. Such spans are either identical or disjoint. */
 static void spans_sort(struct spans *spans) {
   size_t n = 0;
   if (spans->n > 1) qsort(spans->all, spans->n, sizeof *spans->all, compare_spans);
@@ -49,7 +49,7 @@ static void spans_sort(struct spans *spans) {
   spans->n = n;
 }
 
-/* Negates the filter, for the entries in `whole`. Doubtful spans stay doubtful. */
+/* Replaces the spans with their complement within `whole`. A span that is not `is_sure` stays in the set. */
 static void spans_negate(struct spans *spans, struct span whole) {
   struct spans rest = {0};
   for (size_t i = 0; i < spans->n; i++) {
@@ -63,7 +63,6 @@ static void spans_negate(struct spans *spans, struct span whole) {
   *spans = rest;
 }
 
-/* Keeps the ranks that `other` has too, and releases `other`. */
 static void spans_intersect(struct spans *spans, struct spans *other) {
   struct spans both = {0};
   for (size_t i = 0, j = 0; i < spans->n && j < other->n;) {
@@ -84,7 +83,7 @@ static void spans_intersect(struct spans *spans, struct spans *other) {
 static void add_range(struct source *source, struct range range) {
   const uint64_t n = range.end - range.at;
   if (n == 0) return;
-  if ((source->ranges_n & (source->ranges_n - 1)) == 0) /* it doubles at each power of two */
+  if ((source->ranges_n & (source->ranges_n - 1)) == 0) /* grow the array at each power of two */
     source->ranges = memory_realloc(source->ranges, (2 * source->ranges_n + 1) * sizeof range);
   source->ranges[source->ranges_n++] = range;
   source->candidates += n;
@@ -97,7 +96,7 @@ void source_close(struct source *source) {
   *source = (struct source){0};
 }
 
-/* `answered` has a bit for each filter. */
+/* Returns true if nothing is left to check. `answered` has a bit for each filter that the tree covers. */
 static bool answers_all(const struct query *query, uint64_t answered) {
   return query->words_n == 0 && (size_t)__builtin_popcountll(answered) == query->conditions_n;
 }
@@ -133,7 +132,7 @@ static uint64_t rank_of_id(struct id_search *s, struct slice id) {
   return rank > s->whole.at && slice_equal(id_at(s, rank - 1), id) ? rank - 1 : rank;
 }
 
-/* Returns the rank behind all ids that begin with `prefix`. Ids are UTF-8, which has no byte 0xff. */
+/* Returns the first rank after all ids that begin with `prefix`. Ids are UTF-8, which has no byte 0xff. */
 static uint64_t rank_after_prefix(struct id_search *s, struct slice prefix) {
   s->id.n = 0;
   bytes_append_slice(&s->id, prefix);
@@ -141,8 +140,8 @@ static uint64_t rank_after_prefix(struct id_search *s, struct slice prefix) {
   return rank_after_id(s, slice_of_bytes(&s->id));
 }
 
-/* The tree orders all ids as text. But an id that begins with a minus or a digit may be a number in its
- * document. It then compares by value with a number, and not at all with other text. */
+/* The tree orders all ids as text, but an id that begins with a minus or a digit may be a JSON number in its
+ * document. Such an id is compared numerically with a number, and never matches a text operand. */
 static void spans_of_id_comparison(struct id_search *s, const struct condition *c, struct spans *spans) {
   const struct operand *operand = &c->operands[0];
   const struct slice text = slice_of_bytes(&operand->text);
@@ -169,12 +168,12 @@ static void spans_of_id_comparison(struct id_search *s, const struct condition *
 /* Each spelling of the prefix, in upper and lower case, has its own span. */
 static void spans_of_id_prefix(struct id_search *s, struct slice prefix, struct spans *spans) {
   struct bytes target = {0};
-  bool may_be_number = true; /* which has no beginning */
+  bool may_be_number = true; /* a numeric id never matches a prefix filter */
   for (size_t i = 0; i < prefix.n; i++)
     if (prefix.at[i] != '-' && (prefix.at[i] < '0' || prefix.at[i] > '9')) may_be_number = false;
   uint64_t at = s->whole.at;
   for (size_t i = 0; at < s->whole.end && id_prefix_next(prefix, id_at(s, at), &target); i++) {
-    if (i == SPELLINGS_MAX) { /* the spelling in lower case is the last one */
+    if (i == SPELLINGS_MAX) { /* one unsure span covers the rest, up to the lower case spelling */
       spans_add(spans, at, rank_after_prefix(s, prefix), false);
       break;
     }
@@ -225,19 +224,19 @@ struct index_search {
   struct source *source;
   const struct field_index *index;
   const struct query *query;
-  struct field_cursor cursor;        /* in the tree that is searched */
-  size_t key_ranges_left;            /* that may still be looked up */
-  const struct condition *yields_to; /* for the ranges that are added */
+  struct field_cursor cursor;        /* a cursor in the tree being searched */
+  size_t key_ranges_left;            /* how many more key ranges may be looked up */
+  const struct condition *yields_to; /* copied into each range that is added */
 };
 
-/* Returns the number of the index's first field with that path, or fields_n. */
+/* Returns the position of the query's path number `path` among the index's fields, or fields_n if absent. */
 static size_t field_of(const struct index_search *s, size_t path) {
   size_t i = 0;
   while (i < s->index->fields_n && !json_path_equal(&s->index->fields[i], &s->query->paths.paths[path])) i++;
   return i;
 }
 
-/* Returns the rank before, or after, all entries that have the value behind the prefix. */
+/* Returns the rank at which the keys that start with `prefix` plus `value` begin, or end if `is_after`. */
 static uint64_t rank_of_value(struct index_search *s, const struct field_key *prefix,
                               const struct value_key *value, bool is_after) {
   struct field_key key;
@@ -250,21 +249,21 @@ static uint64_t rank_of_value(struct index_search *s, const struct field_key *pr
                   : field_tree_begin(s->cursor.tree, field_key_slice(&key));
 }
 
-/* Returns the entries behind the prefix that lie in the i-th key range of a filter. */
+/* Returns the span of the keys that start with `prefix` and continue within the filter's i-th key range. */
 static struct span span_of_key_range(struct index_search *s, const struct field_key *prefix,
                                      const struct condition *c, size_t i) {
   struct key_range range;
   range_of_condition(c, i, &range);
   const bool has_upper_bound = c->op == OPERATOR_LT || c->op == OPERATOR_LTE;
   bool is_sure = value_key_is_exact(value_key_slice(has_upper_bound ? &range.to : &range.from));
-  /* The ranges of a long beginning are those of its first letters. */
+  /* A long starts-with operand is truncated in the key, so the range may include non-matches. */
   if (c->op == OPERATOR_STARTS_WITH && range.from.n != 1 + c->operands[0].folded.n) is_sure = false;
   return (struct span){.at = rank_of_value(s, prefix, &range.from, is_sure && c->op == OPERATOR_GT),
                        .end = rank_of_value(s, prefix, &range.to, !is_sure || c->op != OPERATOR_LT),
                        .is_sure = is_sure};
 }
 
-/* Finds the spans of a filter on the field behind the prefix. False: the index cannot answer it. */
+/* Finds the spans for a filter on the field that follows `prefix`. Returns false if the index cannot help. */
 static bool spans_of_filter(struct index_search *s, const struct field_key *prefix, struct span whole,
                             const struct condition *filter, struct spans *spans) {
   struct condition c = *filter;
@@ -273,7 +272,7 @@ static bool spans_of_filter(struct index_search *s, const struct field_key *pref
   if (n == 0 || n > s->key_ranges_left) return false;
   s->key_ranges_left -= n;
   for (size_t i = 0; i < n; i++) {
-    /* An operand has a second key range for its meaning as a number or word, if it has one. */
+    /* An operand has a second key range only if it can also be read as a number, true, false or null. */
     if (i % 2 == 1 && c.op != OPERATOR_STARTS_WITH && c.operands[i / 2].type == JSON_STRING) continue;
     const struct span span = span_of_key_range(s, prefix, &c, i);
     spans_add(spans, span.at, span.end, span.is_sure);
@@ -283,7 +282,7 @@ static bool spans_of_filter(struct index_search *s, const struct field_key *pref
   return true;
 }
 
-/* Adds a span in which the first `fixed` fields have one exact value, and works out its order. */
+/* Adds a span whose first `fixed` fields are constant, and records which sort keys its order satisfies. */
 static void add_span(struct index_search *s, struct span span, size_t fixed, uint64_t answered) {
   const struct query *query = s->query;
   struct range range = {.tree = s->cursor.tree,
@@ -295,7 +294,7 @@ static void add_span(struct index_search *s, struct span span, size_t fixed, uin
   for (; range.keys_n < query->keys_n; range.keys_n++) {
     const size_t field = field_of(s, query->keys[range.keys_n].path);
     if (field == s->index->fields_n || field > fixed + range.levels) break;
-    if (field == 0 && range.tree == s->index->elements) break; /* the entry has an element, not the array */
+    if (field == 0 && range.tree == s->index->elements) break; /* these sort by element, not by array */
     range.fields[range.keys_n] = (uint8_t)field;
     if (field == fixed + range.levels) range.levels++;
   }
@@ -303,12 +302,12 @@ static void add_span(struct index_search *s, struct span span, size_t fixed, uin
   add_range(s->source, range);
 }
 
-/* Adds a span whose documents have all to be judged and sorted. */
+/* Adds a span whose documents must all be checked against the filters and then sorted. */
 static void add_doubtful(struct index_search *s, const struct field_tree *tree, uint64_t at, uint64_t end) {
   add_range(s->source, (struct range){.tree = tree, .at = at, .end = end, .yields_to = s->yields_to});
 }
 
-/* Sets *key to the first `parts` parts of the span's keys. False: they differ, or are not exact. */
+/* Sets *key to the first `parts` fields of the span's keys. Returns false if they vary or are truncated. */
 static bool has_one_value(struct index_search *s, struct span span, size_t parts, struct field_key *key) {
   struct field_key last;
   field_cursor_key(&s->cursor, span.at, key);
@@ -318,8 +317,8 @@ static bool has_one_value(struct index_search *s, struct span span, size_t parts
   return last.n >= key->n && memcmp(last.bytes, key->bytes, key->n) == 0;
 }
 
-/* Adds the entries of `whole` that the filters on this field and the later ones leave. All of them begin with
- * the prefix, which has the fields before. Only a single value of a field lets the next field narrow it. */
+/* Adds the entries of `whole` that pass the filters on index field `field` and on later ones. `prefix` holds
+ * their values for the earlier fields. The next field helps only where this field has a single value. */
 /* NOLINTNEXTLINE(misc-no-recursion): once for each field of the index */
 static void narrow(struct index_search *s, const struct field_key *prefix, size_t field, struct span whole,
                    uint64_t answered) {
@@ -346,7 +345,7 @@ static void narrow(struct index_search *s, const struct field_key *prefix, size_
   free(spans.all);
 }
 
-/* `contains` finds an equal element of an array, or a part of a string. */
+/* Adds the ranges for a `contains` filter, which matches an equal array element or a substring. */
 static void narrow_by_element(struct index_search *s, const struct field_key *empty,
                               const struct condition *contains) {
   struct condition equals = *contains, any_string = {.op = OPERATOR_GTE, .operands_n = 1};
@@ -397,7 +396,7 @@ bool range_yields(const struct range *range, const struct judge *judge) {
   equals.op = OPERATOR_EQ;
   range_of_condition(&equals, 0, &text);
   struct json_cursor elements = json_open(judge->finder.found[equals.path]);
-  while (json_next_element(&elements, &element)) { /* they are few, or the index would not have them */
+  while (json_next_element(&elements, &element)) { /* long arrays are not indexed, so this is quick */
     struct value_key key;
     value_key_of(&key, element);
     if (slice_equal(value_key_slice(&key), value_key_slice(&text.from))) return true;
