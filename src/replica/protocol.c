@@ -1,12 +1,12 @@
 /* The cluster's protocol version: the oldest version that can read this replica's log and snapshots.
  *
- * From PROTOCOL_RAISE on, the log states the version. The leader puts a COMMAND_RAISE_PROTOCOL before the
- * first command that needs a newer version, and snapshots keep it. Versions below PROTOCOL_RAISE have no such
- * command, because their nodes could not read it. They are derived from the features that are in use.
+ * From version PROTOCOL_RAISE on, the leader logs a COMMAND_RAISE_PROTOCOL before the first command that
+ * needs a newer version, and snapshots record the version. Older versions are not logged, because their nodes
+ * could not read that command. They are derived from the features that are in use.
  *
- * A version raise counts as soon as it is queued or appended, not only when it is committed. A new leader
- * commits all entries that it finds in its log, so it must turn older nodes away before it has applied them.
- * If the raise is refused or truncated, all commands behind it go with it, and the version falls back. */
+ * A raise takes effect once it is queued or appended, before it commits. A new leader commits all entries in
+ * its log, so it must reject older nodes even before it applies those entries. If the raise is refused or
+ * truncated from the log, so are all later commands, and the previous version applies again. */
 #include "replica/internal.h"
 
 #include "base/memory.h"

@@ -9,7 +9,7 @@
 
 struct deletion_entry {
   uint64_t revision;
-  uint64_t names_offset; /* position of the collection name and id in the name buffer, before wrapping */
+  uint64_t names_offset; /* offset of the collection name and id in the ring of names, modulo its size */
   uint16_t id_bytes;
   uint8_t collection_bytes;
 };

@@ -1,15 +1,13 @@
-/* Finds the indexed values of a document, and makes its entries from them.
- *
- * An entry is found again by its key. So the key depends on the document and the index alone, and not on the
- * other paths of the same walk. */
+/* Scans a document for its indexed values, and builds its index entries from them. Entries are later looked
+ * up by key, so a key must depend only on the document and the index, not on what else the scan looks for. */
 #include "store/field_entries.h"
 
 #include "store/field_index.h"
 
 /* ---- Values ---- */
 
-/* So that no write takes long, a walk ends after WALK_STEPS_MAX steps. A step is a byte outside of strings,
- * an escape, or STRING_STEP_BYTES of a string, which are quick to pass. */
+/* To keep writes fast, the scan of a document stops after WALK_STEPS_MAX steps. A step is one byte outside
+ * strings, one escape sequence, or STRING_STEP_BYTES inside a string, since strings are quick to skip. */
 enum { WALK_STEPS_MAX = 16 * 1024, STRING_STEP_BYTES = 64 };
 
 static const char *find_byte(const char *at, const char *end, char byte) {
@@ -17,10 +15,10 @@ static const char *find_byte(const char *at, const char *end, char byte) {
   return found != NULL ? found : end;
 }
 
-/* Returns how far a walk gets in a text. */
+/* Returns the position in `text` at which a scan has used up its steps, or the end of the text. */
 static const char *walk_end(struct slice text) {
   const char *at = text.at, *end = text.at + text.n;
-  const char *quote = NULL; /* the next one, once it has been searched for */
+  const char *quote = NULL; /* the next quotation mark; NULL until it is first searched for */
   bool is_in_string = false;
   for (size_t steps = WALK_STEPS_MAX; steps > 0 && at < end; steps--) {
     if (*at == '"' || !is_in_string) {
@@ -40,11 +38,10 @@ static const char *walk_end(struct slice text) {
   return at;
 }
 
-/* Continues the walk up to `end`, or somewhat further. Returns the bits of the paths that are not known by
- * then. */
+/* Scans up to `end`, or a little further. Returns a bit mask of the paths whose values are still unknown. */
 static uint64_t walk(struct json_finder *finder, const char *end, size_t *units) {
-  enum { WALK_UNITS = 1024 }; /* at once */
-  /* At the end of a text that is cut off, the finder would wait for more. */
+  enum { WALK_UNITS = 1024 }; /* work budget for each call of the finder */
+  /* Stop at `end` even if the finder is not done: in a truncated text it would wait for more input. */
   for (bool is_through = false; !is_through && finder->at < end;) {
     size_t budget = WALK_UNITS;
     is_through = json_finder_go_on(finder, &budget);
@@ -60,7 +57,7 @@ static uint64_t walk(struct json_finder *finder, const char *end, size_t *units)
 
 size_t field_values_find(struct field_values *values, const struct json_paths *paths,
                          const struct store_record *record) {
-  enum { OPERATION_UNITS = 256 }; /* that take as long as an operation on the store */
+  enum { OPERATION_UNITS = 256 }; /* this many scan units take as long as one store operation */
   struct json_finder finder;
   size_t units = 0;
   values->record = record;
@@ -68,7 +65,7 @@ size_t field_values_find(struct field_values *values, const struct json_paths *p
   if (record == NULL || paths->n == 0) return 0;
   const struct slice text = store_record_body(record);
   json_finder_begin(&finder, paths, text, NULL);
-  /* Every walk gets as many bytes far as it has steps, so most need not count them. */
+  /* A step covers at least one byte, so steps need counting only beyond the first WALK_STEPS_MAX bytes. */
   values->unknown = walk(&finder, text.at + (text.n < WALK_STEPS_MAX ? text.n : WALK_STEPS_MAX), &units);
   if (values->unknown != 0) values->unknown = walk(&finder, walk_end(text), &units);
   memcpy(values->found, finder.found, paths->n * sizeof *values->found);
@@ -79,7 +76,7 @@ static bool is_known(const struct field_values *values, struct field_span fields
   return (values->unknown >> fields.first & ((UINT64_C(1) << fields.n) - 1)) == 0;
 }
 
-/* True if two documents are sure to have the same keys. */
+/* Returns true if both documents are known to have the same keys. False may also mean "unknown". */
 static bool have_same_keys(const struct field_values *a, const struct field_values *b,
                            struct field_span fields) {
   if (a->record == NULL || b->record == NULL || !is_known(a, fields) || !is_known(b, fields)) return false;
@@ -90,11 +87,11 @@ static bool have_same_keys(const struct field_values *a, const struct field_valu
 
 /* ---- Keys ---- */
 
-/* The parts of all keys of a document in one index. */
+/* The encoded values from which all keys of one document in one index are built. */
 struct key_parts {
   struct value_key fields[INDEX_FIELDS_MAX];
-  size_t fields_n;                               /* 0: there is no document */
-  struct value_key elements[INDEX_ELEMENTS_MAX]; /* each takes the place of the first field in one key */
+  size_t fields_n;                               /* 0 if there is no document */
+  struct value_key elements[INDEX_ELEMENTS_MAX]; /* array elements; each is the first part of one key */
   size_t elements_n;
 };
 
@@ -102,7 +99,7 @@ static bool parts_equal(const struct value_key *a, const struct value_key *b) {
   return a == b || slice_equal(value_key_slice(a), value_key_slice(b));
 }
 
-/* Returns the place of a part among others, or their number. */
+/* Returns the position of `part` in `parts`, or `n` if it is not there. */
 static size_t find_part(const struct value_key *parts, size_t n, const struct value_key *part) {
   size_t i = 0;
   while (i < n && !parts_equal(&parts[i], part)) i++;
@@ -162,14 +159,14 @@ struct entry_set {
   size_t n;
 };
 
-/* An entry whose key stays only gets the new record, which costs far less than removing and adding it.
- * Returns the number of changes. */
+/* Replaces the entries `old` with `now`, and returns the number of changes. An entry whose key is unchanged
+ * is just pointed to the new record, which costs far less than removing it and adding it again. */
 static size_t change_tree(struct field_tree *tree, struct entry_set old, struct entry_set now) {
   struct field_key key;
   bool is_rest_equal = old.parts->fields_n == now.parts->fields_n;
   for (size_t i = 1; is_rest_equal && i < old.parts->fields_n; i++)
     is_rest_equal = parts_equal(&old.parts->fields[i], &now.parts->fields[i]);
-  uint64_t kept = 0; /* bits: the new entries that were there before */
+  uint64_t kept = 0; /* bit mask of the entries in `now` whose keys were also in `old` */
   size_t changes = old.n;
   for (size_t i = 0; i < old.n; i++) {
     const size_t same = is_rest_equal ? find_part(now.firsts, now.n, &old.firsts[i]) : now.n;

@@ -1,33 +1,33 @@
-/* The entries that a document has in an index on fields, as field_index.h describes them. */
+/* Computes and updates a document's entries in a field index. field_index.h describes the entries. */
 #ifndef CORACLE_STORE_FIELD_ENTRIES_H
 #define CORACLE_STORE_FIELD_ENTRIES_H
 
 #include "store/field_tree.h"
 #include "json/paths.h"
 
-/* All zero: none. */
+/* The two trees of a field index. An all-zero struct is empty. */
 struct field_entries {
   struct field_tree values, elements;
 };
 
-/* The values that one walk has found in a document. */
+/* The values that one scan of a document found for a list of paths. */
 struct field_values {
-  const struct store_record *record;  /* NULL: there is no document */
-  struct slice found[JSON_PATHS_MAX]; /* by path; .at is NULL: the document has no such field */
-  uint64_t unknown;                   /* bits: the paths that the walk did not reach */
+  const struct store_record *record;  /* NULL if there is no document */
+  struct slice found[JSON_PATHS_MAX]; /* one value per path; .at is NULL if the field is missing */
+  uint64_t unknown;                   /* bit mask of the paths that were unresolved when the scan stopped */
 };
 
-/* The fields of one index among the paths of the walk. */
+/* The range of the scanned paths that are the fields of one index. */
 struct field_span {
   size_t first, n;
 };
 
-/* `record` may be NULL. Returns the work, in operations on the store. */
+/* Finds the paths' values in `record`, which may be NULL. Returns the cost, counted in store operations. */
 size_t field_values_find(struct field_values *, const struct json_paths *, const struct store_record *record);
-/* Replaces the entries of one document with those of another, which has the same id. Returns the work. */
+/* Replaces a document's entries with those of its new version. Returns the cost in store operations. */
 size_t field_entries_change(struct field_entries *, struct field_span, const struct field_values *before,
                             const struct field_values *after);
-/* Estimates the memory of the entries of a document, as if it shared no key with others. */
+/* Estimates the bytes that a document's entries take, assuming that no other entry shares their keys. */
 uint64_t field_entries_estimate(struct field_span, const struct field_values *);
 
 #endif

@@ -1,13 +1,11 @@
-/* The indexes of a store: their declarations, their builds and their memory.
+/* Declares and builds a store's indexes, and limits their memory.
  *
- * Commands declare indexes, and the declarations are part of the replicated state. The contents are each
- * node's own, and field_index.h describes them.
+ * Declarations are replicated commands. Each node builds the contents (field_index.h) for itself, a few
+ * documents at a time, in id order. Writes update the part that is already built. Queries use an index only
+ * once it is complete. A store without indexes pays nothing for any of this.
  *
- * An index is built in slices, in the order of ids. Writes update the part that is built already. Until the
- * index is ready, nobody reads it. Where nothing is declared, none of this costs anything.
- *
- * Lists can do without an index, so it never takes a node's last memory. It is given up instead, and built
- * again when there is room. */
+ * Queries also work without indexes. So when memory runs short, a node discards an index's contents, and
+ * rebuilds them when there is room. */
 #include "store/internal.h"
 
 #include "base/memory.h"
@@ -20,21 +18,20 @@ _Static_assert(STORE_INDEXES_OF_ONE_MAX *INDEX_FIELDS_MAX <= JSON_PATHS_MAX, "on
 
 /* ---- Contents ---- */
 
-/* Adds the fields of an index to the paths of a walk, which borrows them. */
+/* Appends an index's fields to the paths that a document is scanned for. `paths` only borrows them. */
 static struct field_span add_fields(struct json_paths *paths, const struct declaration *d) {
   const struct field_span fields = {paths->n, d->fields_n};
   for (size_t i = 0; i < d->fields_n; i++) paths->paths[paths->n++] = d->fields[i];
   return fields;
 }
 
-/* Replaces one document with another. Returns the work, in operations. */
+/* Updates an index for a changed document. Returns the cost, counted in store operations. */
 static size_t contents_change(struct index_contents *c, struct field_span fields,
                               const struct field_values *before, const struct field_values *after) {
   if (fields.n == 0) return word_index_change(&c->words, before->record, after->record);
   return field_entries_change(&c->entries, fields, before, after);
 }
 
-/* Estimates the memory that a document adds. */
 static uint64_t contents_estimate(struct field_span fields, const struct field_values *values) {
   return fields.n > 0 ? field_entries_estimate(fields, values) : word_index_estimate(values->record);
 }
@@ -54,7 +51,7 @@ static bool contents_free_some(struct index_contents *c, size_t records) {
          field_tree_free_some(&c->entries.elements, records) && word_index_free_some(&c->words, records);
 }
 
-/* The mean memory of a document in the index, from some documents all over the collection. Never 0. */
+/* Estimates the index's mean bytes per document, from samples spread over the collection. Never returns 0. */
 static uint64_t estimate_entry(const struct declared_index *index, const struct index *documents) {
   enum { SAMPLES = 16 };
   const struct slice collection = declaration_collection(index->declaration);
@@ -74,7 +71,6 @@ static uint64_t estimate_entry(const struct declared_index *index, const struct 
   return bytes / SAMPLES > bytes_min ? bytes / SAMPLES : bytes_min;
 }
 
-/* The memory that the missing entries of an index will take. */
 static uint64_t bytes_to_build(const struct declared_index *index, const struct index *documents) {
   const uint64_t n = index_count(documents, declaration_collection(index->declaration));
   const uint64_t entry_bytes =
@@ -98,7 +94,7 @@ static struct state_hash declaration_state_hash(const struct declaration *d) {
   return hash;
 }
 
-/* Splits a name at its commas. Returns 0 unless that gives different, valid fields, and not too many. */
+/* Splits a name at commas and counts the fields. Returns 0 for invalid, repeated or too many fields. */
 static size_t split_name(struct slice name, struct slice fields[INDEX_FIELDS_MAX]) {
   struct json_paths paths = {0};
   bool is_valid = true;
@@ -152,7 +148,7 @@ static void declaration_unref(struct declaration *d) {
   free(d);
 }
 
-/* The place of the first index that is not before (collection, member). */
+/* Returns the position of the first index that sorts at or after (collection, member). */
 static size_t place_of(const struct declared_indexes *m, struct slice collection, struct slice member) {
   size_t i = 0;
   for (; i < m->n; i++) {
@@ -163,7 +159,6 @@ static size_t place_of(const struct declared_indexes *m, struct slice collection
   return i;
 }
 
-/* Whether the i-th index is on that collection. */
 static bool is_on(const struct declared_indexes *m, size_t i, struct slice collection) {
   return i < m->n && slice_equal(declaration_collection(m->all[i].declaration), collection);
 }
@@ -191,7 +186,7 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   struct store_index index;
   if (store_find_index(store, collection, member, &index)) return STORE_EXISTS;
 
-  /* There may be only so many, since each takes memory, and time of every write. */
+  /* The number of indexes is limited, because each one takes memory and slows down every write. */
   const size_t first = place_of(m, collection, (struct slice){0});
   size_t n = 0;
   while (is_on(m, first + n, collection)) n++;
@@ -207,7 +202,7 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   return STORE_CREATED;
 }
 
-/* Empties an index. Its entries are released in store_build(). */
+/* Empties an index. store_build() frees the old entries later, in steps. */
 static void remove_entries(struct declared_indexes *m, struct declared_index *index) {
   m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
   m->removed[m->removed_n++] = index->contents;
@@ -215,7 +210,7 @@ static void remove_entries(struct declared_indexes *m, struct declared_index *in
   *index = (struct declared_index){.declaration = index->declaration, .entry_bytes = index->entry_bytes};
 }
 
-/* The estimate grows each time, or a build that needs more than estimated would be repeated for ever. */
+/* Also raises the size estimate, or an index that outgrows its estimate would be rebuilt for ever. */
 static void give_up(struct declared_indexes *m, struct declared_index *index) {
   if (index->entry_bytes < UINT16_MAX) index->entry_bytes += index->entry_bytes / 2;
   remove_entries(m, index);
@@ -243,7 +238,6 @@ void declared_indexes_empty(struct declared_indexes *m, struct slice collection)
 
 /* ---- Writes ---- */
 
-/* Whether the index is built as far as that document. */
 static bool covers(const struct declared_index *index, struct slice id) {
   return index->is_ready || slice_compare(id, slice_of_bytes(&index->built)) <= 0;
 }
@@ -260,7 +254,7 @@ void declared_indexes_change(struct declared_indexes *m, const struct store_reco
   for (; is_on(m, first + n, collection); n++) is_covered = is_covered || covers(&indexes[n], id);
   if (!is_covered) return;
 
-  /* One walk over each document serves all indexes. */
+  /* Scan the old and the new document only once each, for the fields of all indexes together. */
   struct json_paths paths;
   struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
   struct field_values before, after;
@@ -282,11 +276,11 @@ void declared_indexes_change(struct declared_indexes *m, const struct store_reco
 
 /* ---- Building ---- */
 
-/* Adds documents to an index until m->work has come to `until`, or the index is ready or lacks memory. */
+/* Adds documents to an index until m->work reaches `until`, the index is complete, or memory runs out. */
 static void build(struct declared_indexes *m, struct declared_index *index, const struct index *documents,
                   size_t until) {
   const struct slice collection = declaration_collection(index->declaration);
-  /* Not when it is declared: an image declares its indexes before its documents are known to be intact. */
+  /* Estimate only now: while a snapshot loads, indexes are declared before the documents are verified. */
   if (index->entry_bytes == 0) index->entry_bytes = estimate_entry(index, documents);
   if (index->built.n == 0 && bytes_to_build(index, documents) > m->budget.bytes) {
     index->lacks_memory = true;

@@ -1,9 +1,8 @@
-/* The keys of indexes on fields. A part is the key of a value with PART_END behind it. That byte and ESCAPE
- * are escaped within a part, so a value sorts before all longer ones that begin with it, whatever part
- * follows. */
+/* The keys of field indexes. Each part is an encoded value followed by PART_END. PART_END and ESCAPE are
+ * escaped inside a part, so a value sorts before any longer value that starts with it, whatever follows. */
 #include "store/field_index.h"
 
-enum { PART_END = 0, ESCAPE = 1 }; /* in a part, each is written as ESCAPE and the byte plus one */
+enum { PART_END = 0, ESCAPE = 1 }; /* inside a part, such a byte b is written as ESCAPE, b + 1 */
 
 void field_key_append(struct field_key *key, const struct value_key *part) {
   if (!key->is_exact) return;

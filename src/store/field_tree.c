@@ -1,11 +1,11 @@
-/* The tree of an index on fields.
+/* The B+-tree of a field index.
  *
- * A leaf is one allocation that grows and shrinks with its contents. It stores each different key once, and
- * the bytes that all its keys begin with once. So an entry takes 10 to 16 bytes in common cases. A search
- * reads documents only for their ids, and only to add an entry among others with the same key.
+ * A leaf is one allocation that grows and shrinks with its contents. It stores each distinct key once, and
+ * the keys' common prefix once, so an entry typically takes 10 to 16 bytes. A search reads documents only to
+ * compare ids, when it must find a position among entries with the same key.
  *
- * Inner nodes hold copies of keys and ids as separators, so they do not change when a document is replaced.
- * Nodes split and merge as in index.c. */
+ * Inner nodes hold copies of keys and ids as separators, so replacing a document does not change them. Nodes
+ * are split and merged as in index.c. */
 #include "store/field_tree.h"
 
 #include "base/slab.h"
@@ -16,25 +16,25 @@
 enum {
   LEAF_ENTRIES_MAX = 128,
   LEAF_KEY_BYTES_MAX =
-      8 * FIELD_KEY_BYTES_MAX, /* with more a leaf splits too, so that its offsets stay small */
-  LEAF_STEP_BYTES = 128,       /* by which a leaf grows and shrinks */
-  BRANCHES_MAX = 63,           /* so that an inner node fills its slot in a slab */
+      8 * FIELD_KEY_BYTES_MAX, /* a leaf with more key bytes is split, to keep its offsets small */
+  LEAF_STEP_BYTES = 128,       /* leaves grow and shrink in steps of this size */
+  BRANCHES_MAX = 63,           /* chosen so that an inner node just fills a slab allocation */
   CACHE_LINE_BYTES = 64,
 };
 
 struct field_node {
-  uint32_t references; /* from parents and roots; only a node that has one may change */
-  uint16_t n;          /* entries of a leaf, or branches */
-  uint16_t height;     /* 0: a struct field_leaf; else a struct inner */
+  uint32_t references; /* number of parents and trees that hold the node; it may change only if this is 1 */
+  uint16_t n;          /* number of entries in a leaf, or of branches in an inner node */
+  uint16_t height;     /* 0 for a struct field_leaf; greater for a struct inner */
 };
 
 /* The entries of a leaf that have the same key. Each group begins where the one before it ends. */
 struct group {
   uint16_t entries_end;
-  uint16_t suffix_end; /* of its key behind the leaf's prefix, counted from the first suffix */
+  uint16_t suffix_end; /* where its key's suffix (the part after the leaf's prefix) ends among the suffixes */
 };
 
-/* Behind the groups lie the prefix, the suffixes and free room. The documents lie at the very end. */
+/* After `groups` come the keys' common prefix, their suffixes, free space, and last the document pointers. */
 struct field_leaf {
   struct field_node node;
   uint32_t bytes; /* allocated */
@@ -42,12 +42,12 @@ struct field_leaf {
   struct group groups[];
 };
 
-/* The first bytes of a key and an id, as numbers. They decide most comparisons without a cache miss. */
+/* The first 16 bytes of a key and id, as integers. They decide most comparisons without a cache miss. */
 struct head {
   uint64_t high, low;
 };
 
-/* Immutable, and shared by the copies of a node. */
+/* The key and id that divide two branches. It is immutable, and shared by all copies of a node. */
 struct separator {
   uint32_t references;
   uint16_t key_bytes, id_bytes;
@@ -55,11 +55,10 @@ struct separator {
 };
 
 struct branch {
-  struct head head;            /* of the separator */
-  struct field_node *node;     /* a reference; never empty */
-  uint64_t entries;            /* below it */
-  struct separator *separator; /* a reference; after the entries to the left, and not after these; NULL in the
-                                  first branch */
+  struct head head;            /* the first bytes of `separator` */
+  struct field_node *node;     /* reference-counted; the node is never empty */
+  uint64_t entries;            /* number of entries in the subtree */
+  struct separator *separator; /* reference-counted lower bound of the subtree; NULL in the first branch */
 };
 
 struct inner {
@@ -67,10 +66,10 @@ struct inner {
   struct branch branches[BRANCHES_MAX];
 };
 
-/* A point in the order. */
+/* The position that a search looks for, in the order of (key, id). */
 struct probe {
-  struct slice key, id; /* no id: before the entries whose keys begin with `key` */
-  bool is_past;         /* after these entries instead */
+  struct slice key, id; /* with an empty id, the position is before all keys that begin with `key` */
+  bool is_past;         /* the position is after all keys that begin with `key` instead */
   struct head head;
 };
 
@@ -107,7 +106,7 @@ static size_t common_bytes(struct slice a, struct slice b) {
   return i;
 }
 
-/* Compares the key of an entry with that of a probe, or the same last part of both. */
+/* Compares an entry's key with a probe's key. The caller may strip a common prefix from both. */
 static int compare_key(struct slice key, struct slice wanted, bool is_past) {
   const size_t n = common_bytes(key, wanted);
   if (n == wanted.n) return is_past ? -1 : n < key.n;
@@ -126,8 +125,8 @@ static inline bool branch_is_after(const struct branch *branch, const struct pro
   return separator_is_after(branch->separator, probe);
 }
 
-/* A leaf is seldom in the cache. Its lines come sooner together than one for each step of its search. Reading
- * its size would be such a step, so this fetches as much as its entries take at least. */
+/* A leaf is seldom cached, and loading its cache lines together is faster than missing once per search step.
+ * Reading the leaf's size would itself be a miss, so this prefetches the minimum size for its entry count. */
 static void prefetch_leaf(const struct branch *branch) {
   const char *at = (const char *)branch->node;
   for (const char *end = at + branch->entries * sizeof(struct store_record *); at < end;
@@ -135,7 +134,7 @@ static void prefetch_leaf(const struct branch *branch) {
     __builtin_prefetch(at);
 }
 
-/* Returns the branch that has the place of the probe. */
+/* Returns the number of the branch whose subtree covers the probe's position. */
 static size_t branch_for(const struct inner *inner, const struct probe *probe) {
   size_t low = 1, high = inner->node.n;
   while (low < high) {
@@ -159,7 +158,7 @@ static char *prefix_of(struct field_leaf *leaf) {
   return (char *)&leaf->groups[leaf->groups_n];
 }
 
-/* Returns the ends of the group before the g-th, which may be one past the last. */
+/* Returns the entry and suffix offsets at which group `g` begins. `g` may equal the number of groups. */
 static struct group group_begin(struct field_leaf *leaf, size_t g) {
   return g > 0 ? leaf->groups[g - 1] : (struct group){0};
 }
@@ -173,7 +172,6 @@ static struct slice suffix_of(struct field_leaf *leaf, size_t g) {
   return (struct slice){prefix_of(leaf) + leaf->prefix_bytes + begin, leaf->groups[g].suffix_end - begin};
 }
 
-/* Returns the length of all before the free room. */
 static size_t front_bytes(struct field_leaf *leaf) {
   return sizeof *leaf + leaf->groups_n * sizeof(struct group) + leaf->prefix_bytes + suffix_bytes(leaf);
 }
@@ -182,7 +180,7 @@ static size_t used_bytes(struct field_leaf *leaf) {
   return front_bytes(leaf) + leaf->node.n * sizeof(struct store_record *);
 }
 
-/* Returns the length of the leaf's different keys, each with the prefix. */
+/* Returns the total length that the leaf's distinct keys would have without prefix compression. */
 static size_t key_bytes(struct field_leaf *leaf) {
   return (size_t)leaf->groups_n * leaf->prefix_bytes + suffix_bytes(leaf);
 }
@@ -199,7 +197,7 @@ static size_t group_of_entry(struct field_leaf *leaf, size_t entry) {
   return low;
 }
 
-/* Copies the key of a group to `key`, and returns it. It does not set `is_exact`. */
+/* Copies the key of group `g` into *key, and returns it as a slice. Does not set key->is_exact. */
 static struct slice read_key(struct field_leaf *leaf, size_t g, struct field_key *key) {
   const struct slice suffix = suffix_of(leaf, g);
   memcpy(key->bytes, prefix_of(leaf), leaf->prefix_bytes);
@@ -208,17 +206,16 @@ static struct slice read_key(struct field_leaf *leaf, size_t g, struct field_key
   return field_key_slice(key);
 }
 
-/* The place of a probe's key in a leaf. */
 struct spot {
-  size_t group;    /* the first that is not before the key */
-  bool is_equal;   /* that group has the key */
-  bool has_prefix; /* the key begins with the leaf's prefix */
+  size_t group;    /* the first group whose key is at or after the probe's key */
+  bool is_equal;   /* that group's key equals the probe's key */
+  bool has_prefix; /* the probe's key begins with the leaf's prefix */
 };
 
 static struct spot find_group(struct field_leaf *leaf, const struct probe *probe) {
   const struct slice prefix = {prefix_of(leaf), leaf->prefix_bytes};
   for (size_t at = leaf->node.n * sizeof(struct store_record *); at < leaf->bytes; at += CACHE_LINE_BYTES)
-    __builtin_prefetch((const char *)leaf + at); /* the rest, after prefetch_leaf() */
+    __builtin_prefetch((const char *)leaf + at); /* the part that prefetch_leaf() did not load */
   if (common_bytes(prefix, probe->key) < prefix.n)
     return (struct spot){.group = compare_key(prefix, probe->key, probe->is_past) > 0 ? 0 : leaf->groups_n};
 
@@ -236,18 +233,16 @@ static struct spot find_group(struct field_leaf *leaf, const struct probe *probe
   return (struct spot){.group = low, .has_prefix = true};
 }
 
-/* Returns the number of entries at or before the probe. */
 static size_t entries_until(struct field_leaf *leaf, struct spot spot, const struct probe *probe) {
   const struct store_record **documents = documents_of(leaf);
   size_t low = group_begin(leaf, spot.group).entries_end;
   if (!spot.is_equal || probe->id.n == 0) return low;
   size_t high = leaf->groups[spot.group].entries_end;
-  /* Ids are often made in ascending order, and a build has them so. The last entry is therefore tried first.
-   */
+  /* Try the last entry first: new ids often ascend, and an index build always adds them in order. */
   if (slice_compare(store_record_id(documents[--high]), probe->id) <= 0) return high + 1;
   for (size_t step = 0; low < high; step++) {
     const size_t middle = low + (high - low) / 2;
-    /* Documents are seldom in the cache. All that the next three steps may read are fetched together. */
+    /* Documents are seldom cached, so prefetch all seven that the next three steps might read. */
     for (size_t eighth = 1; step % 3 == 0 && eighth < 8; eighth++)
       __builtin_prefetch(documents[low + (high - low) * eighth / 8]->data);
     if (slice_compare(store_record_id(documents[middle]), probe->id) > 0)
@@ -268,20 +263,20 @@ static size_t separator_bytes(const struct separator *s) {
   return sizeof *s + s->key_bytes + s->id_bytes;
 }
 
-/* Nodes lie with the documents, as those of index.c do. */
+/* Nodes are allocated from the same slabs as documents, like the nodes in index.c. */
 static void *allocate(struct field_tree *tree, size_t bytes) {
   tree->bytes += bytes;
   return slab_alloc(SLAB_DOCUMENTS, bytes);
 }
 
-/* Takes a separator out of the tree. NULL is fine. */
+/* Releases this tree's reference to a separator, which may be NULL. */
 static void drop_separator(struct field_tree *tree, struct separator *s) {
   if (s == NULL) return;
   tree->bytes -= separator_bytes(s);
   if (--s->references == 0) slab_free(SLAB_DOCUMENTS, s, separator_bytes(s));
 }
 
-/* Takes a node out of the tree, without the nodes below it. */
+/* Releases this tree's reference to a node, but not the node's references to its children. */
 static void drop_node(struct field_tree *tree, struct field_node *node) {
   tree->bytes -= node_bytes(node);
   if (--node->references == 0) slab_free(SLAB_DOCUMENTS, node, node_bytes(node));
@@ -293,7 +288,6 @@ static struct inner *new_inner(struct field_tree *tree, size_t height) {
   return inner;
 }
 
-/* Returns an empty leaf of at least that size. */
 static struct field_leaf *new_leaf(struct field_tree *tree, size_t bytes) {
   bytes = (bytes + LEAF_STEP_BYTES - 1) / LEAF_STEP_BYTES * LEAF_STEP_BYTES;
   struct field_leaf *leaf = allocate(tree, bytes);
@@ -301,8 +295,8 @@ static struct field_leaf *new_leaf(struct field_tree *tree, size_t bytes) {
   return leaf;
 }
 
-/* Makes the inner node of a reference safe to change: if another tree can see it, the reference gets a copy.
- * All nodes on the way to it must have been made safe before. */
+/* Makes an inner node safe to change: if another tree shares it, *reference is pointed to a private copy. The
+ * caller must already have done this for all its ancestors. */
 static struct inner *own_inner(struct field_tree *tree, struct field_node **reference) {
   struct inner *inner = as_inner(*reference);
   if (inner->node.references == 1) return inner;
@@ -318,7 +312,7 @@ static struct inner *own_inner(struct field_tree *tree, struct field_node **refe
   return copy;
 }
 
-/* Does the same for a leaf, and gives it `room` free bytes, but not many more. */
+/* Makes a leaf safe to change, copying it if it is shared, and resizes it to have about `room` free bytes. */
 static struct field_leaf *own_leaf(struct field_tree *tree, struct field_node **reference, size_t room) {
   struct field_leaf *leaf = as_leaf(*reference);
   const size_t needed = used_bytes(leaf) + room;
@@ -340,10 +334,10 @@ struct field_tree field_tree_share(const struct field_tree *tree) {
   return *tree;
 }
 
-/* Drops a reference to a node, from its last branch on, until *records is used up. Returns whether that is
- * done; if not, the next call continues. */
+/* Releases a reference to a subtree, last branch first, and charges the work to the budget *records. Returns
+ * false if the budget ran out first; the next call then continues. */
 static bool free_some(struct field_tree *tree, struct field_node *node, size_t *records) {
-  enum { RECORDS_PER_NODE = 4 }; /* that take as long to release */
+  enum { RECORDS_PER_NODE = 4 }; /* freeing a node takes as long as freeing this many records */
   for (; node->references == 1 && node->height > 0 && node->n > 0; node->n--) {
     struct branch *last = &as_inner(node)->branches[node->n - 1];
     if (*records == 0 || !free_some(tree, last->node, records)) return false;
@@ -362,20 +356,19 @@ bool field_tree_free_some(struct field_tree *tree, size_t records) {
 }
 
 uint64_t field_tree_entry_bytes(struct slice key) {
-  enum { AROUND_BYTES = 6 }; /* its share of the inner nodes, and of the free room in its leaf */
+  enum { AROUND_BYTES = 6 }; /* an entry's share of the inner nodes and of its leaf's free space */
   return sizeof(struct store_record *) + sizeof(struct group) + key.n + AROUND_BYTES;
 }
 
 /* ---- Changing a leaf ---- */
 
-/* Some entries of a leaf; at least one. */
+/* The entries [from, to) of a leaf. The range is never empty. */
 struct span {
   struct field_leaf *leaf;
   size_t from, to;
 };
 
-/* Returns a new leaf with the entries of one or two spans. Its prefix is as long as these allow, and at most
- * `prefix_max`. */
+/* Builds a leaf from one or two spans, with their longest common key prefix of at most `prefix_max` bytes. */
 static struct field_node *leaf_of_spans(struct field_tree *tree, const struct span *spans, size_t spans_n,
                                         size_t prefix_max) {
   struct field_key one, other;
@@ -425,7 +418,7 @@ static struct field_node *leaf_of_spans(struct field_tree *tree, const struct sp
   return &leaf->node;
 }
 
-/* Makes an empty g-th group. The leaf has room for it. */
+/* Inserts an empty group at position `g`. The leaf must have room for it. */
 static void open_group(struct field_leaf *leaf, size_t g, struct slice suffix) {
   const struct group begin = group_begin(leaf, g);
   char *group = (char *)&leaf->groups[g], *at = prefix_of(leaf) + leaf->prefix_bytes + begin.suffix_end;
@@ -436,7 +429,6 @@ static void open_group(struct field_leaf *leaf, size_t g, struct slice suffix) {
   leaf->groups_n++;
 }
 
-/* Removes the g-th group, whose suffix has that length. */
 static void close_group(struct field_leaf *leaf, size_t g, size_t suffix_n) {
   const struct group begin = group_begin(leaf, g);
   char *next = (char *)&leaf->groups[g + 1], *at = prefix_of(leaf) + leaf->prefix_bytes + begin.suffix_end;
@@ -451,7 +443,7 @@ static void shift_group(struct group *group, struct group by) {
   group->suffix_end = (uint16_t)(group->suffix_end + by.suffix_end);
 }
 
-/* Moves the ends of all groups from the g-th on. */
+/* Adds `entries` and `suffix_n` to the end offsets of group `g` and of all later groups. */
 static void shift_groups(struct field_leaf *leaf, size_t g, int entries, int suffix_n) {
   enum { BLOCK = 4 }; /* compilers use vector instructions for blocks of a fixed size */
   struct group *group = leaf->groups + g, *end = leaf->groups + leaf->groups_n;
@@ -461,7 +453,7 @@ static void shift_groups(struct field_leaf *leaf, size_t g, int entries, int suf
   for (; group < end; group++) shift_group(group, by);
 }
 
-/* The leaf has fewer than LEAF_ENTRIES_MAX entries. */
+/* The leaf must have fewer than LEAF_ENTRIES_MAX entries. */
 static void leaf_insert(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
                         const struct store_record *record) {
   struct field_leaf *leaf = as_leaf(*reference);
@@ -483,8 +475,7 @@ static void leaf_insert(struct field_tree *tree, struct field_node **reference, 
   documents[at] = record;
 }
 
-/* Replaces or removes an entry. It is found by its pointer, since comparing ids would read other documents.
- */
+/* Replaces or removes the entry of `old`. It compares pointers, since comparing ids would read documents. */
 static void leaf_change(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
                         const struct store_record *old, const struct store_record *record) {
   const struct spot spot = find_group(as_leaf(*reference), probe);
@@ -514,11 +505,11 @@ static bool is_full(struct field_node *node) {
   return node->n == LEAF_ENTRIES_MAX || key_bytes(as_leaf(node)) > LEAF_KEY_BYTES_MAX;
 }
 
-/* Moves the last entries of a leaf to a new one, and returns the branch for that. */
+/* Moves the last entries of a leaf to a new leaf, and returns the branch that points to the new leaf. */
 static struct branch split_leaf(struct field_tree *tree, struct branch *left, const struct probe *probe) {
   struct field_leaf *leaf = as_leaf(left->node);
   const size_t n = leaf->node.n;
-  /* Entries that come in ascending order leave the left leaf as it is from now on, so it keeps more. */
+  /* Adding at the end suggests ascending order. The left leaf then stops growing, so keep it fuller. */
   const size_t keep = entries_until(leaf, find_group(leaf, probe), probe) == n ? n - n / 8 : n / 2;
   struct field_key buffer;
   const struct slice key = read_key(leaf, group_of_entry(leaf, keep), &buffer);
@@ -584,7 +575,7 @@ static void close_branch(struct inner *inner, size_t i) {
   memmove(inner->branches + i, inner->branches + i + 1, (inner->node.n - i) * sizeof(struct branch));
 }
 
-/* Merges branch i + 1 into branch i, if both exist and leave a quarter of one node free. */
+/* Merges branch i + 1 into branch i, if both exist and the result is at most three quarters full. */
 static void merge(struct field_tree *tree, struct inner *inner, size_t i) {
   if (i + 1 >= inner->node.n) return;
   struct branch *left = &inner->branches[i], *right = left + 1;
@@ -609,7 +600,7 @@ static void merge(struct field_tree *tree, struct inner *inner, size_t i) {
   close_branch(inner, i + 1);
 }
 
-/* A removal may leave the node itself empty. */
+/* Replaces or removes an entry in a subtree. If that leaves the subtree empty, the caller must drop it. */
 static void change_below(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
                          const struct store_record *old, const struct store_record *record) {
   if ((*reference)->height == 0) {
@@ -695,7 +686,7 @@ uint64_t field_tree_unknown(const struct field_tree *tree) {
   return field_tree_end(tree, field_key_slice(&key));
 }
 
-/* Moves the cursor to the leaf that has the rank, and returns the entry's place in it. */
+/* Moves the cursor to the leaf that holds the entry of that rank, and returns its position in the leaf. */
 static size_t seek(struct field_cursor *cursor, uint64_t rank) {
   if (rank - cursor->first < cursor->n) return (size_t)(rank - cursor->first);
   assert(rank < cursor->tree->entries);

@@ -24,7 +24,7 @@ bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *key) {
   return key->outcome < STORE_REFUSED && key->outcome != STORE_BASE_MOVED;
 }
 
-/* Keys are kept in a ring buffer that never fills. A key's slot is its sequence number modulo SLOTS. */
+/* Keys live in a ring buffer that is never full. A key's position (slot) is its sequence number % SLOTS. */
 enum { KEYS_CHUNKS = 1024, SLOTS = KEYS_CHUNKS * KEYS_PER_CHUNK, BUCKETS = SLOTS, BLOCK_BUCKETS = 512 };
 _Static_assert(STORE_KEYS_MAX <= SLOTS - KEYS_PER_CHUNK, "the oldest and the newest chunk must not overlap");
 _Static_assert((BUCKETS & (BUCKETS - 1)) == 0, "a bucket is taken from the low bits");
@@ -125,7 +125,7 @@ void store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTE
   keys->end++;
 }
 
-/* Sets [*from, *to) to the range of sequence numbers of the allocated chunks. */
+/* Sets [*from, *to) to the sequence numbers of the chunks that are allocated. */
 static void chunk_range(const struct keys *keys, uint64_t *from, uint64_t *to) {
   *from = keys->first / KEYS_PER_CHUNK;
   *to = (keys->end + KEYS_PER_CHUNK - 1) / KEYS_PER_CHUNK;
@@ -198,9 +198,9 @@ static bool is_same_request(const struct store_key *first, const struct command_
   return memcmp(first->once.request, once->request, sizeof once->request) == 0;
 }
 
-/* Finds the record of the original request. `shared_key` is the idempotency key without the token's
- * namespace, as all tokens stored it before the protocol version was first raised. A record under that key
- * counts only if it dates from that time and has the same request hash; otherwise it is another client's. */
+/* Finds the stored outcome of the request that is being retried. Before the first protocol version raise,
+ * keys were not scoped by access token; `shared_key` is the key in that old form. A match on it counts only
+ * if it dates from that time and has the same request hash; otherwise it belongs to another client. */
 static bool find_first_try(const struct store *store, const struct command_once *once,
                            const uint8_t *shared_key, struct store_key *first) {
   if (store_find_key(store, once->key, first)) return true;

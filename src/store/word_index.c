@@ -1,5 +1,4 @@
-/* The blocks of the index of words: how views share them, how writes change them, and how searches read them.
- */
+/* The blocks of the word index: how store views share them, writes change them, and searches read them. */
 #include "store/word_index.h"
 
 #include "base/memory.h"
@@ -8,23 +7,23 @@
 #include <stdlib.h>
 
 enum {
-  LINE_BYTES = 64,            /* of the processor's cache */
-  BLOCK_BITS_MAX = 384 * 512, /* of all rows */
-  BITS_PER_BYTE = 3,          /* of a signature, for the smallest document of its class */
-  CHILDREN = 256,             /* of a node */
-  LEVELS = 3,                 /* of nodes above the blocks */
+  LINE_BYTES = 64,            /* size of a CPU cache line */
+  BLOCK_BITS_MAX = 384 * 512, /* most signature bits in one block, over all its rows */
+  BITS_PER_BYTE = 3,          /* signature bits per byte of the smallest document in a size class */
+  CHILDREN = 256,             /* most children of a tree node */
+  LEVELS = 3,                 /* number of tree levels above the blocks */
   UNITS_PER_OPERATION = 256,
 };
 
 /* ---- Classes ---- */
 
-/* The layout of the blocks of a class. */
+/* The block layout of one size class: a bit matrix with one column (slot) per document. */
 struct shape {
-  uint32_t rows;  /* the bits of a signature; 0 in the class of the largest documents */
-  uint32_t slots; /* a power of two */
+  uint32_t rows;  /* number of bits in a signature; 0 in the class of the largest documents */
+  uint32_t slots; /* number of documents per block; a power of two */
 };
 
-/* Classes begin at 16, 24, 32, 48, 64 bytes and so on. The first one also has the smaller documents. */
+/* Size classes begin at 16, 24, 32, 48, 64 bytes and so on. The first also has all smaller documents. */
 static size_t class_of(const struct store_record *record) {
   const uint32_t bytes = record->body_bytes;
   if (bytes > WORD_DOCUMENT_BYTES_MAX) return WORD_CLASSES - 1;
@@ -42,21 +41,21 @@ static struct shape shape_of(size_t class) {
 
 /* ---- Blocks and their tree ---- */
 
-/* A write must find the slot of a record. So the slots of a class are also a hash table with chains, which has
- * one bucket for each document and grows by linear hashing (Litwin, VLDB 1980). Views never read the links, so
- * these may change in a block that is shared. A link is the number of a slot plus one, or 0 for none. */
+/* A slot holds one document. So that a write can find a record's slot, the slots of a class double as a
+ * chained hash table, with one bucket per slot, that grows by linear hashing (Litwin, VLDB 1980). A link is a
+ * slot number plus one, or 0 for none. Store views never read links, so links may change in shared blocks. */
 struct word_slot {
   const struct store_record *record;
-  uint32_t bucket; /* link to the first slot in the bucket of this number */
+  uint32_t bucket; /* link to the first slot of the bucket that has the same number as this slot */
   uint32_t next;   /* link to the next slot in the record's bucket */
 };
 
-/* A node of the tree, or a block at its bottom. Only one that has a single reference may change. */
+/* An inner node of the tree, or a block (a leaf). It may be changed only while `references` is 1. */
 struct word_node {
   uint32_t references;
   uint32_t children_n; /* 0 in a block */
   uint32_t bytes;
-  /* A node has CHILDREN references here. A block has its rows, and then its slots. */
+  /* An inner node stores CHILDREN child pointers here. A block stores its rows, followed by its slots. */
   _Alignas(LINE_BYTES) unsigned char data[];
 };
 
@@ -89,7 +88,7 @@ static struct word_node *node_new(size_t data_bytes) {
   return node;
 }
 
-/* Makes a node safe to change. If a view can see it, the reference gets a copy. */
+/* Makes a node safe to change: if a store view shares it, *reference is pointed to a private copy. */
 static struct word_node *own(struct word_node **reference, size_t *units) {
   struct word_node *node = *reference;
   if (node->references == 1) return node;
@@ -102,7 +101,7 @@ static struct word_node *own(struct word_node **reference, size_t *units) {
   return *reference = copy;
 }
 
-/* Returns the child that leads to a block from a node at that level. Blocks are at level 0. */
+/* Returns which child of a node at `level` leads to block number `block`. Blocks are at level 0. */
 static uint32_t child_for(uint32_t block, unsigned level) {
   return block >> 8 * (level - 1) & (CHILDREN - 1);
 }
@@ -119,9 +118,9 @@ struct word_index word_index_share(const struct word_index *index) {
   return *index;
 }
 
-/* Drops a reference, from the last child on. Returns false if the budget ran out before that was done. */
+/* Releases a subtree, last child first. Returns false if the budget *records ran out before it finished. */
 static bool unref_some(struct word_node *node, size_t *records) {
-  enum { RECORDS_PER_NODE = 16 }; /* that take as long to release */
+  enum { RECORDS_PER_NODE = 16 }; /* freeing a node takes as long as freeing this many records */
   if (node->references > 1) {
     node->references--;
     budget_spend(records, 1);
@@ -146,12 +145,11 @@ bool word_index_free_some(struct word_index *index, size_t records) {
 
 /* ---- Writes ---- */
 
-/* A change to one class. */
 struct change {
   struct word_index *index;
   struct word_class *class;
   struct shape shape;
-  size_t units; /* of work so far */
+  size_t units; /* units of work done so far */
 };
 
 static struct change change_for(struct word_index *index, const struct store_record *record) {
@@ -159,7 +157,7 @@ static struct change change_for(struct word_index *index, const struct store_rec
   return (struct change){index, &index->classes[class], shape_of(class), 0};
 }
 
-/* Returns the block of a slot, safe to change. A block behind the last one is added. */
+/* Returns the block that holds `slot`, made safe to change. Appends a block if the slot is past the last. */
 static struct word_node *own_block(struct change *c, uint32_t slot) {
   const uint32_t block = slot / c->shape.slots;
   struct word_node **reference = &c->class->root;
@@ -177,7 +175,7 @@ static struct word_node *own_block(struct change *c, uint32_t slot) {
   }
 }
 
-/* Frees the last block below a node, and the nodes that this leaves empty. They are all safe to change. */
+/* Frees the last block of a subtree, and any nodes that become empty. None of them may be shared. */
 static void free_last_block(struct word_index *index, struct word_node **reference) {
   struct word_node *node = *reference;
   if (node->children_n > 0) {
@@ -196,7 +194,6 @@ static struct word_slot *slot_at(const struct change *c, uint32_t slot) {
   return &slots_of(block_at(c->class, block), c->shape)[slot & (c->shape.slots - 1)];
 }
 
-/* Returns the highest power of two in a number that is not 0. */
 static uint32_t top_bit(uint32_t n) {
   return UINT32_C(1) << (31 - __builtin_clz(n));
 }
@@ -215,7 +212,7 @@ static void link_slot(const struct change *c, uint32_t number) {
   *bucket = number + 1;
 }
 
-/* Takes a record out of the hash table, and returns its slot. */
+/* Removes a record from the hash table, and returns its slot number. */
 static uint32_t unlink_record(const struct change *c, const struct store_record *record) {
   for (uint32_t *link = bucket_of(c, record);;) {
     assert(*link != 0);
@@ -229,7 +226,7 @@ static uint32_t unlink_record(const struct change *c, const struct store_record 
   }
 }
 
-/* Empties a bucket, and links its slots again, after the number of buckets has changed. */
+/* Redistributes the slots of one bucket after the number of buckets has changed. */
 static void rehash(const struct change *c, uint32_t bucket) {
   uint32_t link = slot_at(c, bucket)->bucket;
   slot_at(c, bucket)->bucket = 0;
@@ -240,8 +237,8 @@ static void rehash(const struct change *c, uint32_t bucket) {
   }
 }
 
-/* Puts a record in a slot, in place of the one that is there. Either may be NULL. Only the bits in which their
- * signatures differ are written, since each lies in another cache line. */
+/* Replaces the record in a slot; the old or the new record may be NULL. Only the signature bits that differ
+ * are written, because each bit lies in a different cache line. */
 static void fill_slot(struct change *c, uint32_t number, const struct store_record *record) {
   struct word_node *block = own_block(c, number);
   const struct shape shape = c->shape;
@@ -280,7 +277,7 @@ static size_t replace_document(struct change c, const struct store_record *old,
   return c.units;
 }
 
-/* The last document moves to the free slot, so that the index shrinks with its collection. */
+/* Moves the class's last document into the freed slot, so that the index shrinks with its collection. */
 static size_t remove_document(struct change c, const struct store_record *old) {
   const uint32_t number = unlink_record(&c, old), last = c.class->documents - 1;
   if (number != last) {
@@ -315,7 +312,7 @@ uint64_t word_index_estimate(const struct store_record *record) {
 
 /* ---- Searching ---- */
 
-/* Continues with the first class from that one on that has documents. */
+/* Moves the reader to the first size class, at or after `class`, that has documents. */
 static void enter_class(struct word_reader *r, size_t class) {
   while (class < WORD_CLASSES && r->index->classes[class].documents == 0) class += 1;
   r->class = class;
@@ -336,7 +333,7 @@ static void skip_empty_words(struct word_reader *r) {
   while (r->words_n > 0 && r->candidates[r->words_n - 1] == 0) r->words_n--;
 }
 
-/* Finds the candidates of the block that begins at that slot. */
+/* Sets r->candidates to the documents that may match, in the block that begins at slot `first`. */
 static void test_block(struct word_reader *r, struct shape shape, uint32_t first) {
   enum { WORDS = WORD_SLOTS_MAX / 64 };
   const struct word_class *class = &r->index->classes[r->class];
@@ -366,7 +363,7 @@ static size_t block_units(const struct word_reader *r) {
 }
 
 uint64_t word_reader_estimate(const struct word_reader *reader, size_t *units) {
-  enum { SAMPLES = 8 }; /* blocks of each class */
+  enum { SAMPLES = 8 }; /* number of blocks sampled in each size class */
   struct word_reader r = *reader;
   uint64_t estimate = 0;
   for (enter_class(&r, 0); !word_reader_is_at_end(&r); enter_class(&r, r.class + 1)) {
@@ -398,7 +395,7 @@ static void read_block(struct word_reader *r) {
   r->next += shape.slots;
 }
 
-/* Returns a candidate of the current block, which has one. */
+/* Returns the current block's next candidate without consuming it. There must be one. */
 static const struct store_record *peek(const struct word_reader *r) {
   return r->slots[64 * (r->words_n - 1) + (size_t)__builtin_ctzll(r->candidates[r->words_n - 1])].record;
 }

@@ -1,15 +1,15 @@
-/* The index of words finds the few documents that may match a search.
+/* The word index narrows a text search down to the few documents that may match.
  *
- * It holds a signature of each document (json/signature.h). Signatures lie in blocks, bit by bit: a row of a
- * block has the same bit of all its documents. So a search reads only the rows of its own grams, and tests 64
- * documents with one AND ("bit-sliced signature files"; Goodwin and others, "BitFunnel", SIGIR 2017). Longer
- * documents need longer signatures, so each class of sizes has its own blocks.
+ * It holds each document's signature: a bit set of its hashed grams, or short substrings (json/signature.h).
+ * Signatures are stored in blocks, where row i holds bit i of all the block's documents. So a search reads
+ * only the rows of its grams, and tests 64 documents with one AND ("bit-sliced signature files"; Goodwin and
+ * others, "BitFunnel", SIGIR 2017). Longer documents need longer signatures, so each size class has its own
+ * blocks.
  *
- * A dictionary of words would need a search through all its words for each part of a word. Its memory would
- * depend on how many words are unique, as ids are. A signature takes at most 3/8 of its document's bytes, which
- * is known before the document is read.
+ * A dictionary of words would have to be scanned in full for every substring search, and would grow with the
+ * number of unique words, such as ids. A signature's size is known in advance: at most 3/8 of its document.
  *
- * The index borrows its records from the tree of documents of the same store or view. */
+ * The index borrows its records from the document tree of the same store or store view. */
 #ifndef CORACLE_STORE_WORD_INDEX_H
 #define CORACLE_STORE_WORD_INDEX_H
 
@@ -18,54 +18,54 @@
 
 enum {
   WORD_CLASSES = 25,
-  WORD_SLOTS_MAX = 512,                    /* of a block; a row is then one cache line */
+  WORD_SLOTS_MAX = 512,                    /* most documents per block; a row then fills one cache line */
   WORD_DOCUMENT_BYTES_MAX = 64 * 1024 - 1, /* a larger document is a candidate for every search */
 };
 
-/* The documents of one class of sizes. They fill the slots from 0 on, in no order. */
+/* The documents of one size class. They occupy consecutive positions (slots) from 0, unsorted. */
 struct word_class {
-  struct word_node *root; /* a reference to the tree of blocks; NULL if there are no documents */
+  struct word_node *root; /* the reference-counted tree of blocks; NULL if there are no documents */
   uint32_t documents;
 };
 
-/* All zero: empty. */
+/* An all-zero struct is an empty index. */
 struct word_index {
   struct word_class classes[WORD_CLASSES];
-  uint64_t bytes; /* of its memory */
+  uint64_t bytes; /* memory in use */
 };
 
-/* Replaces one document with another. Either may be NULL. Returns the work, in operations on the store. */
+/* Replaces `old` with `record`; either may be NULL. Returns the cost, counted in store operations. */
 size_t word_index_change(struct word_index *, const struct store_record *old,
                          const struct store_record *record);
-/* Returns the memory that a document adds, as its share of a block. */
+/* Returns the bytes that a document adds to the index, which is its share of one block. */
 uint64_t word_index_estimate(const struct store_record *);
-/* Returns a copy that can only be read and freed. Takes constant time. */
+/* Returns a read-only copy of the index, in constant time. The caller must free it. */
 struct word_index word_index_share(const struct word_index *);
-/* Frees the index for about as long as releasing so many records takes. Returns true when it is empty. */
+/* Frees part of the index, working about as long as freeing `records` records. Returns true when done. */
 MUST_CHECK bool word_index_free_some(struct word_index *, size_t records);
 
-/* Returns the collection's index of words, or NULL unless it is ready. It lives as long as the view. */
+/* Returns the collection's word index, or NULL if none is completely built. It lives as long as the view. */
 const struct word_index *store_view_word_index(const struct store_view *, struct slice collection);
 
 /* ---- Searching ---- */
 
-/* Gives each candidate of a search once, in no order. It needs no closing. */
+/* Yields each candidate of a search once, in no particular order. It need not be closed. */
 struct word_reader {
   const struct word_index *index; /* not owned */
   uint32_t grams[SIGNATURE_GRAMS_MAX];
   size_t grams_n;
-  size_t class;                       /* the current one; WORD_CLASSES at the end */
-  uint32_t rows[SIGNATURE_GRAMS_MAX]; /* of the grams in that class */
+  size_t class;                       /* the current size class; WORD_CLASSES at the end */
+  uint32_t rows[SIGNATURE_GRAMS_MAX]; /* the row of each gram in the current size class */
   uint32_t next;                      /* the first slot of the next block */
-  const struct word_slot *slots;      /* of the current block */
-  uint64_t candidates[WORD_SLOTS_MAX / 64]; /* bits: those of its slots that are still to be given */
-  size_t words_n;                           /* of `candidates`; the last one is not 0 */
+  const struct word_slot *slots;      /* the slots of the current block */
+  uint64_t candidates[WORD_SLOTS_MAX / 64]; /* bit mask of the block's candidates not yet returned */
+  size_t words_n;                           /* length of `candidates` without trailing zeros */
 };
 
 /* Returns false if the index cannot help, because the query has no word of three bytes or more. */
 bool word_reader_open(struct word_reader *, const struct word_index *, const struct query *);
-/* Estimates the number of candidates from a sample. Each block counts as one more, since testing it takes
- * about as long as judging a document. Adds its work to *units. */
+/* Estimates the number of candidates from a sample, plus one per block, since testing a block takes about as
+ * long as matching a document against the query. Adds the work that it did to *units. */
 uint64_t word_reader_estimate(const struct word_reader *, size_t *units);
 /* Returns the next candidate. NULL means that the budget ran out, or that the reader is at its end. */
 const struct store_record *word_reader_next(struct word_reader *, size_t *budget);

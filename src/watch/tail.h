@@ -30,7 +30,7 @@ enum change_type {
 struct change {
   enum change_type type;
   uint64_t revision;
-  struct slice collection, id; /* name the changed document; valid until tail_drop_pointers() */
+  struct slice collection, id; /* identify the changed document; valid until tail_drop_pointers() */
   struct store_record *record; /* the written document; valid until tail_drop_pointers() */
   bool is_first;               /* this is the document's first report after a reset */
 };
@@ -42,9 +42,9 @@ struct tail {
   const struct grant *grant; /* limits the visible collections; NULL means no limit; not owned */
   uint64_t index;            /* all changes up to this log index have been reported */
   bool resets;               /* a reset and all documents must be reported next */
-  size_t step;               /* number of operations of the next entry that are already processed */
+  size_t step;               /* number of operations already processed in the log entry after `index` */
   struct walk *walk;         /* the state of a walk over the store, or NULL while reading the log; owned */
-  /* Optional: the watchers know which log entries changed which collections, so the rest are skipped. */
+  /* Optional. If set, they let the tail skip log entries that did not change the watched collections. */
   const struct watchers *watchers;
   const struct watcher *watcher;
   /* The entry that is being read, and its decoded command. They are valid until tail_drop_pointers(). */
@@ -53,19 +53,18 @@ struct tail {
   struct slice operations;
 };
 
-/* Starts reporting the changes after log entry `index`. With `resets`, starts with a full reload. */
+/* Starts reporting the changes after log entry `index`. If `resets` is set, it begins as in tail_reset(). */
 void tail_open(struct tail *, struct slice collections, uint64_t index, bool resets);
 void tail_close(struct tail *);
 /* Makes the tail report CHANGE_RESET next, and then all documents. */
 void tail_reset(struct tail *);
-/* After a change with `is_first`: passes over the documents of its collection that lie before `id`, or over
- * all the rest if `id` is empty. The reader must not want these as they are now. If one is written later, the
- * log still tells it. */
+/* Skips the current collection's documents before `id`, or all its remaining ones if `id` is empty. Call it
+ * only after a change with `is_first`. Later writes to the skipped documents are still reported. */
 void tail_skip(struct tail *, struct slice id);
 
 enum tail_result {
   TAIL_CHANGE, /* *change holds the next change */
-  TAIL_MORE,   /* this turn's work budget ran out; call again */
+  TAIL_MORE,   /* the work budget ran out; call again */
   TAIL_WAITS,  /* the entry after `index` must be loaded with replica_want_entry() */
   TAIL_END,    /* all changes up to replica_applied() have been reported */
 };

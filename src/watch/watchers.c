@@ -10,12 +10,12 @@
 enum {
   BUCKETS = 4096,      /* size of the hash table of topics; must be a power of two */
   LOOK_AGAIN_MS = 100, /* polling interval while watchers wait for the node to catch up */
-  TIMED_AT_ONCE = 64,  /* most timeouts handled per poll, so that they do not delay changes */
+  TIMED_AT_ONCE = 64,  /* most timeouts handled per poll, so that changes are not delayed */
   TOUCHED_MAX = 6,
   HEAP_CAPACITY_MIN = 64,
 };
 
-/* A watched collection, or a set of collections that are watched together. */
+/* A topic is what a watcher subscribes to: one collection, or a set of collections watched together. */
 struct topic {
   struct topic *next;            /* the next topic in the hash bucket */
   size_t readers;                /* reference count: its watchers, and the sets that contain it */
@@ -109,7 +109,7 @@ static struct topic *topic_subscribe(struct watchers *s, struct slice name) {
     if (topic == NULL) topic = topic_add(s, name, bucket);
   }
   if (topic->readers++ == 0) {
-    memset(topic->touched, 0, sizeof topic->touched); /* s->all is reused and may have old indexes */
+    memset(topic->touched, 0, sizeof topic->touched); /* s->all is reused, so it may hold stale indexes */
     topic->known_from = s->seen;
   }
   return topic;
@@ -195,7 +195,7 @@ static void put_to_sleep(struct watchers *s, struct watcher *watcher, struct lis
 void watchers_add(struct watchers *s, struct watcher *watcher, struct slice collections, uint64_t index,
                   uint64_t until_ms) {
   if (watcher->topic == NULL) {
-    if (s->readers++ == 0) s->seen = index; /* polling starts here for the first watcher */
+    if (s->readers++ == 0) s->seen = index; /* the first watcher sets where polling starts */
     watcher->topic = topic_subscribe(s, collections);
   }
   put_to_sleep(s, watcher, &watcher->topic->watchers, until_ms);
@@ -256,7 +256,7 @@ static void mark_changes_of_entry(struct watchers *s, const struct coracle_raft_
   if (command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0) return;
   mark_topic_changed(s, s->all, entry->index);
   mark_collection_changed(s, &command, entry->index);
-  /* An import's batch has many operations, mostly on the same collection, so skip repeated lookups. */
+  /* An import has many operations, mostly on one collection, so look up each run of them only once. */
   while (command_next(&command.encoded_operations, &operation)) {
     if (!slice_equal(operation.collection, last)) mark_collection_changed(s, &operation, entry->index);
     last = operation.collection;

@@ -31,7 +31,7 @@ struct watcher {
   /* The remaining fields are private to watchers.c. */
   uint64_t until_ms;     /* the time at which the watcher wakes even if nothing has changed */
   size_t place;          /* 1-based position in the heap of deadlines; 0 if it is not there */
-  struct list_link link; /* links the watcher into the list that it sleeps in, or of woken watchers */
+  struct list_link link; /* links the watcher into its list of sleeping or of woken watchers */
   struct topic *topic;   /* the watched collections; NULL until it first waits for changes */
   uint64_t until_index;  /* the log index that the watcher waits for the node to apply */
 };
@@ -57,12 +57,11 @@ static inline bool watcher_is_queued(const struct watcher *watcher) {
 void watchers_remove(struct watchers *, struct watcher *);
 /* Unregisters a watcher for good. If it still sleeps or awaits delivery, call watchers_remove() first. */
 void watchers_unregister(struct watchers *, struct watcher *);
-/* Returns the log index up to which no entry after `index` has changed the watcher's collections. */
+/* Returns the log index up to which the watcher can skip entries after `index`, as none changed its topic. */
 uint64_t watchers_skippable_index(const struct watchers *, const struct watcher *, uint64_t index);
 
-/* Returns true if watchers_poll() has something to do. */
 bool watchers_are_due(const struct watchers *, const struct replica *, uint64_t now_ms);
-/* Wakes the watchers whose change or deadline has come. `is_whole` says that the store is fully loaded. */
+/* Wakes the watchers whose wait is over or has timed out. `is_whole` says that the store is fully loaded. */
 void watchers_poll(struct watchers *, const struct replica *, bool is_whole, uint64_t now_ms);
 /* Returns the next watcher that has woken, or NULL. The watcher is then no longer in any list. */
 struct watcher *watchers_next_woken(struct watchers *);

@@ -48,7 +48,7 @@ struct slice document_with_id(const struct parsed_document *parsed, struct slice
     return slice_of_bytes(storage);
   }
   const struct slice rest = {object.at + 1, object.n - 1}; /* everything after the opening brace */
-  bytes_reserve(storage, sizeof "\"id\":\"\"," + id.n + object.n); /* usually enough for the result */
+  bytes_reserve(storage, sizeof "\"id\":\"\"," + id.n + object.n); /* usually large enough for the result */
   bytes_append_string(storage, "{\"id\":");
   append_id(storage, id, current);
   if (*json_trim(rest).at != '}') bytes_append_string(storage, ",");
@@ -84,7 +84,7 @@ bool new_document_prepare(struct exchange *x, struct slice value, struct slice r
       has_valid_id = error_set(error, PROBLEM_INVALID_ID, "%s", invalid_id_detail);
   }
   if (has_valid_id) {
-    /* The current document only determines whether an inserted id is written as an integer or a string. */
+    /* The stored document is needed only to decide whether an inserted id is an integer or a string. */
     const struct store_record *current =
         parsed.has_id ? NULL : store_get(replica_store(x->replica), collection, d->id);
     d->text = document_with_id(&parsed, d->id, current ? store_record_body(current) : (struct slice){0},

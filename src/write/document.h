@@ -33,7 +33,7 @@ struct slice document_find_id(struct slice value);
 struct parsed_document {
   struct slice object; /* the whole JSON object; not owned */
   bool has_id;         /* the object has an "id" field that is not null */
-  struct slice null;   /* the text `null` in "id": null; .at is NULL if the object has no such field */
+  struct slice null;   /* the location of `null` if the object has "id": null; otherwise .at is NULL */
   struct bytes id;     /* the decoded string or the integer's digits; empty for other types; owned */
 };
 

@@ -4,8 +4,8 @@
 
 #include "api/exchange.h"
 
-/* Returns true if the index exists, or may be declared: all members support indexes, and the client's token
- * has not used up its share of them. */
+/* Returns true if the index exists or may be declared: all nodes support indexes, and the client's access
+ * token has not used up its quota. For a limited token, it also counts the new index as pending. */
 bool index_may_be_declared(const struct exchange *, struct slice collection, struct slice field,
                            struct error *);
 

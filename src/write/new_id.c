@@ -31,7 +31,7 @@ static struct id_generator *new_ids_of(struct exchange *x) {
   return api_endpoint_state(x->api, &type);
 }
 
-/* Returns true if the collection has an id between the first ULIDs of the two times. */
+/* Returns true if the collection has an id that sorts among the ULIDs of the times [from_ms, to_ms). */
 static bool has_id_in_time_range(const struct store *store, struct slice collection, uint64_t from_ms,
                                  uint64_t to_ms) {
   char from[ULID_CHARACTERS], to[ULID_CHARACTERS];
@@ -66,7 +66,7 @@ static void advance_past_id(struct exchange *x, struct slice id) {
     ulids_go_beyond(&new_ids_of(x)->ulids, ms);
 }
 
-/* Searches the committed but unapplied log entries for ids. After a restart, they hold the newest ones. */
+/* Advances the generator past the ids in committed but unapplied entries, the newest ones after a restart. */
 static void skip_ids_in_log(struct exchange *x) {
   const uint64_t applied = replica_applied(x->replica);
   uint64_t index = new_ids_of(x)->commit;

@@ -7,7 +7,7 @@
 
 enum {
   PATCHERS_MAX = 16,             /* number of patches that a node applies at a time */
-  PATCH_SMALL_BYTES = 32 * 1024, /* only one patch at a time may exceed this, counting its document */
+  PATCH_SMALL_BYTES = 32 * 1024, /* only one running patch may be larger, counting its document too */
 };
 
 struct running_patches {
@@ -25,7 +25,7 @@ bool patcher_open(struct patcher *p, struct api *api, enum json_patch_kind kind,
   struct running_patches *load = api_endpoint_state(api, &patch_load_type);
   const bool is_large = document.n + patch.n > PATCH_SMALL_BYTES;
   if (load->open_n == PATCHERS_MAX || (is_large && load->has_large)) {
-    *budget = 0; /* leaves the rest of this turn to the running patches */
+    *budget = 0; /* leave the rest of this event loop turn to the running patches */
     return false;
   }
   load->open_n++;

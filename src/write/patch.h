@@ -12,7 +12,7 @@
 #include "api/exchange.h"
 #include "json/patch.h"
 
-enum { PATCH_ATTEMPTS_MAX = 16 }; /* a patch that conflicts with other writes this often fails with 409 */
+enum { PATCH_ATTEMPTS_MAX = 16 }; /* after this many conflicts with other writes, a patch fails with 409 */
 
 /* The state of applying one patch to one document. An all-zero struct is a closed patcher. */
 struct patcher {
