@@ -180,7 +180,7 @@ static enum token_status find_grant(struct exchange *x) {
     if (!is_host_command) token_hash(token, call->token);
   }
   call->has_token = !is_host_command;
-  struct grant *found = is_host_command ? grants->host : grants_find(grants, call->token);
+  struct grant *found = is_host_command ? grants->host : grants_find_by_token_hash(grants, call->token);
   if (found == NULL)
     return token_has_prefix(token) && !token_checksum_is_valid(token) ? TOKEN_TRUNCATED : TOKEN_UNKNOWN;
   call->needs_own_rights = spans_collections(x); /* the token may be revoked while the request waits */
@@ -287,7 +287,7 @@ static struct grant *grant_of_token(const struct api *api, const struct http_req
   *has_token = scheme == HTTP_SCHEME_BEARER || scheme == HTTP_SCHEME_BASIC;
   if (!*has_token) return NULL;
   token_hash(token, hash);
-  return grants_find(&api->grants, hash);
+  return grants_find_by_token_hash(&api->grants, hash);
 }
 
 bool access_report_exposed_token(struct exchange *x) {
@@ -374,7 +374,7 @@ static bool has_token_in_url(const struct exchange *x) {
     if (token_checksum_is_valid(value)) return true;
     if (x->api->grants.tokens_n == 0) continue;
     token_hash(value, hash);
-    if (grants_find(&x->api->grants, hash) != NULL) return true;
+    if (grants_find_by_token_hash(&x->api->grants, hash) != NULL) return true;
   }
   return false;
 }
@@ -453,7 +453,7 @@ static struct grant *current_grant(const struct exchange *x, enum token_status *
   *status = proved_dropped_secret(x) ? PROOF_INVALID : TOKEN_MISSING;
   if (!call->has_token)
     return is_anyone(call->grant) || *status == PROOF_INVALID ? grants->anyone : call->grant;
-  struct grant *now = grants_find(grants, call->token);
+  struct grant *now = grants_find_by_token_hash(grants, call->token);
   *status = now != NULL ? TOKEN_VALID : TOKEN_UNKNOWN;
   return now != NULL ? now : grants->anyone;
 }
@@ -474,7 +474,7 @@ bool access_is_still_valid(struct exchange *x) {
   struct grant *now = current_grant(x, &status);
   /* A watcher whose token was revoked must not silently continue with anonymous rights. */
   if (x->call->is_watching && is_anyone(now) && !is_anyone(x->call->grant)) return false;
-  if (!grant_covers(now, x->call->grant)) return false;
+  if (!grant_allows_all_of(now, x->call->grant)) return false;
   access_hold(x, now);
   return true;
 }
@@ -488,7 +488,7 @@ void access_end(struct exchange *x) {
 }
 
 bool access_sees(const struct exchange *x, struct slice collection) {
-  return grant_has_collection(x->call->grant, collection);
+  return grant_allows_collection(x->call->grant, collection);
 }
 
 bool api_knows_token(const struct api *api, const struct http_request *request) {

@@ -108,12 +108,12 @@ void api_look_at_openness(struct api *api, const struct api_view *view, const st
   /* A node that has just started or joined does not know yet whether the cluster requires tokens. */
   if (api->loopback || view->leader == NULL || view->lacks_tokens || !view->freshness_known) return;
   grants_refresh(&api->grants, replica_store(replica));
-  if (api_is_unprotected(api) && !api->has_logged_open)
+  if (api_is_open_without_token(api) && !api->has_logged_open)
     bytes_printf(out,
                  "anyone who can reach port %u may read and write everything; to require tokens, run "
                  "'coracle token set anyone --may nothing' once all nodes have joined",
                  (unsigned)api->http.port);
-  api->has_logged_open = api_is_unprotected(api);
+  api->has_logged_open = api_is_open_without_token(api);
 }
 
 /* ---- Whether the leader accepts a write ---- */
@@ -125,7 +125,7 @@ static bool leader_accepts_write(struct exchange *x) {
   /* A leaked token must be revocable even when the disk is full. */
   if (x->view->has_reserve && x->route->need == NEED_MANAGE) return true;
   /* A request with an idempotency key may be a retry of a write that succeeded before the disk was full. The
-   * endpoint looks the key up first, and rejects new writes with writes_check_space(). */
+   * endpoint looks the key up first, and rejects new writes with write_require_space(). */
   if (error.problem == PROBLEM_DISK_FULL && x->view->committed_own_term && idempotency_has_key(x->request))
     return true;
   respond_error(&x->response, &error);
@@ -198,7 +198,7 @@ static enum api_action large_body_step(struct exchange *x, struct job *job, size
   /* This job is finished. The endpoint may start a job of its own. */
   x->call->job = NULL;
   x->request = large->request;
-  x->body = body_text(large->request->body);
+  x->body = body_without_bom(large->request->body);
   x->checked = &syntax;
   x->body_id = json_checker_found(large->checker);
   route_find(x); /* points the collection and the id into the copy */
@@ -216,7 +216,7 @@ static enum api_action large_body_begin(struct exchange *x) {
   static const struct job_type type = {large_body_step, NULL, large_body_release};
   struct large_body *large = memory_zalloc(sizeof *large);
   large->request = http_request_copy(x->request);
-  large->checker = body_checker_new(x->api, body_text(large->request->body));
+  large->checker = body_checker_new(x->api, body_without_bom(large->request->body));
   return job_begin(x, &large->job, &type);
 }
 
@@ -238,7 +238,7 @@ static struct exchange exchange_start(struct api *api, const struct api_view *vi
   access_hold(&x, access_default_grant(api, view));
   x.request = request;
   x.arrival = arrival;
-  x.body = body_text(request->body);
+  x.body = body_without_bom(request->body);
   x.consistency.wait_ms = WAIT_DEFAULT_MS;
   return x;
 }
@@ -246,9 +246,9 @@ static struct exchange exchange_start(struct api *api, const struct api_view *vi
 /* Finds the route, and checks the request's origin and the client's rights. */
 static enum access check_head(struct exchange *x) {
   const struct http_request *request = x->request;
-  if (!origin_check(x)) return ACCESS_DENIED;
+  if (!require_allowed_origin_and_host(x)) return ACCESS_DENIED;
   const struct route *route = x->call->route = x->route = route_find(x);
-  if (route == NULL || !https_check(x) || !content_check_encoding(x)) return ACCESS_DENIED;
+  if (route == NULL || !require_https_if_remote(x) || !content_check_encoding(x)) return ACCESS_DENIED;
   if (request_is_forwarded(request) && !is_from_member(x)) {
     /* An older follower forwards writes as soon as it has the write token, even if this node does not know
      * the follower's version yet, or no longer leads. The client is not at fault, and should retry. */
@@ -287,7 +287,7 @@ enum api_action api_request_head(struct api *api, const struct api_view *view, s
                         HTTP_SCHEME_PROOF)
     return API_RESPONDED;
   if (check_head(&x) != ACCESS_ASK_LEADER || !lacks_body || view->leader == NULL) return API_RESPONDED;
-  return reads_wait(&x, respond_nothing, reject_nothing);
+  return read_wait_until_current(&x, respond_nothing, reject_nothing);
 }
 
 /* Validates the query parameters, the path, and whatever else the route checks on every node. */
@@ -324,11 +324,11 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   enum api_action action;
   switch (route->responder) {
   case BY_READER:
-    return read_begin(&x, route->run);
+    return read_run_or_wait(&x, route->run);
   case BY_WRITER:
     call->minimal = prefers_minimal(request);
     if (!require_leader(&x, &action)) return action;
-    if (will_accept_writes_soon(view) && waits_for_leader(&x, &action)) return action;
+    if (will_accept_writes_soon(view) && try_wait_for_leader(&x, &action)) return action;
     if (access == ACCESS_ASK_LEADER) break;
     if (!leader_accepts_write(&x)) return API_RESPONDED;
     if ((request->body.n > 0 || !(route->flags & ROUTE_OPTIONAL_BODY)) && !content_check_type(&x))
@@ -341,7 +341,7 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
     if (request->body.n > 0 && !content_check_type(&x)) return API_RESPONDED;
     break;
   case BY_ANY:
-    if (access == ACCESS_ASK_LEADER) return read_begin(&x, route->run);
+    if (access == ACCESS_ASK_LEADER) return read_run_or_wait(&x, route->run);
     break;
   }
   /* Only a leader gets here with an unknown token. It was either just elected and is about to catch up, or
@@ -376,9 +376,9 @@ enum api_action api_complete(struct api *api, const struct api_view *view, struc
                              struct api_call *call, void *waiter, struct replica_result *result,
                              struct bytes *out) {
   struct exchange x = exchange_new(api, view, replica, call, waiter, out);
-  const enum api_action action = call->job != NULL     ? job_complete(&x, result)
-                                 : call->saved != NULL ? read_on_confirmed(&x, result->verdict)
-                                                       : write_on_result(&x, result);
+  const enum api_action action = call->job != NULL     ? job_deliver_replica_result(&x, result)
+                                 : call->saved != NULL ? read_resume_after_wait(&x, result->verdict)
+                                                       : respond_to_write_result(&x, result);
   store_result_close(&result->store);
   return action;
 }
@@ -411,7 +411,7 @@ size_t api_call_bytes(const struct api_call *call) {
 
 void api_call_close(struct api_call *call) {
   job_close(NULL, call);
-  idempotency_end(call);
+  idempotency_release_key(call);
   store_result_close(&call->result.store);
   bytes_close(&call->body);
   if (call->attachment != NULL) call->attachment->release(call->attachment);

@@ -73,7 +73,7 @@ enum api_action {
   API_WORKING,    /* call api_step_job() when `out` has free space, in this turn of the event loop or later */
   API_NEEDS_BODY, /* call api_step_job() when more of the request body has arrived, or the body has ended */
   API_SLEEPING,   /* call api_step_job() when api_next_woken_job() has returned `waiter` */
-  API_FORWARD,    /* send the request to the leader, as api_forward_request() writes it */
+  API_FORWARD,    /* send the request to the leader, as api_write_forwarded_request() writes it */
   API_UPGRADE,    /* `out` holds a 101 response; the connection now carries the leader's frames */
   API_LEADERLESS, /* no leader is available; close the call, and restart the request when the view changes */
 };
@@ -184,7 +184,7 @@ void api_poll_watchers(struct api *, const struct api_view *, const struct repli
 /* Returns the waiter of the next request that was woken, or NULL. */
 void *api_next_woken_job(struct api *);
 /* Returns the latest time at which api_poll_watchers() must be called. */
-uint64_t api_wakeup_ms(const struct api *);
+uint64_t api_next_watcher_poll_ms(const struct api *);
 
 /* ---- Sharing a node fairly between tokens ---- */
 
@@ -219,7 +219,7 @@ enum api_class {
                      */
   API_CLASS_MEMBER, /* comes from another member, and needs no slot */
 };
-enum api_class api_classify(const struct api *, const struct http_request *);
+enum api_class api_classify_request(const struct api *, const struct http_request *);
 
 /* Responds with 503 to a request that gets no slot, and closes the connection. Returns false and writes
  * nothing for a browser's EventSource, which reconnects after a closed connection but never after a 503. */
@@ -238,36 +238,37 @@ static inline bool request_is_forwarded(const struct http_request *request) {
 
 /* Writes the request for the leader, with the same method, target, end-to-end headers and body. A streamed
  * body is left out; the caller sends it afterwards with http_response_chunk(). */
-void api_forward_request(struct api *, const struct api_view *, const struct api_call *,
-                         const struct http_request *, struct bytes *out);
+void api_write_forwarded_request(struct api *, const struct api_view *, const struct api_call *,
+                                 const struct http_request *, struct bytes *out);
 /* Writes the leader's response for the client. `head` has the received header lines, each with its CRLF. */
-void api_forward_response(struct api *, const struct api_call *, int status, struct slice head,
-                          struct slice body, struct bytes *out);
+void api_relay_leader_response(struct api *, const struct api_call *, int status, struct slice head,
+                               struct slice body, struct bytes *out);
 /* Writes only the head of the leader's response. The caller sends the body in chunks. */
-void api_forward_stream(struct api *, const struct api_call *, int status, struct slice head,
-                        struct bytes *out);
+void api_relay_leader_stream_head(struct api *, const struct api_call *, int status, struct slice head,
+                                  struct bytes *out);
 /* Returns true if the leader's response shows that the request had no effect and can be sent again. That is
  * so if the node no longer leads, has restarted, or is still working on an earlier attempt (`sent_before`).
  */
 bool api_forward_can_retry(int status, struct slice body, bool sent_before);
 /* Call this when a request was sent to two leaders in turn. Returns true if the second leader's response also
  * settles the first attempt, which may still be in transit. */
-bool api_forward_is_final(const struct api_call *, struct slice response);
+bool api_forward_outcome_is_known(const struct api_call *, struct slice response);
 /* Returns true if the request has an Idempotency-Key header, valid or not. */
 bool idempotency_has_key(const struct http_request *);
 /* Responds when the leader did not: with 504 (outcome unknown) if the request was sent, else with 503. */
-void api_forward_failed(struct api *, const struct api_view *, const struct api_call *, bool sent,
-                        struct bytes *out);
+void api_respond_forward_failed(struct api *, const struct api_view *, const struct api_call *, bool sent,
+                                struct bytes *out);
 
 /* ---- Request statistics ---- */
 
 /* Allocates request counters for the api's routes. The caller releases them with free(). */
-struct api_requests *api_requests_new(const struct api *);
+struct api_request_counters *api_request_counters_new(const struct api *);
 /* Counts one response, which took `us` microseconds. */
-void api_requests_count(struct api_requests *, const struct api_call *, int status, uint64_t us);
+void api_record_response_metrics(struct api_request_counters *, const struct api_call *, int status,
+                                 uint64_t us);
 /* Gives the method and path pattern of the call's route, for the log. Returns false if it has no route. */
 bool api_call_get_route(const struct api_call *, const char **method, const char **pattern);
 /* Returns true for a document request that should be fast: it neither streams nor waits for a revision. */
-bool api_call_is_short(const struct api_call *);
+bool api_call_should_be_fast(const struct api_call *);
 
 #endif

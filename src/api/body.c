@@ -5,14 +5,14 @@
 
 _Static_assert((int)API_SECRET_BYTES == (int)JSON_SEED_BYTES, "the secret is a seed");
 
-struct slice body_text(struct slice sent) {
+struct slice body_without_bom(struct slice sent) {
   static const char mark[] = "\xef\xbb\xbf";
   enum { MARK_BYTES = sizeof mark - 1 };
   const bool is_marked = sent.n >= MARK_BYTES && memcmp(sent.at, mark, MARK_BYTES) == 0;
   return is_marked ? (struct slice){sent.at + MARK_BYTES, sent.n - MARK_BYTES} : sent;
 }
 
-struct slice body_check(const struct api *api, struct slice text, struct json_error *syntax) {
+struct slice body_validate_and_find_id(const struct api *api, struct slice text, struct json_error *syntax) {
   struct slice id;
   json_check_and_find(text, api->secret, "id", &id, syntax);
   return id;
@@ -24,7 +24,7 @@ struct json_checker *body_checker_new(const struct api *api, struct slice text) 
   return checker;
 }
 
-void body_syntax_error(const struct json_error *syntax, struct error *error) {
+void body_describe_syntax_error(const struct json_error *syntax, struct error *error) {
   static const char *const details[] = {
       [JSON_EMPTY] = "The text is empty, but JSON is expected.",
       [JSON_MARK] = "The JSON begins with two byte order marks; remove them.",
@@ -58,7 +58,7 @@ void body_syntax_error(const struct json_error *syntax, struct error *error) {
 void body_reject(struct exchange *x, struct error *error) {
   struct bytes import = {0};
   if (error->is_many && x->request->method == HTTP_POST_) {
-    request_append_upload_command(x, API_STREAMED_TYPE, &import);
+    request_append_curl_command(x, API_STREAMED_TYPE, &import);
     snprintf(error->detail, sizeof error->detail,
              "The body must be one document, a JSON object. To import many from a file, run: %.*s",
              (int)import.n, (const char *)import.data);
@@ -73,11 +73,11 @@ bool body_require_json(struct exchange *x) {
   if (x->checked != NULL) {
     syntax = *x->checked;
   } else {
-    x->body_id = body_check(x->api, x->body, &syntax);
+    x->body_id = body_validate_and_find_id(x->api, x->body, &syntax);
     x->call->units += x->body.n;
   }
   if (syntax.fault == JSON_FINE) return true;
-  body_syntax_error(&syntax, &error);
+  body_describe_syntax_error(&syntax, &error);
   error.offset += x->request->body.n - x->body.n; /* the reported offset must count the byte order mark */
   body_reject(x, &error);
   return false;

@@ -112,7 +112,8 @@ static int parse_quality(struct slice value) {
 }
 
 /* Fills in the client's preference for each media type. Returns false if Accept has no valid media range. */
-static bool read_accept(const struct http_request *request, struct accept_preference preferences[TYPES_N]) {
+static bool parse_accept_header(const struct http_request *request,
+                                struct accept_preference preferences[TYPES_N]) {
   bool any = false;
   struct slice list, item;
   for (size_t i = 0; http_request_next_header(request, HTTP_ACCEPT, &i, &list);) {
@@ -151,7 +152,7 @@ static void append_media_types(struct bytes *out, unsigned produced, const char 
 enum media preferred_media(const struct http_request *request, unsigned produced) {
   struct accept_preference preferences[TYPES_N] = {{0}}, best = {0};
   enum media media = (enum media)0;
-  const bool has_accept = read_accept(request, preferences);
+  const bool has_accept = parse_accept_header(request, preferences);
   for (size_t i = 0; i < TYPES_N; i++) {
     if (!(produced & media_types[i].media)) continue;
     const struct accept_preference p =
@@ -216,7 +217,7 @@ bool content_type_is_one_of(const struct http_request *request, const char *type
 void request_append_url(const struct exchange *x, struct bytes *out) {
   const struct slice authority = http_request_header(x->request, HTTP_HOST); /* HTTP/1.0 may omit Host */
   struct bytes url = {0};
-  bytes_append_string(&url, api_scheme(x->call->by_https));
+  bytes_append_string(&url, api_url_scheme_prefix(x->call->by_https));
   bytes_append_slice(&url, authority.n > 0 ? authority : slice_of(x->api->http_text));
   bytes_append_slice(&url, x->response.prefix);
   bytes_append_slice(&url, x->request->path);
@@ -234,7 +235,7 @@ void request_append_url(const struct exchange *x, struct bytes *out) {
   bytes_close(&url);
 }
 
-void request_append_upload_command(const struct exchange *x, const char *type, struct bytes *out) {
+void request_append_curl_command(const struct exchange *x, const char *type, struct bytes *out) {
   /* The command uses --data-binary because -d would remove the line breaks. */
   bytes_printf(out, "curl -L --data-binary @FILE -H 'Content-Type: %s' ", type);
   request_append_url(x, out);
@@ -258,7 +259,7 @@ static void append_upload_advice(const struct exchange *x, struct bytes *out) {
     /* This route only restores backups, but the client may be trying to create a collection. */
     bytes_append_string(out, "To create a collection, POST its first document to /v1/collections/NAME. A "
                              "POST to this URL only restores a backup: ");
-    request_append_upload_command(x, API_STREAMED_TYPE, out);
+    request_append_curl_command(x, API_STREAMED_TYPE, out);
   } else if (header_has_item(accepted, slice_of("application/json-patch+json"))) {
     bytes_append_string(out, "Send the fields to change with Content-Type: application/merge-patch+json (or "
                              "application/json), or a list of operations with application/json-patch+json.");
@@ -266,10 +267,10 @@ static void append_upload_advice(const struct exchange *x, struct bytes *out) {
     bytes_append_string(
         out,
         "This spreadsheet format is not supported. Save the table as CSV, and import the CSV file with: ");
-    request_append_upload_command(x, API_TABLE_TYPE, out);
+    request_append_curl_command(x, API_TABLE_TYPE, out);
   } else if (can_import && content_type_is_one_of(request, line_types)) {
     bytes_append_string(out, "To import many documents, one per line, run: ");
-    request_append_upload_command(x, API_STREAMED_TYPE, out);
+    request_append_curl_command(x, API_STREAMED_TYPE, out);
   } else {
     bytes_append_string(
         out, "Send Content-Type: application/json. For example: curl -L --json '{\"name\": \"value\"}' ");
@@ -278,7 +279,7 @@ static void append_upload_advice(const struct exchange *x, struct bytes *out) {
   }
 }
 
-void content_types_header(const struct route *route, struct bytes *out) {
+void content_write_accept_header(const struct route *route, struct bytes *out) {
   if (route->body_types == NULL) return;
   if (route->method == HTTP_PATCH_)
     http_response_header(out, "Accept-Patch", slice_of(route->body_types)); /* RFC 5789, 2.2 and 3.1 */
@@ -294,7 +295,7 @@ bool content_check_type(struct exchange *x) {
   append_upload_advice(x, &advice);
   problem_begin_body(&body, PROBLEM_UNSUPPORTED_MEDIA_TYPE, "%.*s", (int)advice.n, (const char *)advice.data);
   response_begin_problem(&x->response, PROBLEM_UNSUPPORTED_MEDIA_TYPE);
-  content_types_header(x->route, x->response.out);
+  content_write_accept_header(x->route, x->response.out);
   response_end_problem(&x->response, &body);
   bytes_close(&advice);
   return false;

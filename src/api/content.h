@@ -29,23 +29,23 @@ bool content_check_encoding(struct exchange *);
 /* Rejects a body with 415 if the route does not accept its media type. */
 bool content_check_type(struct exchange *);
 /* Writes the header that lists the route's body types: Accept-Patch, Accept-Post, or Accept for PUT. */
-void content_types_header(const struct route *, struct bytes *out);
+void content_write_accept_header(const struct route *, struct bytes *out);
 /* Appends the request's URL for use in an error message, quoted for a shell if necessary. */
 void request_append_url(const struct exchange *, struct bytes *out);
 /* Appends a curl command that posts a file of the given media type to the request's URL. */
-void request_append_upload_command(const struct exchange *, const char *type, struct bytes *out);
+void request_append_curl_command(const struct exchange *, const char *type, struct bytes *out);
 
 /* ---- JSON bodies: body.c ---- */
 
 enum { BODY_SMALL_BYTES = 16 * 1024 }; /* larger bodies are validated over several event loop turns */
 
 /* Returns the text without a leading byte order mark (RFC 8259, 8.1). */
-struct slice body_text(struct slice sent);
+struct slice body_without_bom(struct slice sent);
 /* Validates JSON text, and returns the raw value of its "id" field; .at is NULL if it has none. */
-struct slice body_check(const struct api *, struct slice text, struct json_error *);
+struct slice body_validate_and_find_id(const struct api *, struct slice text, struct json_error *);
 /* Starts validating a long JSON text in steps. At the end, json_checker_found() returns its "id" field. */
 struct json_checker *body_checker_new(const struct api *, struct slice text);
-void body_syntax_error(const struct json_error *, struct error *);
+void body_describe_syntax_error(const struct json_error *, struct error *);
 /* Rejects the request unless its body is valid JSON. Sets x->body_id. */
 bool body_require_json(struct exchange *);
 /* Responds with an error about the body. If the body holds several documents, explains how to import them. */

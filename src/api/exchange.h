@@ -22,7 +22,7 @@ enum {
   WAIT_DEFAULT_MS = 5000, /* the default of ?wait_ms=, the time limit for waiting for a leader or a read */
 };
 
-struct origins {
+struct cors_origin_list {
   struct bytes text; /* the allowed CORS origins, as browsers send them, each ending in NUL; owned */
   bool any;          /* --cors-origin is "*", which allows every origin */
 };
@@ -54,7 +54,7 @@ struct api {
   bool loopback;
   bool has_tls;
   uint64_t level;
-  struct origins origins;
+  struct cors_origin_list origins;
 
   char token[TOKEN_DIGITS + 1];                /* the hex token that other nodes must send to this node */
   uint8_t proof_keys[2][HTTP_PROOF_KEY_BYTES]; /* keys to verify that a client knows a cluster secret */
@@ -62,7 +62,7 @@ struct api {
   uint8_t secret[API_SECRET_BYTES];            /* this process's random key for hash tables */
   struct grants grants;
   struct nonces nonces;
-  bool has_logged_open;   /* api_is_unprotected() is true, and a warning about that was logged */
+  bool has_logged_open;   /* api_is_open_without_token() is true, and a warning about that was logged */
   uint64_t rejected_n[3]; /* numbers of TOKEN_NEEDED, NOT_ALLOWED and TOO_MANY_REQUESTS responses */
   struct logged_warnings warnings;
   char notice[WARNING_BYTES_MAX]; /* the most recent audit log message */
@@ -87,7 +87,7 @@ void *api_endpoint_state(struct api *, const struct endpoint_state_type *);
 uint64_t api_keyed_hash(const struct api *, const void *data, size_t n);
 
 /* Returns true if other hosts can reach the HTTP port, and have full access without a token. */
-static inline bool api_is_unprotected(const struct api *api) {
+static inline bool api_is_open_without_token(const struct api *api) {
   return !api->loopback && api->grants.anyone->may == RIGHT_MANAGE;
 }
 
@@ -98,7 +98,7 @@ struct request_attachment {
 };
 
 /* How current the store must be for a read, according to the query parameters. */
-struct consistency {
+struct read_consistency {
   bool stale;            /* ?consistency=stale: read local data without asking the leader */
   bool bounded;          /* ?max_stale_ms= was given */
   uint64_t stale_ms_max; /* the value of ?max_stale_ms= */
@@ -124,7 +124,7 @@ struct exchange {
   struct slice body;                 /* the request body without a byte order mark */
   const struct json_error *checked;  /* a large body's JSON validation result; NULL for a small body */
   struct slice body_id;              /* the body's "id" field; set by body_require_json() */
-  struct consistency consistency;
+  struct read_consistency consistency;
   enum media media;
 };
 

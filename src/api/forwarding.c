@@ -45,7 +45,7 @@ enum api_action respond_not_leader(const struct response *r) {
   if (r->view->leader)
     problem_begin_body(&body, problem,
                        "This node is not the leader. Send the request to %s%s, or try again in a moment.",
-                       api_scheme(r->view->leader->has_tls), r->view->leader->http);
+                       api_url_scheme_prefix(r->view->leader->has_tls), r->view->leader->http);
   else
     problem_begin_body(&body, problem, "%s", r->view->no_leader_reason);
   response_begin_problem(r, problem);
@@ -61,7 +61,7 @@ uint64_t leader_wait_deadline_ms(const struct exchange *x) {
                                                                                  : cluster_deadline_ms;
 }
 
-bool waits_for_leader(struct exchange *x, enum api_action *action) {
+bool try_wait_for_leader(struct exchange *x, enum api_action *action) {
   const uint64_t until_ms = leader_wait_deadline_ms(x);
   if (x->view->now_ms >= until_ms) return false;
   x->call->give_up_ms = until_ms;
@@ -83,7 +83,7 @@ enum api_action respond_outcome_unknown(const struct response *r) {
 /* Returns true if the client can probably follow a redirect to the leader's own address. Web pages, which
  * send Origin, cannot. Nor can a client behind a proxy or a port mapping, which reaches only one node. A
  * proxy that adds no headers is usually detected because it uses HTTP/1.0, or a Host other than this node. */
-static bool can_follow_redirect(const struct exchange *x) {
+static bool client_can_follow_redirect(const struct exchange *x) {
   const struct http_request *request = x->request;
   if (http_request_is_of_proxy(request) || http_request_header(request, HTTP_ORIGIN).at != NULL) return false;
   /* Do not redirect between HTTP and HTTPS. A plain HTTP client may not trust the leader's certificate, and
@@ -92,11 +92,11 @@ static bool can_follow_redirect(const struct exchange *x) {
   /* Do not redirect a chunked import. A client that generates the data on the fly cannot resend it after a
    * 307. It would send an empty import instead, which would succeed without anyone noticing the loss. */
   if (request->streams && http_request_header(request, HTTP_TRANSFER_ENCODING).at != NULL) return false;
-  return origin_host_is_own(x);
+  return host_header_names_this_node(x);
 }
 
 static enum api_action handle_write_at_follower(struct exchange *x) {
-  const char *leader = x->view->leader->http, *scheme = api_scheme(x->view->leader->has_tls);
+  const char *leader = x->view->leader->http, *scheme = api_url_scheme_prefix(x->view->leader->has_tls);
   struct bytes location = {0}, body = {0};
   bool redirects = false;
   enum api_action action;
@@ -115,7 +115,7 @@ static enum api_action handle_write_at_follower(struct exchange *x) {
   case API_AUTO:
     /* Clients drop the Authorization header when redirected to another port, so a request that needs its
      * credentials is forwarded instead. */
-    redirects = !x->view->leader_http_unreachable && can_follow_redirect(x) && !x->call->is_proven &&
+    redirects = !x->view->leader_http_unreachable && client_can_follow_redirect(x) && !x->call->is_proven &&
                 (!x->call->has_token || x->api->grants.n == 0);
     break;
   case API_FORWARD_WRITES:
@@ -139,7 +139,7 @@ static enum api_action handle_write_at_follower(struct exchange *x) {
     x->call->give_up_ms = leader_wait_deadline_ms(x);
     return API_FORWARD;
   }
-  if (waits_for_leader(x, &action)) return action;
+  if (try_wait_for_leader(x, &action)) return action;
   return respond_problem(
       &x->response, PROBLEM_NOT_READY,
       "This node cannot forward writes yet, because the leader has not connected to it; try again.");
@@ -152,14 +152,14 @@ bool require_leader(struct exchange *x, enum api_action *action) {
   const bool is_forwarded = request_is_forwarded(x->request);
   if (x->view->leader != NULL && !is_forwarded)
     *action = handle_write_at_follower(x);
-  else if (is_forwarded || !waits_for_leader(x, action))
+  else if (is_forwarded || !try_wait_for_leader(x, action))
     respond_not_leader(&x->response);
   return false;
 }
 
 /* ---- Forwarding a request ---- */
 
-static bool is_one_of(struct slice name, const char *const *names) {
+static bool is_header_in_list(struct slice name, const char *const *names) {
   while (*names != NULL && !slice_is_caseless(name, *names)) names++;
   return *names != NULL;
 }
@@ -171,8 +171,8 @@ static void append_header_line(struct bytes *out, struct slice name, struct slic
   bytes_append_string(out, "\r\n");
 }
 
-void api_forward_request(struct api *api, const struct api_view *view, const struct api_call *call,
-                         const struct http_request *request, struct bytes *out) {
+void api_write_forwarded_request(struct api *api, const struct api_view *view, const struct api_call *call,
+                                 const struct http_request *request, struct bytes *out) {
   /* These headers are not forwarded: they are hop-by-hop, replaced below, or already checked (Origin). */
   static const char *const dropped[] = {"Authorization",
                                         "Connection",
@@ -201,7 +201,7 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
   }
   for (size_t i = 0; i < request->headers_n; i++) {
     const struct http_field *field = &request->headers[i];
-    bool is_copied = !is_one_of(field->name, dropped);
+    bool is_copied = !is_header_in_list(field->name, dropped);
     /* The Connection header lists further hop-by-hop headers (RFC 9110, 7.6.1). */
     struct slice options;
     for (size_t c = 0; is_copied && http_request_next_header(request, HTTP_CONNECTION, &c, &options);)
@@ -223,8 +223,8 @@ void api_forward_request(struct api *api, const struct api_view *view, const str
 
 /* Copies the leader's status and headers, except for framing and CORS headers. This node writes those itself,
  * because only it has seen the client's connection and Origin. */
-static void begin_response(struct api *api, const struct api_call *call, int status, struct slice head,
-                           struct bytes *out) {
+static void copy_leader_response_head(struct api *api, const struct api_call *call, int status,
+                                      struct slice head, struct bytes *out) {
   static const char *const dropped[] = {"Access-Control-Allow-Origin",
                                         "Access-Control-Expose-Headers",
                                         "Connection",
@@ -241,22 +241,22 @@ static void begin_response(struct api *api, const struct api_call *call, int sta
     const size_t taken = line.n + 2 < head.n ? line.n + 2 : head.n;
     struct slice rest = line;
     head = (struct slice){head.at + taken, head.n - taken};
-    if (is_one_of(header_split_off(&rest, ':'), dropped)) continue;
+    if (is_header_in_list(header_split_off(&rest, ':'), dropped)) continue;
     bytes_append_slice(out, line);
     bytes_append_string(out, "\r\n");
   }
-  cors_headers(&api->origins, call->origin, out);
+  cors_write_headers(&api->origins, call->origin, out);
 }
 
-void api_forward_response(struct api *api, const struct api_call *call, int status, struct slice head,
-                          struct slice body, struct bytes *out) {
-  begin_response(api, call, status, head, out);
+void api_relay_leader_response(struct api *api, const struct api_call *call, int status, struct slice head,
+                               struct slice body, struct bytes *out) {
+  copy_leader_response_head(api, call, status, head, out);
   http_response_end(out, NULL, body, call->keep_alive, call->head_only);
 }
 
-void api_forward_stream(struct api *api, const struct api_call *call, int status, struct slice head,
-                        struct bytes *out) {
-  begin_response(api, call, status, head, out);
+void api_relay_leader_stream_head(struct api *api, const struct api_call *call, int status, struct slice head,
+                                  struct bytes *out) {
+  copy_leader_response_head(api, call, status, head, out);
   http_response_stream(out, NULL, call->keep_alive, call->http_1_0);
 }
 
@@ -286,7 +286,7 @@ bool api_forward_can_retry(int status, struct slice body, bool sent_before) {
  * 5xx does not, because the leader has not checked the first attempt. Nor does a 4xx to a patch, unless it is
  * marked as a replay. The leader rejects a patch before logging it, so the idempotency key stays unused and
  * the first attempt may still succeed. */
-bool api_forward_is_final(const struct api_call *call, struct slice response) {
+bool api_forward_outcome_is_known(const struct api_call *call, struct slice response) {
   static const char version[] = "HTTP/1.1 ", replayed[] = "\r\nIdempotency-Replayed: ";
   enum { VERSION_BYTES = sizeof version - 1 };
   if (response.n <= VERSION_BYTES) return true;
@@ -298,8 +298,8 @@ bool api_forward_is_final(const struct api_call *call, struct slice response) {
          memmem(response.at, response.n, replayed, sizeof replayed - 1) != NULL;
 }
 
-void api_forward_failed(struct api *api, const struct api_view *view, const struct api_call *call, bool sent,
-                        struct bytes *out) {
+void api_respond_forward_failed(struct api *api, const struct api_view *view, const struct api_call *call,
+                                bool sent, struct bytes *out) {
   const struct response r = response_new(api, view, call, out);
   if (sent)
     respond_outcome_unknown(&r);

@@ -12,16 +12,16 @@ bool idempotency_has_key(const struct http_request *request) {
   return http_request_header(request, HTTP_IDEMPOTENCY_KEY).at != NULL;
 }
 
-bool idempotency_reject_key(struct exchange *x, const char *detail) {
+bool idempotency_require_no_key(struct exchange *x, const char *detail) {
   if (!idempotency_has_key(x->request)) return true;
   return reject_request(x, PROBLEM_INVALID_IDEMPOTENCY_KEY, "%s", detail);
 }
 
-const struct command_once *idempotency_record(const struct api_call *call) {
+const struct command_once *idempotency_get_key_and_hash(const struct api_call *call) {
   return list_is_linked(&call->in_flight) ? &call->once : NULL;
 }
 
-void idempotency_end(struct api_call *call) {
+void idempotency_release_key(struct api_call *call) {
   if (list_is_linked(&call->in_flight)) list_remove(&call->in_flight);
   bytes_close(&call->location);
 }
@@ -31,7 +31,7 @@ static bool is_printable(char c) {
 }
 
 /* Parses an idempotency key, with or without quotes (RFC 8941, 3.3.3). Returns false if it is malformed. */
-static bool parse_key(struct slice text, struct bytes *key) {
+static bool parse_idempotency_key(struct slice text, struct bytes *key) {
   size_t i = 0;
   if (text.n > 0 && text.at[0] == '"') {
     for (i = 1; i < text.n && text.at[i] != '"'; i++) {
@@ -94,10 +94,10 @@ static void hash_request(const struct exchange *x, const char *variant,
  * call->shared_key, and NULL is returned. If the access token is limited to some collections and all members
  * support per-token keys, the token's name is hashed in too, and call->shared_key is returned. This runs for
  * each lookup and proposal, because the cluster may be upgraded between them. */
-static const uint8_t *select_key_digest(struct exchange *x) {
+static const uint8_t *set_idempotency_key_hash(struct exchange *x) {
   struct api_call *call = x->call;
   const struct grant *grant = call->grant;
-  if (grant->collections.n == 0 || !protocol_is_available(x, PROTOCOL_SCOPED_KEYS)) {
+  if (grant->collections.n == 0 || !cluster_supports_protocol_version(x, PROTOCOL_SCOPED_KEYS)) {
     memcpy(call->once.key, call->shared_key, sizeof call->once.key);
     return NULL;
   }
@@ -106,25 +106,25 @@ static const uint8_t *select_key_digest(struct exchange *x) {
   return call->shared_key;
 }
 
-void idempotency_add_key(struct exchange *x, struct command *command) {
-  command->once = idempotency_record(x->call);
-  command->shared_key = command->once != NULL ? select_key_digest(x) : NULL;
+void idempotency_add_key_to_command(struct exchange *x, struct command *command) {
+  command->once = idempotency_get_key_and_hash(x->call);
+  command->shared_key = command->once != NULL ? set_idempotency_key_hash(x) : NULL;
 }
 
 /* Returns true, and fills in the original outcome, if the request's idempotency key is in the store. */
-static bool find_original_request(struct exchange *x, struct store_result *first) {
+static bool find_original_outcome(struct exchange *x, struct store_result *first) {
   *first = (struct store_result){0};
-  return idempotency_record(x->call) != NULL &&
-         store_replay_outcome(replica_store(x->replica), &x->call->once, select_key_digest(x), first);
+  return idempotency_get_key_and_hash(x->call) != NULL &&
+         store_replay_outcome(replica_store(x->replica), &x->call->once, set_idempotency_key_hash(x), first);
 }
 
-bool idempotency_begin(struct exchange *x, const char *variant) {
+bool idempotency_claim_key(struct exchange *x, const char *variant) {
   const struct http_request *request = x->request;
   struct command_once *once = &x->call->once;
   struct bytes key = {0}, body = {0};
   if (!idempotency_has_key(request)) return true;
   if (http_request_header_count(request, HTTP_IDEMPOTENCY_KEY) > 1 ||
-      !parse_key(http_request_header(request, HTTP_IDEMPOTENCY_KEY), &key)) {
+      !parse_idempotency_key(http_request_header(request, HTTP_IDEMPOTENCY_KEY), &key)) {
     bytes_close(&key);
     return reject_request(x, PROBLEM_INVALID_IDEMPOTENCY_KEY,
                           KEY_HEADER
@@ -133,7 +133,7 @@ bool idempotency_begin(struct exchange *x, const char *variant) {
   }
   crypto_generichash(x->call->shared_key, sizeof x->call->shared_key, key.data, key.n, NULL, 0);
   bytes_close(&key);
-  select_key_digest(x);
+  set_idempotency_key_hash(x);
 
   struct list *bucket =
       &x->api->in_flight[api_keyed_hash(x->api, once->key, sizeof once->key) % IN_FLIGHT_BUCKETS];
@@ -154,17 +154,17 @@ bool idempotency_begin(struct exchange *x, const char *variant) {
 
 void idempotency_set_location(struct exchange *x, struct slice id, bool is_generated) {
   struct api_call *call = x->call;
-  if (idempotency_record(call) == NULL) return;
-  response_document_path(&x->response, x->collection, id, &call->location);
+  if (idempotency_get_key_and_hash(call) == NULL) return;
+  response_append_document_path(&x->response, x->collection, id, &call->location);
   if (is_generated) ulid_pack(id.at, call->once.note);
 }
 
 /* This changes the request's idempotency key, but not its bucket in api->in_flight. A concurrent retry
  * therefore does not find it and gets no 409. That is harmless: the store applies only one of the two. */
-void idempotency_skip_lost_create(struct exchange *x) {
+void idempotency_rekey_after_conflict(struct exchange *x) {
   uint8_t *key = x->call->shared_key, next[COMMAND_DIGEST_BYTES];
   struct store_result first;
-  while (find_original_request(x, &first) && first.outcome == STORE_EXISTS) {
+  while (find_original_outcome(x, &first) && first.outcome == STORE_EXISTS) {
     crypto_generichash(next, sizeof next, key, sizeof next, NULL, 0);
     memcpy(key, next, sizeof next);
   }
@@ -173,15 +173,15 @@ void idempotency_skip_lost_create(struct exchange *x) {
 /* ---- Responding to a retry with the original outcome ---- */
 
 /* Repeats the original request's successful response, but without a body, since bodies are not stored. */
-static void replay_success(const struct response *a, const struct api_call *call,
-                           const struct store_result *first) {
+static void replay_success_response(const struct response *a, const struct api_call *call,
+                                    const struct store_result *first) {
   const int status = outcome_http_status(first->outcome);
   static const uint8_t none[COMMAND_DIGEST_BYTES];
-  response_begin(a, preferred_status(call, status), CACHE_NO_STORE);
+  response_begin(a, status_for_prefer_header(call, status), CACHE_NO_STORE);
   http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
   if (status != 204 && call->minimal)
     http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
-  if (status != 204) response_etag(a, first->revision);
+  if (status != 204) response_write_etag(a, first->revision);
   if (status == 201 && call->location.n > 0) {
     struct bytes location = {0};
     char made[ULID_CHARACTERS];
@@ -198,7 +198,7 @@ static void replay_success(const struct response *a, const struct api_call *call
 }
 
 /* Repeats the original error. It leaves out the "current" document, which may have changed since then. */
-static void replay_problem(const struct response *a, const struct store_result *first) {
+static void replay_error_response(const struct response *a, const struct store_result *first) {
   const enum problem problem = outcome_to_problem(first->outcome);
   struct bytes body = {0};
   problem_begin_body(
@@ -216,7 +216,8 @@ static void replay_problem(const struct response *a, const struct store_result *
   response_end_problem(a, &body);
 }
 
-bool replay_result(const struct response *a, const struct api_call *call, const struct store_result *result) {
+bool replay_response_if_retry(const struct response *a, const struct api_call *call,
+                              const struct store_result *result) {
   struct error error;
   if (result->outcome == STORE_KEY_REUSED) {
     outcome_to_error(result->outcome, NULL, &error);
@@ -225,13 +226,13 @@ bool replay_result(const struct response *a, const struct api_call *call, const 
   }
   if (!result->replayed) return false;
   if (outcome_http_status(result->outcome) < 400)
-    replay_success(a, call, result);
+    replay_success_response(a, call, result);
   else
-    replay_problem(a, result);
+    replay_error_response(a, result);
   return true;
 }
 
-bool replay_if_key_known(struct exchange *x) {
+bool replay_response_if_key_known(struct exchange *x) {
   struct store_result first;
-  return find_original_request(x, &first) && replay_result(&x->response, x->call, &first);
+  return find_original_outcome(x, &first) && replay_response_if_retry(&x->response, x->call, &first);
 }

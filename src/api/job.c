@@ -16,7 +16,7 @@ enum api_action job_begin(struct exchange *x, struct job *job, const struct job_
   return API_WORKING;
 }
 
-enum api_action job_await_read(struct exchange *x, struct job *job) {
+enum api_action job_await_linearizable_read(struct exchange *x, struct job *job) {
   assert(job->proposals_n == 0);
   job->is_reading = true;
   x->call->read = (struct replica_read){
@@ -25,12 +25,12 @@ enum api_action job_await_read(struct exchange *x, struct job *job) {
   return API_WAITING;
 }
 
-enum api_action job_step_read(struct exchange *x, struct job *job, size_t *budget) {
+enum api_action job_step_await_read(struct exchange *x, struct job *job, size_t *budget) {
   (void)budget;
-  return job_await_read(x, job);
+  return job_await_linearizable_read(x, job);
 }
 
-enum api_action job_wait(struct exchange *x, struct job *job, uint64_t wait_ms) {
+enum api_action job_await_next_entry(struct exchange *x, struct job *job, uint64_t wait_ms) {
   assert(job->proposals_n == 0);
   job->is_reading = true;
   x->call->read = (struct replica_read){.waiter = x->waiter,
@@ -40,8 +40,8 @@ enum api_action job_wait(struct exchange *x, struct job *job, uint64_t wait_ms) 
   return API_WAITING;
 }
 
-enum api_action job_reject_read(struct exchange *x, enum replica_verdict verdict) {
-  x->consistency = (struct consistency){.wait_ms = WAIT_DEFAULT_MS};
+enum api_action job_respond_read_failed(struct exchange *x, enum replica_verdict verdict) {
+  x->consistency = (struct read_consistency){.wait_ms = WAIT_DEFAULT_MS};
   return respond_read_failed(x, verdict);
 }
 
@@ -62,7 +62,7 @@ bool job_try_propose(struct exchange *x, struct job *job, const struct command *
 /* The replica frees store snapshots one at a time, a little in each event loop turn, so it could fall behind
  * when many list requests end in one turn. Most snapshots share all their records with the store and are
  * cheap to free, so they are freed here at once. */
-void job_release_view(struct replica *replica, struct store_view *view) {
+void job_free_store_view(struct replica *replica, struct store_view *view) {
   enum { RECORDS_AT_ONCE = 64 };
   if (replica == NULL)
     store_view_free(view);
@@ -76,7 +76,7 @@ void job_close(struct replica *replica, struct api_call *call) {
     call->job->type->release(call->job);
   }
   call->job = NULL;
-  job_slot_release(call);
+  concurrency_release(call);
 }
 
 static enum api_action close_job_if_responded(struct exchange *x, enum api_action action) {
@@ -87,7 +87,7 @@ static enum api_action close_job_if_responded(struct exchange *x, enum api_actio
 }
 
 /* Ends a request whose client has lost its access rights, once all of its Raft proposals have results. */
-static enum api_action reject_job(struct exchange *x, struct job *job) {
+static enum api_action end_unauthorized_job(struct exchange *x, struct job *job) {
   job->is_denied = true;
   x->call->body_bytes_max = 0;
   if (job->proposals_n > 0) return API_WAITING;
@@ -99,17 +99,18 @@ enum api_action api_step_job(struct api *api, const struct api_view *view, struc
                              struct api_call *call, void *waiter, size_t *budget, struct bytes *out) {
   struct exchange x = exchange_new(api, view, replica, call, waiter, out);
   struct job *job = call->job;
-  if (job->is_denied || !access_is_still_valid(&x)) return close_job_if_responded(&x, reject_job(&x, job));
+  if (job->is_denied || !access_is_still_valid(&x))
+    return close_job_if_responded(&x, end_unauthorized_job(&x, job));
   return close_job_if_responded(&x, job->type->step(&x, job, budget));
 }
 
-enum api_action job_complete(struct exchange *x, struct replica_result *result) {
+enum api_action job_deliver_replica_result(struct exchange *x, struct replica_result *result) {
   struct job *job = x->call->job;
   if (job->is_reading)
     job->is_reading = false;
   else
     job->proposals_n--;
-  if (job->is_denied) return close_job_if_responded(x, reject_job(x, job));
+  if (job->is_denied) return close_job_if_responded(x, end_unauthorized_job(x, job));
   if (!job->abandoned) return close_job_if_responded(x, job->type->result(x, job, result));
   return close_job_if_responded(x, job->proposals_n > 0 ? API_WAITING : API_RESPONDED);
 }
@@ -117,12 +118,12 @@ enum api_action job_complete(struct exchange *x, struct replica_result *result) 
 /* ---- Jobs that wait for documents to change ---- */
 
 bool api_watchers_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
-  return watchers_are_due(api->watchers, replica, now_ms);
+  return watchers_need_poll(api->watchers, replica, now_ms);
 }
 
 void api_poll_watchers(struct api *api, const struct api_view *view, const struct replica *replica) {
   grants_refresh(&api->grants, replica_store(replica));
-  watchers_poll(api->watchers, replica, store_is_complete(view), view->now_ms);
+  watchers_poll(api->watchers, replica, store_has_finished_loading(view), view->now_ms);
 }
 
 void *api_next_woken_job(struct api *api) {
@@ -130,6 +131,6 @@ void *api_next_woken_job(struct api *api) {
   return watcher != NULL ? watcher->owner : NULL;
 }
 
-uint64_t api_wakeup_ms(const struct api *api) {
+uint64_t api_next_watcher_poll_ms(const struct api *api) {
   return watchers_wakeup_ms(api->watchers);
 }

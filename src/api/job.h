@@ -12,7 +12,8 @@
  * - API_WORKING: step() is called again.
  * - API_NEEDS_BODY: step() is called when call->body has grown, or call->body_ended is set.
  * - API_SLEEPING: step() is called when the watcher whose owner is x->waiter wakes (watch/watchers.h).
- * - API_WAITING: result() is called with the result of job_await_read(), job_wait() or job_propose().
+ * - API_WAITING: result() is called with the result of job_await_linearizable_read(), job_await_next_entry()
+ * or job_propose().
  * - API_RESPONDED: the response is complete, and release() is called.
  *
  * A job may have several proposals pending while it continues. It must not respond before all have results.
@@ -42,41 +43,45 @@ struct job {
 
 /* Makes the request continue in steps, by the callbacks of the type. x->call takes ownership of the job. */
 enum api_action job_begin(struct exchange *, struct job *, const struct job_type *);
-/* Waits until a linearizable read is possible. If the wait fails, call job_reject_read() to respond. */
-enum api_action job_await_read(struct exchange *, struct job *);
-enum api_action job_reject_read(struct exchange *, enum replica_verdict);
-/* A step() callback that only calls job_await_read(), for a job that does all its work in result(). */
-enum api_action job_step_read(struct exchange *, struct job *, size_t *budget);
+/* Waits until a linearizable read is possible. If the wait fails, call job_respond_read_failed() to respond.
+ */
+enum api_action job_await_linearizable_read(struct exchange *, struct job *);
+enum api_action job_respond_read_failed(struct exchange *, enum replica_verdict);
+/* A step() callback that only calls job_await_linearizable_read(), for a job that does all its work in
+ * result(). */
+enum api_action job_step_await_read(struct exchange *, struct job *, size_t *budget);
 /* Waits for the next applied log entry. The result is REPLICA_READABLE, or REPLICA_TOO_LATE on timeout. */
-enum api_action job_wait(struct exchange *, struct job *, uint64_t wait_ms);
-/* Proposes a command to Raft; call writes_check_space() first. Returns API_WAITING, or responds with an error
- * if memory runs out. If the command is not applied in the end, respond with respond_not_applied(). */
+enum api_action job_await_next_entry(struct exchange *, struct job *, uint64_t wait_ms);
+/* Proposes a command to Raft; call write_require_space() first. Returns API_WAITING, or responds with an
+ * error if memory runs out. If the command is not applied in the end, respond with
+ * respond_write_unconfirmed(). */
 enum api_action job_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes);
 /* Like job_propose(), but returns false and writes no response if memory runs out. */
 bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes,
                      struct error *);
 /* Frees a store snapshot in steps, so as not to block the event loop, or at once if the replica is NULL. */
-void job_release_view(struct replica *, struct store_view *);
+void job_free_store_view(struct replica *, struct store_view *);
 
-/* job_complete() delivers a result from the replica to the request's job. job_close() frees the job. */
-enum api_action job_complete(struct exchange *, struct replica_result *);
+/* job_deliver_replica_result() delivers a result from the replica to the request's job. job_close() frees the
+ * job. */
+enum api_action job_deliver_replica_result(struct exchange *, struct replica_result *);
 void job_close(struct replica *, struct api_call *);
 
 /* ---- Concurrency slots, which limit how many jobs of one kind run at once: slots.c ---- */
 
 /* Limits how many requests of one kind, such as exports, run at once. Its address identifies the kind. */
-struct job_slot_kind {
+struct concurrency_limit {
   size_t max;       /* the maximum number of such requests on one node */
   const char *name; /* the plural noun for them in error messages, such as "exports" */
 };
 
 /* Counts the request against the concurrency limit until it ends. Rejects it with 503 if there is no room. */
-bool job_slot_acquire(struct exchange *, const struct job_slot_kind *);
+bool concurrency_acquire_or_reject(struct exchange *, const struct concurrency_limit *);
 /* Counts the request against the concurrency limit, even if that exceeds the limit. */
-void job_slot_add(const struct exchange *, const struct job_slot_kind *);
+void concurrency_force_acquire(const struct exchange *, const struct concurrency_limit *);
 /* Returns how many requests of this kind run with the access token `name`, or in total if `name` is NULL. */
-size_t job_slots_count(const struct api *, const struct job_slot_kind *, const char *name);
+size_t concurrency_running_count(const struct api *, const struct concurrency_limit *, const char *name);
 /* Stops counting the request against its concurrency limit, if it was counted. */
-void job_slot_release(struct api_call *);
+void concurrency_release(struct api_call *);
 
 #endif

@@ -28,7 +28,7 @@
 
 enum { PORT_OF_HTTP = 80, PORT_OF_HTTPS = 443 };
 
-static struct slice split_host(struct slice authority, struct slice *port) {
+static struct slice split_host_and_port(struct slice authority, struct slice *port) {
   size_t n = authority.n;
   while (n > 0 && isdigit((unsigned char)authority.at[n - 1])) n--;
   *port = (struct slice){0};
@@ -37,7 +37,7 @@ static struct slice split_host(struct slice authority, struct slice *port) {
   return (struct slice){authority.at, n - 1};
 }
 
-static bool is_port(struct slice s, uint64_t *port) {
+static bool parse_port_number(struct slice s, uint64_t *port) {
   return s.n <= 5 && slice_to_u64(s, port) && *port >= 1 && *port <= UINT16_MAX;
 }
 
@@ -62,8 +62,8 @@ static const char *split_origin(struct slice origin, struct slice *scheme, struc
   const struct slice authority = {separator + 3, origin.n - scheme->n - 3};
   if (authority.n > 0 && memchr(authority.at, '/', authority.n) != NULL)
     return "has an origin with a path: remove everything after the host or port, including the slash";
-  *host = split_host(authority, port);
-  if (!is_host_name(*host) || (port->at != NULL && !is_port(*port, &number))) return malformed;
+  *host = split_host_and_port(authority, port);
+  if (!is_host_name(*host) || (port->at != NULL && !parse_port_number(*port, &number))) return malformed;
   if (scheme->n == 0 || !isalpha((unsigned char)scheme->at[0])) return malformed;
   for (size_t i = 1; i < scheme->n; i++)
     if (!isalnum((unsigned char)scheme->at[i]) && strchr("+-.", scheme->at[i]) == NULL) return malformed;
@@ -89,7 +89,7 @@ const char *api_origins_validate(const char *list) {
   return NULL;
 }
 
-static void append_lower(struct bytes *out, struct slice s) {
+static void append_lowercase(struct bytes *out, struct slice s) {
   for (size_t i = 0; i < s.n; i++) {
     const char c = (char)tolower((unsigned char)s.at[i]);
     bytes_append(out, &c, 1);
@@ -97,18 +97,18 @@ static void append_lower(struct bytes *out, struct slice s) {
 }
 
 /* Origins are stored as browsers send them: in lower case, and without the default port (RFC 6454, 6.1). */
-void origins_init(struct origins *origins, const char *list) {
+void origins_init(struct cors_origin_list *origins, const char *list) {
   struct slice origin, scheme, host, port;
   struct bytes *text = &origins->text;
   uint64_t number = 0;
-  *origins = (struct origins){.any = list != NULL && strcmp(list, "*") == 0};
+  *origins = (struct cors_origin_list){.any = list != NULL && strcmp(list, "*") == 0};
   if (list == NULL || *list == '\0' || origins->any) return;
   while (next_origin(&list, &origin)) {
     if (split_origin(origin, &scheme, &host, &port) != NULL) continue;
-    append_lower(text, scheme);
+    append_lowercase(text, scheme);
     bytes_append_string(text, "://");
-    append_lower(text, host);
-    const bool has_port = port.at != NULL && is_port(port, &number);
+    append_lowercase(text, host);
+    const bool has_port = port.at != NULL && parse_port_number(port, &number);
     const bool is_default = (number == PORT_OF_HTTP && slice_is_caseless(scheme, "http")) ||
                             (number == PORT_OF_HTTPS && slice_is_caseless(scheme, "https"));
     if (has_port && !is_default) {
@@ -119,7 +119,7 @@ void origins_init(struct origins *origins, const char *list) {
   }
 }
 
-static bool is_address(struct slice host, struct address *address) {
+static bool parse_host_as_ip(struct slice host, struct address *address) {
   static const char port[] = ":0";
   char text[ADDRESS_TEXT_MAX];
   if (host.n == 0 || host.n + sizeof port > sizeof text || slice_is_caseless(host, "localhost")) return false;
@@ -144,15 +144,16 @@ static bool is_localhost(struct slice host) {
  * DNS rebinding attack cannot make a browser send any of these as Host. */
 static bool is_name_of_this_host(const struct api *api, struct slice authority) {
   if (slice_is(authority, api->http_text)) return true;
-  struct slice port, host = split_host(authority, &port);
+  struct slice port, host = split_host_and_port(authority, &port);
   struct address address;
   if (is_localhost(host) || (api->host != NULL && slice_is_caseless(host, api->host))) return true;
-  return is_address(host, &address) && (address_is_loopback(&address) || is_same_host(&address, &api->http));
+  return parse_host_as_ip(host, &address) &&
+         (address_is_loopback(&address) || is_same_host(&address, &api->http));
 }
 
 /* Returns true if the path is empty, or has only segments of unreserved characters other than "." and
  * "..". */
-static bool is_plain_path(struct slice path) {
+static bool is_safe_path_prefix(struct slice path) {
   while (path.n > 0) {
     size_t n = 1;
     while (n < path.n && (isalnum((unsigned char)path.at[n]) || strchr("-._~", path.at[n]) != NULL)) n++;
@@ -171,38 +172,38 @@ void proxy_prefix_append(const struct http_request *request, struct bytes *prefi
     while (http_list_next(&list, &path)) {
       if (path.at[path.n - 1] == '/') path.n--;
       bytes_append_slice(prefix, path);
-      if (is_plain_path(path) && prefix->n <= PREFIX_BYTES_MAX) continue;
+      if (is_safe_path_prefix(path) && prefix->n <= PREFIX_BYTES_MAX) continue;
       prefix->n = 0;
       return;
     }
   }
 }
 
-bool origin_host_is_own(const struct exchange *x) {
+bool host_header_names_this_node(const struct exchange *x) {
   const struct api *api = x->api;
   const struct slice authority = http_request_header(x->request, HTTP_HOST);
-  struct slice port, host = split_host(authority, &port);
+  struct slice port, host = split_host_and_port(authority, &port);
   struct address address;
   uint64_t number = x->call->by_https ? PORT_OF_HTTPS : PORT_OF_HTTP;
-  if ((port.n > 0 && !is_port(port, &number)) || number != api->http.port) return false;
+  if ((port.n > 0 && !parse_port_number(port, &number)) || number != api->http.port) return false;
   /* If this node has a host name, Host must be that name. A client that used an IP address instead may be
    * unable to resolve the leader's name in a redirect. */
   if (api->host != NULL) return slice_is_caseless(host, api->host);
-  return (is_address(host, &address) && is_same_host(&address, &api->http)) ||
+  return (parse_host_as_ip(host, &address) && is_same_host(&address, &api->http)) ||
          (api->loopback && is_name_of_this_host(api, authority));
 }
 
 /* Returns true for a same-origin request: Origin equals the request's scheme and Host. A proxy may change
  * both, so Sec-Fetch-Site: same-origin is accepted too. Browsers send that header only over HTTPS and on
  * loopback, where the page's name cannot be spoofed (Fetch Metadata, 2.3 and 4). */
-static bool is_own_origin(const struct http_request *request, struct slice origin, bool by_https) {
-  const char *scheme = api_scheme(by_https);
+static bool is_same_origin_request(const struct http_request *request, struct slice origin, bool by_https) {
+  const char *scheme = api_url_scheme_prefix(by_https);
   const size_t n = strlen(scheme);
   if (slice_is(http_request_header(request, HTTP_SEC_FETCH_SITE), "same-origin")) return true;
   if (origin.n <= n || strncasecmp(origin.at, scheme, n) != 0) return false;
   struct slice ports[2];
-  struct slice page_host = split_host((struct slice){origin.at + n, origin.n - n}, &ports[0]);
-  struct slice node_host = split_host(http_request_header(request, HTTP_HOST), &ports[1]);
+  struct slice page_host = split_host_and_port((struct slice){origin.at + n, origin.n - n}, &ports[0]);
+  struct slice node_host = split_host_and_port(http_request_header(request, HTTP_HOST), &ports[1]);
   for (size_t i = 0; i < 2; i++)
     if (ports[i].n == 0) ports[i] = slice_of(by_https ? "443" : "80");
   return slice_equal_caseless(page_host, node_host) && slice_equal(ports[0], ports[1]);
@@ -221,17 +222,19 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
   for (; at < end; at += strlen(at) + 1)
     if (slice_is(origin, at)) return at;
 
-  if (is_own_origin(request, origin, false) || is_own_origin(request, origin, true)) return NULL;
+  if (is_same_origin_request(request, origin, false) || is_same_origin_request(request, origin, true))
+    return NULL;
   if (split_origin(origin, &scheme, &host, &port) != NULL) return NULL;
   const bool is_https = slice_is(scheme, "https");
   uint64_t number = is_https ? PORT_OF_HTTPS : PORT_OF_HTTP;
-  if ((!is_https && !slice_is(scheme, "http")) || (port.n > 0 && !is_port(port, &number))) return NULL;
-  const bool has_address = is_address(host, &address);
+  if ((!is_https && !slice_is(scheme, "http")) || (port.n > 0 && !parse_port_number(port, &number)))
+    return NULL;
+  const bool has_address = parse_host_as_ip(host, &address);
   const bool is_loopback = has_address ? address_is_loopback(&address) : is_localhost(host);
   for (const struct api_member *member = view->members; member < view->members + view->members_n; member++) {
-    struct slice member_port, member_host = split_host(slice_of(member->http), &member_port);
+    struct slice member_port, member_host = split_host_and_port(slice_of(member->http), &member_port);
     uint64_t member_number;
-    if (!is_port(member_port, &member_number) || member_number != number) continue;
+    if (!parse_port_number(member_port, &member_number) || member_number != number) continue;
     /* The page's scheme must match the member's. A member with HTTPS also serves plain HTTP pages, but these
      * are trusted only on loopback, because on a network they may have been forged in transit. */
     if (is_https != member->has_tls && (is_https || !is_loopback)) continue;
@@ -244,7 +247,7 @@ const char *cors_allowed_origin(const struct api *api, const struct api_view *vi
   return NULL;
 }
 
-bool origin_check(struct exchange *x) {
+bool require_allowed_origin_and_host(struct exchange *x) {
   enum { WARNED_NAME_BYTES_MAX = 160 }; /* longer hosts and origins are not logged */
   const struct http_request *request = x->request;
   const size_t origins_n = http_request_header_count(request, HTTP_ORIGIN);
@@ -254,8 +257,8 @@ bool origin_check(struct exchange *x) {
       !x->api->loopback || is_name_of_this_host(x->api, authority) ||
       http_request_header_count(request, HTTP_HOST) == 0; /* HTTP/1.0 may omit Host; browsers never do */
   const bool is_origin_allowed =
-      origins_n == 0 ||
-      (origins_n == 1 && (x->call->origin != NULL || is_own_origin(request, origin, x->call->by_https)));
+      origins_n == 0 || (origins_n == 1 && (x->call->origin != NULL ||
+                                            is_same_origin_request(request, origin, x->call->by_https)));
   if ((is_host_allowed && is_origin_allowed) || is_from_member(x)) return true;
 
   struct slice scheme, host, port;
@@ -268,7 +271,7 @@ bool origin_check(struct exchange *x) {
                     "This node listens on loopback only, and does not accept the Host header \"%.*s\". Use "
                     "localhost or the node's IP address.",
                     (int)authority.n, authority.at);
-    host = split_host(authority, &port);
+    host = split_host_and_port(authority, &port);
     if (authority.n <= WARNED_NAME_BYTES_MAX && is_host_name(host))
       access_warn(x,
                   "a request with the Host header %.*s was refused, because this node listens on loopback "
@@ -298,7 +301,7 @@ bool origin_check(struct exchange *x) {
   return false;
 }
 
-void cors_headers(const struct origins *origins, const char *granted, struct bytes *out) {
+void cors_write_headers(const struct cors_origin_list *origins, const char *granted, struct bytes *out) {
   /* Vary: Origin stops a cache from serving one origin's response to another. Without --cors-origin, only
    * responses that allow an origin need it. Other responses are safe without it, because Cache-Control:
    * no-cache makes a cache revalidate them, and the cache then gets the right CORS headers. */
@@ -318,7 +321,7 @@ void cors_headers(const struct origins *origins, const char *granted, struct byt
  * (X-Requested-With, traceparent, ...). This is safe, because only allowed origins get here and no header
  * gives them more rights: there are no cookies, and no page knows the token that nodes send each other. The
  * wildcard "*" is not used because it does not cover Authorization. */
-void cors_preflight_headers(const struct exchange *x, struct slice methods) {
+void cors_write_preflight_headers(const struct exchange *x, struct slice methods) {
   enum { PREFLIGHT_MAX_AGE_S = 7200 }; /* the largest value that all browsers accept */
   const struct http_request *request = x->request;
   const struct slice known =
@@ -350,14 +353,14 @@ void cors_preflight_headers(const struct exchange *x, struct slice methods) {
  * not send documents and tokens unencrypted without anyone noticing. */
 
 /* Returns true if a browser is opening a URL of this node, or loading one of the web console's files. */
-static bool is_navigation(const struct exchange *x) {
+static bool is_browser_navigation(const struct exchange *x) {
   const enum http_method method = x->request->method;
   if ((method != HTTP_GET_ && method != HTTP_HEAD_) || x->request->http_1_0) return false;
   return x->route->flags & ROUTE_FOR_BROWSERS ||
          preferred_media(x->request, MEDIA_JSON | MEDIA_PAGE) == MEDIA_PAGE;
 }
 
-bool https_check(struct exchange *x) {
+bool require_https_if_remote(struct exchange *x) {
   const struct http_request *request = x->request;
   const struct api_arrival *arrival = x->arrival;
   struct bytes url = {0}, body = {0};
@@ -368,7 +371,7 @@ bool https_check(struct exchange *x) {
   if (request_is_forwarded(request) || authorization_of(x->api, request) == AUTHORIZATION_RIGHT) return true;
 
   const bool is_from_proxy = http_request_is_of_proxy(request),
-             redirects = !is_from_proxy && is_navigation(x);
+             redirects = !is_from_proxy && is_browser_navigation(x);
   const char *advice =
       access_report_exposed_token(x)
           ? " The token was sent unencrypted and may have leaked: replace it with 'coracle token renew'."
@@ -389,7 +392,7 @@ bool https_check(struct exchange *x) {
   response_begin_problem(&x->response, problem);
   if (redirects) {
     url.n = 0;
-    bytes_append_string(&url, api_scheme(true));
+    bytes_append_string(&url, api_url_scheme_prefix(true));
     bytes_append_slice(&url, http_request_header(request, HTTP_HOST));
     bytes_append_slice(&url, request->target);
     http_response_header(x->response.out, "Location", slice_of_bytes(&url));

@@ -39,7 +39,7 @@ uint64_t parameter_ttl_ms(const struct exchange *x) {
   return parameter_number(x, "expires_in", 0) * MS_PER_S;
 }
 
-bool expiry_parse(struct slice seconds, uint64_t *ttl_ms) {
+bool parse_ttl_seconds(struct slice seconds, uint64_t *ttl_ms) {
   uint64_t number;
   if (!slice_to_u64(seconds, &number) || number < 1 || number > EXPIRES_IN_MAX_S) return false;
   *ttl_ms = number * MS_PER_S;
@@ -156,7 +156,7 @@ static bool check_parameter(struct exchange *x, size_t i) {
 }
 
 bool parameters_check(struct exchange *x) {
-  struct consistency *wanted = &x->consistency;
+  struct read_consistency *wanted = &x->consistency;
   for (size_t i = 0; i < x->request->parameters_n; i++) {
     const struct slice name = x->request->parameters[i].name, value = x->request->parameters[i].value;
     if (!check_parameter(x, i)) return false;

@@ -31,7 +31,7 @@ uint64_t parameter_number(const struct exchange *, const char *name, uint64_t fa
 /* Returns the time to live from ?expires_in= in milliseconds, or 0 if the request does not have it. */
 uint64_t parameter_ttl_ms(const struct exchange *);
 /* Parses a time to live in seconds from a request body or a backup. Returns false if it is out of range. */
-bool expiry_parse(struct slice seconds, uint64_t *ttl_ms);
+bool parse_ttl_seconds(struct slice seconds, uint64_t *ttl_ms);
 
 /* Rejects the request because a parameter has an invalid value. `allowed` describes the valid values. */
 bool parameter_reject_value(const struct exchange *, struct slice name, struct slice value,

@@ -81,7 +81,7 @@ static bool parse_etags(struct exchange *x, enum http_header header, uint64_t re
 }
 
 /* If-Match is evaluated before If-None-Match, as RFC 9110, 13.2.2 demands. */
-enum preconditions preconditions_of_read(struct exchange *x, uint64_t revision) {
+enum preconditions preconditions_evaluate_for_read(struct exchange *x, uint64_t revision) {
   struct etag_list match, none_match;
   if (!parse_etags(x, HTTP_IF_MATCH, revision, &match) ||
       !parse_etags(x, HTTP_IF_NONE_MATCH, revision, &none_match))
@@ -92,8 +92,8 @@ enum preconditions preconditions_of_read(struct exchange *x, uint64_t revision) 
 }
 
 /* Combines both headers into the command's condition. `revision` is the document's current revision. */
-static void set_condition(struct command *command, uint64_t revision, const struct etag_list *match,
-                          const struct etag_list *none_match) {
+static void set_command_condition(struct command *command, uint64_t revision, const struct etag_list *match,
+                                  const struct etag_list *none_match) {
   const bool creates = command->condition == COMMAND_CREATE;
   if (match->present && (none_match->present || creates)) {
     /* No document can satisfy If-Match and also be absent, so require revision 0, which always fails. The
@@ -111,7 +111,7 @@ static void set_condition(struct command *command, uint64_t revision, const stru
   }
 }
 
-void preconditions_adjust_delete(const struct exchange *x, struct command *command) {
+void preconditions_allow_delete_404(const struct exchange *x, struct command *command) {
   const struct store *store = replica_store(x->replica);
   if (command->type != COMMAND_DELETE) return;
   if (command->condition == COMMAND_IF_PRESENT) {
@@ -129,7 +129,7 @@ void preconditions_adjust_delete(const struct exchange *x, struct command *comma
   }
 }
 
-bool preconditions_of_write(struct exchange *x, struct command *command) {
+bool preconditions_set_from_headers(struct exchange *x, struct command *command) {
   const struct store_record *current = store_get(replica_store(x->replica), command->collection, command->id);
   const uint64_t revision = current ? current->revision : 0;
   struct etag_list match, none_match;
@@ -140,8 +140,8 @@ bool preconditions_of_write(struct exchange *x, struct command *command) {
     return reject_request(x, PROBLEM_INVALID_PRECONDITION,
                           "On a write, If-None-Match can only be *. To replace a document only if it is "
                           "unchanged, send If-Match with its ETag.");
-  set_condition(command, revision, &match, &none_match);
-  preconditions_adjust_delete(x, command);
+  set_command_condition(command, revision, &match, &none_match);
+  preconditions_allow_delete_404(x, command);
   return true;
 }
 
@@ -156,19 +156,19 @@ static bool parse_etag_or_star(struct slice text, struct etag_list *tags) {
   return opaque.n > 0 || is_quoted;
 }
 
-const char *preconditions_of_operation(struct slice if_match, struct slice if_none_match,
-                                       struct command *command) {
+const char *preconditions_set_from_fields(struct slice if_match, struct slice if_none_match,
+                                          struct command *command) {
   struct etag_list match = {0}, none_match = {0};
   if (if_match.at != NULL && !parse_etag_or_star(if_match, &match))
     return "The field if_match must be \"*\" or one ETag, with or without its quotes, such as \"17\".";
   if (if_none_match.at != NULL && (!parse_etag_or_star(if_none_match, &none_match) || !none_match.any))
     return "The field if_none_match can only be \"*\". To replace a document only if it is unchanged, give "
            "its ETag in if_match.";
-  set_condition(command, 0, &match, &none_match);
+  set_command_condition(command, 0, &match, &none_match);
   return NULL;
 }
 
-bool preconditions_reject_any(struct exchange *x, const char *detail) {
+bool preconditions_require_none(struct exchange *x, const char *detail) {
   if (http_request_header_count(x->request, HTTP_IF_MATCH) == 0 &&
       http_request_header_count(x->request, HTTP_IF_NONE_MATCH) == 0)
     return true;

@@ -127,6 +127,6 @@ __attribute__((format(printf, 3, 4))) bool error_set(struct error *, enum proble
 /* Like error_set(), for a document that exceeds --max-document-bytes. */
 bool error_set_too_large(struct error *, const struct api *);
 /* Appends the error as a JSON object without its closing brace. */
-void error_write(const struct error *, struct bytes *out);
+void error_append_json(const struct error *, struct bytes *out);
 
 #endif

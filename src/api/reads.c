@@ -45,7 +45,7 @@ enum api_action respond_catching_up(const struct response *r, uint64_t until) {
 
 /* A stale read may return old documents, but an incomplete store would wrongly report documents as
  * missing. */
-enum api_action respond_store_incomplete(const struct exchange *x) {
+enum api_action respond_store_still_loading(const struct exchange *x) {
   const struct api_view *view = x->view;
   const char *reason = view->no_leader_reason;
   char detail[PROBLEM_DETAIL_BYTES_MAX];
@@ -58,7 +58,7 @@ enum api_action respond_store_incomplete(const struct exchange *x) {
 }
 
 enum api_action respond_read_failed(const struct exchange *x, enum replica_verdict verdict) {
-  const struct consistency *wanted = &x->consistency;
+  const struct read_consistency *wanted = &x->consistency;
   const bool asks_leader = !wanted->stale || x->call->needs_token_check;
   if (verdict == REPLICA_BUSY)
     return respond_problem(&x->response, PROBLEM_BUSY, "Too many reads are waiting on this node; try again.");
@@ -79,11 +79,11 @@ enum api_action respond_read_failed(const struct exchange *x, enum replica_verdi
 
 /* Runs the endpoint, unless the read is stale and the store is incomplete or older than ?max_stale_ms=. */
 static enum api_action run_read(struct exchange *x, endpoint *run) {
-  const struct consistency *wanted = &x->consistency;
+  const struct read_consistency *wanted = &x->consistency;
   const struct api_view *view = x->view;
   x->response.stale = wanted->stale;
   if (!wanted->stale) return run(x);
-  if (view->incomplete) return respond_store_incomplete(x);
+  if (view->incomplete) return respond_store_still_loading(x);
   if (!wanted->bounded || (view->freshness_known && view->staleness_ms <= wanted->stale_ms_max))
     return run(x);
   if (view->freshness_known)
@@ -96,8 +96,8 @@ static enum api_action run_read(struct exchange *x, endpoint *run) {
                          "max_stale_ms.");
 }
 
-enum api_action read_begin(struct exchange *x, endpoint *run) {
-  struct consistency *wanted = &x->consistency;
+enum api_action read_run_or_wait(struct exchange *x, endpoint *run) {
+  struct read_consistency *wanted = &x->consistency;
   const bool asks_leader = !wanted->stale || x->call->needs_token_check;
   if (!asks_leader && wanted->min_revision <= replica_applied(x->replica)) return run_read(x, run);
   if (asks_leader && x->view->leader == NULL) {
@@ -106,7 +106,7 @@ enum api_action read_begin(struct exchange *x, endpoint *run) {
       return respond_not_leader(&x->response);
     wanted->wait_ms = until_ms - x->view->now_ms; /* the replica retries until then */
   }
-  return reads_wait(x, run, respond_read_failed);
+  return read_wait_until_current(x, run, respond_read_failed);
 }
 
 /* The data of a waiting request, in one allocation. The text that the slices point to follows the fields. */
@@ -114,7 +114,7 @@ struct saved_read {
   endpoint *endpoint;
   read_failure_handler *on_failure;
   struct slice path, collection, id;
-  struct consistency consistency;
+  struct read_consistency consistency;
   enum media media;
   size_t headers_n, parameters_n;
   struct http_field fields[]; /* the headers that reads depend on, then all query parameters */
@@ -137,9 +137,9 @@ static struct http_field save_field(char **at, struct http_field field) {
   return (struct http_field){name, save_text(at, field.value)};
 }
 
-enum api_action reads_wait(struct exchange *x, endpoint *run, read_failure_handler *on_failure) {
+enum api_action read_wait_until_current(struct exchange *x, endpoint *run, read_failure_handler *on_failure) {
   const struct http_request *request = x->request;
-  const struct consistency *wanted = &x->consistency;
+  const struct read_consistency *wanted = &x->consistency;
   size_t headers_n = 0, text_bytes = request->path.n + x->collection.n + x->id.n;
   for (size_t i = 0; i < request->headers_n; i++) {
     if (!is_saved(request->known[i])) continue;
@@ -178,7 +178,7 @@ enum api_action reads_wait(struct exchange *x, endpoint *run, read_failure_handl
   return API_WAITING;
 }
 
-enum api_action read_on_confirmed(struct exchange *x, enum replica_verdict verdict) {
+enum api_action read_resume_after_wait(struct exchange *x, enum replica_verdict verdict) {
   struct saved_read *saved = x->call->saved;
   struct http_request request = {.path = saved->path,
                                  .parameters = saved->fields + saved->headers_n,

@@ -5,17 +5,18 @@
 #include "api/exchange.h"
 
 /* Runs the endpoint at once if the store is as current as the request demands, and otherwise when it is. */
-enum api_action read_begin(struct exchange *, endpoint *);
-/* reads_wait() runs the endpoint once the store is current, or calls this handler if the wait fails. */
+enum api_action read_run_or_wait(struct exchange *, endpoint *);
+/* read_wait_until_current() runs the endpoint once the store is current, or calls this handler if the wait
+ * fails. */
 typedef enum api_action read_failure_handler(const struct exchange *, enum replica_verdict);
-enum api_action reads_wait(struct exchange *, endpoint *, read_failure_handler *);
+enum api_action read_wait_until_current(struct exchange *, endpoint *, read_failure_handler *);
 /* Continues a read after its wait: runs the endpoint, or the failure handler if the wait failed. */
-enum api_action read_on_confirmed(struct exchange *, enum replica_verdict);
+enum api_action read_resume_after_wait(struct exchange *, enum replica_verdict);
 
 uint64_t known_commit_index(const struct api_view *);
 enum api_action respond_read_failed(const struct exchange *, enum replica_verdict);
 /* Rejects a ?consistency=stale read because the store is still being loaded after a join or a restart. */
-enum api_action respond_store_incomplete(const struct exchange *);
+enum api_action respond_store_still_loading(const struct exchange *);
 /* Responds with 503 not_ready, the given detail, and this node's applied and commit indexes. */
 enum api_action respond_not_ready(const struct response *, const char *detail);
 /* Responds with 503 not_ready, and reports this node's progress in applying the log up to index `until`. */

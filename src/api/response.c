@@ -76,7 +76,7 @@ void field_time(struct bytes *out, const char *name, uint64_t wall_ms) {
 
 void field_url(struct bytes *out, const char *name, const struct api_member *member) {
   struct bytes url = {0};
-  bytes_append_string(&url, api_scheme(member->has_tls));
+  bytes_append_string(&url, api_url_scheme_prefix(member->has_tls));
   bytes_append_string(&url, member->http);
   field_string(out, name, slice_of_bytes(&url));
   bytes_close(&url);
@@ -144,7 +144,7 @@ void response_begin(const struct response *r, int status, enum cache_policy cach
   }
   if (r->stale && r->view->freshness_known)
     http_response_header_u64(r->out, "Coracle-Staleness-Ms", r->view->staleness_ms);
-  cors_headers(&r->api->origins, r->origin, r->out);
+  cors_write_headers(&r->api->origins, r->origin, r->out);
 }
 
 void response_end_json(const struct response *r, struct bytes *body) {
@@ -184,7 +184,7 @@ enum api_action response_end_stream(const struct response *r) {
 
 /* ---- Headers about a document ---- */
 
-void response_etag(const struct response *r, uint64_t revision) {
+void response_write_etag(const struct response *r, uint64_t revision) {
   bytes_append_string(r->out, "ETag: \"");
   bytes_append_u64(r->out, revision);
   bytes_append_string(r->out, "\"\r\n");
@@ -204,14 +204,14 @@ uint64_t seconds_until_expiry(const struct store_record *record, uint64_t clock_
   return left_s < 1 ? 1 : left_s > EXPIRES_IN_MAX_S ? EXPIRES_IN_MAX_S : left_s;
 }
 
-void response_document_headers(const struct response *r, const struct store_record *record) {
+void response_write_document_headers(const struct response *r, const struct store_record *record) {
   const uint64_t left_s = seconds_until_expiry(record, r->clock_ms);
-  response_etag(r, record->revision);
+  response_write_etag(r, record->revision);
   if (left_s > 0) http_response_header_u64(r->out, "Coracle-Expires-In", left_s);
 }
 
-void response_document_path(const struct response *r, struct slice collection, struct slice id,
-                            struct bytes *out) {
+void response_append_document_path(const struct response *r, struct slice collection, struct slice id,
+                                   struct bytes *out) {
   bytes_append_slice(out, r->prefix);
   bytes_append_string(out, "/v1/collections/");
   percent_encode(out, collection);
@@ -245,8 +245,8 @@ const char *problem_code(enum problem problem) {
   return problems[problem].code;
 }
 
-static void open_object(struct bytes *out, int status, const char *code, const char *title,
-                        const char *detail) {
+static void begin_problem_json(struct bytes *out, int status, const char *code, const char *title,
+                               const char *detail) {
   bytes_append_string(out, "{");
   field_text(out, "type", "about:blank");
   field_text(out, "title", title);
@@ -259,7 +259,7 @@ __attribute__((format(printf, 3, 0))) static void open_problem(struct bytes *out
                                                                const char *detail, va_list arguments) {
   char text[PROBLEM_DETAIL_BYTES_MAX + 1];
   vsnprintf(text, sizeof text, detail, arguments);
-  open_object(out, problems[problem].status, problems[problem].code, problems[problem].title, text);
+  begin_problem_json(out, problems[problem].status, problems[problem].code, problems[problem].title, text);
 }
 
 void problem_begin_body(struct bytes *out, enum problem problem, const char *detail, ...) {
@@ -331,7 +331,7 @@ bool error_set_too_large(struct error *error, const struct api *api) {
   return false;
 }
 
-void error_write(const struct error *error, struct bytes *out) {
+void error_append_json(const struct error *error, struct bytes *out) {
   problem_begin_body(out, error->problem, "%s", error->detail);
   if (error->has_offset) field_u64(out, "offset", error->offset);
   if (error->limit > 0) field_u64(out, "limit", error->limit);
@@ -344,9 +344,9 @@ void error_write(const struct error *error, struct bytes *out) {
 
 enum api_action respond_error(const struct response *r, const struct error *error) {
   struct bytes body = {0};
-  error_write(error, &body);
+  error_append_json(error, &body);
   response_begin_problem(r, error->problem);
-  if (error->current != NULL) response_document_headers(r, error->current);
+  if (error->current != NULL) response_write_document_headers(r, error->current);
   response_end_problem(r, &body);
   return API_RESPONDED;
 }
@@ -368,8 +368,8 @@ void api_reject_malformed(struct api *api, const struct api_view *view, const st
            "%s The limit is set by --max-document-bytes, and applies to transactions too. To store many "
            "documents, import them, one per line, as " API_STREAMED_TYPE ".",
            failure->detail);
-  open_object(&body, failure->status, failure->code, http_reason(failure->status),
-              is_too_large ? too_large : failure->detail);
+  begin_problem_json(&body, failure->status, failure->code, http_reason(failure->status),
+                     is_too_large ? too_large : failure->detail);
   if (is_too_large) field_u64(&body, "limit", api->document_bytes_max);
   response_begin(&r, failure->status, CACHE_NO_STORE);
   response_end_problem(&r, &body);

@@ -64,12 +64,12 @@ void response_write_chunk(const struct response *, struct bytes *text);
 enum api_action response_end_stream(const struct response *);
 
 /* Writes the ETag header. The tag is the revision in quotes, so it is the same on every node. */
-void response_etag(const struct response *, uint64_t revision);
+void response_write_etag(const struct response *, uint64_t revision);
 /* Writes a document's ETag, and Coracle-Expires-In if the document expires. */
-void response_document_headers(const struct response *, const struct store_record *);
+void response_write_document_headers(const struct response *, const struct store_record *);
 /* Appends a document's URL path, percent-encoded and with the proxy's prefix. */
-void response_document_path(const struct response *, struct slice collection, struct slice id,
-                            struct bytes *);
+void response_append_document_path(const struct response *, struct slice collection, struct slice id,
+                                   struct bytes *);
 
 /* Returns a document's remaining time to live in seconds, rounded up, or 0 if it does not expire. */
 uint64_t seconds_until_expiry(const struct store_record *, uint64_t clock_ms);

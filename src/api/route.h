@@ -127,7 +127,7 @@ struct route_counters {
   struct histogram durations;
 };
 
-struct api_requests {
+struct api_request_counters {
   const struct api_routes *routes;
   uint64_t without_token; /* number of requests that were allowed without a token, although tokens exist */
   size_t rows_n;

@@ -6,7 +6,7 @@
 #include "base/memory.h"
 
 /* Removes the next segment from a path pattern, and returns it; .at is NULL at the end. */
-static struct slice next_segment(const char **pattern) {
+static struct slice take_pattern_segment(const char **pattern) {
   if (**pattern != '/' || (*pattern)[1] == '\0') return (struct slice){0};
   const char *start = *pattern + 1;
   const char *end = strchrnul(start, '/');
@@ -15,9 +15,9 @@ static struct slice next_segment(const char **pattern) {
 }
 
 /* Returns true if the request's path matches the pattern. Also sets x->collection and x->id from the path. */
-static bool path_matches(const char *pattern, struct exchange *x) {
+static bool match_path_and_set_ids(const char *pattern, struct exchange *x) {
   for (size_t i = 0; i < x->request->segments_n; i++) {
-    struct slice wanted = next_segment(&pattern), segment = x->request->segments[i];
+    struct slice wanted = take_pattern_segment(&pattern), segment = x->request->segments[i];
     if (wanted.at == NULL) return false;
     if (slice_is(wanted, "{collection}"))
       x->collection = segment;
@@ -26,7 +26,7 @@ static bool path_matches(const char *pattern, struct exchange *x) {
     else if (!slice_equal(wanted, segment))
       return false;
   }
-  return next_segment(&pattern).at == NULL;
+  return take_pattern_segment(&pattern).at == NULL;
 }
 
 /* Returns true if the path ends in "COLLECTION/" without a document id. That happens if the id came from an
@@ -54,8 +54,8 @@ static void respond_options_or_405(struct exchange *x, const char *pattern) {
     http_response_header(x->response.out, "Allow", slice_of_bytes(&allow));
     for (const struct route *route = first; route < end; route++)
       if (strcmp(route->pattern, pattern) == 0 && route->method != HTTP_PUT_)
-        content_types_header(route, x->response.out);
-    cors_preflight_headers(x, slice_of_bytes(&allow));
+        content_write_accept_header(route, x->response.out);
+    cors_write_preflight_headers(x, slice_of_bytes(&allow));
     response_end_empty(&x->response);
   } else {
     problem_begin_body(&body, PROBLEM_METHOD_NOT_ALLOWED,
@@ -77,12 +77,12 @@ const struct route *route_find(struct exchange *x) {
     const struct slice allow = slice_of("GET, HEAD, OPTIONS, POST, PUT, PATCH, DELETE");
     response_begin(&x->response, 204, CACHE_NO_STORE);
     http_response_header(x->response.out, "Allow", allow);
-    cors_preflight_headers(x, allow);
+    cors_write_preflight_headers(x, allow);
     response_end_empty(&x->response);
     return NULL;
   }
   for (const struct route *route = first; route < end; route++) {
-    if (!path_matches(route->pattern, x)) continue;
+    if (!match_path_and_set_ids(route->pattern, x)) continue;
     if (path_lacks_id(route->pattern, request)) {
       respond_problem(&x->response, PROBLEM_INVALID_ID,
                       "The path %.*s has no document id after its last slash. Add the id, and write # as "
@@ -104,13 +104,13 @@ const struct route *route_find(struct exchange *x) {
 
 /* ---- Classifying requests by their route ---- */
 
-enum api_class api_classify(const struct api *api, const struct http_request *request) {
+enum api_class api_classify_request(const struct api *api, const struct http_request *request) {
   const enum http_method method = request->method == HTTP_HEAD_ ? HTTP_GET_ : request->method;
   const struct route *first = api->routes->all, *end = first + api->routes->n;
   struct exchange x = {.request = request};
   if (authorization_of(api, request) == AUTHORIZATION_RIGHT) return API_CLASS_MEMBER;
   for (const struct route *route = first; route < end; route++) {
-    if (route->method != method || !path_matches(route->pattern, &x)) continue;
+    if (route->method != method || !match_path_and_set_ids(route->pattern, &x)) continue;
     if (route->flags & ROUTE_ENDLESS) return API_CLASS_STREAM;
     if (route->responder != BY_READER && route->responder != BY_WRITER) return API_CLASS_STATUS;
     return route->need == NEED_MANAGE ? API_CLASS_TOKENS : API_CLASS_DATA;
@@ -134,22 +134,23 @@ bool api_call_get_route(const struct api_call *call, const char **method, const 
   return true;
 }
 
-bool api_call_is_short(const struct api_call *call) {
+bool api_call_should_be_fast(const struct api_call *call) {
   if (call->route == NULL || call->streams || call->read.min_revision != 0) return false;
   return call->route->responder == BY_READER || call->route->responder == BY_WRITER;
 }
 
 /* ---- Counters ---- */
 
-struct api_requests *api_requests_new(const struct api *api) {
+struct api_request_counters *api_request_counters_new(const struct api *api) {
   const size_t rows_n = 1 + 2 * api->routes->n;
-  struct api_requests *requests = memory_zalloc(sizeof *requests + rows_n * sizeof requests->rows[0]);
+  struct api_request_counters *requests = memory_zalloc(sizeof *requests + rows_n * sizeof requests->rows[0]);
   requests->routes = api->routes;
   requests->rows_n = rows_n;
   return requests;
 }
 
-void api_requests_count(struct api_requests *requests, const struct api_call *call, int status, uint64_t us) {
+void api_record_response_metrics(struct api_request_counters *requests, const struct api_call *call,
+                                 int status, uint64_t us) {
 #define X(status) [status] = STATUS_##status,
   static const uint8_t status_indexes[600] = {STATUSES(X)};
 #undef X

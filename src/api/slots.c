@@ -19,14 +19,15 @@ bool api_must_yield(struct api_sender holder, size_t holder_n, struct api_sender
 
 struct slot {
   struct list_link link; /* in api->slots or api->displaced, until api_next_displaced() has returned it */
-  const struct job_slot_kind *kind;
+  const struct concurrency_limit *kind;
   void *waiter;
   char name[GRANT_NAME_BYTES_MAX + 1]; /* the name of the token that holds the slot */
   bool manages;
   bool is_shared; /* the job uses a follower's shared connection, and cannot be displaced */
 };
 
-size_t job_slots_count(const struct api *api, const struct job_slot_kind *kind, const char *name) {
+size_t concurrency_running_count(const struct api *api, const struct concurrency_limit *kind,
+                                 const char *name) {
   size_t n = 0;
   for (struct list_link *at = list_first(&api->slots); at != NULL; at = list_next(&api->slots, at)) {
     const struct slot *slot = CONTAINER_OF(at, struct slot, link);
@@ -36,16 +37,16 @@ size_t job_slots_count(const struct api *api, const struct job_slot_kind *kind, 
 }
 
 /* Returns the slot that its holder must give up for `asker`, or NULL. */
-static struct slot *find_displaced(const struct api *api, const struct job_slot_kind *kind,
+static struct slot *find_displaced(const struct api *api, const struct concurrency_limit *kind,
                                    struct api_sender asker) {
-  const size_t asker_n = job_slots_count(api, kind, asker.name);
+  const size_t asker_n = concurrency_running_count(api, kind, asker.name);
   struct slot *found = NULL;
   size_t found_n = 0;
   for (struct list_link *at = list_first(&api->slots); at != NULL; at = list_next(&api->slots, at)) {
     struct slot *slot = CONTAINER_OF(at, struct slot, link);
     if (slot->kind != kind) continue;
     const struct api_sender holder = {slot->name, slot->manages};
-    const size_t n = job_slots_count(api, kind, slot->name);
+    const size_t n = concurrency_running_count(api, kind, slot->name);
     if (n < found_n || slot->is_shared || !api_must_yield(holder, n, asker, asker_n)) continue;
     found = slot;
     found_n = n;
@@ -53,7 +54,7 @@ static struct slot *find_displaced(const struct api *api, const struct job_slot_
   return found;
 }
 
-void job_slot_add(const struct exchange *x, const struct job_slot_kind *kind) {
+void concurrency_force_acquire(const struct exchange *x, const struct concurrency_limit *kind) {
   struct slot *slot = x->call->slot = memory_alloc(sizeof *slot);
   *slot = (struct slot){.kind = kind,
                         .waiter = x->waiter,
@@ -63,8 +64,8 @@ void job_slot_add(const struct exchange *x, const struct job_slot_kind *kind) {
   list_append(&x->api->slots, &slot->link);
 }
 
-bool job_slot_acquire(struct exchange *x, const struct job_slot_kind *kind) {
-  if (job_slots_count(x->api, kind, NULL) == kind->max) {
+bool concurrency_acquire_or_reject(struct exchange *x, const struct concurrency_limit *kind) {
+  if (concurrency_running_count(x->api, kind, NULL) == kind->max) {
     struct slot *displaced = find_displaced(x->api, kind, api_sender_of(x->call));
     if (displaced == NULL)
       return reject_request(
@@ -74,11 +75,11 @@ bool job_slot_acquire(struct exchange *x, const struct job_slot_kind *kind) {
     list_remove(&displaced->link);
     list_append(&x->api->displaced, &displaced->link);
   }
-  job_slot_add(x, kind);
+  concurrency_force_acquire(x, kind);
   return true;
 }
 
-void job_slot_release(struct api_call *call) {
+void concurrency_release(struct api_call *call) {
   if (call->slot == NULL) return;
   if (list_is_linked(&call->slot->link)) list_remove(&call->slot->link);
   free(call->slot);

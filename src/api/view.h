@@ -40,12 +40,12 @@ struct api_member {
   uint64_t level; /* the protocol version used with the member (base/protocol.h); 0 if unknown */
 };
 
-static inline const char *api_scheme(bool has_tls) {
+static inline const char *api_url_scheme_prefix(bool has_tls) {
   return has_tls ? "https://" : "http://";
 }
 
 /* Statistics of the Raft log. A restart resets them, but joining another cluster does not. */
-struct api_progress {
+struct api_raft_log_stats {
   uint64_t leaders_seen;     /* number of changes of the leader or its term */
   uint64_t committed_before; /* entries committed in clusters that this node has since left */
   uint64_t pending;          /* number of entries that this leader has proposed but not committed */
@@ -75,7 +75,7 @@ struct api_events {
 
 /* Node state that is only shown in status responses, metrics and log messages. It does not affect how reads
  * and writes are handled. Every pointer may be NULL. */
-struct api_report {
+struct api_diagnostics {
   uint64_t uptime_ms;
   uint64_t founded_wall_ms;     /* Unix time at which the cluster was founded; 0 if unknown */
   uint32_t size;                /* the configured number of voters */
@@ -84,8 +84,8 @@ struct api_report {
   const char *no_vote_reason;   /* why some learners are not promoted */
   const char *writes_stalled;   /* why this leader's writes do not reach a majority */
   const char *handover_failure; /* why this leader could not transfer its leadership */
-  const struct api_progress *progress;
-  const struct api_requests *requests;
+  const struct api_raft_log_stats *progress;
+  const struct api_request_counters *requests;
   const struct api_events *events;
   const uint64_t *drops; /* numbers of dropped datagrams, one for each of `drop_reasons` */
   const char *const *drop_reasons;
@@ -145,11 +145,11 @@ struct api_view {
   bool can_forward;             /* this follower can currently forward writes to the leader */
   const uint8_t *leader_token;  /* authenticates HTTP forwarding to a leader of an old version; or NULL */
 
-  struct api_report report;
+  struct api_diagnostics report;
 };
 
 /* Returns true if this node is in a cluster, and has finished loading its store after a join or a restart. */
-static inline bool store_is_complete(const struct api_view *view) {
+static inline bool store_has_finished_loading(const struct api_view *view) {
   return view->has_cluster && !view->incomplete;
 }
 

@@ -11,12 +11,12 @@ enum { REPLACEMENT_GROWTH = 1 }; /* bytes charged for a write that does not grow
 /* Returns true for a delete that would free nothing, but whose idempotency key would take memory. */
 static bool only_adds_a_key(const struct exchange *x, const struct command *command) {
   const struct store *store = replica_store(x->replica);
-  if (idempotency_record(x->call) == NULL) return false;
+  if (idempotency_get_key_and_hash(x->call) == NULL) return false;
   return command->type == COMMAND_DROP ? store_count(store, command->collection) == 0
                                        : store_get(store, command->collection, command->id) == NULL;
 }
 
-uint64_t write_added_bytes(const struct exchange *x, const struct command *command) {
+uint64_t write_store_growth_bytes(const struct exchange *x, const struct command *command) {
   if (command->type != COMMAND_PUT)
     return x->view->memory_full && only_adds_a_key(x, command) ? REPLACEMENT_GROWTH : 0;
   const struct store_record *current = store_get(replica_store(x->replica), command->collection, command->id);
@@ -63,12 +63,12 @@ void write_explain_no_space(const struct exchange *x, uint64_t growth_bytes, str
               x->api->data_bytes_max);
 }
 
-bool writes_check_space(const struct exchange *x, uint64_t growth_bytes) {
+bool write_require_space(const struct exchange *x, uint64_t growth_bytes) {
   struct bytes body = {0};
   struct error error;
   if (write_has_space(x, growth_bytes)) return true;
   write_explain_no_space(x, growth_bytes, &error);
-  error_write(&error, &body);
+  error_append_json(&error, &body);
   if (error.problem == PROBLEM_STORE_FULL && sees_total_size(x)) {
     field_u64(&body, "data_bytes", store_bytes(replica_store(x->replica)));
     field_u64(&body, "data_bytes_max", x->api->data_bytes_max);
@@ -81,16 +81,16 @@ bool writes_check_space(const struct exchange *x, uint64_t growth_bytes) {
 
 /* Only the leader knows the members' versions. A member that is out of contact has version 0 here, since it
  * may come back with any version. */
-bool protocol_is_available(const struct exchange *x, uint64_t version) {
-  if (version == PROTOCOL_FIRST || version <= replica_protocol(x->replica)) return true;
+bool cluster_supports_protocol_version(const struct exchange *x, uint64_t version) {
+  if (version == PROTOCOL_FIRST || version <= replica_protocol_version(x->replica)) return true;
   for (size_t i = 0; i < x->view->members_n; i++)
     if (x->view->members[i].level < version) return false;
   return x->view->role == CORACLE_RAFT_LEADER;
 }
 
-bool protocol_check(const struct exchange *x, uint64_t version, struct error *error) {
+bool require_protocol_version(const struct exchange *x, uint64_t version, struct error *error) {
   struct bytes names = {0};
-  if (protocol_is_available(x, version)) return true;
+  if (cluster_supports_protocol_version(x, version)) return true;
   if (x->view->role != CORACLE_RAFT_LEADER) return leader_can_write(x->view, error);
   for (size_t i = 0; i < x->view->members_n; i++) {
     const struct api_member *member = &x->view->members[i];
@@ -111,15 +111,15 @@ bool protocol_check(const struct exchange *x, uint64_t version, struct error *er
 bool writes_try_propose(struct exchange *x, const struct command *command, uint64_t growth_bytes,
                         struct error *error) {
   struct command whole = *command;
-  idempotency_add_key(x, &whole);
+  idempotency_add_key_to_command(x, &whole);
   whole.clock_ms = replica_clock_ms(x->replica, x->view->now_ms);
   const uint64_t version = command_protocol(&whole);
-  if (!protocol_check(x, version, error)) return false;
+  if (!require_protocol_version(x, version, error)) return false;
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&whole));
   if (entry == NULL)
     return error_set(error, PROBLEM_BUSY, "The node has no memory for this write now. Try again.");
   command_encode(&whole, entry->data);
-  replica_raise_protocol(x->replica, version);
+  replica_raise_protocol_version(x->replica, version);
   replica_propose(x->replica, entry, growth_bytes, x->waiter);
   return true;
 }
@@ -194,21 +194,21 @@ bool outcome_to_error(enum store_outcome outcome, const struct store_record *cur
   return false;
 }
 
-enum store_outcome outcome_of_delete(const struct api_call *call, enum store_outcome outcome,
-                                     const struct store_record *current) {
+enum store_outcome delete_outcome_for_client(const struct api_call *call, enum store_outcome outcome,
+                                             const struct store_record *current) {
   const bool went = outcome == STORE_PRECONDITION_FAILED && current == NULL;
-  return went && idempotency_record(call) == NULL ? STORE_NOT_FOUND : outcome;
+  return went && idempotency_get_key_and_hash(call) == NULL ? STORE_NOT_FOUND : outcome;
 }
 
-enum api_action respond_stored(const struct exchange *x, const struct store_result *result,
-                               bool with_location) {
+enum api_action respond_stored_document(const struct exchange *x, const struct store_result *result,
+                                        bool with_location) {
   const struct response *a = &x->response;
   const struct store_record *record = result->record;
   struct bytes location = {0};
-  response_begin(a, preferred_status(x->call, outcome_http_status(result->outcome)), CACHE_NO_STORE);
-  response_document_headers(a, record);
+  response_begin(a, status_for_prefer_header(x->call, outcome_http_status(result->outcome)), CACHE_NO_STORE);
+  response_write_document_headers(a, record);
   if (with_location) {
-    response_document_path(a, store_record_collection(record), store_record_id(record), &location);
+    response_append_document_path(a, store_record_collection(record), store_record_id(record), &location);
     http_response_header(a->out, "Location", slice_of_bytes(&location));
     bytes_close(&location);
   }
@@ -221,23 +221,23 @@ enum api_action respond_stored(const struct exchange *x, const struct store_resu
   return API_RESPONDED;
 }
 
-enum api_action respond_not_applied(const struct response *a, enum replica_verdict verdict) {
+enum api_action respond_write_unconfirmed(const struct response *a, enum replica_verdict verdict) {
   if (verdict == REPLICA_UNKNOWN) return respond_outcome_unknown(a);
   if (verdict == REPLICA_NOT_LEADER) return respond_not_leader(a);
   return respond_problem(
       a, PROBLEM_BUSY, "Too many writes are waiting to be committed, so this write was rejected; try again.");
 }
 
-enum api_action write_on_result(struct exchange *x, const struct replica_result *result) {
+enum api_action respond_to_write_result(struct exchange *x, const struct replica_result *result) {
   const struct store_result *stored = &result->store;
   enum store_outcome outcome = stored->outcome;
   struct error error;
-  if (result->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, result->verdict);
-  if (replay_result(&x->response, x->call, stored)) return API_RESPONDED;
+  if (result->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, result->verdict);
+  if (replay_response_if_retry(&x->response, x->call, stored)) return API_RESPONDED;
   const int status = outcome_http_status(outcome);
   if (status < 400 && stored->record == NULL) return respond_empty(&x->response, status);
-  if (status < 400) return respond_stored(x, stored, x->route->method == HTTP_POST_);
-  if (x->route->method == HTTP_DELETE_) outcome = outcome_of_delete(x->call, outcome, stored->record);
+  if (status < 400) return respond_stored_document(x, stored, x->route->method == HTTP_POST_);
+  if (x->route->method == HTTP_DELETE_) outcome = delete_outcome_for_client(x->call, outcome, stored->record);
   outcome_to_error(outcome, stored->record, &error);
   return respond_error(&x->response, &error);
 }

@@ -32,7 +32,7 @@ static void add_checksum(uint8_t bytes[TOKEN_RANDOM_BYTES + TOKEN_SUM_BYTES]) {
   memcpy(bytes + TOKEN_RANDOM_BYTES, hash, TOKEN_SUM_BYTES);
 }
 
-void token_format(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]) {
+void token_from_random_bytes(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]) {
   uint8_t bytes[TOKEN_RANDOM_BYTES + TOKEN_SUM_BYTES];
   memcpy(bytes, random, TOKEN_RANDOM_BYTES);
   add_checksum(bytes);
@@ -168,7 +168,7 @@ bool grant_decode(struct slice record, struct grant *grant) {
   return true;
 }
 
-struct slice grant_first_name_from(const struct grant *grant, struct slice name) {
+struct slice grant_seek_allowed_collection(const struct grant *grant, struct slice name) {
   struct slice rest = slice_of_bytes(&grant->collections), pattern, first = {0};
   if (rest.n == 0) return name;
   while (collection_list_next(&rest, &pattern)) {
@@ -182,7 +182,7 @@ struct slice grant_first_name_from(const struct grant *grant, struct slice name)
 }
 
 /* `collection` may itself be a pattern. The grant must then allow every collection that it matches. */
-bool grant_has_collection(const struct grant *grant, struct slice collection) {
+bool grant_allows_collection(const struct grant *grant, struct slice collection) {
   struct slice rest = slice_of_bytes(&grant->collections), pattern;
   if (rest.n == 0) return true;
   while (collection_list_next(&rest, &pattern)) {
@@ -195,11 +195,11 @@ bool grant_has_collection(const struct grant *grant, struct slice collection) {
   return false;
 }
 
-bool grant_covers(const struct grant *grant, const struct grant *other) {
+bool grant_allows_all_of(const struct grant *grant, const struct grant *other) {
   struct slice rest = slice_of_bytes(&other->collections), pattern;
   if (grant->may < other->may || (rest.n == 0 && grant->collections.n > 0)) return false;
   while (collection_list_next(&rest, &pattern))
-    if (!grant_has_collection(grant, pattern)) return false;
+    if (!grant_allows_collection(grant, pattern)) return false;
   return true;
 }
 
@@ -214,7 +214,7 @@ bool grant_allows(const struct grant *grant, enum required_right need, struct sl
   case NEED_READ:
   case NEED_WRITE:
     return grant->may >= (need == NEED_READ ? RIGHT_READ : RIGHT_WRITE) &&
-           (collection.at == NULL || grant_has_collection(grant, collection));
+           (collection.at == NULL || grant_allows_collection(grant, collection));
   case NEED_MANAGE:
     break;
   }
@@ -224,9 +224,9 @@ bool grant_allows(const struct grant *grant, enum required_right need, struct sl
 bool grant_next_collection(const struct grant *grant, const struct store *store, struct slice after,
                            struct slice *name, uint64_t *count) {
   bool is_there = store_collection_after(store, after, name, count);
-  while (is_there && !grant_has_collection(grant, *name)) {
+  while (is_there && !grant_allows_collection(grant, *name)) {
     struct store_record *const *records;
-    const struct slice from = grant_first_name_from(grant, *name);
+    const struct slice from = grant_seek_allowed_collection(grant, *name);
     is_there = from.at != NULL && store_records_after(store, from, (struct slice){0}, &records) > 0;
     if (!is_there) break;
     *name = store_record_collection(records[0]);
@@ -262,7 +262,7 @@ static int compare_entries(const void *a, const void *b) {
   return memcmp(left->hash, right->hash, TOKEN_HASH_BYTES);
 }
 
-struct grant *grants_find(const struct grants *grants, const uint8_t token[TOKEN_HASH_BYTES]) {
+struct grant *grants_find_by_token_hash(const struct grants *grants, const uint8_t token[TOKEN_HASH_BYTES]) {
   const struct token_entry key = {.hash = token};
   if (grants->tokens_n == 0) return NULL;
   const struct token_entry *found =

@@ -66,12 +66,12 @@ void grant_encode(const struct grant *, struct bytes *out);
 MUST_CHECK bool grant_decode(struct slice record, struct grant *);
 
 /* Returns true if the grant is unrestricted, or one of its collection patterns matches `collection`. */
-bool grant_has_collection(const struct grant *, struct slice collection);
+bool grant_allows_collection(const struct grant *, struct slice collection);
 /* Returns the smallest string >= `name` that the grant allows as a collection name, so that a scan can skip
  * forbidden collections. The result's .at is NULL if there is none. */
-struct slice grant_first_name_from(const struct grant *, struct slice name);
+struct slice grant_seek_allowed_collection(const struct grant *, struct slice name);
 /* Returns true if the grant allows everything that `other` allows. */
-bool grant_covers(const struct grant *, const struct grant *other);
+bool grant_allows_all_of(const struct grant *, const struct grant *other);
 /* Returns true if the grant satisfies `need`. collection.at is NULL if the request names no collection. */
 bool grant_allows(const struct grant *, enum required_right, struct slice collection);
 
@@ -103,7 +103,7 @@ void grants_close(struct grants *);
 /* Rebuilds the cache if the tokens in the store have changed. Returns true if they have. */
 bool grants_refresh(struct grants *, const struct store *);
 /* Returns the grant for a token's hash, or NULL. The pointer is valid until grants_refresh(). */
-struct grant *grants_find(const struct grants *, const uint8_t token[TOKEN_HASH_BYTES]);
+struct grant *grants_find_by_token_hash(const struct grants *, const uint8_t token[TOKEN_HASH_BYTES]);
 
 /* ---- The format of tokens ----
  *
@@ -113,7 +113,7 @@ struct grant *grants_find(const struct grants *, const uint8_t token[TOKEN_HASH_
 #define TOKEN_PREFIX "cor_"
 enum { TOKEN_TEXT_BYTES = 4 + 36 + 1 }; /* includes the NUL */
 
-void token_format(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]);
+void token_from_random_bytes(const uint8_t random[TOKEN_RANDOM_BYTES], char text[TOKEN_TEXT_BYTES]);
 bool token_has_prefix(struct slice);
 /* Returns true if the text is a complete Coracle token with a valid checksum. */
 bool token_checksum_is_valid(struct slice);

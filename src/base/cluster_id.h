@@ -23,7 +23,7 @@ static inline bool cluster_id_is_none(const uint8_t id[CLUSTER_ID_BYTES]) {
   return memcmp(id, none, sizeof none) == 0;
 }
 
-static inline void cluster_id_set_time(uint8_t id[CLUSTER_ID_BYTES], uint64_t wall_ms) {
+static inline void cluster_id_set_created_ms(uint8_t id[CLUSTER_ID_BYTES], uint64_t wall_ms) {
   for (size_t i = CLUSTER_ID_SIGNATURE_OFFSET; i-- > 0; wall_ms >>= 8) id[i] = (uint8_t)wall_ms;
 }
 
@@ -34,22 +34,22 @@ static inline uint64_t cluster_id_created_ms(const uint8_t id[CLUSTER_ID_BYTES])
   return wall_ms;
 }
 
-static inline void cluster_id_set_protocol(uint8_t id[CLUSTER_ID_BYTES], uint8_t protocol) {
+static inline void cluster_id_set_protocol_version(uint8_t id[CLUSTER_ID_BYTES], uint8_t protocol) {
   memcpy(id + CLUSTER_ID_SIGNATURE_OFFSET, CLUSTER_ID_SIGNATURE, sizeof CLUSTER_ID_SIGNATURE - 1);
   id[CLUSTER_ID_PROTOCOL_OFFSET] = protocol;
 }
 
 /* Returns the protocol version of the founding node. Returns 0 if the id does not hold one, because an older
  * release or 'coracle recover' created the cluster. */
-static inline uint64_t cluster_id_protocol(const uint8_t id[CLUSTER_ID_BYTES]) {
+static inline uint64_t cluster_id_protocol_version(const uint8_t id[CLUSTER_ID_BYTES]) {
   const uint8_t *signature = id + CLUSTER_ID_SIGNATURE_OFFSET;
   const bool is_signed = memcmp(signature, CLUSTER_ID_SIGNATURE, sizeof CLUSTER_ID_SIGNATURE - 1) == 0;
   return is_signed ? id[CLUSTER_ID_PROTOCOL_OFFSET] : 0;
 }
 
 /* Writes the id in hexadecimal digits and returns `text`. */
-static inline const char *cluster_id_text(const uint8_t id[CLUSTER_ID_BYTES],
-                                          char text[CLUSTER_ID_TEXT_BYTES]) {
+static inline const char *cluster_id_to_hex(const uint8_t id[CLUSTER_ID_BYTES],
+                                            char text[CLUSTER_ID_TEXT_BYTES]) {
   for (size_t i = 0; i < CLUSTER_ID_BYTES; i++) snprintf(text + 2 * i, 3, "%02x", id[i]);
   return text;
 }

@@ -43,7 +43,7 @@ enum {
 };
 
 /* Returns true if `version` is a valid target for the log command that raises the cluster's version. */
-static inline bool protocol_is_valid_upgrade(uint64_t version) {
+static inline bool protocol_version_is_raise_target(uint64_t version) {
   return version >= PROTOCOL_RAISE && version <= PROTOCOL_VERSION;
 }
 
@@ -57,7 +57,7 @@ static inline bool protocol_is_valid_upgrade(uint64_t version) {
 #define WRITES_PROTOCOL "coracle-writes/1" /* for forwarded writes, since PROTOCOL_WRITE_STREAMS */
 
 /* Parses the version that a node announces in PROTOCOL_HEADER. Returns PROTOCOL_FIRST if missing or bad. */
-static inline uint64_t protocol_parse(struct slice header) {
+static inline uint64_t protocol_version_parse(struct slice header) {
   uint64_t version;
   const bool is_number = header.at != NULL && slice_to_u64(header, &version);
   return is_number && version > PROTOCOL_FIRST ? version : PROTOCOL_FIRST;

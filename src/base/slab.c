@@ -291,10 +291,10 @@ uint64_t slab_used_bytes(void) {
   return allocator.used_bytes[SLAB_DOCUMENTS] + allocator.used_bytes[SLAB_LOG];
 }
 
-uint64_t slab_returned_bytes(void) {
+uint64_t slab_bytes_released_to_os(void) {
   return allocator.returned_bytes;
 }
 
-uint64_t slab_unused_bytes(void) {
+uint64_t slab_resident_free_bytes(void) {
   return allocator.touched_bytes - slab_used_bytes();
 }

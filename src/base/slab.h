@@ -32,9 +32,9 @@ bool slab_release_empty_slabs(void);
 /* Returns the bytes in allocated slots. Objects that came from malloc are not counted. */
 uint64_t slab_used_bytes(void);
 /* Returns the bytes in free slots that are already backed by physical memory. */
-uint64_t slab_unused_bytes(void);
+uint64_t slab_resident_free_bytes(void);
 /* Returns the size of the slabs whose memory was released to the OS, but whose addresses are still mapped. */
-uint64_t slab_returned_bytes(void);
+uint64_t slab_bytes_released_to_os(void);
 
 /* Returns how many huge pages the kernel can provide without compacting memory. `buddyinfo` is the path of a
  * file in the format of /proc/buddyinfo. Returns 0 if the file cannot be opened. */

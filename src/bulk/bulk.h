@@ -9,16 +9,16 @@
 /* Exports up to `limit` documents of x->collection as NDJSON, starting after the id in ?after=. */
 enum api_action collection_export(struct exchange *, uint64_t limit);
 /* Exports the selected documents as NDJSON or as CSV. The selection must outlive the request. */
-enum api_action selection_export(struct exchange *, const struct selection *);
+enum api_action export_selection_as_ndjson(struct exchange *, const struct selection *);
 enum api_action csv_export(struct exchange *, const struct selection *);
-extern const struct job_slot_kind export_slots;
+extern const struct concurrency_limit export_slots;
 
 /* Imports NDJSON or CSV into x->collection. */
 endpoint collection_import;
 extern const struct parameter import_parameters[], csv_parameters[];
 /* Validates a CSV import before its body is read or forwarded: its parameters, its size, and that the nodes
  * that will handle it are new enough to support CSV. */
-bool csv_import_precheck(struct exchange *);
+bool csv_import_validate_request(struct exchange *);
 
 endpoint backup_get, backup_post;
 extern const struct parameter backup_parameters[], restore_parameters[];

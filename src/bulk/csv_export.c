@@ -279,8 +279,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     }
   }
   response_write_chunk(&x->response, &text);
-  job->bytes = sizeof *e + e->names_bytes + scan_bytes(&e->scans[0]) + scan_bytes(&e->scans[1]) +
-               e->sorted_n * sizeof(struct store_record *);
+  job->bytes = sizeof *e + e->names_bytes + scan_memory_bytes(&e->scans[0]) +
+               scan_memory_bytes(&e->scans[1]) + e->sorted_n * sizeof(struct store_record *);
   if (e->error != NULL)
     respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", e->error);
   else if (e->stage == CSV_IS_OVER)
@@ -292,8 +292,8 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 
 static void release(struct job *job) {
   struct csv_export *e = CONTAINER_OF(job, struct csv_export, job);
-  job_release_view(job->replica, scan_close(&e->scans[0]));
-  job_release_view(job->replica, scan_close(&e->scans[1]));
+  job_free_store_view(job->replica, scan_close(&e->scans[0]));
+  job_free_store_view(job->replica, scan_close(&e->scans[1]));
   free(e->sorted);
   for (size_t i = 0; i < e->columns_n; i++) bytes_close(&e->columns[i].name);
   bytes_close(&e->head);
@@ -311,7 +311,7 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
     write_head(x, s, x->response.out);
     return API_RESPONDED;
   }
-  if (!job_slot_acquire(x, &export_slots)) return API_RESPONDED;
+  if (!concurrency_acquire_or_reject(x, &export_slots)) return API_RESPONDED;
   struct csv_export *e = memory_zalloc(sizeof *e);
   write_head(x, s, &e->head);
   e->selection = s;

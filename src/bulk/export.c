@@ -23,7 +23,7 @@ enum {
   COLLECTION_UNITS = 3 * DOCUMENT_UNITS, /* cost of finding the next collection, and counting it */
 };
 
-const struct job_slot_kind export_slots = {32, "exports"};
+const struct concurrency_limit export_slots = {32, "exports"};
 
 /* ---- Whole collections ---- */
 
@@ -66,7 +66,7 @@ static const struct store_record *take_next(struct export *e) {
   if (e->run_n == 0) e->run_n = store_view_records(e->view, e->record, &e->run);
   while (e->run_n > 0) {
     const struct slice collection = store_record_collection(*e->run),
-                       from = grant_first_name_from(e->grant, collection);
+                       from = grant_seek_allowed_collection(e->grant, collection);
     if (from.at == NULL) return NULL;
     if (slice_equal(from, collection)) {
       e->run_n--;
@@ -146,11 +146,11 @@ static void append_token(struct export *e, struct bytes *out) {
 static bool count_some(struct export *e, size_t *budget) {
   struct store_record *const *records;
   while (*budget > 0) {
-    const struct slice from = grant_first_name_from(e->grant, slice_of(e->count_from));
+    const struct slice from = grant_seek_allowed_collection(e->grant, slice_of(e->count_from));
     if (from.at == NULL || store_view_records_after(e->view, from, (struct slice){0}, &records) == 0)
       return true;
     const struct slice collection = store_record_collection(records[0]);
-    if (grant_has_collection(e->grant, collection)) e->documents += store_view_count(e->view, collection);
+    if (grant_allows_collection(e->grant, collection)) e->documents += store_view_count(e->view, collection);
     /* '-' is the first character that names may have, so no name lies between this one and it with a '-'. */
     snprintf(e->count_from, sizeof e->count_from, "%.*s-", (int)collection.n, collection.at);
     budget_spend(budget, COLLECTION_UNITS + 2 * e->grant->collections.n);
@@ -197,7 +197,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 
 static void release(struct job *job) {
   struct export *e = CONTAINER_OF(job, struct export, job);
-  job_release_view(job->replica, e->view);
+  job_free_store_view(job->replica, e->view);
   grant_unref(e->grant);
   bytes_close(&e->indexes);
   free(e);
@@ -208,7 +208,7 @@ static const struct job_type export_type = {.step = step, .release = release};
 /* Writes the answer up to its body, and takes the view. NULL: the request is answered. */
 static struct export *begin(struct exchange *x, bool is_backup) {
   const struct response *a = &x->response;
-  if (!a->head_only && !job_slot_acquire(x, &export_slots)) return NULL;
+  if (!a->head_only && !concurrency_acquire_or_reject(x, &export_slots)) return NULL;
   response_begin(a, 200, CACHE_NO_STORE);
   if (!is_backup)
     http_response_header_u64(a->out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));
@@ -327,19 +327,19 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
     e->is_written = false;
   }
   response_write_chunk(&x->response, &text);
-  job->bytes = e->line.capacity + scan_bytes(&e->scan);
+  job->bytes = e->line.capacity + scan_memory_bytes(&e->scan);
   if (!e->is_over) return API_WORKING;
   return response_end_stream(&x->response);
 }
 
 static void selected_release(struct job *job) {
   struct selected_export *e = CONTAINER_OF(job, struct selected_export, job);
-  job_release_view(job->replica, scan_close(&e->scan));
+  job_free_store_view(job->replica, scan_close(&e->scan));
   bytes_close(&e->line);
   free(e);
 }
 
-enum api_action selection_export(struct exchange *x, const struct selection *s) {
+enum api_action export_selection_as_ndjson(struct exchange *x, const struct selection *s) {
   static const struct job_type type = {.step = selected_step, .release = selected_release};
   const struct response *a = &x->response;
   response_begin(a, 200, CACHE_NO_STORE);

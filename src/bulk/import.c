@@ -27,19 +27,19 @@
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
 
-static const struct job_slot_kind import_slots = {16, "imports"};
+static const struct concurrency_limit import_slots = {16, "imports"};
 
 /* ---- For imports and restores ---- */
 
-bool imports_begin(struct exchange *x, size_t line_bytes_max) {
-  if (!preconditions_reject_any(
+bool import_admit_request(struct exchange *x, size_t line_bytes_max) {
+  if (!preconditions_require_none(
           x,
           "Preconditions apply to a single document; leave If-Match and If-None-Match out of an import.") ||
-      !idempotency_reject_key(
+      !idempotency_require_no_key(
           x, "An import does not support Idempotency-Key, because it consists of many writes. "
              "Give the documents ids, so that repeating the import creates no duplicates."))
     return false;
-  if (!job_slot_acquire(x, &import_slots)) return false;
+  if (!concurrency_acquire_or_reject(x, &import_slots)) return false;
   /* The body is read to its end, so the next request can come behind it. */
   x->call->keep_alive = x->request->keep_alive;
   x->call->body_bytes_max = line_bytes_max + BODY_AHEAD_BYTES;
@@ -59,11 +59,12 @@ static struct import_line *add_line(struct import_batch *batch, uint64_t number)
   return line;
 }
 
-bool import_batch_put(struct exchange *x, struct import_batch *batch, uint64_t number,
-                      struct slice collection, const struct new_document *document, struct error *error) {
+bool import_batch_add_document(struct exchange *x, struct import_batch *batch, uint64_t number,
+                               struct slice collection, const struct new_document *document,
+                               struct error *error) {
   const struct command put = {
       .type = COMMAND_PUT, .collection = collection, .id = document->id, .body = document->text};
-  const uint64_t growth = batch->growth_bytes + write_added_bytes(x, &put);
+  const uint64_t growth = batch->growth_bytes + write_store_growth_bytes(x, &put);
   const struct store *store = replica_store(x->replica);
   struct store_index index;
   if (!write_has_space(x, growth)) {
@@ -112,7 +113,7 @@ bool import_batch_propose(struct exchange *x, struct job *job, const struct impo
   return job_try_propose(x, job, &all, batch->growth_bytes, error);
 }
 
-void import_batch_empty(struct import_batch *batch) {
+void import_batch_clear(struct import_batch *batch) {
   if (batch->text.capacity > 2 * IMPORT_BATCH_BYTES) bytes_close(&batch->text); /* after a long line */
   batch->text.n = batch->lines_n = batch->puts_n = 0;
   batch->growth_bytes = batch->cost = 0;
@@ -253,7 +254,7 @@ static void respond_batch(struct exchange *x, struct import *i, const struct sto
       append_failure(&text, line->number, import_line_id(batch, line), all);
     }
   }
-  import_batch_empty(&i->batch);
+  import_batch_clear(&i->batch);
   if (text.n > 0) begin_response(x, i);
   response_write_chunk(&x->response, &text);
 }
@@ -307,11 +308,12 @@ static void merge(struct exchange *x, struct import *i, size_t *budget) {
   }
   const enum json_patch_progress progress = patcher_step(&i->patcher, budget, &error);
   if (progress == JSON_PATCH_MORE) return;
-  bool is_put = progress == JSON_PATCH_DONE && patcher_result(&i->patcher, id, &document.storage, &error);
+  bool is_put =
+      progress == JSON_PATCH_DONE && patcher_copy_result(&i->patcher, id, &document.storage, &error);
   document.text = slice_of_bytes(&document.storage);
   if (i->lasts_ms == 0 && i->base != NULL && store_record_expires_ms(i->base) > 0)
     document.lasts_ms = COMMAND_LASTS_AS_BEFORE;
-  is_put = is_put && import_batch_put(x, &i->batch, i->number, collection, &document, &error);
+  is_put = is_put && import_batch_add_document(x, &i->batch, i->number, collection, &document, &error);
   if (is_put) {
     struct import_line *line = &i->batch.lines[i->batch.lines_n - 1];
     line->base_revision = i->base != NULL ? i->base->revision : 0;
@@ -329,11 +331,11 @@ static void merge(struct exchange *x, struct import *i, size_t *budget) {
  * `error` are the result of its check. */
 static void take_document(struct exchange *x, struct import *i, struct slice text, struct slice own_id,
                           const struct json_error *syntax) {
-  const struct slice json = body_text(text), collection = slice_of_bytes(&i->collection);
+  const struct slice json = body_without_bom(text), collection = slice_of_bytes(&i->collection);
   struct new_document document;
   struct error error;
   if (syntax->fault != JSON_FINE) {
-    body_syntax_error(syntax, &error);
+    body_describe_syntax_error(syntax, &error);
     error.offset += text.n - json.n; /* of the byte order mark */
     fail(i, (struct slice){0}, &error);
     return;
@@ -343,7 +345,7 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
   document.lasts_ms = i->lasts_ms;
   if (is_taken && i->merges && !document.has_generated_id)
     begin_merging(i, document.id, json_trim(json), 0);
-  else if (!is_taken || !import_batch_put(x, &i->batch, i->number, collection, &document, &error))
+  else if (!is_taken || !import_batch_add_document(x, &i->batch, i->number, collection, &document, &error))
     fail(i, document.id, &error);
   new_document_close(&document);
 }
@@ -351,11 +353,11 @@ static void take_document(struct exchange *x, struct import *i, struct slice tex
 /* Takes a line from the reader, which has found it. */
 static void take_line(struct exchange *x, struct import *i, enum import_found found, struct slice text,
                       size_t *budget) {
-  const struct slice json = body_text(text);
+  const struct slice json = body_without_bom(text);
   struct json_error syntax;
   struct error error;
   if (i->table == NULL) import_reader_take(&i->reader);
-  i->number = i->table != NULL ? import_table_take(i->table) : i->reader.number;
+  i->number = i->table != NULL ? import_table_consume_row(i->table) : i->reader.number;
   if (found == IMPORT_LONG && i->table != NULL) {
     error_set_too_large(&error, x->api);
     fail(i, (struct slice){0}, &error);
@@ -377,10 +379,10 @@ static void take_line(struct exchange *x, struct import *i, enum import_found fo
   } else if (text.n > BODY_SMALL_BYTES) {
     i->large.n = 0;
     bytes_append_slice(&i->large, text);
-    i->checker = body_checker_new(x->api, body_text(slice_of_bytes(&i->large)));
+    i->checker = body_checker_new(x->api, body_without_bom(slice_of_bytes(&i->large)));
   } else {
     budget_spend(budget, text.n);
-    const struct slice own_id = body_check(x->api, json, &syntax);
+    const struct slice own_id = body_validate_and_find_id(x->api, json, &syntax);
     take_document(x, i, text, own_id, &syntax);
   }
 }
@@ -429,7 +431,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
  * line, does not begin one. */
 static bool reject_backup(struct exchange *x, const struct import *i, struct slice text) {
   struct backup_line line;
-  const struct slice json = json_trim(body_text(text));
+  const struct slice json = json_trim(body_without_bom(text));
   if (json.n > BACKUP_FRAME_BYTES_MAX) return false;
   backup_line_read(json, x->api->secret, &line);
   if (line.kind != BACKUP_FIRST) return false;
@@ -498,7 +500,7 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
     }
     const size_t bytes_max = x->api->document_bytes_max;
     const enum import_found found = i->table != NULL
-                                        ? import_table_next(i->table, bytes_max, budget, &text)
+                                        ? import_table_peek_row(i->table, bytes_max, budget, &text)
                                         : import_reader_next(&i->reader, x->call, bytes_max, budget, &text);
     if (found == IMPORT_MORE) break;
     const bool is_text = found == IMPORT_DOCUMENT || found == IMPORT_LONG;
@@ -526,12 +528,12 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct import *i = CONTAINER_OF(job, struct import, job);
   enum api_action action;
-  if (i->table == NULL || import_table_prepare(x, i->table, budget, &action))
+  if (i->table == NULL || import_table_check_body(x, i->table, budget, &action))
     action = take_lines(x, i, budget);
   if (i->table == NULL) import_reader_make_room(&i->reader, x->call, action == API_NEEDS_BODY);
   job->bytes = i->batch.text.capacity + i->large.capacity + i->change.capacity + i->again.capacity +
                i->patcher.text_bytes;
-  if (i->table != NULL) job->bytes += import_table_bytes(i->table);
+  if (i->table != NULL) job->bytes += import_table_memory_bytes(i->table);
   return action;
 }
 
@@ -560,12 +562,12 @@ const struct parameter import_parameters[] = {
 enum api_action collection_import(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   struct error error;
-  if (parameter_ttl_ms(x) > 0 && !protocol_check(x, PROTOCOL_EXPIRY, &error))
+  if (parameter_ttl_ms(x) > 0 && !require_protocol_version(x, PROTOCOL_EXPIRY, &error))
     return respond_error(&x->response, &error);
   const bool is_table = content_type_is_one_of(x->request, API_TABLE_TYPE);
   struct import_table *table = is_table ? import_table_new(x) : NULL;
   if (is_table && table == NULL) return API_RESPONDED;
-  if (!imports_begin(x, is_table ? API_TABLE_BYTES_MAX : x->api->document_bytes_max)) {
+  if (!import_admit_request(x, is_table ? API_TABLE_BYTES_MAX : x->api->document_bytes_max)) {
     import_table_free(table);
     return API_RESPONDED;
   }

@@ -14,7 +14,7 @@ enum {
 
 /* Admits an import or restore, and prepares to stream its body. Returns false after an error response if the
  * request has preconditions or an Idempotency-Key, or too many imports are running. */
-bool imports_begin(struct exchange *, size_t line_bytes_max);
+bool import_admit_request(struct exchange *, size_t line_bytes_max);
 
 /* One input line of a batch. From offset `at`, batch->text holds its collection, id and document, and for a
  * merge also the original line. For a line that was rejected, it holds only the error result. */
@@ -52,12 +52,12 @@ static inline struct slice import_line_id(const struct import_batch *batch, cons
 
 bool import_batch_is_full(const struct import_batch *, size_t line_bytes);
 /* Adds the document from input line `number`. Returns false and sets *error if the store has no room. */
-bool import_batch_put(struct exchange *, struct import_batch *, uint64_t number, struct slice collection,
-                      const struct new_document *, struct error *error);
+bool import_batch_add_document(struct exchange *, struct import_batch *, uint64_t number,
+                               struct slice collection, const struct new_document *, struct error *error);
 /* Proposes the batch as one log entry; `job` gets the result. On failure, sets *error and returns false. */
 bool import_batch_propose(struct exchange *, struct job *, const struct import_batch *, bool replaces,
                           struct error *error);
-void import_batch_empty(struct import_batch *);
+void import_batch_clear(struct import_batch *);
 
 /* ---- CSV imports: import_table.c ----
  *
@@ -71,14 +71,15 @@ struct import_table;
 struct import_table *import_table_new(struct exchange *);
 void import_table_free(struct import_table *); /* accepts NULL */
 /* Returns the bytes that the CSV reader has allocated, not counting the request body. */
-size_t import_table_bytes(const struct import_table *);
+size_t import_table_memory_bytes(const struct import_table *);
 
 /* Receives and checks the CSV body in steps. Returns true once its rows can be stored; else sets *action. */
-bool import_table_prepare(struct exchange *, struct import_table *, size_t *budget, enum api_action *action);
+bool import_table_check_body(struct exchange *, struct import_table *, size_t *budget,
+                             enum api_action *action);
 /* Converts the next row to JSON, like import_reader_next(). *text is valid until the next row is read. */
-enum import_found import_table_next(struct import_table *, size_t bytes_max, size_t *budget,
-                                    struct slice *text);
-/* Consumes the row that import_table_next() returned, and returns its line number. */
-uint64_t import_table_take(struct import_table *);
+enum import_found import_table_peek_row(struct import_table *, size_t bytes_max, size_t *budget,
+                                        struct slice *text);
+/* Consumes the row that import_table_peek_row() returned, and returns its line number. */
+uint64_t import_table_consume_row(struct import_table *);
 
 #endif

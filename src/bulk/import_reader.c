@@ -36,7 +36,7 @@ static bool is_white(char c) {
  * may go over several lines. Returns PART or UTF_16, or MORE to go on: a blank line may come first, which is
  * taken as a line, and the form stays open. */
 static enum import_found find_form(struct import_reader *r, const struct api_call *call, size_t bytes_max) {
-  const struct slice rest = rest_of(r, call), text = body_text(rest);
+  const struct slice rest = rest_of(r, call), text = body_without_bom(rest);
   const bool is_all = call->body_ended || rest.n > bytes_max;
   size_t i = 0;
   /* So little may still become a byte order mark. */

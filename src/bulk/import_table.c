@@ -58,7 +58,7 @@ static void reject_size(const struct response *a) {
   respond_error(a, &error);
 }
 
-bool csv_import_precheck(struct exchange *x) {
+bool csv_import_validate_request(struct exchange *x) {
   const struct api_member *leader = x->view->leader;
   uint64_t bytes;
   if (parameter_is_given(x, "rows") && !parameter_equals(x, "dry_run", "true"))
@@ -133,7 +133,7 @@ void import_table_free(struct import_table *t) {
   free(t);
 }
 
-size_t import_table_bytes(const struct import_table *t) {
+size_t import_table_memory_bytes(const struct import_table *t) {
   return t->values.capacity + csv_bytes(&t->csv) + t->document.capacity;
 }
 
@@ -226,8 +226,8 @@ static void append_report(const struct csv *csv, struct bytes *out) {
 
 /* ---- Rows ---- */
 
-enum import_found import_table_next(struct import_table *t, size_t bytes_max, size_t *budget,
-                                    struct slice *text) {
+enum import_found import_table_peek_row(struct import_table *t, size_t bytes_max, size_t *budget,
+                                        struct slice *text) {
   const enum csv_step step = t->document.n > 0 ? CSV_DOCUMENT : csv_next(&t->csv, &t->document, budget);
   *text = (struct slice){0};
   if (step != CSV_DOCUMENT) return step == CSV_END ? IMPORT_END : IMPORT_MORE;
@@ -235,7 +235,7 @@ enum import_found import_table_next(struct import_table *t, size_t bytes_max, si
   return text->n > bytes_max ? IMPORT_LONG : IMPORT_DOCUMENT;
 }
 
-uint64_t import_table_take(struct import_table *t) {
+uint64_t import_table_consume_row(struct import_table *t) {
   t->document.n = 0;
   return t->csv.row.line;
 }
@@ -253,11 +253,11 @@ static enum api_action show(struct exchange *x, struct import_table *t, size_t *
   }
   while (t->rows_left > 0 && *budget > 0 && text.n < API_STREAM_BYTES) {
     struct slice document;
-    found = import_table_next(t, SIZE_MAX, budget, &document);
+    found = import_table_peek_row(t, SIZE_MAX, budget, &document);
     if (found != IMPORT_DOCUMENT) break;
     t->rows_left--;
     bytes_append_string(&text, "{\"line\":");
-    bytes_append_u64(&text, import_table_take(t));
+    bytes_append_u64(&text, import_table_consume_row(t));
     field_cells(&text, &t->csv, csv_append_row);
     field_name(&text, "document");
     bytes_append_slice(&text, document);
@@ -269,8 +269,8 @@ static enum api_action show(struct exchange *x, struct import_table *t, size_t *
   return response_end_stream(&x->response);
 }
 
-bool import_table_prepare(struct exchange *x, struct import_table *t, size_t *budget,
-                          enum api_action *action) {
+bool import_table_check_body(struct exchange *x, struct import_table *t, size_t *budget,
+                             enum api_action *action) {
   struct api_call *call = x->call;
   *action = API_RESPONDED;
   if (t->state == TABLE_STORING) return true;

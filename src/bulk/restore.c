@@ -218,7 +218,8 @@ static bool reject(struct error *error, const char *detail) {
 
 /* The client may store tokens, and all members of the cluster know them. */
 static bool takes_tokens(const struct exchange *x, struct error *error) {
-  return access_check(x, NEED_MANAGE, (struct slice){0}, error) && protocol_check(x, PROTOCOL_TOKENS, error);
+  return access_check(x, NEED_MANAGE, (struct slice){0}, error) &&
+         require_protocol_version(x, PROTOCOL_TOKENS, error);
 }
 
 /* The cluster's token is newer than the backup's, or a renewal that was under way then has ended since. */
@@ -308,7 +309,7 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
                                     .collection = slice_of_bytes(&next->collection),
                                     .id = slice_of_bytes(&next->member)};
     if (!leader_can_write(x->view, &error) ||
-        !index_may_be_declared(x, command.collection, command.id, &error) ||
+        !index_admit_declaration(x, command.collection, command.id, &error) ||
         !job_try_propose(x, &r->job, &command, 0, &error))
       return stop(x, r, 0, &error);
     r->awaited = AWAITS_INDEX;
@@ -354,7 +355,8 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
                      "This backup was made by a newer version of Coracle (its format is %" PRIu64
                      ", and this node supports formats up to %d); upgrade the nodes, then restore it.",
                      line->version, BACKUP_VERSION);
-  if (line->version >= BACKUP_VERSION_EXPIRY && !protocol_check(x, PROTOCOL_EXPIRY, error)) return false;
+  if (line->version >= BACKUP_VERSION_EXPIRY && !require_protocol_version(x, PROTOCOL_EXPIRY, error))
+    return false;
   r->has_begun = true;
   r->promised = line->documents;
   return true;
@@ -367,7 +369,7 @@ static bool open_document(const struct exchange *x, struct restore *r, const str
     return error_set(error, PROBLEM_INVALID_COLLECTION, "%s", invalid_collection_detail);
   if (!access_check(x, NEED_WRITE, line->collection, error)) return false;
   r->document.lasts_ms = 0;
-  if (line->expires_in.n > 0 && !expiry_parse(line->expires_in, &r->document.lasts_ms))
+  if (line->expires_in.n > 0 && !parse_ttl_seconds(line->expires_in, &r->document.lasts_ms))
     return reject(error, "\"expires_in\" must be " EXPIRES_IN_ALLOWED ".");
   r->document.is_open = true;
   r->document.is_string = line->kind == BACKUP_TEXT;
@@ -396,7 +398,7 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
         error,
         "Invalid index in the backup: \"index\" must be the path to a field, such as \"address.city\".");
   bytes_append_slice(&index->collection, line->collection);
-  return index_may_be_declared(x, line->collection, slice_of_bytes(&index->member), error);
+  return index_admit_declaration(x, line->collection, slice_of_bytes(&index->member), error);
 }
 
 /* Decodes the parts of the line, and tells whether a node can have made them. */
@@ -405,7 +407,7 @@ static bool read_token(const struct backup_line *line, struct restored_token *to
   struct slice pattern;
   size_t n = 0, patterns_n = 0;
   if (json_type(line->name) != JSON_STRING || json_type(line->value) != JSON_STRING) return false;
-  if (line->expires_in.n > 0 && !expiry_parse(line->expires_in, &token->lasts_ms)) return false;
+  if (line->expires_in.n > 0 && !parse_ttl_seconds(line->expires_in, &token->lasts_ms)) return false;
   json_decode(line->name, &token->name);
   json_decode(line->value, &text);
   bool is_valid =
@@ -454,7 +456,7 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
     return error_set(error, PROBLEM_TOKEN_EXISTS,
                      "The cluster would have more than %d tokens; remove unused tokens first.", GRANTS_MAX);
   for (size_t i = 0; i < grant.tokens_n; i++) {
-    const struct grant *other = grants_find(grants, grant.tokens[i]);
+    const struct grant *other = grants_find_by_token_hash(grants, grant.tokens[i]);
     if (other != NULL && !slice_is(name, other->name))
       return error_set(error, PROBLEM_TOKEN_EXISTS,
                        "The backup's token %.*s already exists in this cluster under the name %s; remove "
@@ -505,7 +507,7 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
   bool is_fine = false;
   if (!is_long) {
     budget_spend(budget, text.n);
-    own_id = body_check(x->api, text, &syntax);
+    own_id = body_validate_and_find_id(x->api, text, &syntax);
   } else {
     if (r->document.checker == NULL) r->document.checker = body_checker_new(x->api, text);
     if (json_checker_go_on(r->document.checker, budget, &syntax) == JSON_CHECK_MORE) return true;
@@ -514,7 +516,7 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
     r->document.checker = NULL;
   }
   if (syntax.fault != JSON_FINE) {
-    body_syntax_error(&syntax, error);
+    body_describe_syntax_error(&syntax, error);
     error->offset += r->document.text_at;
     error->has_offset = error->has_offset && r->document.text_at > 0;
   } else if (r->document.is_string && json_type(json) != JSON_STRING) {
@@ -533,8 +535,8 @@ static bool continue_document(struct exchange *x, struct restore *r, size_t *bud
     if (is_long) x->call->units += text.n / DECODED_PER_UNIT;
     is_fine = new_document_prepare(x, json, own_id, collection, (struct slice){0}, &document, error);
     document.lasts_ms = r->document.lasts_ms;
-    is_fine = is_fine &&
-              import_batch_put(x, &r->batches[r->filled], r->reader.number, collection, &document, error);
+    is_fine = is_fine && import_batch_add_document(x, &r->batches[r->filled], r->reader.number, collection,
+                                                   &document, error);
     new_document_close(&document);
   }
   r->document.is_open = false;
@@ -583,7 +585,7 @@ static uint64_t take_batch(struct restore *r, const struct store_result *result)
     r->replaced += outcome == STORE_REPLACED;
     if (outcome == STORE_EXISTS && line == 0) line = r->batches[at].lines[i].number;
   }
-  import_batch_empty(&r->batches[at]);
+  import_batch_clear(&r->batches[at]);
   r->is_proposed[at] = false;
   return line;
 }
@@ -596,7 +598,7 @@ static enum api_action look(struct exchange *x, struct restore *r, enum replica_
   uint64_t count;
   if (verdict != REPLICA_READABLE) {
     x->call->keep_alive = x->response.keep_alive = false;
-    return job_reject_read(x, verdict);
+    return job_respond_read_failed(x, verdict);
   }
   r->has_looked = true;
   if (r->replaces ||
@@ -674,7 +676,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (!is_last) return API_WAITING;
   if (r->attempts++ < BUSY_ATTEMPTS) {
     r->awaited = AWAITS_ROOM;
-    return job_wait(x, &r->job, BUSY_MS);
+    return job_await_next_entry(x, &r->job, BUSY_MS);
   }
   error_set(&error, PROBLEM_BUSY,
             "Too many writes are waiting to be committed, and the cluster is making no progress.");
@@ -726,7 +728,7 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
       budget_spend(budget, IMPORT_LINE_UNITS);
       r->is_unended = r->reader.bytes == r->reader.text_bytes;
       import_reader_take(&r->reader);
-      text = body_text(text);
+      text = body_without_bom(text);
       is_fine = json_trim(text).n == 0 || take_line(x, r, text, &error);
     }
     /* A line that was cut off is no mistake of its own: finish() says what is missing. */
@@ -740,7 +742,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   struct restore *r = CONTAINER_OF(job, struct restore, job);
   if (!r->has_looked) {
     r->awaited = AWAITS_LOOK;
-    return job_await_read(x, job);
+    return job_await_linearizable_read(x, job);
   }
   const enum api_action action = take_lines(x, r, budget);
   import_reader_make_room(&r->reader, x->call, action == API_NEEDS_BODY);
@@ -776,7 +778,7 @@ const struct parameter restore_parameters[] = {
 
 enum api_action backup_post(struct exchange *x) {
   static const struct job_type type = {step, result, release};
-  if (!imports_begin(x, line_bytes_max(x->api))) return API_RESPONDED;
+  if (!import_admit_request(x, line_bytes_max(x->api))) return API_RESPONDED;
   struct restore *r = memory_zalloc(sizeof *r);
   r->replaces = parameter_equals(x, "existing", "replace");
   r->skips_tokens = parameter_equals(x, "tokens", "false");

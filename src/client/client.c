@@ -17,7 +17,7 @@ enum {
 
 static const char CLUSTER_PATH[] = "/v1/cluster";
 
-const char *client_validate_node(const void *field) {
+const char *client_validate_node_option(const void *field) {
   char node[HTTP_NODE_MAX];
   return http_node_read(*(const char *const *)field, node)
              ? NULL
@@ -36,13 +36,13 @@ void client_close(struct client *client) {
   http_client_reply_close(&client->reply);
 }
 
-int client_run(const struct option_command *command, int argc, char **argv, void *options,
-               bool (*run)(struct client *, const void *options)) {
+int client_run_subcommand(const struct option_command *command, int argc, char **argv, void *options,
+                          bool (*run)(struct client *, const void *options)) {
   struct client client;
   const int status = options_read(command, argc, argv, options);
   if (status != OPTIONS_GO_ON) return status;
   client_open(&client, command->name, options);
-  const bool is_done = run(&client, options) && client_flush(&client);
+  const bool is_done = run(&client, options) && client_flush_stdout(&client);
   if (!is_done) client_print_error(&client);
   client_close(&client);
   return is_done ? 0 : 1;
@@ -72,7 +72,7 @@ bool client_fail_on_file(struct client *client, const char *name, const char *te
   return false;
 }
 
-bool client_fail_too_old(struct client *client, const char *feature) {
+bool client_fail_node_too_old(struct client *client, const char *feature) {
   return client_fail(client, "the node at %s runs a version that is too old for %s", client->current,
                      feature);
 }
@@ -220,7 +220,7 @@ static bool send_request(struct client *client, const char *method, const char *
   if (reply->status == 0) return client_fail(client, "%s", reply->error);
   if (reply->status / 100 == 2) return true;
 
-  if (reply_has_error_code(reply, "not_found")) return client_fail_too_old(client, "this command");
+  if (reply_has_error_code(reply, "not_found")) return client_fail_node_too_old(client, "this command");
   char *text = reply_error_message(client->current, reply, &client->credentials);
   client_fail(client, "%s", text);
   free(text);
@@ -231,8 +231,8 @@ bool client_request(struct client *client, const char *method, const char *path,
   return send_request(client, method, path, json, NULL);
 }
 
-bool client_stream(struct client *client, const char *method, const char *path,
-                   const struct http_client_stream *stream) {
+bool client_request_streamed(struct client *client, const char *method, const char *path,
+                             const struct http_client_stream *stream) {
   return send_request(client, method, path, NULL, stream);
 }
 
@@ -318,7 +318,7 @@ void client_print_json(struct slice body) {
   fputs("\n", stdout);
 }
 
-bool client_flush(struct client *client) {
+bool client_flush_stdout(struct client *client) {
   if (fflush(stdout) == 0 && !ferror(stdout)) return true;
   return client_fail(client, "cannot write to standard output: %s", strerror(errno));
 }

@@ -4,7 +4,7 @@
  *     static bool run(struct client *client, const void *options) {
  *       return client_request(client, "PUT", path, json);
  *     }
- *     return client_run(&command, argc, argv, &options, run);
+ *     return client_run_subcommand(&command, argc, argv, &options, run);
  *
  * The first request goes to the node that the user names. Later requests go to the leader, once it is known
  * and reachable from this host. A function that returns false has left a message in client->error. */
@@ -33,7 +33,7 @@ struct client_options {
       .max = HTTP_NODE_MAX - 1,                                                                              \
       .allowed = "a name or an IP address, and a port, such as 127.0.0.1:8001, [::1]:8001 or "               \
                  "https://a.example:8001",                                                                   \
-      .refuse = client_validate_node,                                                                        \
+      .refuse = client_validate_node_option,                                                                 \
       .help = "The HTTP address of any node of the cluster. Prefix it with https:// to use TLS.",            \
   },                                                                                                         \
       CLIENT_OPTION_CA(type, client.ca),                                                                     \
@@ -59,7 +59,7 @@ struct client_options {
   }
 
 /* Returns NULL if the value of --node is valid, or else an error message. */
-const char *client_validate_node(const void *field);
+const char *client_validate_node_option(const void *field);
 
 struct client {
   const char *command;             /* the subcommand's name, which prefixes error messages */
@@ -74,8 +74,8 @@ struct client {
 
 /* Parses the command line into `options`, which must begin with a struct client_options, and calls `run` with
  * an open client. Prints client->error if `run` fails. Returns the exit status. */
-int client_run(const struct option_command *, int argc, char **argv, void *options,
-               bool (*run)(struct client *, const void *options));
+int client_run_subcommand(const struct option_command *, int argc, char **argv, void *options,
+                          bool (*run)(struct client *, const void *options));
 
 /* Initialises the client. The strings in the options must outlive it. */
 void client_open(struct client *, const char *command, const struct client_options *);
@@ -87,7 +87,8 @@ void client_close(struct client *);
  * for a 2xx status. The response is in client->reply. */
 bool client_request(struct client *, const char *method, const char *path, const char *json);
 /* Like client_request(), but streams the bodies, which may be too large for memory. */
-bool client_stream(struct client *, const char *method, const char *path, const struct http_client_stream *);
+bool client_request_streamed(struct client *, const char *method, const char *path,
+                             const struct http_client_stream *);
 /* Like client_request(), but parses the response into *view. The caller closes it, even after an error. */
 bool client_request_cluster_view(struct client *, const char *method, const char *path, const char *json,
                                  struct cluster_view *);
@@ -113,7 +114,7 @@ __attribute__((format(printf, 2, 3))) bool client_fail(struct client *, const ch
 /* Like client_fail(), with the message "NAME TEXT: strerror(error)". An `error` of 0 is left out. */
 bool client_fail_on_file(struct client *, const char *name, const char *text, int error);
 /* Like client_fail(), with a message that the node is too old to support `feature`. */
-bool client_fail_too_old(struct client *, const char *feature);
+bool client_fail_node_too_old(struct client *, const char *feature);
 /* Prints client->error, if there is one, to standard error and clears it. */
 void client_print_error(struct client *);
 
@@ -126,6 +127,6 @@ void client_print(const struct bytes *text);
 /* Prints a JSON response as one line of ASCII, which is safe on a terminal. */
 void client_print_json(struct slice body);
 /* Flushes standard output. Fails if any earlier output could not be written. */
-bool client_flush(struct client *);
+bool client_flush_stdout(struct client *);
 
 #endif

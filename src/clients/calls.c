@@ -62,9 +62,9 @@ static void timing_end(struct clients *c, struct call *call) {
   const uint64_t end_us = call->due_us != 0 && !has_scanned ? call->due_us : timing_now_us(c);
   const uint64_t took_us = call->read_us != 0 ? end_us - call->read_us : 0; /* 0: it was malformed */
   const char *method, *pattern;
-  api_requests_count(c->numbers.requests, &call->api, call->status, took_us);
+  api_record_response_metrics(c->numbers.requests, &call->api, call->status, took_us);
   if (took_us < SLOW_MS * 1000 || took_us < slow_ms(c) * 1000) return;
-  if (!api_call_is_short(&call->api) || call->body_streams) return;
+  if (!api_call_should_be_fast(&call->api) || call->body_streams) return;
   log_slow_rest(c);
   if (c->slow_told == 0) c->slow_until_ms = c->outbox->now_ms + SLOW_SPAN_MS;
   if (c->slow_told == TOLD_MAX) {
@@ -74,7 +74,7 @@ static void timing_end(struct clients *c, struct call *call) {
   c->slow_told++;
 
   const uint64_t waited_us = call->begun_us - call->read_us;
-  const struct api_progress *progress = c->view->report.progress;
+  const struct api_raft_log_stats *progress = c->view->report.progress;
   struct bytes why = {0};
   if (waited_us > took_us / 2) {
     bytes_printf(&why, ": it waited %" PRIu64 " ms for %s", waited_us / 1000,
@@ -410,7 +410,7 @@ void calls_release(struct clients *c, struct client *client) {
     const bool is_done = call->state == CALL_IS_DONE;
     /* The answer of a second leader need not hold for the first attempt. */
     if (is_done && call->in_doubt && !call->begun && call->request != NULL && call->answer.n > 0 &&
-        !api_forward_is_final(&call->api, slice_of_bytes(&call->answer))) {
+        !api_forward_outcome_is_known(&call->api, slice_of_bytes(&call->answer))) {
       call->answer.n = 0;
       forward_fail(c, call);
     }

@@ -75,7 +75,7 @@ struct clients_numbers {
   size_t followers;              /* open ones of followers, which pass writes on */
   size_t bytes, bytes_max;       /* of memory that clients hold, and its bound */
   size_t turn_units;             /* taken by requests in this turn, or in the last one when it is over */
-  struct api_requests *requests; /* for GET /metrics */
+  struct api_request_counters *requests; /* for GET /metrics */
 };
 const struct clients_numbers *clients_numbers(const struct clients *); /* live */
 

@@ -138,7 +138,7 @@ bool slots_admit(struct clients *c, struct client *client) {
     slots_take(c, client);
     return true;
   }
-  const enum api_class kind = api_classify(c->api, client->request);
+  const enum api_class kind = api_classify_request(c->api, client->request);
   if (kind == API_CLASS_MEMBER) return true;
   if (kind == API_CLASS_STATUS) {
     client->request->keep_alive = false;

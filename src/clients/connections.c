@@ -26,7 +26,7 @@ struct clients *clients_new(const struct clients_options *options) {
   c->numbers.bytes_max = CLIENTS_BYTES_DEFAULT;
   c->document_bytes_max = options->document_bytes_max;
   c->give_up_ms = c->again_ms = UINT64_MAX;
-  c->numbers.requests = api_requests_new(c->api);
+  c->numbers.requests = api_request_counters_new(c->api);
   return c;
 }
 
@@ -243,7 +243,7 @@ static void take_request(struct clients *c, struct client *client) {
     client->last_request = false;
     calls_release(c, client);
     client->upgraded = true;
-    client->stream->peer_level = protocol_parse(http_request_header(request, HTTP_CORACLE_LEVEL));
+    client->stream->peer_level = protocol_version_parse(http_request_header(request, HTTP_CORACLE_LEVEL));
     client->stream->has_tokens = http_request_header(request, HTTP_CORACLE_HAS_TOKENS).at != NULL;
     client->stream->is_for_writes = slice_is(http_request_header(request, HTTP_UPGRADE), WRITES_PROTOCOL);
     unlink_if_linked(&client->put_off);

@@ -110,7 +110,7 @@ bool forward_submit(struct clients *c, struct call *call, const struct http_requ
   if (f == NULL || f->calls.n >= FORWARDED_MAX) return false;
   struct bytes *out = &f->stream->out;
   const size_t before = out->n;
-  api_forward_request(c->api, c->view, &call->api, request, out);
+  api_write_forwarded_request(c->api, c->view, &call->api, request, out);
   const struct slice head = {(const char *)out->data + before, out->n - before - request->body.n};
   if (f->stream->peer_level < PROTOCOL_LONG_FORWARDED_HEADS && !fits_older_leader(head)) {
     static const struct http_error error = {431, "headers_too_large",
@@ -139,7 +139,7 @@ bool forward_submit(struct clients *c, struct call *call, const struct http_requ
 }
 
 void forward_fail(struct clients *c, struct call *call) {
-  api_forward_failed(c->api, c->view, &call->api, call->in_doubt, &call->answer);
+  api_respond_forward_failed(c->api, c->view, &call->api, call->in_doubt, &call->answer);
 }
 
 void forward_receive(struct clients *c, struct node_stream *stream, const uint8_t *data, size_t n) {
@@ -171,8 +171,8 @@ void forward_receive(struct clients *c, struct node_stream *stream, const uint8_
     const bool is_refused =
         api_forward_can_retry(response.status, slice_of_bytes(&response.body), call->in_doubt);
     if (!is_refused || !resend_later(c, call)) {
-      api_forward_response(c->api, &call->api, response.status, slice_of_bytes(&response.head),
-                           slice_of_bytes(&response.body), &call->answer);
+      api_relay_leader_response(c->api, &call->api, response.status, slice_of_bytes(&response.head),
+                                slice_of_bytes(&response.body), &call->answer);
       call_complete(c, call);
     }
     const bool keep_alive = response.keep_alive;
@@ -246,7 +246,7 @@ bool relay_begin(struct clients *c, struct call *call, const struct http_request
   list_append(&c->relays, &f->relay);
   c->relays_n++;
   f->import = call;
-  api_forward_request(c->api, c->view, &call->api, head, &f->stream->out);
+  api_write_forwarded_request(c->api, c->view, &call->api, head, &f->stream->out);
   call->relay = f;
   call->state = CALL_WAITS;
   call->api.streams = true;
@@ -292,7 +292,8 @@ void relay_take(struct clients *c, struct forward *f) {
                                       &response, &piece)) {
     case HTTP_RESPONSE_HEAD:
       if (!response.keep_alive) call->api.keep_alive = false;
-      api_forward_stream(c->api, &call->api, response.status, slice_of_bytes(&response.head), &call->answer);
+      api_relay_leader_stream_head(c->api, &call->api, response.status, slice_of_bytes(&response.head),
+                                   &call->answer);
       http_response_close(&response);
       break;
     case HTTP_RESPONSE_PIECE:
@@ -304,8 +305,8 @@ void relay_take(struct clients *c, struct forward *f) {
     case HTTP_RESPONSE_WHOLE:
       /* A leader that answers before it has all of the body reads no more of it. */
       if (!response.keep_alive || !call->api.body_ended) call->api.keep_alive = false;
-      api_forward_response(c->api, &call->api, response.status, slice_of_bytes(&response.head),
-                           slice_of_bytes(&response.body), &call->answer);
+      api_relay_leader_response(c->api, &call->api, response.status, slice_of_bytes(&response.head),
+                                slice_of_bytes(&response.body), &call->answer);
       http_response_close(&response);
       relay_end(c, call);
       call_complete(c, call);
@@ -488,7 +489,7 @@ bool clients_wait_for_leader(const struct clients *c) {
 }
 
 uint64_t clients_wakeup_ms(const struct clients *c) {
-  uint64_t at_ms = api_wakeup_ms(c->api);
+  uint64_t at_ms = api_next_watcher_poll_ms(c->api);
   if (tokenless_due_ms(c) < at_ms) at_ms = tokenless_due_ms(c);
   if (!list_is_empty(&c->leaderless) && c->give_up_ms < at_ms) at_ms = c->give_up_ms;
   if (!list_is_empty(&c->unsent) && c->again_ms < at_ms) at_ms = c->again_ms;

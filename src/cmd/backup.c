@@ -324,7 +324,7 @@ static bool ask(struct client *client, struct sink *sink) {
       .context = sink, .accept = "application/x-ndjson", .write = write_piece};
 
   client->credentials.is_needed = true; /* without them the node may send only what anyone may read */
-  return client_stream(client, "GET", sink->path, &stream);
+  return client_request_streamed(client, "GET", sink->path, &stream);
 }
 
 static bool fetch(struct client *client, struct sink *sink) {
@@ -339,9 +339,9 @@ static bool fetch(struct client *client, struct sink *sink) {
   }
   progress_end(&sink->progress);
   if (sink->error != 0) return client_fail(client, "cannot write the backup: %s", strerror(sink->error));
-  if (client->reply.status == 406) return client_fail_too_old(client, "this command");
+  if (client->reply.status == 406) return client_fail_node_too_old(client, "this command");
   if (client->reply.status == 400) /* the one parameter that there can be */
-    return client_fail_too_old(client, "--tokens; leave it out");
+    return client_fail_node_too_old(client, "--tokens; leave it out");
   if (is_answered && !sink->text.is_whole)
     return client_fail(client, "the backup from %s is incomplete; try again", client->current);
   return is_answered;
@@ -383,5 +383,5 @@ static bool save(struct client *client, const void *values) {
 }
 
 int backup_command(int argc, char **argv) {
-  return client_run(&COMMAND, argc, argv, &(struct backup_options){0}, save);
+  return client_run_subcommand(&COMMAND, argc, argv, &(struct backup_options){0}, save);
 }

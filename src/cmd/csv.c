@@ -14,7 +14,7 @@ struct csv_command_options {
   const char *file;
 };
 
-static int print_error(const char *file, const char *message) {
+static int print_file_error(const char *file, const char *message) {
   struct bytes name = {0};
   options_show(strcmp(file, "-") == 0 ? "standard input" : file, &name);
   fprintf(stderr, "coracle csv: %s: %s\n", bytes_text(&name), message);
@@ -23,7 +23,7 @@ static int print_error(const char *file, const char *message) {
 }
 
 /* Appends the whole file to `out`; "-" is standard input. Returns false and sets errno on failure. */
-static bool read_all(const char *path, struct bytes *out) {
+static bool read_whole_file(const char *path, struct bytes *out) {
   FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rb");
   size_t n;
   if (file == NULL) return false;
@@ -61,17 +61,17 @@ int csv_command(int argc, char **argv) {
   int status = options_read(&command, argc, argv, &values);
   if (status != OPTIONS_GO_ON) return status;
   if (strcmp(values.file, "-") == 0 && isatty(STDIN_FILENO))
-    return print_error(values.file,
-                       "a terminal is not accepted as input; give a file name, or pipe a file in");
-  if (!read_all(values.file, &file)) {
-    status = print_error(values.file, strerror(errno));
+    return print_file_error(values.file,
+                            "a terminal is not accepted as input; give a file name, or pipe a file in");
+  if (!read_whole_file(values.file, &file)) {
+    status = print_file_error(values.file, strerror(errno));
     bytes_close(&file);
     return status;
   }
   const bool is_parsed = csv_read(&csv, slice_of_bytes(&file), &values.csv);
   (is_parsed ? csv_describe : csv_explain)(&csv, &description);
   if (!is_parsed) {
-    status = print_error(values.file, bytes_text(&description));
+    status = print_file_error(values.file, bytes_text(&description));
     goto done;
   }
 

@@ -114,7 +114,7 @@ static void print_identity(const struct directory_report *report, FILE *out) {
             "generation    %" PRIu64 " (grows when the node creates, joins or recovers a cluster)\n"
             "start number  %" PRIu64 " (grows with every start of the node)\n"
             "term          %" PRIu64,
-            meta->stamp.id, cluster_id_is_none(id) ? "none" : cluster_id_text(id, cluster),
+            meta->stamp.id, cluster_id_is_none(id) ? "none" : cluster_id_to_hex(id, cluster),
             meta->stamp.generation, meta->start, meta->term);
     if (meta->voted_for != 0)
       fprintf(out, ", voted for %016" PRIx64 "\n", meta->voted_for);
@@ -605,9 +605,9 @@ static void inspect_log(const struct inspection *inspection, FILE *out) {
   }
 }
 
-enum inspect_status inspect_files(const struct files *files, const struct inspect_options *options,
-                                  bool in_use, const uint8_t key[STORE_HASH_KEY_BYTES], FILE *out,
-                                  FILE *err) {
+enum inspect_status inspect_data_directory(const struct files *files, const struct inspect_options *options,
+                                           bool in_use, const uint8_t key[STORE_HASH_KEY_BYTES], FILE *out,
+                                           FILE *err) {
   struct directory_report *report;
   struct disk_fault fault;
   if (directory_scan(files, key, &report, &fault) != 0) {
@@ -654,7 +654,7 @@ static enum inspect_status inspect(const struct inspect_options *options) {
     fprintf(stderr, "coracle inspect: cannot open %s: %s\n", options->path, strerror(-error));
     return INSPECT_FAILED;
   }
-  const enum inspect_status status = inspect_files(&files, options, in_use, key, stdout, stderr);
+  const enum inspect_status status = inspect_data_directory(&files, options, in_use, key, stdout, stderr);
   files_close(&files);
   if (!in_use && data_dir_look(options->path, &is_now_in_use, message, sizeof message) == 0 && is_now_in_use)
     fputs("coracle inspect: a process started using the directory during the inspection; run the command "

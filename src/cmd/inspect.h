@@ -18,7 +18,7 @@ enum inspect_status { INSPECT_SOUND = 0, INSPECT_DAMAGED = 1, INSPECT_FAILED = 2
 
 /* Inspects an open data directory, and prints the report to `out` and errors to `err`. `in_use` says that a
  * node is running on it. `key` is a random seed for the in-memory store's hash function. */
-enum inspect_status inspect_files(const struct files *, const struct inspect_options *, bool in_use,
-                                  const uint8_t key[STORE_HASH_KEY_BYTES], FILE *out, FILE *err);
+enum inspect_status inspect_data_directory(const struct files *, const struct inspect_options *, bool in_use,
+                                           const uint8_t key[STORE_HASH_KEY_BYTES], FILE *out, FILE *err);
 
 #endif

@@ -19,8 +19,8 @@ struct lead_options {
 };
 
 /* Sets *next to the member called `name`, if not NULL. Fails if leadership cannot be transferred to it. */
-static bool find_next_leader(struct client *client, const struct cluster_view *view, const char *name,
-                             const struct cluster_member **next) {
+static bool resolve_transfer_target(struct client *client, const struct cluster_view *view, const char *name,
+                                    const struct cluster_member **next) {
   if (view->leader[0] == '\0')
     return client_fail(
         client, "the cluster has no leader, so leadership cannot be transferred; see 'coracle status'");
@@ -98,7 +98,7 @@ static bool transfer_leadership(struct client *client, const void *values) {
   const struct cluster_member *next = NULL;
   struct cluster_view before, after = {0};
   bool is_done =
-      client_find_leader(client, &before) && find_next_leader(client, &before, options->name, &next);
+      client_find_leader(client, &before) && resolve_transfer_target(client, &before, options->name, &next);
   if (is_done && next != NULL && next->leads) {
     print_leader(options, &before, 0, false);
   } else if (is_done) {
@@ -126,5 +126,5 @@ int lead_command(int argc, char **argv) {
       .argument = "[NAME]",
       .argument_offset = offsetof(struct lead_options, name),
   };
-  return client_run(&command, argc, argv, &(struct lead_options){0}, transfer_leadership);
+  return client_run_subcommand(&command, argc, argv, &(struct lead_options){0}, transfer_leadership);
 }

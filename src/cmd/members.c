@@ -47,7 +47,7 @@ int members_command(int argc, char **argv) {
           "voters may fail before writes stop. For the cluster's health, see 'coracle status'.",
       OPTION_TABLE(table),
   };
-  return client_run(&command, argc, argv, &(struct membership_options){0}, list_members);
+  return client_run_subcommand(&command, argc, argv, &(struct membership_options){0}, list_members);
 }
 
 /* ---- coracle remove and coracle resize ---- */
@@ -92,7 +92,7 @@ static void print_progress(struct membership_change *change, struct cluster_view
 
 /* Waits until the cluster has its target number of voters, and returns false on timeout. A failed poll is
  * retried, because the change may demote the leader itself. */
-static bool wait_for_voters(struct client *client, struct membership_change *change) {
+static bool wait_for_target_voter_count(struct client *client, struct membership_change *change) {
   const uint64_t begin_ms = clock_now_ms(), wait_ms = change->options->wait_ms;
   while (change->awaited.n > 0) {
     const bool has_no_candidate = !cluster_text_is_under_way(&change->view) && wait_ms > NO_CANDIDATE_WAIT_MS;
@@ -128,7 +128,7 @@ static bool change_members(struct client *client, const struct membership_option
   if (is_accepted) {
     text.n = 0;
     print_progress(&change, &view);
-    const bool is_done = wait_for_voters(client, &change);
+    const bool is_done = wait_for_target_voter_count(client, &change);
     if (options->client.output == CLIENT_JSON)
       client_print_json(slice_of_bytes(&change.view.body));
     else if (is_done)
@@ -197,14 +197,14 @@ int remove_command(int argc, char **argv) {
       .argument = "NAME_OR_ID",
       .argument_offset = offsetof(struct membership_options, argument),
   };
-  return client_run(&command, argc, argv, &(struct membership_options){0}, remove_member);
+  return client_run_subcommand(&command, argc, argv, &(struct membership_options){0}, remove_member);
 }
 
 static bool parse_cluster_size(const char *text, uint64_t *size) {
   return slice_to_u64(slice_of(text), size) && *size >= 1 && *size <= VOTERS_MAX;
 }
 
-static bool check_resize(const void *values, struct bytes *why) {
+static bool validate_resize_argument(const void *values, struct bytes *why) {
   const struct membership_options *options = values;
   uint64_t size;
   if (parse_cluster_size(options->argument, &size)) return true;
@@ -247,7 +247,7 @@ int resize_command(int argc, char **argv) {
       OPTION_TABLE(CHANGE_OPTIONS),
       .argument = "N",
       .argument_offset = offsetof(struct membership_options, argument),
-      .check = check_resize,
+      .check = validate_resize_argument,
   };
-  return client_run(&command, argc, argv, &(struct membership_options){0}, resize);
+  return client_run_subcommand(&command, argc, argv, &(struct membership_options){0}, resize);
 }

@@ -69,9 +69,9 @@ static void free_loaded_data(struct loaded_data *loaded_data) {
 
 /* Builds the documents at the requested revision. Then replays the rest of the log, to find the changes that
  * the recovery will undo. */
-static int build_recovery(const struct disk_found *found, const struct recovery_request *request,
-                          const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
-                          struct loaded_data *loaded_data, struct disk_fault *fault) {
+static int replay_log_for_recovery(const struct disk_found *found, const struct recovery_request *request,
+                                   const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
+                                   struct loaded_data *loaded_data, struct disk_fault *fault) {
   int error = state_build(found, recovery->until, key, &loaded_data->store, fault);
   if (error != 0) return error;
   loaded_data->view = store_view_take(loaded_data->store);
@@ -117,7 +117,7 @@ static int try_load_data(const struct files *files, const struct recovery_reques
       break;
   }
   error = check_recoverable(&found, request, &recovery->configuration, fault);
-  if (error == 0) error = build_recovery(&found, request, key, recovery, loaded_data, fault);
+  if (error == 0) error = replay_log_for_recovery(&found, request, key, recovery, loaded_data, fault);
   disk_found_close(&found);
   if (error != 0) free_loaded_data(loaded_data);
   return error;
@@ -164,8 +164,8 @@ static size_t read_snapshot_bytes(void *argument, uint8_t *out, size_t n) {
 /* Returns the metadata of the new cluster's snapshot, as if the node had led the next term and made itself
  * the only voter. Its index follows the old log's last one, so that revisions that were rolled back, which
  * clients may remember, are never reused. */
-static struct coracle_raft_snapshot describe_snapshot(const struct recovery *recovery, uint64_t id,
-                                                      const struct snapshot_source *image) {
+static struct coracle_raft_snapshot make_snapshot_metadata(const struct recovery *recovery, uint64_t id,
+                                                           const struct snapshot_source *image) {
   const struct coracle_raft_configuration *configuration = &recovery->configuration;
   struct coracle_raft_snapshot snapshot = {.index = recovery->last_index + 1,
                                            .term = recovery->term + 1,
@@ -186,8 +186,8 @@ static struct coracle_raft_snapshot describe_snapshot(const struct recovery *rec
 /* Writes the new cluster to an empty directory, the same way a follower installs a received snapshot. */
 static int create_in_new_directory(const struct files *into, const struct disk_options *options,
                                    const struct coracle_raft_snapshot *snapshot,
-                                   const struct recovery_identity *identity, struct snapshot_source *image,
-                                   struct disk_fault *fault) {
+                                   const struct recovered_node_identity *identity,
+                                   struct snapshot_source *image, struct disk_fault *fault) {
   enum { PIECE_BYTES = 256 * 1024 }; /* bytes of the snapshot per write */
   struct coracle_raft_persist persist = {
       .vote_changed = true, .term = snapshot->term, .voted_for = identity->id};
@@ -220,7 +220,7 @@ static int create_in_new_directory(const struct files *into, const struct disk_o
 }
 
 int recovery_execute(const struct files *files, const struct recovery_request *request,
-                     const struct recovery_identity *identity, const uint8_t key[STORE_HASH_KEY_BYTES],
+                     const struct recovered_node_identity *identity, const uint8_t key[STORE_HASH_KEY_BYTES],
                      struct disk_fault *fault) {
   const struct disk_options options = {
       .fresh_id = identity->id, .salt_seed = identity->salt_seed, .start_min = identity->start_min};
@@ -229,7 +229,7 @@ int recovery_execute(const struct files *files, const struct recovery_request *r
   int error = load_data(files, request, &options, key, &recovery, &loaded_data, fault);
   if (error != 0) return error;
   struct snapshot_source image = {.encoder = image_encoder_new(loaded_data.view)};
-  const struct coracle_raft_snapshot snapshot = describe_snapshot(&recovery, identity->id, &image);
+  const struct coracle_raft_snapshot snapshot = make_snapshot_metadata(&recovery, identity->id, &image);
   if (request->uses_new_directory) {
     error = create_in_new_directory(request->into, &options, &snapshot, identity, &image, fault);
   } else {
@@ -266,7 +266,7 @@ static void append_data_summary(const struct recover_options *options, const str
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, recovery->id);
   char cluster[CLUSTER_ID_TEXT_BYTES];
   bytes_printf(out, "%s contains\n  node       %016" PRIx64 " of cluster %s\n", options->path, recovery->id,
-               cluster_id_text(recovery->cluster, cluster));
+               cluster_id_to_hex(recovery->cluster, cluster));
   for (uint32_t i = 0; i < configuration->members_n; i++) {
     const struct coracle_raft_member *member = &configuration->members[i];
     bytes_append_string(out, i == 0 ? "  members    " : "             ");
@@ -303,7 +303,7 @@ static void append_data_summary(const struct recover_options *options, const str
     bytes_append_string(out, "  This node is a learner: it may not have caught up with the voters.\n");
 }
 
-static void append_differences(const struct recovery *recovery, struct bytes *out) {
+static void append_rolled_back_changes(const struct recovery *recovery, struct bytes *out) {
   const struct differences *differences = &recovery->differences;
   if (recovery->until == recovery->last_index) return;
   if (recovery->reverts_rights)
@@ -328,7 +328,7 @@ static void append_differences(const struct recovery *recovery, struct bytes *ou
                            "created later will be absent.\n");
 }
 
-static void append_consequences(const struct recovery *recovery, struct bytes *out) {
+static void append_recovery_consequences(const struct recovery *recovery, struct bytes *out) {
   bytes_append_string(out,
                       "\n"
                       "This node will become the only voter of a new cluster, with the data listed above.");
@@ -352,12 +352,12 @@ static void append_consequences(const struct recovery *recovery, struct bytes *o
       "    unchanged, and the new cluster is created in DIR.\n");
 }
 
-void recovery_text(const struct recover_options *options, const struct recovery *recovery,
-                   struct bytes *out) {
+void recovery_append_description(const struct recover_options *options, const struct recovery *recovery,
+                                 struct bytes *out) {
   append_data_summary(options, recovery, out);
-  append_differences(recovery, out);
+  append_rolled_back_changes(recovery, out);
   if (options->into == NULL)
-    append_consequences(recovery, out);
+    append_recovery_consequences(recovery, out);
   else
     bytes_printf(out,
                  "\n"
@@ -389,14 +389,14 @@ static bool ask_confirmation(const struct recover_options *options) {
   return false;
 }
 
-static struct recovery_identity new_identity(void) {
-  struct recovery_identity identity;
+static struct recovered_node_identity generate_recovery_identity(void) {
+  struct recovered_node_identity identity;
   struct timespec now;
   do randombytes_buf(&identity.id, sizeof identity.id);
   while (identity.id == 0);
   randombytes_buf(identity.cluster, sizeof identity.cluster);
   /* A current timestamp in the cluster id makes the node treat the cluster as new and wait for others. */
-  cluster_id_set_time(identity.cluster, (uint64_t)time(NULL) * 1000);
+  cluster_id_set_created_ms(identity.cluster, (uint64_t)time(NULL) * 1000);
   randombytes_buf(&identity.salt_seed, sizeof identity.salt_seed);
   clock_gettime(CLOCK_REALTIME, &now);
   identity.start_min = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
@@ -406,7 +406,7 @@ static struct recovery_identity new_identity(void) {
 /* Creates the new cluster in options->into. After a failure that directory may be incomplete. */
 static int recover_into_directory(const struct files *files, struct recovery_request *request,
                                   const struct recover_options *options,
-                                  const struct recovery_identity *identity,
+                                  const struct recovered_node_identity *identity,
                                   const uint8_t key[STORE_HASH_KEY_BYTES], struct disk_fault *fault) {
   char message[MESSAGE_BYTES_MAX];
   struct files into;
@@ -432,7 +432,7 @@ static int recover_into_directory(const struct files *files, struct recovery_req
 }
 
 /* Describes the recovery, asks for confirmation, and performs it. Returns the exit status. */
-static int plan_and_execute(const struct files *files, const struct recover_options *options) {
+static int confirm_and_run_recovery(const struct files *files, const struct recover_options *options) {
   struct recovery_request request = {.until = options->until, .uses_new_directory = options->into != NULL};
   uint8_t key[STORE_HASH_KEY_BYTES];
   char cluster[CLUSTER_ID_TEXT_BYTES], message[MESSAGE_BYTES_MAX];
@@ -446,18 +446,18 @@ static int plan_and_execute(const struct files *files, const struct recover_opti
     request.in_use = false;
   int error = recovery_plan(files, &request, key, &recovery, &fault);
   if (error != 0) goto done;
-  recovery_text(options, &recovery, &text);
+  recovery_append_description(options, &recovery, &text);
   client_print(&text);
   text.n = 0;
   if (!ask_confirmation(options)) goto done; /* ask_confirmation() has printed the reason */
 
-  const struct recovery_identity identity = new_identity();
+  const struct recovered_node_identity identity = generate_recovery_identity();
   error = request.uses_new_directory
               ? recover_into_directory(files, &request, options, &identity, key, &fault)
               : recovery_execute(files, &request, &identity, key, &fault);
   if (error != 0) goto done;
   bytes_printf(&text, "\nNode %016" PRIx64 " is the only voter of cluster %s.\n", identity.id,
-               cluster_id_text(identity.cluster, cluster));
+               cluster_id_to_hex(identity.cluster, cluster));
   if (options->into == NULL)
     bytes_printf(&text, "Start the node with its previous options: coracle serve --data-dir %s\n",
                  options->path);
@@ -480,7 +480,7 @@ static int is_unexpected_file(void *argument, const char *name) {
 }
 
 /* Returns true if --into is empty or missing, so no other files get mixed in. Else prints an error. */
-static bool is_empty_or_missing(const char *path) {
+static bool check_directory_is_empty(const char *path) {
   struct files files;
   int error = files_open(path, &files);
   if (error == -ENOENT) return true;
@@ -511,7 +511,8 @@ static int lock_and_recover(const struct files *files, const struct recover_opti
             options->path);
     return 1;
   }
-  if (options->into != NULL) return is_empty_or_missing(options->into) ? plan_and_execute(files, options) : 1;
+  if (options->into != NULL)
+    return check_directory_is_empty(options->into) ? confirm_and_run_recovery(files, options) : 1;
   const int lock = data_dir_open(options->path, message, sizeof message);
   if (lock < 0) {
     fprintf(stderr, "coracle recover: %s%s\n", message,
@@ -520,7 +521,7 @@ static int lock_and_recover(const struct files *files, const struct recover_opti
                 : "");
     return 1;
   }
-  const int status = plan_and_execute(files, options);
+  const int status = confirm_and_run_recovery(files, options);
   data_dir_close(lock);
   return status;
 }

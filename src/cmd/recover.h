@@ -45,7 +45,7 @@ struct recovery_request {
 };
 
 /* The newly generated values that distinguish the recovered node and cluster from the old ones. */
-struct recovery_identity {
+struct recovered_node_identity {
   uint64_t id; /* the node's new id; never zero */
   uint8_t cluster[CLUSTER_ID_BYTES];
   uint64_t start_min; /* minimum for the number that grows with each node start: the Unix time in ms */
@@ -60,9 +60,9 @@ MUST_CHECK int recovery_plan(const struct files *, const struct recovery_request
  * any point, the directory has either its old or its new contents; a new directory may be incomplete. Fails
  * like recovery_plan(), or with CORACLE_EFULL, in which case nothing has changed. */
 MUST_CHECK int recovery_execute(const struct files *, const struct recovery_request *,
-                                const struct recovery_identity *, const uint8_t key[STORE_HASH_KEY_BYTES],
-                                struct disk_fault *);
+                                const struct recovered_node_identity *,
+                                const uint8_t key[STORE_HASH_KEY_BYTES], struct disk_fault *);
 /* Appends the description of the recovery that the user is asked to confirm. */
-void recovery_text(const struct recover_options *, const struct recovery *, struct bytes *out);
+void recovery_append_description(const struct recover_options *, const struct recovery *, struct bytes *out);
 
 #endif

@@ -16,11 +16,11 @@ enum {
   NEXT_LEADER_MS = 1000, /* pause before the next attempt, so that a leader can be elected */
 };
 
-enum existing_policy { EXISTING_FAIL, EXISTING_REPLACE };
+enum existing_document_policy { EXISTING_FAIL, EXISTING_REPLACE };
 
 struct restore_options {
   struct client_options client;
-  enum existing_policy existing;
+  enum existing_document_policy existing;
   bool without_tokens;
   bool yes;
   const char *file;
@@ -67,7 +67,7 @@ struct backup_source {
   struct progress progress;
 };
 
-static bool rewind_source(void *context) {
+static bool rewind_backup_source(void *context) {
   struct backup_source *source = context;
   const bool is_at_begin =
       source->text.bytes == 0 || (source->is_file && lseek(source->fd, 0, SEEK_SET) == 0);
@@ -75,7 +75,7 @@ static bool rewind_source(void *context) {
   return is_at_begin;
 }
 
-static ssize_t read_source(void *context, void *to, size_t n) {
+static ssize_t read_backup_source(void *context, void *to, size_t n) {
   struct backup_source *source = context;
   ssize_t got;
   do got = read(source->fd, to, n);
@@ -87,7 +87,7 @@ static ssize_t read_source(void *context, void *to, size_t n) {
 }
 
 /* Opens the backup, and rejects an incomplete file before anything is sent. */
-static bool open_source(struct client *client, const char *file, struct backup_source *source) {
+static bool open_backup_source(struct client *client, const char *file, struct backup_source *source) {
   struct stat status;
   *source = (struct backup_source){.fd = STDIN_FILENO};
   if (strcmp(file, "-") == 0)
@@ -130,16 +130,18 @@ static bool send_backup(struct client *client, struct backup_source *source,
            : replaces               ? "&"
                                     : "?",
            options->without_tokens ? "tokens=false" : "");
-  const struct http_client_stream stream = {
-      .context = source, .type = "application/x-ndjson", .rewind = rewind_source, .read = read_source};
-  const bool is_stored = client_stream(client, "POST", path, &stream);
+  const struct http_client_stream stream = {.context = source,
+                                            .type = "application/x-ndjson",
+                                            .rewind = rewind_backup_source,
+                                            .read = read_backup_source};
+  const bool is_stored = client_request_streamed(client, "POST", path, &stream);
   progress_end(&source->progress);
   return is_stored;
 }
 
 /* Sends the backup. If a leader failure interrupts the upload, sends it again where that is safe. */
-static bool restore_all(struct client *client, struct backup_source *source,
-                        const struct restore_options *options) {
+static bool send_backup_with_retries(struct client *client, struct backup_source *source,
+                                     const struct restore_options *options) {
   /* A retry overwrites what the failed attempt stored, so it needs --existing replace and a seekable file. */
   const bool may_repeat = source->is_file && options->existing == EXISTING_REPLACE;
   bool is_stored = send_backup(client, source, options);
@@ -155,7 +157,7 @@ static bool restore_all(struct client *client, struct backup_source *source,
   if (source->error != 0)
     return client_fail(client, "cannot read the backup: %s; some documents may already be stored",
                        strerror(source->error));
-  if (client->reply.status == 405) return client_fail_too_old(client, "this command");
+  if (client->reply.status == 405) return client_fail_node_too_old(client, "this command");
   if (options->without_tokens && reply_has_error_code(&client->reply, "invalid_parameter"))
     return client_fail(client, "the leader is too old for --without-tokens; filter the tokens out of the "
                                "backup instead: grep -v '^{\"token\"' FILE | coracle restore -");
@@ -218,8 +220,8 @@ static void print_summary(const struct client *client, enum client_output output
 static bool restore(struct client *client, const void *values) {
   const struct restore_options *options = values;
   struct backup_source source;
-  if (!open_source(client, options->file, &source) || !client_find_leader(client, NULL) ||
-      !confirm_overwrite(options, client) || !restore_all(client, &source, options))
+  if (!open_backup_source(client, options->file, &source) || !client_find_leader(client, NULL) ||
+      !confirm_overwrite(options, client) || !send_backup_with_retries(client, &source, options))
     return false;
   if (source.text.is_partial)
     fputs("coracle restore: this backup is partial: it has only the collections that the token used for the "
@@ -230,5 +232,5 @@ static bool restore(struct client *client, const void *values) {
 }
 
 int restore_command(int argc, char **argv) {
-  return client_run(&COMMAND, argc, argv, &(struct restore_options){0}, restore);
+  return client_run_subcommand(&COMMAND, argc, argv, &(struct restore_options){0}, restore);
 }

@@ -10,22 +10,22 @@
 #include <unistd.h>
 
 /* Returns an error message for an address that can be bound but not used by other hosts, or else NULL. */
-static const char *refuse_odd(const void *field) {
+static const char *validate_bind_address(const void *field) {
   if (address_is_link_local6(field))
     return "is a link-local address, which other hosts cannot use: give another address";
   if (address_is_mapped4(field)) return "is an IPv4-mapped IPv6 address: write it as a plain IPv4 address";
   return NULL;
 }
 
-static const char *refuse_unreachable(const void *field) {
+static const char *validate_reachable_address(const void *field) {
   if (address_is_wildcard(field))
     return "is a wildcard address, which others cannot connect to: give a specific address";
-  return refuse_odd(field);
+  return validate_bind_address(field);
 }
 
 /* Returns an error message if the --peers addresses cannot all reach each other, or else NULL. Each node has
  * one UDP socket, so they must be of one kind. Host names are not resolved yet and are skipped. */
-static const char *refuse_peers(const void *field) {
+static const char *validate_peer_addresses(const void *field) {
   const struct address_list *peers = field;
   const struct address *first = NULL;
   bool any_name = false;
@@ -35,7 +35,7 @@ static const char *refuse_peers(const void *field) {
     if (address_is_name(peer)) continue;
     if (first == NULL) first = peer;
     if (address_is_wildcard(peer)) return "contains a wildcard address, which other nodes cannot connect to";
-    if (refuse_odd(peer) != NULL)
+    if (validate_bind_address(peer) != NULL)
       return "contains a link-local or IPv4-mapped IPv6 address, which other nodes cannot use";
     if (peer->family != first->family) return "mixes IPv4 and IPv6 addresses: use only one kind";
     if (address_is_loopback(peer) && any_name)
@@ -46,7 +46,7 @@ static const char *refuse_peers(const void *field) {
   return NULL;
 }
 
-static const char *refuse_origins(const void *field) {
+static const char *validate_cors_origins(const void *field) {
   return api_origins_validate(*(const char *const *)field);
 }
 
@@ -58,7 +58,7 @@ static const struct option serve_table[] = {
         .names = FIELD(settings.names),
         .initial = "127.0.0.1:8000",
         .min = 1,
-        .refuse = refuse_unreachable,
+        .refuse = validate_reachable_address,
         .help = "The UDP address that nodes use to find each other and to elect a leader. Without --peers, "
                 "give all nodes the same address: the node that binds it may stand for election. With "
                 "--peers, give this node's own address from that list.",
@@ -68,7 +68,7 @@ static const struct option serve_table[] = {
         .names = FIELD(settings.names),
         .initial_help = "no list, which means that all nodes run on one host",
         .min = 1,
-        .refuse = refuse_peers,
+        .refuse = validate_peer_addresses,
         .help = "The --election addresses of all nodes, including this node. Needed when the nodes run on "
                 "different hosts. The list must be identical on all nodes. Host names are resolved "
                 "repeatedly, so a host may appear later or change its IP address.",
@@ -85,7 +85,7 @@ static const struct option serve_table[] = {
         ADDRESS_OPTION("http", "HOST:PORT", FIELD(http)),
         .names = FIELD(settings.names),
         .initial_help = "127.0.0.1 and the first free port from 8001",
-        .refuse = refuse_odd,
+        .refuse = validate_bind_address,
         .help = "The TCP address on which the node listens for HTTP clients and for replication from the "
                 "leader. Port 0 picks any free port. A wildcard address (0.0.0.0, or [::] for IPv4 and IPv6) "
                 "needs --advertise.",
@@ -94,7 +94,7 @@ static const struct option serve_table[] = {
         HOST_OPTION("advertise", "HOST[:PORT]", FIELD(advertise)),
         .names = FIELD(settings.names),
         .initial_help = "the address of --http",
-        .refuse = refuse_unreachable,
+        .refuse = validate_reachable_address,
         .help = "The address at which clients and other nodes reach this node's HTTP port.",
     },
     {
@@ -199,7 +199,7 @@ static const struct option serve_table[] = {
         .initial_help = "none",
         .max = 4000,
         .allowed = "origins such as https://app.example or http://localhost:3000, or * for any origin",
-        .refuse = refuse_origins,
+        .refuse = validate_cors_origins,
         .help = "The origins of web pages that may call this node from a browser (CORS). Must be the same on "
                 "all nodes.",
     },
@@ -217,7 +217,7 @@ static const struct option serve_table[] = {
     },
 };
 
-static bool check_times(const void *values, struct bytes *why) {
+static bool check_heartbeat_vs_timeout(const void *values, struct bytes *why) {
   const struct node_settings *settings = &((const struct serve_options *)values)->settings;
   if (settings->heartbeat_ms < settings->election_timeout_ms) return true;
   bytes_printf(why, "--heartbeat-ms %" PRIu64 " must be less than --election-timeout-ms %" PRIu64,
@@ -226,7 +226,7 @@ static bool check_times(const void *values, struct bytes *why) {
 }
 
 /* Checks that the options are consistent with each other. */
-static bool check_serve(const void *values, struct bytes *why) {
+static bool check_option_combinations(const void *values, struct bytes *why) {
   const struct serve_options *options = values;
   const struct node_settings *settings = &options->settings;
   const struct address *http = &options->http, *advertised = &options->advertise;
@@ -251,7 +251,7 @@ static bool check_serve(const void *values, struct bytes *why) {
     bytes_append_string(why, fault);
     return false;
   }
-  return check_times(values, why);
+  return check_heartbeat_vs_timeout(values, why);
 }
 
 static void report_startup_error(int argc, char **argv, const char *why);
@@ -262,7 +262,7 @@ static const struct option_command command = {
                "cluster, so running this command three times on one host, without options, gives a "
                "three-node cluster. Nodes on several hosts need the same --peers and the same --secret-file.",
     OPTION_TABLE(serve_table),
-    .check = check_serve,
+    .check = check_option_combinations,
     .report = report_startup_error,
 };
 
@@ -277,7 +277,7 @@ static const char *const others[] = {"log", "node", "token", "token-file", NULL}
 
 /* Opens /dev/null on any closed standard descriptor. Otherwise a data file could become descriptor 2, and log
  * lines would be written into it. */
-static void fill_standard_descriptors(void) {
+static void open_missing_stdio_as_null(void) {
   int fd;
   do fd = open("/dev/null", O_RDWR);
   while (fd >= 0 && fd <= STDERR_FILENO);
@@ -285,7 +285,7 @@ static void fill_standard_descriptors(void) {
 }
 
 /* The limit is checked early because libuv aborts silently if it cannot open its first descriptors. */
-static bool has_too_few_descriptors(void) {
+static bool is_open_file_limit_too_low(void) {
   enum { DESCRIPTORS_MIN = 20 };
   struct rlimit limit;
   return getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < DESCRIPTORS_MIN;
@@ -302,8 +302,8 @@ int serve_command(int argc, char **argv) {
   signal(SIGUSR1, SIG_IGN);
   signal(SIGUSR2, SIG_IGN);
   signal(SIGXFSZ, SIG_IGN); /* survive if stderr is a file that reaches the file size limit */
-  fill_standard_descriptors();
-  if (has_too_few_descriptors()) {
+  open_missing_stdio_as_null();
+  if (is_open_file_limit_too_low()) {
     report_startup_error(
         argc, argv, "the limit on open files is too low to start: raise it with ulimit -n, or LimitNOFILE=");
     status = 1;
@@ -320,7 +320,7 @@ void serve_check_environment(struct bytes *refusal, struct bytes *warnings) {
   struct serve_options options = {0};
   struct bytes error = {0};
   const size_t prefix_n = strlen("coracle : ") + strlen(command.name);
-  variables.check = check_times;
+  variables.check = check_heartbeat_vs_timeout;
   if (options_parse(&variables, 1, (char *[]){NULL}, &options, &error) == OPTIONS_BAD) {
     bytes_append(refusal, error.data + prefix_n, error.n - prefix_n);
     bytes_append(refusal, "", 1);

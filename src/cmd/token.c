@@ -487,7 +487,7 @@ static bool change(struct client *client, const struct token_options *options) {
     client_print(&line);
   else if (body.n > 0)
     client_print_json(body);
-  is_done = client_flush(client);
+  is_done = client_flush_stdout(client);
   if (!is_done) {
     client_print_error(client);
     tell_unseen(options);
@@ -522,5 +522,6 @@ static bool run(struct client *client, const void *values) {
 }
 
 int token_command(int argc, char **argv) {
-  return client_run(&COMMAND, argc, argv, &(struct token_options){.action = LIST, .may = NOT_GIVEN}, run);
+  return client_run_subcommand(&COMMAND, argc, argv,
+                               &(struct token_options){.action = LIST, .may = NOT_GIVEN}, run);
 }

@@ -404,8 +404,9 @@ static int refuse_foreign(const struct reading *r, const struct stamp *theirs) {
                  "), but the metadata files meta-1 and meta-2 belong to node %016" PRIx64
                  " of cluster %s (data directory generation %" PRIu64
                  "): the data directory mixes files of two nodes; restore the right files",
-                 r->log->name, theirs->id, cluster_id_text(theirs->cluster, their_cluster),
-                 theirs->generation, ours->id, cluster_id_text(ours->cluster, our_cluster), ours->generation);
+                 r->log->name, theirs->id, cluster_id_to_hex(theirs->cluster, their_cluster),
+                 theirs->generation, ours->id, cluster_id_to_hex(ours->cluster, our_cluster),
+                 ours->generation);
   return CORACLE_EDAMAGED;
 }
 

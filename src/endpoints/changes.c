@@ -99,7 +99,7 @@ static size_t *streams_counter(struct api *api) {
   return api_endpoint_state(api, &type);
 }
 
-size_t changes_streams_n(struct api *api) {
+size_t changes_count_open_streams(struct api *api) {
   return *streams_counter(api);
 }
 
@@ -177,7 +177,7 @@ static void tell_position(struct feed *f, const uint8_t cluster[CLUSTER_ID_BYTES
                           struct bytes *out) {
   char text[CLUSTER_ID_TEXT_BYTES];
   struct bytes position = {0};
-  bytes_append_string(&position, cluster_id_text(cluster, text));
+  bytes_append_string(&position, cluster_id_to_hex(cluster, text));
   bytes_append_string(&position, "-");
   bytes_append_u64(&position, revision);
   if (f->media == MEDIA_EVENTS) {
@@ -252,7 +252,7 @@ static void write_document(struct feed *f, const struct selection *s, struct byt
 
 static void close_shortlist(struct replica *replica, struct feed *f) {
   struct store_view *view = f->choice != NULL ? shortlist_close(&f->choice->shortlist) : NULL;
-  if (view != NULL) job_release_view(replica, view);
+  if (view != NULL) job_free_store_view(replica, view);
 }
 
 static void close_choice(struct replica *replica, struct feed *f) {
@@ -269,11 +269,11 @@ static void skip_to_match(struct exchange *x, struct feed *f, size_t *budget) {
   const enum shortlist_result result =
       shortlist_next(&f->choice->shortlist, replica_store(x->replica), f->selection,
                      store_record_collection(f->record), store_record_id(f->record), budget, &id, &retired);
-  if (retired != NULL) job_release_view(x->replica, retired);
+  if (retired != NULL) job_free_store_view(x->replica, retired);
   f->may_skip = result == SHORTLIST_MORE;
   if (f->tail.walk == NULL) return; /* the tail was reset meanwhile */
-  if (result == SHORTLIST_NEXT) tail_skip(&f->tail, id);
-  if (result == SHORTLIST_END) tail_skip(&f->tail, (struct slice){0});
+  if (result == SHORTLIST_NEXT) tail_skip_to_id(&f->tail, id);
+  if (result == SHORTLIST_END) tail_skip_to_id(&f->tail, (struct slice){0});
 }
 
 /* Writes changes until all that are applied were told (END), there is no room or budget left (MORE), or the
@@ -393,7 +393,7 @@ static enum api_action wait_for_node(struct exchange *x, struct feed *f) {
     if (x->call->streams)
       x->call->keep_alive = false; /* a part of the answer has left, and the rest will not come */
     else
-      respond_store_incomplete(x);
+      respond_store_still_loading(x);
     return API_RESPONDED;
   }
   if (until_ms > f->until_ms) until_ms = f->until_ms;
@@ -429,20 +429,21 @@ static enum api_action wait_for_changes(struct exchange *x, struct feed *f, stru
     return end_poll(x, f, scoped_id(x->view, f->scope, id), f->tail.index, text);
   close_choice(x->replica, f);
   f->watcher.owner = x->waiter;
-  watchers_add(f->api->watchers, &f->watcher, f->tail.collections, f->tail.index, until_ms);
+  watchers_await_change(f->api->watchers, &f->watcher, f->tail.collections, f->tail.index, until_ms);
   return API_SLEEPING;
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct feed *f = CONTAINER_OF(job, struct feed, job);
   struct bytes text = {0};
-  if (watcher_is_queued(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher); /* call->must_finish */
+  if (watcher_is_queued(&f->watcher))
+    watchers_cancel_wait(f->api->watchers, &f->watcher); /* call->must_finish */
   if (x->view->is_stopping && f->is_stream) return response_end_stream(&x->response);
-  if (!store_is_complete(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
+  if (!store_has_finished_loading(x->view) || (!f->reads && !begin_reading(x, f))) return wait_for_node(x, f);
   follow_grant(x, f);
   const enum tail_result result = write_changes(x, f, &text, budget);
   tail_drop_pointers(&f->tail);
-  job->bytes = f->choice != NULL && result != TAIL_END ? shortlist_bytes(&f->choice->shortlist) : 0;
+  job->bytes = f->choice != NULL && result != TAIL_END ? shortlist_memory_bytes(&f->choice->shortlist) : 0;
   if (result == TAIL_END) return wait_for_changes(x, f, &text);
   send_text(x, f, &text);
   if (result == TAIL_MORE) return API_WORKING;
@@ -455,7 +456,7 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 
 static void release(struct job *job) {
   struct feed *f = CONTAINER_OF(job, struct feed, job);
-  if (watcher_is_queued(&f->watcher)) watchers_remove(f->api->watchers, &f->watcher);
+  if (watcher_is_queued(&f->watcher)) watchers_cancel_wait(f->api->watchers, &f->watcher);
   watchers_unregister(f->api->watchers, &f->watcher);
   if (f->reads) tail_close(&f->tail);
   end_document(f);

@@ -43,19 +43,19 @@ enum api_action root_get(struct exchange *x) {
 
 /* ---- JSON fields that are null if their value is unknown ---- */
 
-static void field_u64_if(struct bytes *out, const char *name, bool is_known, uint64_t value) {
+static void field_u64_or_null(struct bytes *out, const char *name, bool is_known, uint64_t value) {
   if (is_known)
     field_u64(out, name, value);
   else
     field_null(out, name);
 }
 
-static void field_bool_if(struct bytes *out, const char *name, bool is_known, bool value) {
+static void field_bool_or_null(struct bytes *out, const char *name, bool is_known, bool value) {
   field_name(out, name);
   bytes_append_string(out, !is_known ? "null" : value ? "true" : "false");
 }
 
-static void field_storage(struct bytes *out, enum storage_condition storage) {
+static void append_storage_field(struct bytes *out, enum storage_condition storage) {
   static const char *const texts[] = {
       [STORAGE_FINE] = "ok",         [STORAGE_FULL] = "full",      [STORAGE_HANGS] = "hangs",
       [STORAGE_MEMORY_SHORT] = "ok", [STORAGE_MEMORY_FULL] = "ok", [STORAGE_MEMORY_OUT] = "ok",
@@ -74,11 +74,11 @@ static void append_member(struct bytes *out, const struct api_member *member, co
   field_text(out, "role", member->voter ? "voter" : "learner");
   if (!member->voter && voteless != NULL) field_text(out, "waits_for", voteless);
   if (member->level != 0) field_u64(out, "protocol_version", member->level);
-  field_u64_if(out, "match", member->match_known, member->match);
-  field_u64_if(out, "last_contact_ms", member->contact_known, member->last_contact_ms);
-  field_bool_if(out, "up", member->up_known, member->up);
-  field_storage(out, member->storage);
-  field_bool_if(out, "counts", state != API_VOTER_UNKNOWN, state == API_VOTER_COUNTS);
+  field_u64_or_null(out, "match", member->match_known, member->match);
+  field_u64_or_null(out, "last_contact_ms", member->contact_known, member->last_contact_ms);
+  field_bool_or_null(out, "up", member->up_known, member->up);
+  append_storage_field(out, member->storage);
+  field_bool_or_null(out, "counts", state != API_VOTER_UNKNOWN, state == API_VOTER_COUNTS);
   if (state != API_VOTER_UNKNOWN && state != API_VOTER_COUNTS)
     field_text(out, "why_not", health_problem_code(state));
   bytes_append_string(out, "}");
@@ -94,8 +94,8 @@ static const char *writes_refused_reason(const struct exchange *x, struct error 
 
 /* Appends the options that must match on all nodes, so that a client can compare them. --peers is left out,
  * because nodes that were added later may list more addresses. */
-static void field_options(struct bytes *out, const struct exchange *x) {
-  const struct origins *origins = &x->api->origins;
+static void append_shared_options(struct bytes *out, const struct exchange *x) {
+  const struct cors_origin_list *origins = &x->api->origins;
   const char *origin = (const char *)origins->text.data, *end = origin + origins->text.n;
   field_open_nested(out, "options", "{");
   field_u64(out, "heartbeat_ms", x->view->heartbeat_ms);
@@ -130,40 +130,41 @@ enum api_action cluster_get(struct exchange *x) {
   char cluster[CLUSTER_ID_TEXT_BYTES];
   struct error error;
   const bool leads = view->role == CORACLE_RAFT_LEADER, sees_all = x->call->grant->collections.n == 0;
-  const struct health_facts facts = {.writes_refused = leads ? writes_refused_reason(x, &error) : NULL,
-                                     .data_bytes = sees_all ? store_bytes(replica_store(x->replica)) : 0,
-                                     .data_bytes_max = x->api->data_bytes_max,
-                                     .token_expiry_s = next_token_expiry_s(x),
-                                     .anyone = x->api->grants.anyone->may,
-                                     .is_reachable = !x->api->loopback};
+  const struct health_report_inputs facts = {
+      .writes_refused = leads ? writes_refused_reason(x, &error) : NULL,
+      .data_bytes = sees_all ? store_bytes(replica_store(x->replica)) : 0,
+      .data_bytes_max = x->api->data_bytes_max,
+      .token_expiry_s = next_token_expiry_s(x),
+      .anyone = x->api->grants.anyone->may,
+      .is_reachable = !x->api->loopback};
   bytes_append_string(&body, "{");
-  field_text(&body, "cluster_id", view->has_cluster ? cluster_id_text(view->cluster, cluster) : NULL);
+  field_text(&body, "cluster_id", view->has_cluster ? cluster_id_to_hex(view->cluster, cluster) : NULL);
   field_u64(&body, "term", view->term);
   field_leader(&body, view);
   field_u64(&body, "commit", view->commit);
   field_u64(&body, "applied", view->applied);
   field_node_id(&body, "self", view->id);
-  field_u64_if(&body, "size", view->has_cluster, view->report.size);
-  field_u64_if(&body, "protocol_version", view->has_cluster, replica_protocol(x->replica));
+  field_u64_or_null(&body, "size", view->has_cluster, view->report.size);
+  field_u64_or_null(&body, "protocol_version", view->has_cluster, replica_protocol_version(x->replica));
   field_open_nested(&body, "members", "[");
   for (size_t i = 0; i < view->members_n; i++)
     append_member(&body, &view->members[i], view->report.no_vote_reason);
   bytes_append_string(&body, "]");
-  field_u64_if(&body, "may_fail", view->report.may_fail_known, view->report.may_fail);
-  field_u64_if(&body, "data_bytes", sees_all, facts.data_bytes);
-  field_u64_if(&body, "data_bytes_max", x->api->data_bytes_max > 0, x->api->data_bytes_max);
+  field_u64_or_null(&body, "may_fail", view->report.may_fail_known, view->report.may_fail);
+  field_u64_or_null(&body, "data_bytes", sees_all, facts.data_bytes);
+  field_u64_or_null(&body, "data_bytes_max", x->api->data_bytes_max > 0, x->api->data_bytes_max);
   field_u64(&body, "uptime_ms", view->report.uptime_ms);
   if (view->report.founded_wall_ms != 0)
     field_time(&body, "founded", view->report.founded_wall_ms);
   else
     field_null(&body, "founded");
-  field_options(&body, x);
+  append_shared_options(&body, x);
   field_u64(&body, "datagrams_unopened", view->report.undecrypted_n);
   field_text(&body, "anyone", right_name(facts.anyone));
   field_bool(&body, "reachable", facts.is_reachable);
-  field_u64_if(&body, "tokens_expire_in", facts.token_expiry_s > 0, facts.token_expiry_s);
-  health_append(&body, view, &facts);
-  field_bool_if(&body, "writes_taken", leads, facts.writes_refused == NULL);
+  field_u64_or_null(&body, "tokens_expire_in", facts.token_expiry_s > 0, facts.token_expiry_s);
+  health_append_json_field(&body, view, &facts);
+  field_bool_or_null(&body, "writes_taken", leads, facts.writes_refused == NULL);
   if (facts.writes_refused != NULL) field_text(&body, "writes_refused", facts.writes_refused);
   if (view->report.handover_failure != NULL) field_text(&body, "stays", view->report.handover_failure);
   bytes_append_string(&body, "}");
@@ -172,7 +173,7 @@ enum api_action cluster_get(struct exchange *x) {
 
 /* Responds with only the number of voters that may fail. A follower that lost its data directory asks this
  * before it exits. Its token travels unencrypted, so the rest of the cluster status is withheld. */
-bool respond_with_may_fail(struct exchange *x) {
+bool respond_with_failure_tolerance(struct exchange *x) {
   struct bytes body = {0};
   if (!x->view->report.may_fail_known) return false;
   bytes_append_string(&body, "{");
@@ -204,7 +205,7 @@ enum api_action events_get(struct exchange *x) {
     field_u64(&body, "number", event->number);
     field_time(&body, "time", event->wall_ms);
     field_text(&body, "name", event->name);
-    field_u64_if(&body, "term", event->term != 0, event->term);
+    field_u64_or_null(&body, "term", event->term != 0, event->term);
     field_text(&body, "peer", event->peer);
     field_text(&body, "text", event->text);
     bytes_append_string(&body, "}");
@@ -236,13 +237,13 @@ enum api_action livez_get(struct exchange *x) {
 static enum api_action respond_ready(struct exchange *x) {
   struct bytes body = {0};
   bytes_append_string(&body, "{\"status\":\"ok\"");
-  field_storage(&body, x->view->storage);
+  append_storage_field(&body, x->view->storage);
   bytes_append_string(&body, "}");
   return respond_json(&x->response, 200, &body);
 }
 
 /* Responds with 503, and says whether the node is catching up or the leader did not confirm in time. */
-static enum api_action respond_lagging(const struct exchange *x) {
+static enum api_action respond_node_is_lagging(const struct exchange *x) {
   const struct api_view *view = x->view;
   char why[120];
   if (view->snapshot_bytes > 0 || view->applied < known_commit_index(view))
@@ -253,13 +254,13 @@ static enum api_action respond_lagging(const struct exchange *x) {
 }
 
 /* Responds with 503 and returns true if this node knows, without asking the leader, that reads would fail. */
-static bool respond_if_unreadable(const struct exchange *x) {
+static bool reject_if_reads_would_fail(const struct exchange *x) {
   const struct api_view *view = x->view;
   if (x->consistency.stale && !view->is_stopping) return false;
   if (view->is_stopping)
     respond_not_ready(&x->response, "This node is stopping; ask another node.");
   else if (view->snapshot_bytes > 0)
-    respond_lagging(x);
+    respond_node_is_lagging(x);
   else if (view->leader == NULL)
     respond_not_leader(&x->response);
   else if (view->role == CORACLE_RAFT_LEADER && !view->committed_own_term)
@@ -274,17 +275,17 @@ static bool respond_if_unreadable(const struct exchange *x) {
 }
 
 static enum api_action reject_readiness_probe(const struct exchange *x, enum replica_verdict verdict) {
-  if (respond_if_unreadable(x)) return API_RESPONDED;
-  return verdict == REPLICA_BUSY ? respond_read_failed(x, verdict) : respond_lagging(x);
+  if (reject_if_reads_would_fail(x)) return API_RESPONDED;
+  return verdict == REPLICA_BUSY ? respond_read_failed(x, verdict) : respond_node_is_lagging(x);
 }
 
 enum api_action readyz_get(struct exchange *x) {
   const uint64_t ms = READY_WAIT_HEARTBEATS * x->view->heartbeat_ms;
   x->response.stale = x->consistency.stale;
-  if (respond_if_unreadable(x)) return API_RESPONDED;
-  if (x->consistency.stale) return read_begin(x, respond_ready);
+  if (reject_if_reads_would_fail(x)) return API_RESPONDED;
+  if (x->consistency.stale) return read_run_or_wait(x, respond_ready);
   x->consistency.wait_ms = ms < READY_WAIT_MIN_MS   ? READY_WAIT_MIN_MS
                            : ms > READY_WAIT_MAX_MS ? READY_WAIT_MAX_MS
                                                     : ms;
-  return reads_wait(x, respond_ready, reject_readiness_probe);
+  return read_wait_until_current(x, respond_ready, reject_readiness_probe);
 }

@@ -68,7 +68,7 @@ static void append_policy(struct bytes *out, const struct api_view *view, struct
   bytes_append_string(out, "; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
                            "connect-src 'self'");
   for (size_t i = 0; i < view->members_n; i++) {
-    const char *scheme = api_scheme(view->members[i].has_tls), *http = view->members[i].http;
+    const char *scheme = api_url_scheme_prefix(view->members[i].has_tls), *http = view->members[i].http;
     /* A policy cannot name an IPv6 address, so the port has to do. */
     if (*http == '[')
       bytes_printf(out, " %s*%s", scheme, strrchr(http, ':'));

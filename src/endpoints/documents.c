@@ -1,7 +1,7 @@
 /* GET, PUT, POST and DELETE of one document, and DELETE of a whole collection. PATCH is in transactions.c.
  *
- * A read copies the document's bytes without parsing them. A write proposes a command, and write_on_result()
- * responds when the command has been applied. */
+ * A read copies the document's bytes without parsing them. A write proposes a command, and
+ * respond_to_write_result() responds when the command has been applied. */
 #include "api/access.h"
 #include "api/content.h"
 #include "api/parameters.h"
@@ -20,7 +20,7 @@ enum api_action document_get(struct exchange *x) {
         "The collection has no document with this id; list the collection to see its ids.");
   /* Responses have Cache-Control: no-store, because a re-created cluster reuses revisions, so a browser could
    * mistake a cached document for a new one with the same ETag. Clients may still send If-None-Match. */
-  switch (preconditions_of_read(x, record->revision)) {
+  switch (preconditions_evaluate_for_read(x, record->revision)) {
   case PRECONDITIONS_INVALID:
     break;
   case PRECONDITIONS_FAILED:
@@ -29,12 +29,12 @@ enum api_action document_get(struct exchange *x) {
     break;
   case PRECONDITIONS_NOT_MODIFIED:
     response_begin(a, 304, CACHE_NO_STORE);
-    response_document_headers(a, record);
+    response_write_document_headers(a, record);
     response_end_empty(a);
     break;
   case PRECONDITIONS_HOLD:
     response_begin(a, 200, CACHE_NO_STORE);
-    response_document_headers(a, record);
+    response_write_document_headers(a, record);
     http_response_end(a->out, "application/json", store_record_body(record), a->keep_alive, a->head_only);
   }
   return API_RESPONDED;
@@ -44,9 +44,9 @@ enum api_action document_get(struct exchange *x) {
 
 /* Proposes the write to Raft, unless the request is a retry of an earlier one or there is no space for it. */
 static enum api_action propose_write(struct exchange *x, const struct command *command) {
-  const uint64_t growth = write_added_bytes(x, command);
-  if (replay_if_key_known(x)) return API_RESPONDED;
-  if (!writes_check_space(x, growth)) return API_RESPONDED;
+  const uint64_t growth = write_store_growth_bytes(x, command);
+  if (replay_response_if_key_known(x)) return API_RESPONDED;
+  if (!write_require_space(x, growth)) return API_RESPONDED;
   return writes_propose(x, command, growth) ? API_WAITING : API_RESPONDED;
 }
 
@@ -66,7 +66,7 @@ static enum api_action store_document(struct exchange *x, struct slice id) {
                               .id = document.id,
                               .body = document.text,
                               .lasts_ms = parameter_ttl_ms(x)};
-    if (preconditions_of_write(x, &command) && idempotency_begin(x, NULL)) {
+    if (preconditions_set_from_headers(x, &command) && idempotency_claim_key(x, NULL)) {
       if (is_post) idempotency_set_location(x, document.id, document.has_generated_id);
       action = propose_write(x, &command);
     }
@@ -80,7 +80,7 @@ enum api_action document_put(struct exchange *x) {
 }
 
 bool document_post_validate(struct exchange *x) {
-  return !content_type_is_one_of(x->request, API_TABLE_TYPE) || csv_import_precheck(x);
+  return !content_type_is_one_of(x->request, API_TABLE_TYPE) || csv_import_validate_request(x);
 }
 
 enum api_action document_post(struct exchange *x) {
@@ -90,14 +90,14 @@ enum api_action document_post(struct exchange *x) {
 
 /* Returns true if the body of a DELETE seems to hold a condition, or to select part of the document. Other
  * bodies are allowed, because many clients send the document itself or a comment there. */
-static bool body_limits_delete(struct exchange *x, struct slice body) {
+static bool delete_body_has_conditions(struct exchange *x, struct slice body) {
   static const char *const names[] = {"\"if_match\"", "\"ifMatch\"", "\"If-Match\"", "\"etag\"",
                                       "\"_rev\"",     "\"rev\"",     "\"revision\"", "\"fields\"",
                                       "\"field\"",    "\"op\"",      "\"$unset\"",   "\"$pull\""};
   struct json_error syntax;
   struct slice name, value;
   if (body.n > BODY_SMALL_BYTES) return false;
-  const bool is_document = body_check(x->api, body, &syntax).at != NULL;
+  const bool is_document = body_validate_and_find_id(x->api, body, &syntax).at != NULL;
   x->call->units += body.n;
   if (syntax.fault != JSON_FINE || is_document) return false;
   if (json_type(body) != JSON_OBJECT) return json_type(body) == JSON_ARRAY && body.n > strlen("[]");
@@ -108,7 +108,7 @@ static bool body_limits_delete(struct exchange *x, struct slice body) {
 }
 
 bool document_delete_validate(struct exchange *x) {
-  return body_is_blank(x) || !body_limits_delete(x, json_trim(x->body)) ||
+  return body_is_blank(x) || !delete_body_has_conditions(x, json_trim(x->body)) ||
          reject_request(
              x, PROBLEM_MALFORMED_REQUEST,
              "DELETE does not accept a body, so nothing was deleted. To delete the whole document, leave the "
@@ -118,17 +118,17 @@ bool document_delete_validate(struct exchange *x) {
 enum api_action document_delete(struct exchange *x) {
   struct command command = {
       .type = COMMAND_DELETE, .condition = COMMAND_ALWAYS, .collection = x->collection, .id = x->id};
-  if (!preconditions_of_write(x, &command) || !idempotency_begin(x, NULL)) return API_RESPONDED;
+  if (!preconditions_set_from_headers(x, &command) || !idempotency_claim_key(x, NULL)) return API_RESPONDED;
   return propose_write(x, &command);
 }
 
 /* Rejects an unknown parameter in the DELETE of a collection. It is probably meant as a filter, so the error
  * must never advise removing it: the request would then delete all documents. */
-static bool reject_partial_drop(struct exchange *x, struct slice name, struct slice value) {
+static bool reject_collection_delete_filter(struct exchange *x, struct slice name, struct slice value) {
   (void)value;
   const struct slice id = http_request_parameter(x->request, "id");
   struct bytes path = {0};
-  response_document_path(&x->response, x->collection, id.n > 0 ? id : slice_of("ID"), &path);
+  response_append_document_path(&x->response, x->collection, id.n > 0 ? id : slice_of("ID"), &path);
   if (id.n > 0)
     respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
                     "Nothing was deleted: this request would ignore its parameters and delete all documents "
@@ -146,7 +146,7 @@ static bool reject_partial_drop(struct exchange *x, struct slice name, struct sl
 }
 
 const struct parameter drop_parameters[] = {
-    {"*", .read = reject_partial_drop},
+    {"*", .read = reject_collection_delete_filter},
     {0},
 };
 
@@ -161,10 +161,10 @@ bool collection_drop_validate(struct exchange *x) {
 
 enum api_action collection_drop(struct exchange *x) {
   const struct command command = {.type = COMMAND_DROP, .collection = x->collection};
-  if (!preconditions_reject_any(
+  if (!preconditions_require_none(
           x, "A collection has no ETag; leave If-Match and If-None-Match out, or delete documents one "
              "by one.") ||
-      !idempotency_begin(x, NULL))
+      !idempotency_claim_key(x, NULL))
     return API_RESPONDED;
   access_audit(x, "drops the collection %.*s", (int)x->collection.n, x->collection.at);
   return propose_write(x, &command);

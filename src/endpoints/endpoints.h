@@ -26,7 +26,7 @@ bool index_path_validate(struct exchange *);
 endpoint changes_get;
 extern const struct parameter changes_parameters[];
 /* Returns the number of requests that are watching changes on this node. */
-size_t changes_streams_n(struct api *);
+size_t changes_count_open_streams(struct api *);
 
 /* Access tokens: tokens.c */
 endpoint tokens_get, token_add, token_set, token_renew, token_remove, token_remove_former,
@@ -34,7 +34,7 @@ endpoint tokens_get, token_add, token_set, token_renew, token_remove, token_remo
 
 /* The status of the node and the cluster: cluster.c */
 endpoint root_get, livez_get, readyz_get, cluster_get, events_get;
-bool respond_with_may_fail(struct exchange *);
+bool respond_with_failure_tolerance(struct exchange *);
 extern const struct parameter events_parameters[];
 
 /* Membership changes, metrics and the web console: membership.c, metrics.c and console.c */
@@ -63,12 +63,12 @@ bool list_parse_parameters(struct exchange *);
 /* Returns the request's parsed filters, sort order and fields, or NULL if it has no such parameters. */
 const struct list_parameters *list_parameters_of(const struct exchange *);
 /* Returns the value of ?limit=, or its default for the response's media type. */
-uint64_t list_limit(const struct exchange *);
+uint64_t list_max_documents(const struct exchange *);
 
 /* ---- The cluster's health, for GET /v1/cluster: health.c ---- */
 
 /* Inputs of the health report beyond struct api_view. It quotes them, so omit what the client may not see. */
-struct health_facts {
+struct health_report_inputs {
   const char *writes_refused; /* why this leader rejects writes; NULL if it accepts them, or does not lead */
   uint64_t data_bytes;        /* size of all documents; 0 if the client may not see all collections */
   uint64_t data_bytes_max;    /* this node's --max-data-bytes; 0 means no limit */
@@ -78,7 +78,8 @@ struct health_facts {
 };
 
 /* Appends the field `health` to the JSON object that is open in `out`. */
-void health_append(struct bytes *out, const struct api_view *, const struct health_facts *);
+void health_append_json_field(struct bytes *out, const struct api_view *,
+                              const struct health_report_inputs *);
 
 /* Returns the API's code for a voter's state, such as "disk_full", or NULL if the state is not a problem. */
 const char *health_problem_code(enum api_voter_state);

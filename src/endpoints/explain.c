@@ -5,7 +5,7 @@
 #include "query/advice.h"
 
 /* Appends an index's name, percent-encoded so that no field name can end a header value or a log line. */
-static void append_name(struct bytes *out, struct slice name) {
+static void append_encoded_index_name(struct bytes *out, struct slice name) {
   for (size_t i = 0; i < name.n; i++) {
     if (name.at[i] == ',' || name.at[i] == '*')
       bytes_append(out, &name.at[i], 1);
@@ -15,8 +15,8 @@ static void append_name(struct bytes *out, struct slice name) {
 }
 
 /* Appends the PUT request that creates a helpful index. Returns false if no index would help. */
-static bool append_advice(const struct exchange *x, const struct scan *scan, struct slice prefix,
-                          struct bytes *out) {
+static bool append_index_advice(const struct exchange *x, const struct scan *scan, struct slice prefix,
+                                struct bytes *out) {
   struct bytes name = {0};
   const bool helps = advise_index(scan, replica_store(x->replica), &name);
   if (helps) {
@@ -25,7 +25,7 @@ static bool append_advice(const struct exchange *x, const struct scan *scan, str
     bytes_append_string(out, "/v1/collections/");
     percent_encode(out, scan->collection);
     bytes_append_string(out, "/indexes/");
-    append_name(out, slice_of_bytes(&name));
+    append_encoded_index_name(out, slice_of_bytes(&name));
   }
   bytes_close(&name);
   return helps;
@@ -33,35 +33,37 @@ static bool append_advice(const struct exchange *x, const struct scan *scan, str
 
 /* ---- Server-Timing ---- */
 
-static void append_metric(struct bytes *out, const char *metric, struct slice index) {
+static void append_index_timing_entry(struct bytes *out, const char *metric, struct slice index) {
   if (index.n == 0) return;
   bytes_printf(out, ", %s;desc=\"", metric);
-  append_name(out, index);
+  append_encoded_index_name(out, index);
   bytes_append_string(out, "\"");
 }
 
-static void write_timing(struct bytes *out, uint64_t examined, struct slice index, struct slice count_index) {
+static void write_server_timing(struct bytes *out, uint64_t examined, struct slice index,
+                                struct slice count_index) {
   struct bytes value = {0};
   bytes_append_string(&value, "examined;desc=");
   bytes_append_u64(&value, examined);
-  append_metric(&value, "index", index);
-  append_metric(&value, "count", count_index);
+  append_index_timing_entry(&value, "index", index);
+  append_index_timing_entry(&value, "count", count_index);
   http_response_header(out, "Server-Timing", slice_of_bytes(&value));
   bytes_close(&value);
 }
 
-void explain_plain_timing(struct bytes *out, uint64_t examined) {
-  write_timing(out, examined, (struct slice){0}, (struct slice){0});
+void explain_write_plain_timing(struct bytes *out, uint64_t examined) {
+  write_server_timing(out, examined, (struct slice){0}, (struct slice){0});
 }
 
-void explain_timing(struct bytes *out, const struct scan *scan) {
+void explain_write_scan_timing(struct bytes *out, const struct scan *scan) {
   const struct source *count = scan->plan.count;
-  write_timing(out, scan->examined, scan->source->index, count != NULL ? count->index : (struct slice){0});
+  write_server_timing(out, scan->examined, scan->source->index,
+                      count != NULL ? count->index : (struct slice){0});
 }
 
 /* ---- The plan ---- */
 
-static const char *method_of(const struct scan *scan, const struct source *source, bool counts) {
+static const char *access_method_name(const struct scan *scan, const struct source *source, bool counts) {
   if (counts && !scan->plan.counts_with_page && source->sure == source->candidates) return "ranks";
   switch (source->type) {
   case SOURCE_COLLECTION:
@@ -77,15 +79,15 @@ static const char *method_of(const struct scan *scan, const struct source *sourc
   return !counts && !scan->plan.counts_with_page && source->ordered > 0 ? "walk" : "index";
 }
 
-static void field_source(struct bytes *out, const char *name, const struct scan *scan,
-                         const struct source *source, bool counts) {
+static void append_source_field(struct bytes *out, const char *name, const struct scan *scan,
+                                const struct source *source, bool counts) {
   if (source == NULL) {
     field_null(out, name);
     return;
   }
   field_name(out, name);
   bytes_append_string(out, "{");
-  field_string(out, "method", slice_of(method_of(scan, source, counts)));
+  field_string(out, "method", slice_of(access_method_name(scan, source, counts)));
   if (source->index.n > 0)
     field_string(out, "index", source->index);
   else
@@ -94,15 +96,16 @@ static void field_source(struct bytes *out, const char *name, const struct scan 
   bytes_append_string(out, "}");
 }
 
-void explain_plan(const struct exchange *x, const struct scan *scan, size_t returned, struct bytes *body) {
+void explain_write_plan(const struct exchange *x, const struct scan *scan, size_t returned,
+                        struct bytes *body) {
   struct bytes advice = {0};
   bytes_append_string(body, "{");
-  field_source(body, "page", scan, scan->source, false);
-  field_source(body, "abandoned", scan, scan->abandoned, false);
-  field_source(body, "count", scan, scan->plan.count, true);
+  append_source_field(body, "page", scan, scan->source, false);
+  append_source_field(body, "abandoned", scan, scan->abandoned, false);
+  append_source_field(body, "count", scan, scan->plan.count, true);
   field_u64(body, "examined", scan->examined);
   field_u64(body, "returned", returned);
-  if (append_advice(x, scan, x->response.prefix, &advice))
+  if (append_index_advice(x, scan, x->response.prefix, &advice))
     field_string(body, "advice", slice_of_bytes(&advice));
   else
     field_null(body, "advice");
@@ -110,14 +113,14 @@ void explain_plan(const struct exchange *x, const struct scan *scan, size_t retu
   bytes_close(&advice);
 }
 
-void explain_for_log(const struct exchange *x, const struct scan *scan) {
+void explain_save_log_advice(const struct exchange *x, const struct scan *scan) {
   enum { EXAMINED_MIN = 1000 }; /* below this, a missing index is not what makes a list slow */
   struct bytes *line = &x->call->advice;
   if (scan->examined < EXAMINED_MIN) return;
   bytes_printf(line, "it examined %" PRIu64 " documents ", scan->examined);
   bytes_append_string(line, scan->source->index.n > 0 ? "with the index " : "without an index");
-  append_name(line, scan->source->index);
+  append_encoded_index_name(line, scan->source->index);
   const size_t before = line->n;
   bytes_append_string(line, "; this index would help: ");
-  if (!append_advice(x, scan, (struct slice){0}, line)) line->n = before;
+  if (!append_index_advice(x, scan, (struct slice){0}, line)) line->n = before;
 }

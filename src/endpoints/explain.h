@@ -9,13 +9,13 @@
 #include "query/scan.h"
 
 /* Writes the Server-Timing header for a page that needed no scan. */
-void explain_plain_timing(struct bytes *out, uint64_t examined);
+void explain_write_plain_timing(struct bytes *out, uint64_t examined);
 
 /* Writes the Server-Timing header. This function and the next two need a scan that has ended. */
-void explain_timing(struct bytes *out, const struct scan *);
+void explain_write_scan_timing(struct bytes *out, const struct scan *);
 /* Writes the body of the response to ?explain=true. */
-void explain_plan(const struct exchange *, const struct scan *, size_t returned, struct bytes *body);
+void explain_write_plan(const struct exchange *, const struct scan *, size_t returned, struct bytes *body);
 /* If the scan examined many documents, saves a note for the slow-request log that suggests an index. */
-void explain_for_log(const struct exchange *, const struct scan *);
+void explain_save_log_advice(const struct exchange *, const struct scan *);
 
 #endif

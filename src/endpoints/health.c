@@ -131,7 +131,7 @@ static void add_size_finding(struct bytes *out, const struct api_view *view, uin
 
 /* Adds the findings that only this node can make, because they concern its options and its counters. */
 static void add_local_findings(struct bytes *out, const struct api_view *view,
-                               const struct health_facts *facts) {
+                               const struct health_report_inputs *facts) {
   static const char *const permissions[RIGHTS_N] = {[RIGHT_WATCH] = "see the cluster's status",
                                                     [RIGHT_READ] = "read documents",
                                                     [RIGHT_WRITE] = "read and write documents",
@@ -155,7 +155,8 @@ static void add_local_findings(struct bytes *out, const struct api_view *view,
                 permissions[facts->anyone]);
 }
 
-void health_append(struct bytes *out, const struct api_view *view, const struct health_facts *facts) {
+void health_append_json_field(struct bytes *out, const struct api_view *view,
+                              const struct health_report_inputs *facts) {
   struct bytes summary = {0};
   uint32_t voters = 0;
   for (size_t i = 0; i < view->members_n; i++) voters += view->members[i].voter;

@@ -34,7 +34,7 @@ bool index_path_validate(struct exchange *x) {
 
 /* ---- Showing indexes ---- */
 
-static void append_fields(struct bytes *out, struct slice name) {
+static void append_index_fields(struct bytes *out, struct slice name) {
   struct slice fields[INDEX_FIELDS_MAX];
   const size_t n = index_name_fields(name, fields);
   bytes_append_string(out, ",\"fields\":[");
@@ -52,12 +52,13 @@ static void append_index(struct bytes *out, const struct store_index *index) {
   const char *state = index->is_ready ? "ready" : index->lacks_memory ? "memory_short" : "building";
   field_text(out, "state", state);
   field_u64(out, "documents", index->documents);
-  append_fields(out, index->member);
+  append_index_fields(out, index->member);
   field_u64(out, "memory_bytes", index->memory_bytes);
   bytes_append_string(out, "}");
 }
 
-static enum api_action respond_index(const struct exchange *x, int status, const struct store_index *index) {
+static enum api_action respond_with_index(const struct exchange *x, int status,
+                                          const struct store_index *index) {
   struct bytes body = {0};
   append_index(&body, index);
   return respond_json(&x->response, status, &body);
@@ -71,7 +72,7 @@ static enum api_action respond_not_found(const struct exchange *x) {
 enum api_action index_get(struct exchange *x) {
   struct store_index index;
   return store_find_index(replica_store(x->replica), x->collection, x->id, &index)
-             ? respond_index(x, 200, &index)
+             ? respond_with_index(x, 200, &index)
              : respond_not_found(x);
 }
 
@@ -98,11 +99,12 @@ struct index_change {
 };
 
 /* Checks that the index fits in the leader's memory. A follower that runs low stops building its own copy. */
-static bool has_memory_for(const struct exchange *x, const struct command *command, struct error *error) {
+static bool index_fits_in_memory(const struct exchange *x, const struct command *command,
+                                 struct error *error) {
   enum { MIB = 1024 * 1024 };
   uint64_t bytes;
   if (x->view->memory_short != NULL) return error_set(error, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
-  return store_index_fits(replica_store(x->replica), command->collection, command->id, &bytes) ||
+  return store_index_fits_in_memory(replica_store(x->replica), command->collection, command->id, &bytes) ||
          error_set(
              error, PROBLEM_STORE_FULL,
              "There is not enough memory for this index, which needs about %" PRIu64
@@ -117,11 +119,11 @@ static enum api_action propose(struct exchange *x, struct index_change *c) {
   const struct command *command = &c->command;
   const bool declares = command->type == COMMAND_DECLARE_INDEX;
   const bool is_there = store_find_index(replica_store(x->replica), command->collection, command->id, &index);
-  if (declares && is_there) return respond_index(x, 200, &index);
+  if (declares && is_there) return respond_with_index(x, 200, &index);
   if (!declares && !is_there) return respond_not_found(x);
   if (!leader_can_write(x->view, &error) ||
-      (declares && !index_may_be_declared(x, command->collection, command->id, &error)) ||
-      (declares && !has_memory_for(x, command, &error)))
+      (declares && !index_admit_declaration(x, command->collection, command->id, &error)) ||
+      (declares && !index_fits_in_memory(x, command, &error)))
     return respond_error(&x->response, &error);
   return job_propose(x, &c->job, command, 0);
 }
@@ -131,13 +133,13 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   struct store_index index = {.collection = c->command.collection, .member = c->command.id};
   struct error error;
   if (of->verdict == REPLICA_READABLE) return propose(x, c);
-  if (of->verdict == REPLICA_TOO_LATE) return job_reject_read(x, of->verdict);
-  if (of->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, of->verdict);
+  if (of->verdict == REPLICA_TOO_LATE) return job_respond_read_failed(x, of->verdict);
+  if (of->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, of->verdict);
   switch (of->store.outcome) {
   case STORE_CREATED:
   case STORE_EXISTS:
     store_find_index(replica_store(x->replica), index.collection, index.member, &index);
-    return respond_index(x, of->store.outcome == STORE_CREATED ? 201 : 200, &index);
+    return respond_with_index(x, of->store.outcome == STORE_CREATED ? 201 : 200, &index);
   case STORE_DELETED:
     return respond_empty(&x->response, 204);
   case STORE_NOT_FOUND:
@@ -155,8 +157,8 @@ static void release(struct job *job) {
 }
 
 static enum api_action begin_index_change(struct exchange *x, enum command_type type) {
-  static const struct job_type job_type = {job_step_read, result, release};
-  if (!preconditions_reject_any(x, "An index has no ETag; leave If-Match and If-None-Match out."))
+  static const struct job_type job_type = {job_step_await_read, result, release};
+  if (!preconditions_require_none(x, "An index has no ETag; leave If-Match and If-None-Match out."))
     return API_RESPONDED;
   struct index_change *c = memory_zalloc(sizeof *c);
   bytes_append_slice(&c->names, x->collection);

@@ -12,7 +12,7 @@
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, JSON_SERVER_LIMIT_DEFAULT = 10 };
 
-static void listing_release(struct request_attachment *attachment) {
+static void list_parameters_release(struct request_attachment *attachment) {
   struct list_parameters *listing = CONTAINER_OF(attachment, struct list_parameters, attachment);
   selection_close(&listing->selection);
   bytes_close(&listing->link);
@@ -26,16 +26,16 @@ const struct list_parameters *list_parameters_of(const struct exchange *x) {
 }
 
 /* Returns the struct for the request's parsed list parameters, and creates it on first use. */
-static struct list_parameters *listing_get_or_create(struct exchange *x) {
+static struct list_parameters *ensure_list_parameters(struct exchange *x) {
   if (x->call->attachment == NULL) {
     struct list_parameters *listing = memory_zalloc(sizeof *listing);
-    listing->attachment.release = listing_release;
+    listing->attachment.release = list_parameters_release;
     x->call->attachment = &listing->attachment;
   }
   return CONTAINER_OF(x->call->attachment, struct list_parameters, attachment);
 }
 
-uint64_t list_limit(const struct exchange *x) {
+uint64_t list_max_documents(const struct exchange *x) {
   return parameter_number(x, "limit", x->media & MEDIA_EXPORTS ? UINT64_MAX : LIMIT_DEFAULT);
 }
 
@@ -46,7 +46,7 @@ static bool reject_parameter(const struct exchange *x, const char *message) {
 }
 
 /* Returns `is_valid`. If it is false, rejects the request with `message`. Frees `message` in either case. */
-static bool reject_unless(const struct exchange *x, bool is_valid, struct bytes *message) {
+static bool reject_unless_valid(const struct exchange *x, bool is_valid, struct bytes *message) {
   if (!is_valid) reject_parameter(x, bytes_text(message));
   bytes_close(message);
   return is_valid;
@@ -62,12 +62,14 @@ static bool read_limit(struct exchange *x, struct slice name, struct slice value
 
 /* Parses ?sort=, ?fields= or ?q=. Other options are only accepted here; list_parse_parameters() reads
  * them. */
-static bool read_option(struct exchange *x, struct slice name, struct slice value) {
-  struct query *query = &listing_get_or_create(x)->selection.query;
+static bool read_list_option(struct exchange *x, struct slice name, struct slice value) {
+  struct query *query = &ensure_list_parameters(x)->selection.query;
   struct bytes message = {0};
-  if (slice_is(name, "sort")) return reject_unless(x, query_set_order(query, value, &message), &message);
-  if (slice_is(name, "fields")) return reject_unless(x, query_set_fields(query, value, &message), &message);
-  if (slice_is(name, "q")) return reject_unless(x, query_set_search(query, value, &message), &message);
+  if (slice_is(name, "sort"))
+    return reject_unless_valid(x, query_set_order(query, value, &message), &message);
+  if (slice_is(name, "fields"))
+    return reject_unless_valid(x, query_set_fields(query, value, &message), &message);
+  if (slice_is(name, "q")) return reject_unless_valid(x, query_set_search(query, value, &message), &message);
   return true;
 }
 
@@ -94,7 +96,7 @@ static bool read_explain(struct exchange *x, struct slice name, struct slice val
   if (x->media & MEDIA_EXPORTS)
     return reject_parameter(
         x, "The parameter explain is for pages, not for exports. Send Accept: application/json.");
-  listing_get_or_create(x)->explains = true;
+  ensure_list_parameters(x)->explains = true;
   return true;
 }
 
@@ -104,12 +106,12 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
   struct bytes message = {0};
   if (slice_is(name, "where")) parse_where_parameter(&name, &value);
   if (name.n > 0 && memchr(name.at, ':', name.n) != NULL)
-    return reject_unless(
-        x, query_add_condition(&listing_get_or_create(x)->selection.query, name, value, &message), &message);
+    return reject_unless_valid(
+        x, query_add_condition(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
   if (slice_is(name, "id") ||
       (name.n > 0 && name.at[0] != '_' && (has_json_server_page(x) || parameter_is_given(x, "_sort"))))
-    return reject_unless(
-        x, query_add_plain(&listing_get_or_create(x)->selection.query, name, value, &message), &message);
+    return reject_unless_valid(
+        x, query_add_plain(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
   if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
   if (slice_is(name, "where"))
     return reject_parameter(x, "The parameter where takes one filter, as in where=price:lt=5.");
@@ -132,23 +134,23 @@ const struct parameter paging_parameters[] = {
 #define ANY_NUMBER PARAMETER_NUMBER, 0, UINT64_MAX, .allowed = "a number from 0 on"
 
 const struct parameter order_parameters[] = {
-    {"sort", PARAMETER_LIST, .allowed = "price,name", .read = read_option},
-    {"offset", ANY_NUMBER, .read = read_option},
-    {"count", PARAMETER_BOOLEAN, .allowed = "true (the default) or false", .read = read_option},
-    {"with", PARAMETER_CHOICE, .choices = "revision", .allowed = "revision", .read = read_option},
-    {"_sort", PARAMETER_LIST, .allowed = "price,name", .read = read_option},
-    {"_order", .read = read_option},
-    {"_start", ANY_NUMBER, .read = read_option},
-    {"_end", ANY_NUMBER, .read = read_option},
-    {"_page", ANY_NUMBER, .read = read_option},
-    {"_limit", ANY_NUMBER, .read = read_option},
+    {"sort", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},
+    {"offset", ANY_NUMBER, .read = read_list_option},
+    {"count", PARAMETER_BOOLEAN, .allowed = "true (the default) or false", .read = read_list_option},
+    {"with", PARAMETER_CHOICE, .choices = "revision", .allowed = "revision", .read = read_list_option},
+    {"_sort", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},
+    {"_order", .read = read_list_option},
+    {"_start", ANY_NUMBER, .read = read_list_option},
+    {"_end", ANY_NUMBER, .read = read_list_option},
+    {"_page", ANY_NUMBER, .read = read_list_option},
+    {"_limit", ANY_NUMBER, .read = read_list_option},
     {0},
 };
 
 /* The entry "*" matches every parameter name, so a route must list this table last. */
 const struct parameter filter_parameters[] = {
-    {"fields", PARAMETER_LIST, .allowed = "price,name", .read = read_option},
-    {"q", .read = read_option},
+    {"fields", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},
+    {"q", .read = read_list_option},
     {"*", .read = read_filter},
     {0},
 };
@@ -215,7 +217,7 @@ static void save_query_for_link(const struct http_request *request, struct list_
 }
 
 /* Returns an upper bound on the memory needed to hold the parsed parameters and to evaluate the filters. */
-static size_t listing_bytes(const struct list_parameters *listing) {
+static size_t list_parameters_memory_bytes(const struct list_parameters *listing) {
   enum { BYTES_PER_URL_BYTE = 32, OPERAND_BYTES = 256 };
   const struct selection *s = &listing->selection;
   size_t bytes = sizeof *listing + sizeof(struct judge) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
@@ -231,10 +233,10 @@ bool list_parse_parameters(struct exchange *x) {
                           "?name:eq=Ada, and leave the body out.");
   if (list_parameters_of(x) == NULL && x->media != MEDIA_CSV)
     return true; /* no filters to check, and not CSV */
-  struct list_parameters *listing = listing_get_or_create(x);
+  struct list_parameters *listing = ensure_list_parameters(x);
   struct selection *s = &listing->selection;
   s->offset = parameter_number(x, "offset", 0);
-  s->limit = list_limit(x);
+  s->limit = list_max_documents(x);
   s->is_uncounted = parameter_equals(x, "count", "false");
   s->with_revision = parameter_equals(x, "with", "revision");
 
@@ -245,7 +247,7 @@ bool list_parse_parameters(struct exchange *x) {
   if (sort_fields.at == NULL && directions.at != NULL)
     return reject_parameter(x, "The parameter _order requires _sort, as in _sort=price&_order=desc.");
   if (sort_fields.at != NULL &&
-      !reject_unless(x, query_set_plain_order(&s->query, sort_fields, directions, &message), &message))
+      !reject_unless_valid(x, query_set_plain_order(&s->query, sort_fields, directions, &message), &message))
     return false;
   if (x->media == MEDIA_NDJSON && s->query.keys_n > 0)
     return reject_parameter(
@@ -263,6 +265,6 @@ bool list_parse_parameters(struct exchange *x) {
                                "id, such as after=[12.5,\"grace\"]. Request the first page without this "
                                "parameter, then follow the Link header.");
   save_query_for_link(x->request, listing);
-  listing->attachment.bytes = listing_bytes(listing);
+  listing->attachment.bytes = list_parameters_memory_bytes(listing);
   return true;
 }

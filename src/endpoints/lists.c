@@ -16,14 +16,14 @@ enum {
   LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32, /* longest URL that a node accepts */
 };
 
-static const struct job_slot_kind list_slots = {64, "filtered or sorted lists"};
+static const struct concurrency_limit list_slots = {64, "filtered or sorted lists"};
 
-static enum api_action selection_page(struct exchange *, const struct selection *);
+static enum api_action begin_selection_page(struct exchange *, const struct selection *);
 
 /* ---- Pages without filters, a sort order or an offset ---- */
 
 /* Writes the Link header (RFC 8288) for the path and query in `next`, and releases `next`. */
-static void write_link(const struct response *a, struct bytes *next) {
+static void write_next_link_header(const struct response *a, struct bytes *next) {
   struct bytes link = {0};
   bytes_append_string(&link, "<");
   bytes_append_slice(&link, a->prefix);
@@ -35,19 +35,19 @@ static void write_link(const struct response *a, struct bytes *next) {
 
 /* Links to the page after the entry `last`. The link repeats the consistency parameters, so that all pages
  * are read in the same way. */
-static void link_next_plain_page(struct exchange *x, struct slice last) {
-  const struct consistency *wanted = &x->consistency;
+static void write_plain_page_link(struct exchange *x, struct slice last) {
+  const struct read_consistency *wanted = &x->consistency;
   struct bytes link = {0};
   bytes_append_slice(&link, x->request->path);
   bytes_append_string(&link, "?limit=");
-  bytes_append_u64(&link, list_limit(x));
+  bytes_append_u64(&link, list_max_documents(x));
   if (wanted->stale) bytes_append_string(&link, "&consistency=stale");
   if (wanted->bounded) bytes_printf(&link, "&max_stale_ms=%" PRIu64, wanted->stale_ms_max);
   if (wanted->min_revision > 0) bytes_printf(&link, "&min_revision=%" PRIu64, wanted->min_revision);
   if (wanted->wait_ms != WAIT_DEFAULT_MS) bytes_printf(&link, "&wait_ms=%" PRIu64, wanted->wait_ms);
   bytes_append_string(&link, "&after=");
   percent_encode(&link, last);
-  write_link(&x->response, &link);
+  write_next_link_header(&x->response, &link);
 }
 
 enum api_action collection_get(struct exchange *x) {
@@ -55,10 +55,10 @@ enum api_action collection_get(struct exchange *x) {
   if (listing != NULL) {
     const struct selection *s = &listing->selection;
     if (x->media == MEDIA_CSV) return csv_export(x, s);
-    if (!job_slot_acquire(x, &list_slots)) return API_RESPONDED;
-    return x->media == MEDIA_NDJSON ? selection_export(x, s) : selection_page(x, s);
+    if (!concurrency_acquire_or_reject(x, &list_slots)) return API_RESPONDED;
+    return x->media == MEDIA_NDJSON ? export_selection_as_ndjson(x, s) : begin_selection_page(x, s);
   }
-  const uint64_t limit = list_limit(x);
+  const uint64_t limit = list_max_documents(x);
   if (x->media == MEDIA_NDJSON) return collection_export(x, limit);
   const struct store *store = replica_store(x->replica);
   const struct store_record *record = store_after(store, x->collection, parameter_text(x, "after"));
@@ -76,15 +76,15 @@ enum api_action collection_get(struct exchange *x) {
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_header_u64(x->response.out, "X-Total-Count", store_count(store, x->collection));
-  explain_plain_timing(x->response.out, n);
-  if (record != NULL) link_next_plain_page(x, last);
+  explain_write_plain_timing(x->response.out, n);
+  if (record != NULL) write_plain_page_link(x, last);
   response_end_json(&x->response, &body);
   return API_RESPONDED;
 }
 
 enum api_action collections_get(struct exchange *x) {
   if (x->media == MEDIA_NDJSON) return backup_get(x);
-  const uint64_t limit = list_limit(x);
+  const uint64_t limit = list_max_documents(x);
   struct bytes body = {0};
   struct slice name, last = {0};
   uint64_t count;
@@ -102,7 +102,7 @@ enum api_action collections_get(struct exchange *x) {
   }
   bytes_append_string(&body, "]");
   response_begin(&x->response, 200, CACHE_NO_STORE);
-  if (more) link_next_plain_page(x, last);
+  if (more) write_plain_page_link(x, last);
   response_end_json(&x->response, &body);
   return API_RESPONDED;
 }
@@ -121,7 +121,7 @@ struct page_job {
 };
 
 /* Runs the scan and collects the page's documents in p->rows. Returns false if the work budget ran out. */
-static bool find_rows(struct page_job *p, size_t *budget) {
+static bool collect_page_rows(struct page_job *p, size_t *budget) {
   const struct selection *s = p->scan.selection;
   for (;;) {
     const enum scan_result matching = scan_next(&p->scan, budget);
@@ -131,7 +131,7 @@ static bool find_rows(struct page_job *p, size_t *budget) {
   }
 }
 
-static bool write_rows(struct page_job *p, size_t *budget) {
+static bool write_page_rows(struct page_job *p, size_t *budget) {
   while (p->written_n < p->rows_n && (p->row.has_begun || p->body.n < PAGE_BYTES_MAX)) {
     if (*budget == 0) return false;
     if (!p->row.has_begun) bytes_append_string(&p->body, p->written_n == 0 ? "[" : ",");
@@ -144,8 +144,8 @@ static bool write_rows(struct page_job *p, size_t *budget) {
 }
 
 /* Links to the next page by a cursor, or by an offset if the cursor would make the URL too long. */
-static void link_next_page(const struct page_job *p, const struct list_parameters *listing,
-                           const struct response *a) {
+static void write_selection_page_link(const struct page_job *p, const struct list_parameters *listing,
+                                      const struct response *a) {
   const struct selection *s = p->scan.selection;
   const uint64_t next = s->offset + p->written_n;
   const struct place *last = &p->rows[p->written_n - 1].place;
@@ -153,7 +153,7 @@ static void link_next_page(const struct page_job *p, const struct list_parameter
   bytes_append_slice(&link, slice_of_bytes(&listing->link));
   if (listing->has_json_server_page) {
     bytes_printf(&link, "_start=%" PRIu64 "&_end=%" PRIu64, next, next + s->limit);
-    write_link(a, &link);
+    write_next_link_header(a, &link);
     return;
   }
   const size_t before = link.n;
@@ -169,7 +169,7 @@ static void link_next_page(const struct page_job *p, const struct list_parameter
     bytes_printf(&link, "limit=%" PRIu64 "&offset=%" PRIu64, s->limit, next);
   }
   bytes_close(&place);
-  write_link(a, &link);
+  write_next_link_header(a, &link);
 }
 
 static enum api_action page_job_step(struct exchange *x, struct job *job, size_t *budget) {
@@ -177,30 +177,31 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
   const struct selection *s = p->scan.selection;
   struct bytes *out = x->response.out;
   const struct list_parameters *listing = list_parameters_of(x);
-  job->bytes = scan_bytes(&p->scan) + (size_t)s->limit * sizeof *p->rows + p->body.capacity;
-  if (!p->has_rows && !find_rows(p, budget)) return API_WORKING;
+  job->bytes = scan_memory_bytes(&p->scan) + (size_t)s->limit * sizeof *p->rows + p->body.capacity;
+  if (!p->has_rows && !collect_page_rows(p, budget)) return API_WORKING;
   p->has_rows = true;
-  if (!listing->explains && !write_rows(p, budget)) return API_WORKING;
+  if (!listing->explains && !write_page_rows(p, budget)) return API_WORKING;
   bytes_append_slice(out, slice_of_bytes(&p->head));
   if (!s->is_uncounted) http_response_header_u64(out, "X-Total-Count", p->scan.total);
-  explain_timing(out, &p->scan);
-  explain_for_log(x, &p->scan);
-  if (listing->explains) explain_plan(x, &p->scan, p->rows_n, &p->body);
-  if (p->written_n > 0 && p->scan.given > s->offset + p->written_n) link_next_page(p, listing, &x->response);
+  explain_write_scan_timing(out, &p->scan);
+  explain_save_log_advice(x, &p->scan);
+  if (listing->explains) explain_write_plan(x, &p->scan, p->rows_n, &p->body);
+  if (p->written_n > 0 && p->scan.given > s->offset + p->written_n)
+    write_selection_page_link(p, listing, &x->response);
   response_end_json(&x->response, &p->body);
   return API_RESPONDED;
 }
 
 static void release(struct job *job) {
   struct page_job *p = CONTAINER_OF(job, struct page_job, job);
-  job_release_view(job->replica, scan_close(&p->scan));
+  job_free_store_view(job->replica, scan_close(&p->scan));
   free(p->rows);
   bytes_close(&p->head);
   bytes_close(&p->body);
   free(p);
 }
 
-static enum api_action selection_page(struct exchange *x, const struct selection *s) {
+static enum api_action begin_selection_page(struct exchange *x, const struct selection *s) {
   static const struct job_type type = {.step = page_job_step, .release = release};
   const bool is_sorted = s->query.keys_n > 0;
   const uint64_t total = store_count(replica_store(x->replica), x->collection);

@@ -50,7 +50,7 @@ struct leader_transfer {
   uint64_t deadline_ms;
 };
 
-static enum api_action respond_leader(struct exchange *x) {
+static enum api_action respond_with_leader_and_term(struct exchange *x) {
   struct bytes body = {0};
   bytes_append_string(&body, "{");
   field_leader(&body, x->view);
@@ -64,13 +64,13 @@ static enum api_action transfer_step(struct exchange *x, struct job *job, size_t
   struct leader_transfer *t = CONTAINER_OF(job, struct leader_transfer, job);
   const struct api_view *view = x->view;
   const bool leads = view->role == CORACLE_RAFT_LEADER;
-  if (!leads && view->leader != NULL) return respond_leader(x);
+  if (!leads && view->leader != NULL) return respond_with_leader_and_term(x);
   if (leads && !view->is_transferring)
     return respond_problem(&x->response, PROBLEM_CANNOT_LEAD,
                            "The chosen node did not take over leadership within an election timeout, so %s "
                            "is still the leader; try again.",
                            view->name);
-  if (view->now_ms < t->deadline_ms) return job_wait(x, &t->job, LEADER_LOOK_MS);
+  if (view->now_ms < t->deadline_ms) return job_await_next_entry(x, &t->job, LEADER_LOOK_MS);
   return respond_not_leader(&x->response);
 }
 
@@ -144,7 +144,7 @@ enum api_action leader_transfer_post(struct exchange *x) {
               "choose.");
   bytes_close(&name);
   if (!is_chosen) return respond_error(&x->response, &error);
-  if (id == x->view->id) return respond_leader(x);
+  if (id == x->view->id) return respond_with_leader_and_term(x);
   if (x->view->is_transferring)
     return respond_problem(&x->response, PROBLEM_BUSY,
                            "A leadership transfer is already in progress; try again.");
@@ -175,7 +175,7 @@ static enum api_action members_change_step(struct exchange *x, struct job *job, 
     return respond_problem(&x->response, c->order.too_old ? PROBLEM_CLUSTER_TOO_OLD : PROBLEM_MEMBER_NEEDED,
                            "%s.", c->order.why);
   case ORDER_PENDING:
-    if (x->view->now_ms < c->deadline_ms) return job_wait(x, &c->job, MEMBERS_LOOK_MS);
+    if (x->view->now_ms < c->deadline_ms) return job_await_next_entry(x, &c->job, MEMBERS_LOOK_MS);
     break;
   case ORDER_LOST:
     break;

@@ -16,15 +16,15 @@
  *
  * A metric with labels needs a header, and then one line for each set of labels:
  *
- *     begin_metric(out, "coracle_peer_up", "gauge", "Whether ...");
+ *     append_metric_header(out, "coracle_peer_up", "gauge", "Whether ...");
  *     append_label(&labels, "peer", name);
- *     append_value(out, "coracle_peer_up", slice_of_bytes(&labels), 1);
+ *     append_integer_sample(out, "coracle_peer_up", slice_of_bytes(&labels), 1);
  *
  * Metric names and help texts are constants, so they need no escaping. */
 
 static const struct slice no_labels;
 
-static void begin_metric(struct bytes *out, const char *name, const char *type, const char *help) {
+static void append_metric_header(struct bytes *out, const char *name, const char *type, const char *help) {
   bytes_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
@@ -39,8 +39,8 @@ static void append_label(struct bytes *labels, const char *name, struct slice va
 }
 
 /* Appends a sample's name and labels. Only histograms use `suffix` ("_bucket") and `bound` (the le label). */
-static void begin_sample(struct bytes *out, const char *name, const char *suffix, struct slice labels,
-                         struct slice bound) {
+static void append_sample_name(struct bytes *out, const char *name, const char *suffix, struct slice labels,
+                               struct slice bound) {
   bytes_append_string(out, name);
   bytes_append_string(out, suffix);
   if (labels.n + bound.n > 0) {
@@ -53,8 +53,8 @@ static void begin_sample(struct bytes *out, const char *name, const char *suffix
   bytes_append_string(out, " ");
 }
 
-static void append_value(struct bytes *out, const char *name, struct slice labels, uint64_t value) {
-  begin_sample(out, name, "", labels, no_labels);
+static void append_integer_sample(struct bytes *out, const char *name, struct slice labels, uint64_t value) {
+  append_sample_name(out, name, "", labels, no_labels);
   bytes_append_u64(out, value);
   bytes_append_string(out, "\n");
 }
@@ -71,14 +71,14 @@ static void append_us_as_seconds(struct bytes *out, uint64_t us) {
   bytes_append(out, decimals, n);
 }
 
-static void append_seconds(struct bytes *out, const char *name, struct slice labels, uint64_t us) {
-  begin_sample(out, name, "", labels, no_labels);
+static void append_seconds_sample(struct bytes *out, const char *name, struct slice labels, uint64_t us) {
+  append_sample_name(out, name, "", labels, no_labels);
   append_us_as_seconds(out, us);
   bytes_append_string(out, "\n");
 }
 
-static void append_histogram(struct bytes *out, const char *name, struct slice labels,
-                             const struct histogram *histogram) {
+static void append_histogram_samples(struct bytes *out, const char *name, struct slice labels,
+                                     const struct histogram *histogram) {
   struct bytes bound = {0};
   uint64_t n = 0;
   for (size_t i = 0; i <= HISTOGRAM_BUCKETS; i++) {
@@ -90,39 +90,39 @@ static void append_histogram(struct bytes *out, const char *name, struct slice l
       bytes_append_string(&bound, "+Inf");
     bytes_append_string(&bound, "\"");
     n += histogram->counts[i];
-    begin_sample(out, name, "_bucket", labels, slice_of_bytes(&bound));
+    append_sample_name(out, name, "_bucket", labels, slice_of_bytes(&bound));
     bytes_append_u64(out, n);
     bytes_append_string(out, "\n");
   }
   bytes_close(&bound);
-  begin_sample(out, name, "_sum", labels, no_labels);
+  append_sample_name(out, name, "_sum", labels, no_labels);
   append_us_as_seconds(out, histogram->sum_us);
   bytes_append_string(out, "\n");
-  begin_sample(out, name, "_count", labels, no_labels);
+  append_sample_name(out, name, "_count", labels, no_labels);
   bytes_append_u64(out, n);
   bytes_append_string(out, "\n");
 }
 
 static void append_gauge(struct bytes *out, const char *name, const char *help, uint64_t value) {
-  begin_metric(out, name, "gauge", help);
-  append_value(out, name, no_labels, value);
+  append_metric_header(out, name, "gauge", help);
+  append_integer_sample(out, name, no_labels, value);
 }
 
 static void append_counter(struct bytes *out, const char *name, const char *help, uint64_t value) {
-  begin_metric(out, name, "counter", help);
-  append_value(out, name, no_labels, value);
+  append_metric_header(out, name, "counter", help);
+  append_integer_sample(out, name, no_labels, value);
 }
 
-static void append_time_metric(struct bytes *out, const char *name, const char *type, const char *help,
-                               uint64_t us) {
-  begin_metric(out, name, type, help);
-  append_seconds(out, name, no_labels, us);
+static void append_seconds_metric(struct bytes *out, const char *name, const char *type, const char *help,
+                                  uint64_t us) {
+  append_metric_header(out, name, type, help);
+  append_seconds_sample(out, name, no_labels, us);
 }
 
-static void append_duration_metric(struct bytes *out, const char *name, const char *help,
-                                   const struct histogram *histogram) {
-  begin_metric(out, name, "histogram", help);
-  append_histogram(out, name, no_labels, histogram);
+static void append_histogram_metric(struct bytes *out, const char *name, const char *help,
+                                    const struct histogram *histogram) {
+  append_metric_header(out, name, "histogram", help);
+  append_histogram_samples(out, name, no_labels, histogram);
 }
 
 /* ---- Requests ---- */
@@ -134,7 +134,7 @@ static const char *const texts[] = {[STATUS_OTHER] = "other",
 };
 
 /* Sets the route and method labels for counter row `i`. Returns false if the row has counted no request. */
-static bool append_route_labels(const struct api_requests *requests, size_t i, struct bytes *labels) {
+static bool append_route_labels(const struct api_request_counters *requests, size_t i, struct bytes *labels) {
   const struct route *route = i > 0 ? &requests->routes->all[(i - 1) / 2] : NULL;
   const uint64_t *counts = requests->rows[i].durations.counts;
   size_t bucket = 0;
@@ -146,7 +146,7 @@ static bool append_route_labels(const struct api_requests *requests, size_t i, s
   return true;
 }
 
-static void expose_requests(const struct api_requests *requests, struct bytes *out) {
+static void append_request_metrics(const struct api_request_counters *requests, struct bytes *out) {
   static const char total[] = "coracle_http_requests_total";
   static const char duration[] = "coracle_http_request_duration_seconds";
   struct bytes labels = {0};
@@ -159,7 +159,7 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
   append_counter(out, "coracle_proposals_failed_total",
                  "Writes that this node answered with 503 or 504 because there was no leader or no majority.",
                  failed_writes);
-  begin_metric(out, total, "counter", "HTTP requests that this node has answered.");
+  append_metric_header(out, total, "counter", "HTTP requests that this node has answered.");
   for (size_t i = 0; i < requests->rows_n; i++) {
     if (!append_route_labels(requests, i, &labels)) continue;
     const size_t before = labels.n;
@@ -167,21 +167,22 @@ static void expose_requests(const struct api_requests *requests, struct bytes *o
       const uint64_t responses = requests->rows[i].responses[status];
       if (responses == 0) continue;
       append_label(&labels, "status", slice_of(texts[status]));
-      append_value(out, total, slice_of_bytes(&labels), responses);
+      append_integer_sample(out, total, slice_of_bytes(&labels), responses);
       labels.n = before;
     }
   }
-  begin_metric(out, duration, "histogram", "Time from receiving a complete HTTP request to its response.");
+  append_metric_header(out, duration, "histogram",
+                       "Time from receiving a complete HTTP request to its response.");
   for (size_t i = 0; i < requests->rows_n; i++)
     if (append_route_labels(requests, i, &labels))
-      append_histogram(out, duration, slice_of_bytes(&labels), &requests->rows[i].durations);
+      append_histogram_samples(out, duration, slice_of_bytes(&labels), &requests->rows[i].durations);
   bytes_close(&labels);
 }
 
 /* ---- Consensus ---- */
 
-static void expose_consensus(const struct api_view *view, struct bytes *out) {
-  const struct api_progress *progress = view->report.progress;
+static void append_consensus_metrics(const struct api_view *view, struct bytes *out) {
+  const struct api_raft_log_stats *progress = view->report.progress;
   const uint64_t known = known_commit_index(view);
   append_gauge(out, "coracle_has_leader", "Whether this node is in contact with a leader.",
                view->leader != NULL);
@@ -204,11 +205,12 @@ static void expose_consensus(const struct api_view *view, struct bytes *out) {
                progress->pending);
   append_gauge(out, "coracle_lag_entries", "Committed log entries that this node has not applied yet.",
                known > view->applied ? known - view->applied : 0);
-  append_duration_metric(out, "coracle_commit_duration_seconds",
-                         "Time from this leader's proposal of a write until its commit.", &progress->commits);
+  append_histogram_metric(out, "coracle_commit_duration_seconds",
+                          "Time from this leader's proposal of a write until its commit.",
+                          &progress->commits);
 }
 
-static void expose_peers(const struct api_view *view, struct bytes *out) {
+static void append_peer_metrics(const struct api_view *view, struct bytes *out) {
   static const char dropped[] = "coracle_datagrams_dropped_total";
   enum { PEER_UP, PEER_COUNTS, PEER_LAG, PEER_CONTACT, PEER_METRICS_N };
   static const struct {
@@ -225,7 +227,7 @@ static void expose_peers(const struct api_view *view, struct bytes *out) {
   struct bytes text = {0};
   for (size_t metric = 0; metric < PEER_METRICS_N; metric++) {
     const char *name = metrics[metric].name;
-    begin_metric(out, name, "gauge", metrics[metric].help);
+    append_metric_header(out, name, "gauge", metrics[metric].help);
     for (size_t i = 0; i < view->members_n; i++) {
       const struct api_member *member = &view->members[i];
       if (member->self) continue;
@@ -233,43 +235,45 @@ static void expose_peers(const struct api_view *view, struct bytes *out) {
       append_label(&text, "peer", slice_of(member->name));
       bytes_printf(&text, ",id=\"%016llx\"", (unsigned long long)member->id); /* two peers may share a name */
       const struct slice labels = slice_of_bytes(&text);
-      if (metric == PEER_UP && member->up_known) append_value(out, name, labels, member->up);
+      if (metric == PEER_UP && member->up_known) append_integer_sample(out, name, labels, member->up);
       if (metric == PEER_COUNTS && member->voter_state != API_VOTER_UNKNOWN)
-        append_value(out, name, labels, member->voter_state == API_VOTER_COUNTS);
+        append_integer_sample(out, name, labels, member->voter_state == API_VOTER_COUNTS);
       if (metric == PEER_LAG && member->match_known)
-        append_value(out, name, labels, view->commit > member->match ? view->commit - member->match : 0);
+        append_integer_sample(out, name, labels,
+                              view->commit > member->match ? view->commit - member->match : 0);
       if (metric == PEER_CONTACT && member->contact_known)
-        append_seconds(out, name, labels, member->last_contact_ms * 1000);
+        append_seconds_sample(out, name, labels, member->last_contact_ms * 1000);
     }
   }
-  begin_metric(out, dropped, "counter", "Datagrams from other nodes that this node dropped, by reason.");
+  append_metric_header(out, dropped, "counter",
+                       "Datagrams from other nodes that this node dropped, by reason.");
   for (size_t i = 0; i < view->report.drops_n; i++) {
     text.n = 0;
     append_label(&text, "reason", slice_of(view->report.drop_reasons[i]));
-    append_value(out, dropped, slice_of_bytes(&text), view->report.drops[i]);
+    append_integer_sample(out, dropped, slice_of_bytes(&text), view->report.drops[i]);
   }
   bytes_close(&text);
 }
 
 /* ---- Access control ---- */
 
-static void expose_access_metrics(const struct exchange *x, struct bytes *out) {
+static void append_access_metrics(const struct exchange *x, struct bytes *out) {
   static const char refused[] = "coracle_requests_refused_total",
                     expires[] = "coracle_token_expires_in_seconds";
   const struct api *api = x->api;
   struct bytes labels = {0};
   append_gauge(out, "coracle_open", "Whether other hosts have full access to this node without a token.",
-               api_is_unprotected(api));
-  begin_metric(out, refused, "counter",
-               "Requests rejected because they lacked a valid token or a permission.");
-  append_value(out, refused, slice_of("reason=\"token_needed\""), api->rejected_n[0]);
-  append_value(out, refused, slice_of("reason=\"not_allowed\""), api->rejected_n[1]);
-  append_value(out, refused, slice_of("reason=\"too_many_requests\""), api->rejected_n[2]);
+               api_is_open_without_token(api));
+  append_metric_header(out, refused, "counter",
+                       "Requests rejected because they lacked a valid token or a permission.");
+  append_integer_sample(out, refused, slice_of("reason=\"token_needed\""), api->rejected_n[0]);
+  append_integer_sample(out, refused, slice_of("reason=\"not_allowed\""), api->rejected_n[1]);
+  append_integer_sample(out, refused, slice_of("reason=\"too_many_requests\""), api->rejected_n[2]);
   if (x->view->report.requests != NULL)
     append_counter(out, "coracle_requests_without_token_total",
                    "Requests that were allowed without a token although the cluster has tokens.",
                    x->view->report.requests->without_token);
-  begin_metric(out, expires, "gauge", "Time until the access token expires.");
+  append_metric_header(out, expires, "gauge", "Time until the access token expires.");
   for (size_t i = 0; i < api->grants.n; i++) {
     const struct slice name = slice_of(api->grants.all[i]->name);
     const struct store_record *record =
@@ -278,14 +282,14 @@ static void expose_access_metrics(const struct exchange *x, struct bytes *out) {
     if (expires_in == 0) continue;
     labels.n = 0;
     append_label(&labels, "name", name);
-    append_value(out, expires, slice_of_bytes(&labels), expires_in);
+    append_integer_sample(out, expires, slice_of_bytes(&labels), expires_in);
   }
   bytes_close(&labels);
 }
 
 /* ---- Documents, disk and the process ---- */
 
-static void expose_documents(const struct exchange *x, struct bytes *out) {
+static void append_document_metrics(const struct exchange *x, struct bytes *out) {
   const struct store *store = replica_store(x->replica);
   const struct api_view *view = x->view;
   const struct measures *measures = view->measures;
@@ -302,8 +306,9 @@ static void expose_documents(const struct exchange *x, struct bytes *out) {
   append_gauge(out, "coracle_disk_hangs", "Whether a disk write has been stuck for several seconds.",
                view->storage == STORAGE_HANGS);
   if (measures == NULL) return;
-  append_duration_metric(out, "coracle_disk_wal_fsync_duration_seconds",
-                         "Time to write a batch to the log and sync it (fdatasync).", &measures->disk_writes);
+  append_histogram_metric(out, "coracle_disk_wal_fsync_duration_seconds",
+                          "Time to write a batch to the log and sync it (fdatasync).",
+                          &measures->disk_writes);
   if (measures->disk_bytes == 0) return;
   append_gauge(out, "coracle_disk_size_bytes", "Size of the file system that holds the data directory.",
                measures->disk_bytes);
@@ -312,7 +317,7 @@ static void expose_documents(const struct exchange *x, struct bytes *out) {
 }
 
 /* The metrics named process_* use the standard names of the Prometheus client libraries. */
-static void expose_process(const struct api_view *view, struct bytes *out) {
+static void append_process_metrics(const struct api_view *view, struct bytes *out) {
   const struct measures *measures = view->measures;
   const uint64_t now_s = view->wall_ms / 1000, until_s = measures->certificate_until_s;
   if (until_s != 0) {
@@ -328,16 +333,16 @@ static void expose_process(const struct api_view *view, struct bytes *out) {
   append_gauge(out, "coracle_memory_free_bytes",
                "Memory that this process can still use before it reaches its limit.",
                measures->memory_left_bytes);
-  append_duration_metric(out, "coracle_loop_turn_duration_seconds",
-                         "Duration of one iteration of the event loop.", &measures->turns);
-  append_time_metric(out, "coracle_loop_turn_longest_seconds", "gauge",
-                     "Longest iteration of the event loop in the last one to two minutes.",
-                     longest_us[0] > longest_us[1] ? longest_us[0] : longest_us[1]);
-  append_time_metric(out, "process_cpu_seconds_total", "counter",
-                     "User and system CPU time that this process has used.", measures->cpu_us);
-  append_time_metric(out, "process_start_time_seconds", "gauge",
-                     "Start time of the process, in seconds since the Unix epoch.",
-                     measures->started_wall_ms * 1000);
+  append_histogram_metric(out, "coracle_loop_turn_duration_seconds",
+                          "Duration of one iteration of the event loop.", &measures->turns);
+  append_seconds_metric(out, "coracle_loop_turn_longest_seconds", "gauge",
+                        "Longest iteration of the event loop in the last one to two minutes.",
+                        longest_us[0] > longest_us[1] ? longest_us[0] : longest_us[1]);
+  append_seconds_metric(out, "process_cpu_seconds_total", "counter",
+                        "User and system CPU time that this process has used.", measures->cpu_us);
+  append_seconds_metric(out, "process_start_time_seconds", "gauge",
+                        "Start time of the process, in seconds since the Unix epoch.",
+                        measures->started_wall_ms * 1000);
   append_gauge(out, "process_resident_memory_bytes", "Resident memory size of this process.",
                measures->resident_bytes);
   append_gauge(out, "process_virtual_memory_bytes", "Virtual memory size of this process.",
@@ -352,21 +357,21 @@ enum api_action metrics_get(struct exchange *x) {
   const struct api_view *view = x->view;
   struct bytes text = {0};
   bytes_reserve(&text, TEXT_BYTES);
-  begin_metric(&text, "coracle_build_info", "gauge",
-               "Always 1; the labels give the version, commit and protocol version.");
+  append_metric_header(&text, "coracle_build_info", "gauge",
+                       "Always 1; the labels give the version, commit and protocol version.");
   bytes_printf(&text, "coracle_build_info{version=\"%s\",commit=\"%s\",protocol_version=\"%" PRIu64 "\"} 1\n",
                CORACLE_VERSION, CORACLE_COMMIT, x->api->level);
-  expose_consensus(view, &text);
-  expose_peers(view, &text);
-  expose_access_metrics(x, &text);
-  expose_documents(x, &text);
+  append_consensus_metrics(view, &text);
+  append_peer_metrics(view, &text);
+  append_access_metrics(x, &text);
+  append_document_metrics(x, &text);
   append_gauge(&text, "coracle_connections", "Number of open client connections.", view->report.connections);
   append_gauge(&text, "coracle_connections_limit",
                "Maximum number of client connections (--max-connections).", view->connections_max);
   append_gauge(&text, "coracle_change_streams", "Number of open change streams (GET /v1/changes).",
-               changes_streams_n(x->api));
-  if (view->report.requests != NULL) expose_requests(view->report.requests, &text);
-  if (view->measures != NULL) expose_process(view, &text);
+               changes_count_open_streams(x->api));
+  if (view->report.requests != NULL) append_request_metrics(view->report.requests, &text);
+  if (view->measures != NULL) append_process_metrics(view, &text);
   response_begin(&x->response, 200, CACHE_NO_STORE);
   http_response_end(x->response.out, "text/plain; version=0.0.4; charset=utf-8", slice_of_bytes(&text),
                     x->response.keep_alive, x->response.head_only);

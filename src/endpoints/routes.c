@@ -64,7 +64,7 @@ static const struct route routes[] = {
     {"/openapi.json", HTTP_GET_, BY_ANY, NEED_NOTHING, openapi_get, .produces = MEDIA_JSON},
 
     {"/v1/cluster", HTTP_GET_, BY_ANY, NEED_STATUS, cluster_get, .produces = MEDIA_JSON,
-     .flags = ROUTE_ALL_COLLECTIONS, .respond_to_member = respond_with_may_fail},
+     .flags = ROUTE_ALL_COLLECTIONS, .respond_to_member = respond_with_failure_tolerance},
     {"/v1/cluster/events", HTTP_GET_, BY_ANY, NEED_WATCH, events_get, TAKES(events_parameters),
      .produces = MEDIA_JSON},
     {"/v1/cluster/members/{id}", HTTP_DELETE_, BY_LEADER, NEED_MANAGE, member_delete, TAKES(wait_parameters)},

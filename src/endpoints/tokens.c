@@ -182,7 +182,7 @@ static bool read_members(struct slice object, struct token_change *c, bool has_n
       is_fine = c->has_collections = read_collections(value, c->is_patch, &c->wanted.collections, error);
     } else if (json_strings_equal(name, slice_of("\"expires_in\""))) {
       c->has_lasts = true;
-      is_fine = json_type(value) == JSON_NULL || expiry_parse(value, &c->lasts_ms) ||
+      is_fine = json_type(value) == JSON_NULL || parse_ttl_seconds(value, &c->lasts_ms) ||
                 reject(error, "\"expires_in\" must be " EXPIRES_IN_ALLOWED ", or null.");
     } else if (c->kind != TOKEN_SET && json_strings_equal(name, slice_of("\"token\""))) {
       is_fine = read_token(value, &c->wanted, error);
@@ -299,7 +299,7 @@ static bool change_grant(const struct exchange *x, const struct token_change *c,
     return true;
   }
   if (wanted->tokens_n > 0) {
-    if (grants_find(&x->api->grants, wanted->tokens[0]) != NULL || is_proposed(x->api, c))
+    if (grants_find_by_token_hash(&x->api->grants, wanted->tokens[0]) != NULL || is_proposed(x->api, c))
       return error_set(error, PROBLEM_TOKEN_EXISTS,
                        "The token that you supplied is already in use; supply a different token.");
     memcpy(grant->tokens[grant->tokens_n++], wanted->tokens[0], TOKEN_HASH_BYTES);
@@ -323,7 +323,7 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
   struct bytes record = {0};
   struct error error;
   bool is_fine = x->view->has_reserve || leader_can_write(x->view, &error);
-  is_fine = is_fine && protocol_check(x, PROTOCOL_TOKENS, &error);
+  is_fine = is_fine && require_protocol_version(x, PROTOCOL_TOKENS, &error);
   if (is_fine && current != NULL && !grant_decode(store_record_body(current), &grant))
     is_fine = reject(
         &error,
@@ -357,8 +357,8 @@ static enum api_action propose(struct exchange *x, struct token_change *c) {
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
   struct token_change *c = CONTAINER_OF(job, struct token_change, job);
   if (!c->is_proposed)
-    return of->verdict == REPLICA_READABLE ? propose(x, c) : job_reject_read(x, of->verdict);
-  if (of->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, of->verdict);
+    return of->verdict == REPLICA_READABLE ? propose(x, c) : job_respond_read_failed(x, of->verdict);
+  if (of->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, of->verdict);
   if (of->store.outcome != STORE_PRECONDITION_FAILED && of->store.outcome != STORE_NOT_FOUND)
     return respond_change(x, c, of->store.record);
   if (c->attempts < ATTEMPTS_MAX) return propose(x, c); /* another change came first */
@@ -380,22 +380,22 @@ static void make_token(struct api *api, struct token_change *c) {
   const uint64_t number = ++token_state_of(api)->created_n;
   crypto_generichash(random, sizeof random, (const uint8_t *)&number, sizeof number, api->token_key,
                      sizeof api->token_key);
-  token_format(random, c->token);
+  token_from_random_bytes(random, c->token);
   token_hash(slice_of(c->token), c->wanted.tokens[0]);
   c->wanted.tokens_n = 1;
   sodium_memzero(random, sizeof random);
 }
 
 static enum api_action begin(struct exchange *x, enum kind kind) {
-  static const struct job_type job_type = {job_step_read, result, release};
+  static const struct job_type job_type = {job_step_await_read, result, release};
   const bool has_body = kind == TOKEN_ADDED || kind == TOKEN_SET || kind == TOKEN_RENEWED;
   const struct slice object = has_body ? json_trim(x->body) : (struct slice){0};
   struct error error;
   /* Proxies may give keys to PUT and DELETE, which can be sent twice anyway. */
   const bool makes_token = kind == TOKEN_ADDED || kind == TOKEN_RENEWED;
-  if (!preconditions_reject_any(x, "A token has no ETag; leave If-Match and If-None-Match out.") ||
+  if (!preconditions_require_none(x, "A token has no ETag; leave If-Match and If-None-Match out.") ||
       (makes_token &&
-       !idempotency_reject_key(x, "Token requests do not support Idempotency-Key; leave it out.")))
+       !idempotency_require_no_key(x, "Token requests do not support Idempotency-Key; leave it out.")))
     return API_RESPONDED;
   if ((object.n > 0 || kind == TOKEN_ADDED || kind == TOKEN_SET) && !body_require_json(x))
     return API_RESPONDED;

@@ -78,7 +78,7 @@ enum method { METHOD_PUT, METHOD_POST, METHOD_PATCH, METHOD_DELETE, METHODS_N };
 
 static const char *const method_names[METHODS_N] = {"put", "post", "patch", "delete"};
 
-static bool read_fields(struct slice value, struct slice fields[FIELDS_N], struct error *error) {
+static bool read_operation_fields(struct slice value, struct slice fields[FIELDS_N], struct error *error) {
   static const char *const names[FIELDS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
                                               "\"if_none_match\"", "\"expires_in\"", "\"body\""};
   enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* longest name if all \u-escaped */
@@ -119,7 +119,7 @@ static bool decode_segment(struct slice segment, struct bytes *out) {
 
 /* Parses COLLECTION/ID, or just COLLECTION, escaped as in a URL. A full URL path is accepted too, even with a
  * proxy's prefix. */
-static bool read_path(struct slice value, bool has_id, struct operation *op, struct error *error) {
+static bool read_operation_path(struct slice value, bool has_id, struct operation *op, struct error *error) {
   static const char prefix[] = "/v1/collections/";
   struct bytes text = {0};
   if (value.at != NULL && json_type(value) == JSON_STRING) json_decode(value, &text);
@@ -149,8 +149,8 @@ static bool read_path(struct slice value, bool has_id, struct operation *op, str
   return true;
 }
 
-static bool read_conditions(const struct slice fields[FIELDS_N], struct command *command,
-                            struct error *error) {
+static bool read_preconditions(const struct slice fields[FIELDS_N], struct command *command,
+                               struct error *error) {
   static const enum operation_field names[] = {FIELD_IF_MATCH, FIELD_IF_NONE_MATCH};
   struct bytes texts[2] = {{0}, {0}};
   struct slice values[2] = {{0}, {0}};
@@ -161,7 +161,7 @@ static bool read_conditions(const struct slice fields[FIELDS_N], struct command 
     if (json_type(field) == JSON_STRING) json_decode(field, &texts[i]);
     values[i] = slice_of_bytes(&texts[i]);
   }
-  const char *wrong = preconditions_of_operation(values[0], values[1], command);
+  const char *wrong = preconditions_set_from_fields(values[0], values[1], command);
   for (size_t i = 0; i < 2; i++) bytes_close(&texts[i]);
   return wrong == NULL || error_set(error, PROBLEM_INVALID_PRECONDITION, "%s", wrong);
 }
@@ -169,7 +169,7 @@ static bool read_conditions(const struct slice fields[FIELDS_N], struct command 
 /* Returns false if the object is obviously not a merge patch, but a JSON patch operation or a MongoDB update.
  * Merging would store its operators as fields. The error shows the correct request, and ends with
  * `override_hint`, which tells the client what to do if it does mean such fields. */
-static bool is_merge_patch(struct slice patch, const char *override_hint, struct error *error) {
+static bool check_is_merge_patch(struct slice patch, const char *override_hint, struct error *error) {
   enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
   static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
                                            "\"copy\"", "\"test\"",   "\"increment\""};
@@ -209,8 +209,8 @@ static bool is_merge_patch(struct slice patch, const char *override_hint, struct
       (int)(patch.n < 200 ? patch.n : 0), patch.at, patch.n < 200 ? "" : "{...}", override_hint);
 }
 
-static bool read_body(struct exchange *x, struct slice value, enum method method, struct operation *op,
-                      struct error *error) {
+static bool read_operation_body(struct exchange *x, struct slice value, enum method method,
+                                struct operation *op, struct error *error) {
   if (method == METHOD_DELETE)
     return value.at == NULL ||
            error_set(error, PROBLEM_INVALID_TRANSACTION, "A delete operation takes no body; leave it out.");
@@ -223,7 +223,7 @@ static bool read_body(struct exchange *x, struct slice value, enum method method
     op->kind = json_type(value) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
     if (json_type(value) == JSON_ARRAY) return true;
     if (json_type(value) == JSON_OBJECT)
-      return is_merge_patch(value, "add the field with a JSON patch", error);
+      return check_is_merge_patch(value, "add the field with a JSON patch", error);
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "The body of a patch must be an object (a merge patch) or an array (a JSON patch).");
   }
@@ -241,7 +241,7 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
                            struct error *error) {
   struct slice fields[FIELDS_N] = {{0}};
   struct command *command = &op->command;
-  if (!read_fields(value, fields, error)) return false;
+  if (!read_operation_fields(value, fields, error)) return false;
 
   struct bytes text = {0};
   size_t method = METHODS_N;
@@ -255,25 +255,25 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "An operation's method must be \"put\", \"post\", \"patch\" or \"delete\".");
 
-  if (!read_path(fields[FIELD_PATH], method != METHOD_POST, op, error)) return false;
+  if (!read_operation_path(fields[FIELD_PATH], method != METHOD_POST, op, error)) return false;
   if (!access_check(x, NEED_WRITE, command->collection, error)) return false;
   command->type = method == METHOD_DELETE ? COMMAND_DELETE : COMMAND_PUT;
   command->condition = method == METHOD_POST ? COMMAND_CREATE : COMMAND_ALWAYS;
-  if (!read_conditions(fields, command, error)) return false;
+  if (!read_preconditions(fields, command, error)) return false;
 
   const struct slice expires_in = fields[FIELD_EXPIRES_IN];
   if (expires_in.at != NULL && method == METHOD_DELETE)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "A delete operation takes no expires_in. On a put, post or patch, expires_in must "
                      "be " EXPIRES_IN_ALLOWED ".");
-  if (expires_in.at != NULL && !expiry_parse(expires_in, &command->lasts_ms))
+  if (expires_in.at != NULL && !parse_ttl_seconds(expires_in, &command->lasts_ms))
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "expires_in is %.*s; it must be " EXPIRES_IN_ALLOWED ".",
                      (int)(expires_in.n < 32 ? expires_in.n : 32), expires_in.at);
-  return read_body(x, fields[FIELD_BODY], (enum method)method, op, error);
+  return read_operation_body(x, fields[FIELD_BODY], (enum method)method, op, error);
 }
 
-static bool target_same_document(const struct operation *a, const struct operation *b) {
+static bool have_same_document(const struct operation *a, const struct operation *b) {
   return slice_equal(a->command.id, b->command.id) &&
          slice_equal(a->command.collection, b->command.collection);
 }
@@ -281,8 +281,8 @@ static bool target_same_document(const struct operation *a, const struct operati
 /* ---- Responses ---- */
 
 /* Responds with an error about an invalid operation, and gives its index in a transaction. */
-static enum api_action reject_operation(struct exchange *x, const struct transaction *c, size_t operation,
-                                        struct error *error) {
+static enum api_action reject_invalid_operation(struct exchange *x, const struct transaction *c,
+                                                size_t operation, struct error *error) {
   if (c->is_transaction) {
     error->has_operation = true;
     error->operation = operation;
@@ -291,13 +291,13 @@ static enum api_action reject_operation(struct exchange *x, const struct transac
 }
 
 /* Reports a failed operation. A transaction gets a 409 whose body includes the operation's own error. */
-static enum api_action fail_operation(struct exchange *x, const struct transaction *c, size_t operation,
-                                      struct error *error) {
+static enum api_action respond_operation_failed(struct exchange *x, const struct transaction *c,
+                                                size_t operation, struct error *error) {
   const struct response *a = &x->response;
   struct bytes body = {0}, inner = {0};
   const bool is_malformed = problem_status(error->problem) == 400;
-  if (!c->is_transaction || is_malformed) return reject_operation(x, c, operation, error);
-  error_write(error, &inner);
+  if (!c->is_transaction || is_malformed) return reject_invalid_operation(x, c, operation, error);
+  error_append_json(error, &inner);
   if (error->current != NULL) field_etag(&inner, error->current->revision);
   bytes_append_string(&inner, "}");
   problem_begin_body(
@@ -344,13 +344,13 @@ static enum api_action respond_success(struct exchange *x, const struct transact
                                        const struct store_result *result) {
   const struct response *a = &x->response;
   struct bytes body = {0};
-  if (!c->is_transaction) return respond_stored(x, result, result->outcome == STORE_CREATED);
+  if (!c->is_transaction) return respond_stored_document(x, result, result->outcome == STORE_CREATED);
   assert(result->operations_n == c->operations_n);
   /* The ETag is the new revision, which all written documents share. A retry with the same idempotency key
    * gets it too, in case the client has lost this response. */
   if (x->call->minimal) {
     response_begin(a, 204, CACHE_NO_STORE);
-    response_etag(a, result->revision);
+    response_write_etag(a, result->revision);
     http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
     response_end_empty(a);
     return API_RESPONDED;
@@ -360,7 +360,7 @@ static enum api_action respond_success(struct exchange *x, const struct transact
     append_operation_result(&body, &c->operations[i].command, &result->operations[i]);
   bytes_append_string(&body, "]}");
   response_begin(a, 200, CACHE_NO_STORE);
-  response_etag(a, result->revision);
+  response_write_etag(a, result->revision);
   response_end_json(a, &body);
   return API_RESPONDED;
 }
@@ -391,14 +391,14 @@ static struct list *patch_table_bucket(struct api *api, const struct operation *
 
 /* Returns true if another request has proposed a patch of the same revision of one of these documents, so
  * that this one would conflict. A patch of an older revision cannot conflict any more, and is ignored. */
-static bool has_to_wait(struct exchange *x, const struct transaction *c) {
+static bool has_conflicting_proposal(struct exchange *x, const struct transaction *c) {
   for (size_t i = 0; i < c->operations_n; i++) {
     const struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
     const struct list *bucket = patch_table_bucket(x->api, op);
     for (struct list_link *link = list_first(bucket); link != NULL; link = list_next(bucket, link)) {
       const struct operation *other = CONTAINER_OF(link, struct operation, proposed);
-      if (other->base_revision == revision_of(op->base) && target_same_document(other, op)) return true;
+      if (other->base_revision == revision_of(op->base) && have_same_document(other, op)) return true;
     }
   }
   return false;
@@ -414,7 +414,7 @@ static void unlink_proposed_patches(struct transaction *c) {
  * One attempt applies all patches to the documents as of one revision. If any of them changes meanwhile, a
  * new attempt starts. */
 
-static void end_attempt(struct transaction *c) {
+static void end_patch_attempt(struct transaction *c) {
   patcher_close(&c->patcher);
   for (size_t i = 0; i < c->operations_n; i++) {
     store_record_unref(c->operations[i].base);
@@ -423,9 +423,9 @@ static void end_attempt(struct transaction *c) {
 }
 
 /* Starts an attempt to apply the patches, by taking references to their documents as they are now. */
-static enum api_action begin_attempt(struct exchange *x, struct transaction *c) {
-  if (c->operations[0].creates) idempotency_skip_lost_create(x);
-  if (replay_if_key_known(x)) return API_RESPONDED;
+static enum api_action begin_patch_attempt(struct exchange *x, struct transaction *c) {
+  if (c->operations[0].creates) idempotency_rekey_after_conflict(x);
+  if (replay_response_if_key_known(x)) return API_RESPONDED;
   for (size_t i = 0; i < c->operations_n; i++) {
     struct operation *op = &c->operations[i];
     struct error error;
@@ -434,11 +434,11 @@ static enum api_action begin_attempt(struct exchange *x, struct transaction *c) 
     if (base == NULL && !op->creates) { /* 404 comes before preconditions (RFC 9110, 13.2.1) */
       error_set(&error, PROBLEM_DOCUMENT_NOT_FOUND,
                 "There is no document with this id to patch; use PUT to create it.");
-      return fail_operation(x, c, i, &error);
+      return respond_operation_failed(x, c, i, &error);
     }
     if (!store_condition_holds(&op->command, base)) {
       outcome_to_error(STORE_PRECONDITION_FAILED, base, &error);
-      return fail_operation(x, c, i, &error);
+      return respond_operation_failed(x, c, i, &error);
     }
     if (base != NULL) op->base = store_record_ref(base);
   }
@@ -449,8 +449,8 @@ static enum api_action begin_attempt(struct exchange *x, struct transaction *c) 
 
 /* Starts a new attempt after a conflict, without a new read: the store already has the conflicting write. */
 static enum api_action retry_after_conflict(struct exchange *x, struct transaction *c) {
-  end_attempt(c);
-  if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_attempt(x, c);
+  end_patch_attempt(c);
+  if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_patch_attempt(x, c);
   struct error error;
   outcome_to_error(STORE_BASE_MOVED, NULL, &error);
   return respond_error(&x->response, &error);
@@ -478,19 +478,19 @@ static enum api_action propose(struct exchange *x, struct transaction *c) {
   struct error error;
   uint64_t growth_bytes = 0;
   for (size_t i = 0; i < c->operations_n; i++)
-    if (!protocol_check(x, command_protocol(&c->operations[i].command), &error))
-      return reject_operation(x, c, i, &error);
+    if (!require_protocol_version(x, command_protocol(&c->operations[i].command), &error))
+      return reject_invalid_operation(x, c, i, &error);
   for (size_t i = 0; i < c->operations_n; i++) {
     operations[i] = operation_to_command(&c->operations[i]);
-    preconditions_adjust_delete(x, &operations[i]);
-    growth_bytes += write_added_bytes(x, &operations[i]);
+    preconditions_allow_delete_404(x, &operations[i]);
+    growth_bytes += write_store_growth_bytes(x, &operations[i]);
   }
   struct command transaction = {
       .type = COMMAND_TRANSACTION, .operations = operations, .operations_n = c->operations_n};
-  idempotency_add_key(x, &transaction);
+  idempotency_add_key_to_command(x, &transaction);
   if (c->is_transaction && command_size(&transaction) > CORACLE_RAFT_ENTRY_BYTES_MAX)
     return reject_too_large(x);
-  if (!writes_check_space(x, growth_bytes)) return API_RESPONDED;
+  if (!write_require_space(x, growth_bytes)) return API_RESPONDED;
 
   c->awaited = AWAITED_OUTCOME;
   const enum api_action action =
@@ -501,11 +501,11 @@ static enum api_action propose(struct exchange *x, struct transaction *c) {
     op->base_revision = revision_of(op->base);
     list_append(patch_table_bucket(x->api, op), &op->proposed);
   }
-  end_attempt(c);
+  end_patch_attempt(c);
   return action;
 }
 
-static bool base_has_changed(struct exchange *x, const struct transaction *c) {
+static bool patched_document_has_changed(struct exchange *x, const struct transaction *c) {
   for (size_t i = 0; i < c->operations_n; i++) {
     const struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
@@ -517,7 +517,7 @@ static bool base_has_changed(struct exchange *x, const struct transaction *c) {
 }
 
 /* Estimates whether there is enough memory to apply the patch. The two multipliers come from measurements. */
-static bool has_memory_for(const struct exchange *x, struct slice document, struct slice patch) {
+static bool patch_fits_in_memory(const struct exchange *x, struct slice document, struct slice patch) {
   enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
   const struct measures *measures = x->view->measures;
   if (measures == NULL || measures->memory_max_bytes == 0) return true;
@@ -528,23 +528,23 @@ static bool has_memory_for(const struct exchange *x, struct slice document, stru
 
 static enum api_action apply_patches(struct exchange *x, struct transaction *c, size_t *budget) {
   struct error error;
-  if (x->view->memory_full && !writes_check_space(x, 1)) return API_RESPONDED; /* patching needs memory */
-  if (base_has_changed(x, c)) return retry_after_conflict(x, c);
-  if (has_to_wait(x, c)) {
-    end_attempt(c);
+  if (x->view->memory_full && !write_require_space(x, 1)) return API_RESPONDED; /* patching needs memory */
+  if (patched_document_has_changed(x, c)) return retry_after_conflict(x, c);
+  if (has_conflicting_proposal(x, c)) {
+    end_patch_attempt(c);
     if (x->view->now_ms >= c->deadline_ms)
       return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
                              "This patch waited too long for other patches of the same document, so nothing "
                              "has taken effect; try again.");
     /* Wait for the next applied entry, but only briefly: the other patch may fail and never be applied. */
     c->awaited = AWAITED_OTHER;
-    return job_wait(x, &c->job, PATCH_WAIT_MS);
+    return job_await_next_entry(x, &c->job, PATCH_WAIT_MS);
   }
   for (; c->at < c->operations_n; c->at++) {
     struct operation *op = &c->operations[c->at];
     if (!op->is_patch) continue;
     const struct slice document = op->base != NULL ? store_record_body(op->base) : slice_of("{}");
-    if (!patcher_is_open(&c->patcher) && !has_memory_for(x, document, op->patch))
+    if (!patcher_is_open(&c->patcher) && !patch_fits_in_memory(x, document, op->patch))
       return respond_problem(
           &x->response, PROBLEM_BUSY,
           "There is not enough memory for so large a patch now; try again, or PUT the document.");
@@ -554,8 +554,9 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
     }
     const enum json_patch_progress progress = patcher_step(&c->patcher, budget, &error);
     if (progress == JSON_PATCH_MORE) return API_WORKING;
-    if (progress == JSON_PATCH_FAILED || !patcher_result(&c->patcher, op->command.id, &op->patched, &error))
-      return fail_operation(x, c, c->at, &error);
+    if (progress == JSON_PATCH_FAILED ||
+        !patcher_copy_result(&c->patcher, op->command.id, &op->patched, &error))
+      return respond_operation_failed(x, c, c->at, &error);
     op->command.body = slice_of_bytes(&op->patched);
     patcher_close(&c->patcher);
     c->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
@@ -572,14 +573,15 @@ static enum api_action read_operations(struct exchange *x, struct transaction *c
   bool has_patches = false;
   while (c->operations_n < COMMAND_TRANSACTION_MAX && json_next_element(&c->left, &value)) {
     const size_t i = c->operations_n++;
-    if (!read_operation(x, value, &c->operations[i], &error)) return reject_operation(x, c, i, &error);
+    if (!read_operation(x, value, &c->operations[i], &error))
+      return reject_invalid_operation(x, c, i, &error);
     for (size_t other = 0; other < i; other++) {
-      if (!target_same_document(&c->operations[other], &c->operations[i])) continue;
+      if (!have_same_document(&c->operations[other], &c->operations[i])) continue;
       error_set(&error, PROBLEM_DUPLICATE_OPERATION,
                 "Operation %zu (the first is 0) targets the same document as this operation; combine the two "
                 "operations into one.",
                 other);
-      return reject_operation(x, c, i, &error);
+      return reject_invalid_operation(x, c, i, &error);
     }
     budget_spend(budget, OPERATION_UNITS + value.n);
     if (*budget == 0) return API_WORKING;
@@ -589,8 +591,8 @@ static enum api_action read_operations(struct exchange *x, struct transaction *c
                            "A transaction must have 1 to %d operations.", COMMAND_TRANSACTION_MAX);
   c->is_parsed = true;
   for (size_t i = 0; i < c->operations_n; i++) has_patches = has_patches || c->operations[i].is_patch;
-  if (has_patches) return job_await_read(x, &c->job);
-  return replay_if_key_known(x) ? API_RESPONDED : propose(x, c);
+  if (has_patches) return job_await_linearizable_read(x, &c->job);
+  return replay_response_if_key_known(x) ? API_RESPONDED : propose(x, c);
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
@@ -607,13 +609,13 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (c->awaited != AWAITED_OUTCOME) {
     const bool may_read = reply->verdict == REPLICA_READABLE ||
                           (c->awaited == AWAITED_OTHER && reply->verdict == REPLICA_TOO_LATE);
-    return may_read ? begin_attempt(x, c) : job_reject_read(x, reply->verdict);
+    return may_read ? begin_patch_attempt(x, c) : job_respond_read_failed(x, reply->verdict);
   }
   unlink_proposed_patches(c);
-  if (reply->verdict != REPLICA_APPLIED) return respond_not_applied(&x->response, reply->verdict);
+  if (reply->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, reply->verdict);
   if (stored->outcome == STORE_EXISTS)
     return retry_after_conflict(x, c); /* lost the race to create the document */
-  if (replay_result(&x->response, x->call, stored)) return API_RESPONDED;
+  if (replay_response_if_retry(&x->response, x->call, stored)) return API_RESPONDED;
   if (stored->outcome == STORE_BASE_MOVED) return retry_after_conflict(x, c);
   if (stored->outcome != STORE_REFUSED) return respond_success(x, c, stored);
 
@@ -621,15 +623,15 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   const struct store_record *current = stored->operations[stored->failed].record;
   enum store_outcome outcome = stored->failed_outcome;
   if (c->operations[stored->failed].command.type == COMMAND_DELETE)
-    outcome = outcome_of_delete(x->call, outcome, current);
+    outcome = delete_outcome_for_client(x->call, outcome, current);
   outcome_to_error(outcome, current, &error);
-  return fail_operation(x, c, stored->failed, &error);
+  return respond_operation_failed(x, c, stored->failed, &error);
 }
 
 static void release(struct job *job) {
   struct transaction *c = CONTAINER_OF(job, struct transaction, job);
   unlink_proposed_patches(c);
-  end_attempt(c);
+  end_patch_attempt(c);
   for (size_t i = 0; i < c->operations_n; i++) {
     bytes_close(&c->operations[i].names);
     bytes_close(&c->operations[i].patched);
@@ -672,9 +674,9 @@ enum api_action document_patch(struct exchange *x) {
   const bool is_json_patch = content_type_is_one_of(x->request, "application/json-patch+json") ||
                              (is_plain && json_type(patch) == JSON_ARRAY);
   if (is_plain && json_type(patch) == JSON_OBJECT &&
-      !is_merge_patch(patch, "send Content-Type: application/merge-patch+json", &error))
+      !check_is_merge_patch(patch, "send Content-Type: application/merge-patch+json", &error))
     return respond_error(&x->response, &error);
-  if (!preconditions_of_write(x, &command) || !idempotency_begin(x, creates ? "create" : NULL))
+  if (!preconditions_set_from_headers(x, &command) || !idempotency_claim_key(x, creates ? "create" : NULL))
     return API_RESPONDED;
 
   struct transaction *c = transaction_new(x, 1);
@@ -694,7 +696,7 @@ enum api_action document_patch(struct exchange *x) {
   c->is_parsed = true;
   if (creates) idempotency_set_location(x, x->id, false);
   job_begin(x, &c->job, &change_type);
-  return job_await_read(x, &c->job);
+  return job_await_linearizable_read(x, &c->job);
 }
 
 static bool find_operations(struct exchange *x, struct slice text, struct slice *operations) {
@@ -712,14 +714,14 @@ static bool find_operations(struct exchange *x, struct slice text, struct slice 
 
 enum api_action transaction_post(struct exchange *x) {
   struct slice operations;
-  if (!preconditions_reject_any(x,
-                                "A transaction takes no If-Match or If-None-Match header; use if_match and "
-                                "if_none_match in its operations.") ||
+  if (!preconditions_require_none(x,
+                                  "A transaction takes no If-Match or If-None-Match header; use if_match and "
+                                  "if_none_match in its operations.") ||
       !body_require_json(x))
     return API_RESPONDED;
   struct transaction *c = transaction_new(x, COMMAND_TRANSACTION_MAX);
   c->is_transaction = true;
-  if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_begin(x, NULL)) {
+  if (!find_operations(x, slice_of_bytes(&c->text), &operations) || !idempotency_claim_key(x, NULL)) {
     release(&c->job);
     return API_RESPONDED;
   }

@@ -22,8 +22,8 @@ void bind_found(struct join *j) {
   char cluster[CLUSTER_ID_TEXT_BYTES];
   for (size_t i = 0; i < CLUSTER_ID_BYTES; i++) j->cluster[i] = (uint8_t)random_next(&j->random);
   if (j->options.wall_ms != 0)
-    cluster_id_set_time(j->cluster, j->options.wall_ms + (j->now_ms - j->started_ms));
-  cluster_id_set_protocol(j->cluster, PROTOCOL_VERSION);
+    cluster_id_set_created_ms(j->cluster, j->options.wall_ms + (j->now_ms - j->started_ms));
+  cluster_id_set_protocol_version(j->cluster, PROTOCOL_VERSION);
   size_begin(j);
 
   struct join_member self = {.memory_storage = j->options.memory_storage,
@@ -35,7 +35,7 @@ void bind_found(struct join *j) {
   snprintf(self.name, sizeof self.name, "%s", j->name);
   join_event(j, EVENT_STEP_2, NODE_LOG_INFO, NULL,
              "step 2: created the new cluster %s; this node is its leader in term 1",
-             cluster_id_text(j->cluster, cluster));
+             cluster_id_to_hex(j->cluster, cluster));
   struct join_action *action = join_act(j, JOIN_DO_FOUND);
   memcpy(action->cluster, j->cluster, CLUSTER_ID_BYTES);
   action->configuration.members_n = 1;
@@ -158,7 +158,7 @@ void bind_yield(struct join *j, const char *why) {
   char cluster[CLUSTER_ID_TEXT_BYTES];
   join_event(j, EVENT_LEFT_CLUSTER, NODE_LOG_WARN, NULL,
              "leaving cluster %s, which was still forming, and starting over as a new node: %s",
-             cluster_id_text(j->cluster, cluster), why);
+             cluster_id_to_hex(j->cluster, cluster), why);
   bind_release(j);
   memset(j->cluster, 0, sizeof j->cluster);
   do j->options.id = random_next(&j->random);
@@ -201,7 +201,7 @@ void bind_hear_card(struct join *j, const struct join_situation *s, const struct
     snprintf(j->foreign, sizeof j->foreign,
              card->leader ? "joining cluster %s, whose leader is %s"
                           : "waiting for the leader of the existing cluster %s, of which %s is a member",
-             cluster_id_text(datagram->cluster, other), card->name);
+             cluster_id_to_hex(datagram->cluster, other), card->name);
     if (is_news) join_log(j, NODE_LOG_INFO, "%s", j->foreign);
     return;
   }
@@ -225,6 +225,6 @@ void bind_hear_card(struct join *j, const struct join_situation *s, const struct
              "two established clusters use the same election address: this node is in %s, and %s has node "
              "%s. Clusters never merge. Check the data of both clusters. Then stop one cluster, keeping its "
              "data directories, or give that cluster a different --election address",
-             cluster_id_text(j->cluster, own), cluster_id_text(datagram->cluster, other), card->name);
+             cluster_id_to_hex(j->cluster, own), cluster_id_to_hex(datagram->cluster, other), card->name);
   }
 }

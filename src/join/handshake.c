@@ -207,7 +207,7 @@ static void receive_rejection(struct join *j, const struct join_situation *s,
   join_log(j, NODE_LOG_WARN,
            "this node was removed from cluster %s. To rejoin as a new member, stop the node, move its data "
            "directory away and start it again",
-           cluster_id_text(j->cluster, cluster));
+           cluster_id_to_hex(j->cluster, cluster));
 }
 
 /* ---- The leader's side ---- */

@@ -165,11 +165,11 @@ size_t search_fold(struct bytes *text, size_t from);
 enum { SIEVE_BYTES_MIN = 16 }; /* of a text */
 
 /* Returns true if the text has no escapes and, with `is_ascii`, nothing but ASCII. */
-bool sieve_is_literal(struct slice text, bool is_ascii);
+bool sieve_needs_no_decoding(struct slice text, bool is_ascii);
 /* Returns the first place from `from` on where `wanted` may stand in any case of its ASCII letters, or NULL.
  * Each comparison takes one of the *tries; without any left, a place is returned unchecked. `wanted` is not
  * empty, and at least SIEVE_BYTES_MIN shorter than the text. */
-const char *sieve_find(struct slice text, const char *from, struct slice wanted, size_t *tries);
+const char *sieve_find_candidate(struct slice text, const char *from, struct slice wanted, size_t *tries);
 
 /* ---- Advice for likely mistakes in patches: mistakes.c ---- */
 

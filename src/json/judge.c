@@ -318,7 +318,8 @@ static bool lacks_text(struct slice document, struct slice folded, size_t *budge
   size_t tries = SIFTED_TRIES_MAX;
   if (!can_sift(document, folded)) return false;
   budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
-  return sieve_find(document, document.at, folded, &tries) == NULL && sieve_is_literal(document, true);
+  return sieve_find_candidate(document, document.at, folded, &tries) == NULL &&
+         sieve_needs_no_decoding(document, true);
 }
 
 /* A name that begins so cannot be the text between two strings, as `:` or `,` can. */
@@ -335,10 +336,10 @@ static bool lacks_value(struct slice document, const struct json_path *path, con
   const struct slice name = path->steps[path->n - 1].name;
   if (holds_without_value(c) || !can_sift(document, name) || !begins_plainly(name)) return false;
   budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
-  if (!sieve_is_literal(document, false)) return false;
+  if (!sieve_needs_no_decoding(document, false)) return false;
   const char *end = document.at + document.n;
   size_t tries = SIFTED_TRIES_MAX;
-  for (const char *at = document.at; (at = sieve_find(document, at + 1, name, &tries)) != NULL;) {
+  for (const char *at = document.at; (at = sieve_find_candidate(document, at + 1, name, &tries)) != NULL;) {
     if (tries == 0) return false;
     if (at[-1] != '"' || at + name.n == end || at[name.n] != '"') continue;
     if (scan_unescaped(at, at + name.n) != at + name.n) continue; /* it spans several strings */

@@ -4,11 +4,11 @@
 
 /* Shifts a byte into the low end of `window`, which holds the last four bytes of a text. ASCII letters are
  * lowercased here, so a plain ASCII string needs no case-folded copy. */
-static uint32_t slide(uint32_t window, uint8_t byte) {
+static uint32_t shift_into_window(uint32_t window, uint8_t byte) {
   return window << 8 | (byte >= 'A' && byte <= 'Z' ? byte | 0x20U : byte);
 }
 
-static uint32_t last_three(uint32_t window) {
+static uint32_t last_three_bytes(uint32_t window) {
   return window & 0xffffff;
 }
 
@@ -16,16 +16,16 @@ static void set_bit(uint64_t *signature, uint32_t bit) {
   signature[bit / 64] |= UINT64_C(1) << bit % 64;
 }
 
-static void add_text(uint64_t *signature, uint32_t bits_n, struct slice text) {
+static void set_bits_for_text(uint64_t *signature, uint32_t bits_n, struct slice text) {
   uint32_t window = 0;
   for (size_t i = 0; i < text.n; i++) {
-    window = slide(window, (uint8_t)text.at[i]);
-    if (i >= 2) set_bit(signature, signature_bit(last_three(window), bits_n));
-    if (i >= 3) set_bit(signature, signature_bit(window, bits_n));
+    window = shift_into_window(window, (uint8_t)text.at[i]);
+    if (i >= 2) set_bit(signature, signature_bit_of_gram(last_three_bytes(window), bits_n));
+    if (i >= 3) set_bit(signature, signature_bit_of_gram(window, bits_n));
   }
 }
 
-size_t signature_add(uint64_t *signature, uint32_t bits_n, struct slice document) {
+size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice document) {
   enum { OTHER_UNITS = 12 }; /* extra cost of each non-ASCII character */
   size_t units = document.n;
   struct bytes folded = {0};
@@ -43,13 +43,13 @@ size_t signature_add(uint64_t *signature, uint32_t bits_n, struct slice document
       units += OTHER_UNITS * search_fold(&folded, 0);
       text = slice_of_bytes(&folded);
     }
-    add_text(signature, bits_n, text);
+    set_bits_for_text(signature, bits_n, text);
   }
   bytes_close(&folded);
   return units;
 }
 
-size_t signature_grams(const struct query *query, uint32_t grams[SIGNATURE_GRAMS_MAX]) {
+size_t signature_query_grams(const struct query *query, uint32_t grams[SIGNATURE_GRAMS_MAX]) {
   size_t places = 0, n = 0;
   for (size_t w = 0; w < query->words_n; w++) places += query->words[w].n > 2 ? query->words[w].n - 2 : 0;
   /* Up to two grams end at each position. If there are too many, use evenly spaced positions. */
@@ -57,10 +57,10 @@ size_t signature_grams(const struct query *query, uint32_t grams[SIGNATURE_GRAMS
   for (size_t w = 0, place = 0; w < query->words_n; w++) {
     uint32_t window = 0;
     for (size_t i = 0; i < query->words[w].n; i++) {
-      window = slide(window, (uint8_t)query->words[w].at[i]);
+      window = shift_into_window(window, (uint8_t)query->words[w].at[i]);
       if (i < 2 || place++ % distance != 0) continue;
       if (i >= 3) grams[n++] = window;
-      grams[n++] = last_three(window);
+      grams[n++] = last_three_bytes(window);
     }
   }
   return n;

@@ -11,16 +11,16 @@
 
 enum { SIGNATURE_GRAMS_MAX = 32 };
 
-static inline uint32_t signature_bit(uint32_t gram, uint32_t bits_n) {
+static inline uint32_t signature_bit_of_gram(uint32_t gram, uint32_t bits_n) {
   uint32_t hash = gram * UINT32_C(0x9e3779b1);
   hash = (hash ^ hash >> 15) * UINT32_C(0x85ebca6b);
   return (uint32_t)((uint64_t)hash * bits_n >> 32);
 }
 
 /* Sets the bits for a document's grams. Returns the work done, to be charged to the caller's work budget. */
-size_t signature_add(uint64_t *signature, uint32_t bits_n, struct slice document);
+size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice document);
 /* Fills `grams` with grams that every match must contain, and returns how many. Words under 3 bytes add
  * none. */
-size_t signature_grams(const struct query *, uint32_t grams[SIGNATURE_GRAMS_MAX]);
+size_t signature_query_grams(const struct query *, uint32_t grams[SIGNATURE_GRAMS_MAX]);
 
 #endif

@@ -428,7 +428,7 @@ void recovery_log(const struct recovery *recovery, struct log *log) {
     return;
   }
   log_printf(log, NODE_LOG_INFO, "restarting as node %016" PRIx64 " of cluster %s, in term %" PRIu64,
-             found->id, cluster_id_text(found->cluster, cluster), found->raft.term);
+             found->id, cluster_id_to_hex(found->cluster, cluster), found->raft.term);
   if (found->snapshot.index > 0)
     snprintf(snapshot, sizeof snapshot, "a snapshot up to index %" PRIu64 " (%.1f MB)", found->snapshot.index,
              (double)found->snapshot.bytes / 1e6);

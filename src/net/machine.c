@@ -116,7 +116,7 @@ static struct memory_groups with_own_limits(struct memory_groups groups) {
     struct rlimit limit;
     if (getrlimit(kinds[i].resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) continue;
     const uint64_t mapped = 1024 * sum_of("/proc/self/status", kinds[i].used);
-    const uint64_t used = mapped - smaller_of(mapped, slab_returned_bytes());
+    const uint64_t used = mapped - smaller_of(mapped, slab_bytes_released_to_os());
     const uint64_t left = limit.rlim_cur > used ? limit.rlim_cur - used : 0;
     if (limit.rlim_cur < groups.limit) groups.limit = limit.rlim_cur;
     if (left < groups.left) groups.left = left;
@@ -183,7 +183,8 @@ static void look_at_heap(struct memory_watch *w, uint64_t left, uint64_t now_ms)
   /* Pages that were given back are free to malloc as well. So this counts the resident bytes that nobody
    * uses. */
   const struct mallinfo2 heap = mallinfo2();
-  const uint64_t used = heap.uordblks + heap.hblkhd + slab_used_bytes() + slab_unused_bytes() + CODE_BYTES;
+  const uint64_t used =
+      heap.uordblks + heap.hblkhd + slab_used_bytes() + slab_resident_free_bytes() + CODE_BYTES;
   w->heap_free = w->own_bytes > used ? w->own_bytes - used : 0;
   uint64_t trim_from = max / 32;
   if (trim_from < TRIM_BYTES_MIN) trim_from = TRIM_BYTES_MIN;
@@ -235,7 +236,7 @@ bool memory_watch_look(struct memory_watch *w, uint64_t now_ms) {
   w->mapped_bytes = w->virtual_bytes;
   look_at_heap(w, left, now_ms);
   w->max_bytes = own + left;
-  w->left_bytes = memory_usable_bytes(w->max_bytes, left, w->heap_free + slab_unused_bytes() / 4 * 3);
+  w->left_bytes = memory_usable_bytes(w->max_bytes, left, w->heap_free + slab_resident_free_bytes() / 4 * 3);
   return true;
 }
 

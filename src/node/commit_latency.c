@@ -14,7 +14,7 @@ static void clear_timed_batches(struct progress *progress) {
 void commit_latency_on_step(struct node *node, const struct coracle_raft_effects *effects) {
   const struct coracle_raft_persist *persist = &effects->persist;
   struct queue *batches = &node->progress.batches;
-  struct api_progress *metrics = &node->progress.shown;
+  struct api_raft_log_stats *metrics = &node->progress.shown;
   if (node->leaders.role != CORACLE_RAFT_LEADER) {
     /* A former leader's batches are not measured, because the next leader may discard them. */
     if (batches->n > 0) clear_timed_batches(&node->progress);

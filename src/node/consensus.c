@@ -173,7 +173,7 @@ bool consensus_step(struct node *node, struct coracle_raft_event *event) {
 void consensus_flush(struct node *node) {
   const struct coracle_raft_effects *effects = NULL;
   const uint64_t now_ms = node->outbox.now_ms;
-  if (replica_has_queued_raise(node->replica)) peers_close_too_old(node->peers);
+  if (replica_has_queued_version_raise(node->replica)) peers_close_too_old(node->peers);
   if (storage_is_behind(&node->storage))
     replica_refuse(node->replica);
   else if (now_ms >= replica_flush_due_ms(node->replica))
@@ -350,19 +350,19 @@ static uint64_t members_protocol(struct node *node, const struct join_situation 
  * that a founder waits for. The version is then raised once they are upgraded; meanwhile the first clock
  * entry proves PROTOCOL_EXPIRY. */
 static void establish_founding_protocol(struct node *node, const struct join_situation *s) {
-  uint64_t founder = cluster_id_protocol(join_cluster(node->join));
+  uint64_t founder = cluster_id_protocol_version(join_cluster(node->join));
   if (node->options.founded_by_older && founder >= PROTOCOL_RAISE) founder = PROTOCOL_RAISE - 1;
-  const bool can_raise = protocol_is_valid_upgrade(founder);
+  const bool can_raise = protocol_version_is_raise_target(founder);
   const bool takes_writes = s->member && join_writes_stopped(node->join, s) == NULL;
   const uint32_t voters = coracle_raft_configuration_voters(s->configuration);
   const uint64_t members = takes_writes && s->raft.configuration_committed ? members_protocol(node, s) : 0;
   if (can_raise && voters > 1 && s->raft.role == CORACLE_RAFT_LEADER &&
-      (members >= founder || replica_protocol(node->replica) >= founder))
-    replica_raise_protocol(node->replica, founder);
-  replica_assume_protocol(node->replica, can_raise && voters == 1 && takes_writes ? founder : 0);
+      (members >= founder || replica_protocol_version(node->replica) >= founder))
+    replica_raise_protocol_version(node->replica, founder);
+  replica_assume_protocol_version(node->replica, can_raise && voters == 1 && takes_writes ? founder : 0);
   replica_begin_clock(node->replica, founder >= PROTOCOL_FOUNDER_IN_ID && voters > 1 &&
                                          members >= PROTOCOL_EXPIRY &&
-                                         replica_protocol(node->replica) < PROTOCOL_RAISE);
+                                         replica_protocol_version(node->replica) < PROTOCOL_RAISE);
 }
 
 void consensus_changed(struct node *node) {

@@ -20,7 +20,7 @@ void events_close(struct events *events) {
   for (size_t i = 0; i < API_EVENTS_MAX; i++) event_free_strings(&events->shown.ring[i]);
 }
 
-static const char *find_field(const struct node_effect *line, const char *name) {
+static const char *find_log_field(const struct node_effect *line, const char *name) {
   for (const char *field = line->fields; *field != '\0';) {
     const char *key = field + 1, *value = key + strlen(key) + 1;
     if (strcmp(key, name) == 0) return value;
@@ -29,9 +29,9 @@ static const char *find_field(const struct node_effect *line, const char *name) 
   return NULL;
 }
 
-void events_record(struct node *node, const struct node_effect *line) {
-  const char *term = find_field(line, "term");
-  const char *peer = find_field(line, line->event == EVENT_FOLLOWING ? "leader" : "peer");
+void events_record_log_line(struct node *node, const struct node_effect *line) {
+  const char *term = find_log_field(line, "term");
+  const char *peer = find_log_field(line, line->event == EVENT_FOLLOWING ? "leader" : "peer");
   /* The election is over, so the next pre-vote is logged even if it is for the same term. */
   if (line->event == EVENT_LEADING || line->event == EVENT_FOLLOWING) node->events.pre_vote_term = 0;
 

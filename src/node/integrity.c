@@ -30,7 +30,7 @@ enum {
 /* Sends the followers any new hashes of the store, so that they can detect divergence. Returns true if it
  * sent any. Hashes are taken at fixed log intervals, which may take weeks on a quiet cluster, so the current
  * hash is also sent after a second without writes. */
-static bool send_hashes(struct node *node) {
+static bool send_store_hashes(struct node *node) {
   const struct states *states = replica_states(node->replica);
   struct sent_hashes *sent = &node->sent_hashes;
   const bool has_new_hash = states->newest != sent->newest_index;
@@ -60,7 +60,7 @@ void integrity_on_follower_connected(struct node *node, uint64_t follower) {
 
 bool integrity_check_hashes(struct node *node) {
   const uint64_t diverged_index = replica_states(node->replica)->differs_at;
-  if (node->exited || diverged_index == 0) return send_hashes(node);
+  if (node->exited || diverged_index == 0) return send_store_hashes(node);
   /* This node may be serving wrong documents. Only an operator can find out which copy is correct. */
   outbox_log(&node->outbox, NODE_LOG_ERROR,
              "exiting: this node's documents differ from the leader's at log index %" PRIu64

@@ -126,7 +126,7 @@ struct proposed_batch {
 
 /* The part of the log that GET /metrics shows: how long entries take until a majority has them. */
 struct progress {
-  struct api_progress shown;
+  struct api_raft_log_stats shown;
   struct queue batches; /* of struct proposed_batch: this leader's uncommitted proposals, oldest first */
   uint64_t leader, leader_term; /* that were seen last */
 };
@@ -294,10 +294,10 @@ bool resources_report_to_leader(struct node *);
 /* Logs a line if the process did not run for an election timeout or longer. */
 void resources_detect_pause(struct node *);
 /* Returns the memory condition that follows `before` when `left_bytes` of `max_bytes` are free. */
-enum storage_condition memory_condition(enum storage_condition before, uint64_t max_bytes,
-                                        uint64_t left_bytes);
+enum storage_condition classify_free_memory(enum storage_condition before, uint64_t max_bytes,
+                                            uint64_t left_bytes);
 /* Returns how many bytes the log may grow by before the next snapshot. */
-uint64_t memory_log_budget(uint64_t max_bytes, uint64_t left_bytes);
+uint64_t log_memory_budget_bytes(uint64_t max_bytes, uint64_t left_bytes);
 
 /* integrity.c */
 /* Sends new store hashes and returns whether it did. Ends the process if this node's hash was wrong. */
@@ -312,7 +312,7 @@ void integrity_exit_if_directory_gone(struct node *);
 /* events.c */
 void events_close(struct events *);
 /* Copies a log line that has an event kind into the ring buffer. */
-void events_record(struct node *, const struct node_effect *);
+void events_record_log_line(struct node *, const struct node_effect *);
 /* These log an election event if the Raft message requests, grants or denies a vote. */
 void events_on_receive(struct node *, const struct coracle_raft_message *);
 void events_on_send(struct node *, const struct coracle_raft_message *);

@@ -444,7 +444,7 @@ static void set_wake(struct node *node) {
   at_ms = smaller_of(at_ms, replica_reads_wakeup_ms(node->replica));
   at_ms = smaller_of(at_ms, replica_expiry_wakeup_ms(node->replica));
   at_ms = smaller_of(at_ms, clients_wakeup_ms(node->clients));
-  const bool builds_index = !store_is_built(replica_store(node->replica));
+  const bool builds_index = !store_index_work_is_done(replica_store(node->replica));
   if (replica_is_behind(node->replica) || replica_is_releasing(node->replica) || builds_index ||
       clients_have_work(node->clients))
     at_ms = node->outbox.now_ms;
@@ -462,7 +462,7 @@ static void set_wake(struct node *node) {
 
 static bool next_effect(struct node *node, struct node_effect *effect) {
   if (!outbox_next(&node->outbox, effect)) return false;
-  if (effect->event != EVENT_NONE) events_record(node, effect);
+  if (effect->event != EVENT_NONE) events_record_log_line(node, effect);
   return true;
 }
 

@@ -25,8 +25,8 @@ static const struct {
     [STORAGE_MEMORY_OUT] = {1, 2},
 };
 
-enum storage_condition memory_condition(enum storage_condition before, uint64_t max_bytes,
-                                        uint64_t left_bytes) {
+enum storage_condition classify_free_memory(enum storage_condition before, uint64_t max_bytes,
+                                            uint64_t left_bytes) {
   const uint64_t part_bytes = max_bytes / MEMORY_PARTS;
   for (enum storage_condition condition = STORAGE_MEMORY_OUT; condition >= STORAGE_MEMORY_SHORT;
        condition--) {
@@ -37,7 +37,7 @@ enum storage_condition memory_condition(enum storage_condition before, uint64_t 
   return STORAGE_FINE;
 }
 
-uint64_t memory_log_budget(uint64_t max_bytes, uint64_t left_bytes) {
+uint64_t log_memory_budget_bytes(uint64_t max_bytes, uint64_t left_bytes) {
   /* A log over its memory budget triggers a full snapshot. The minimum prevents back-to-back snapshots. */
   const uint64_t min_bytes = max_bytes / (2 * MEMORY_PARTS);
   return left_bytes / 4 > min_bytes ? left_bytes / 4 : min_bytes;
@@ -54,12 +54,12 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
    * in. Otherwise a node could accept more data than it can restart with. */
   const uint64_t evicted_bytes = replica_evicted_bytes(node->replica);
   const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, evicted_bytes);
-  const enum storage_condition memory = memory_condition(node->memory, max_bytes, free_bytes);
+  const enum storage_condition memory = classify_free_memory(node->memory, max_bytes, free_bytes);
   /* A restart also loads the documents deleted since the last snapshot. Their size only lowers the log's
    * memory budget, so the next snapshot comes sooner. It must not block writes: users delete to free
    * memory. */
   const uint64_t free_at_restart = free_bytes - smaller_of(free_bytes, replica_shrunk_bytes(node->replica));
-  replica_limit_memory(node->replica, memory_log_budget(max_bytes, free_at_restart),
+  replica_limit_memory(node->replica, log_memory_budget_bytes(max_bytes, free_at_restart),
                        memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
   /* Building an index must not use so much memory that the node starts to reject writes. */
   const uint64_t reserved_bytes =

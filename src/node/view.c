@@ -280,7 +280,7 @@ void node_summary(struct node *node, struct bytes *out) {
   }
   if (!view->leader->self) {
     bytes_printf(out, "follower of %s at %s%s", view->leader->name,
-                 view->leader->has_tls ? api_scheme(true) : "", view->leader->http);
+                 view->leader->has_tls ? api_url_scheme_prefix(true) : "", view->leader->http);
     return;
   }
   for (size_t i = 0; i < view->members_n; i++) {

@@ -14,7 +14,7 @@ struct scanner {
 };
 
 /* Adds a description of damage to the report, unless an earlier check has already added the same one. */
-static void add_damage(struct directory_report *report, const char *sentence) {
+static void report_damage(struct directory_report *report, const char *sentence) {
   for (size_t i = 0; i < report->damage_n; i++)
     if (strcmp(report->damage[i], sentence) == 0) return;
   report->damage = memory_realloc(report->damage, (report->damage_n + 1) * sizeof report->damage[0]);
@@ -29,7 +29,7 @@ struct file_names {
   const char *folder;
 };
 
-static int add_name(void *argument, const char *name) {
+static int collect_file_name(void *argument, const char *name) {
   enum { NAMES_MAX = 100000 };
   struct file_names *names = argument;
   if (names->n == NAMES_MAX) return -EMFILE;
@@ -48,7 +48,7 @@ static int compare_names(const void *a, const void *b) {
 static int list_folder(const struct scanner *scanner, const char *folder, struct file_names *names,
                        struct disk_fault *fault) {
   *names = (struct file_names){.folder = folder};
-  int error = scanner->files->list(scanner->files->context, folder, add_name, names);
+  int error = scanner->files->list(scanner->files->context, folder, collect_file_name, names);
   if (names->n > 0) qsort(names->at, names->n, sizeof names->at[0], compare_names);
   if (error == 0 || (error == -ENOENT && *folder != '\0')) return 0;
   disk_fault_set(fault, "cannot list %s: %s", *folder == '\0' ? "the directory" : folder, strerror(-error));
@@ -57,7 +57,7 @@ static int list_folder(const struct scanner *scanner, const char *folder, struct
 
 /* Adds the file to the report's totals and returns its size. Returns 0 if the file cannot be opened; the
  * checks that need the file report that. */
-static uint64_t add_file_size(const struct scanner *scanner, const char *name) {
+static uint64_t add_file_to_totals(const struct scanner *scanner, const char *name) {
   const struct files *files = scanner->files;
   const int file = files->open(files->context, name, FILES_READ);
   if (file < 0) return 0;
@@ -73,7 +73,7 @@ static void add_unknown_file(const struct scanner *scanner, const char *name, co
   struct directory_report *report = scanner->report;
   report->others = memory_realloc(report->others, (report->others_n + 1) * sizeof report->others[0]);
   struct scanned_other *other = &report->others[report->others_n++];
-  *other = (struct scanned_other){.bytes = add_file_size(scanner, name), .description = description};
+  *other = (struct scanned_other){.bytes = add_file_to_totals(scanner, name), .description = description};
   strcpy(other->name, name);
 }
 
@@ -86,15 +86,15 @@ static void scan_meta_files(const struct scanner *scanner) {
   int harmless_n; /* required by meta_newest() but unused: damaged copies are reported below */
   for (int i = 0; i < 2; i++) {
     int error = meta_look(scanner->files, i, &report->metas[i], &fault);
-    if (report->metas[i].exists) add_file_size(scanner, meta_name(i));
+    if (report->metas[i].exists) add_file_to_totals(scanner, meta_name(i));
     if (error == 0) continue;
     readable = false;
-    add_damage(report, fault.text);
+    report_damage(report, fault.text);
   }
   if (!readable) return;
   int error = meta_newest(report->metas, &report->meta, &harmless_n, &fault);
   report->meta_known = error == 0;
-  if (error != 0 && error != CORACLE_ENOTFOUND) add_damage(report, fault.text);
+  if (error != 0 && error != CORACLE_ENOTFOUND) report_damage(report, fault.text);
   for (int i = 0; i < 2; i++) {
     for (int copy = 0; copy < 2 && report->meta_known; copy++) {
       if (report->metas[i].good[copy]) continue;
@@ -102,14 +102,14 @@ static void scan_meta_files(const struct scanner *scanner) {
                      "%s is damaged at offset %d. This is harmless: the other copy of the record is intact, "
                      "and the next start of the node rewrites both copies",
                      meta_name(i), copy * META_BLOCK_BYTES);
-      add_damage(report, fault.text);
+      report_damage(report, fault.text);
     }
   }
 }
 
 /* Returns true if the file is not of the directory's current generation, so a node would not use it. It dates
  * from before a recovery, or is the snapshot of a recovery that was interrupted. */
-static bool is_from_old_identity(const struct directory_report *report, const struct stamp *stamp) {
+static bool is_from_other_generation(const struct directory_report *report, const struct stamp *stamp) {
   return report->meta_known && stamp->generation != report->meta.stamp.generation;
 }
 
@@ -137,7 +137,7 @@ static int scan_record(void *argument, const struct log_record *record, uint64_t
   disk_fault_set(&fault, "%s: entry %" PRIu64 ", in the frame at offset %" PRIu64 ", %s", segment->name,
                  record->index, offset, error);
   segment->damaged = true;
-  add_damage(at->scanner->report, fault.text);
+  report_damage(at->scanner->report, fault.text);
   return 0;
 }
 
@@ -149,13 +149,14 @@ static void scan_segment(const struct scanner *scanner, const char *name) {
   *segment = (struct scanned_segment){0};
   strcpy(segment->name, name);
   struct segment_scanner at = {scanner, segment};
-  add_file_size(scanner, name);
+  add_file_to_totals(scanner, name);
   const struct segment_visitor visitor = {.record = scan_record, .argument = &at};
   int error = segment_read(scanner->files, name, &visitor, &segment->scan, &fault);
-  segment->left_over = segment->scan.header_good && is_from_old_identity(report, &segment->scan.header.stamp);
+  segment->left_over =
+      segment->scan.header_good && is_from_other_generation(report, &segment->scan.header.stamp);
   if (error == 0 && segment->scan.ending != SEGMENT_DAMAGED) return;
   segment->damaged = true;
-  if (!segment->left_over) add_damage(report, fault.text);
+  if (!segment->left_over) report_damage(report, fault.text);
 }
 
 /* ---- Snapshots ---- */
@@ -168,13 +169,13 @@ static void scan_snapshot(const struct scanner *scanner, const char *name) {
   report->snapshots =
       memory_realloc(report->snapshots, (report->snapshots_n + 1) * sizeof report->snapshots[0]);
   struct scanned_snapshot *snapshot = &report->snapshots[report->snapshots_n++];
-  *snapshot = (struct scanned_snapshot){.file_bytes = add_file_size(scanner, name)};
+  *snapshot = (struct scanned_snapshot){.file_bytes = add_file_to_totals(scanner, name)};
   strcpy(snapshot->name, name);
   int error = snapshot_reader_open(scanner->files, name, &reader, &fault);
   if (error == 0) {
     snapshot->header_good = true;
     snapshot->snapshot = *snapshot_reader_of(reader);
-    snapshot->left_over = is_from_old_identity(report, snapshot_reader_stamp(reader));
+    snapshot->left_over = is_from_other_generation(report, snapshot_reader_stamp(reader));
     error = state_read_image(reader, name, scanner->key, &store, &fault);
     snapshot_reader_free(reader);
   }
@@ -182,7 +183,7 @@ static void scan_snapshot(const struct scanner *scanner, const char *name) {
     snapshot->image_good = true;
     snapshot->documents = store_documents(store) - store_count(store, slice_of(TOKENS_COLLECTION));
     snapshot->document_bytes = store_bytes(store);
-    snapshot->keys = store_keys(store);
+    snapshot->keys = store_idempotency_key_count(store);
     for (struct store_index index; store_index_at(store, snapshot->indexes, &index);) snapshot->indexes++;
     snapshot->expiring = store_expiring(store) - store_expiring_tokens(store);
     snapshot->revision = store_revision(store);
@@ -193,7 +194,7 @@ static void scan_snapshot(const struct scanner *scanner, const char *name) {
     store_free(store);
   }
   snapshot->damaged = error != 0;
-  if (error != 0 && !snapshot->left_over) add_damage(report, fault.text);
+  if (error != 0 && !snapshot->left_over) report_damage(report, fault.text);
 }
 
 /* Calls `scan_file` for each file in the folder whose name is 16 hexadecimal digits. The file named `other`
@@ -203,7 +204,7 @@ static void scan_folder(const struct scanner *scanner, const char *folder,
                         const char *description) {
   struct file_names names;
   struct disk_fault fault;
-  if (list_folder(scanner, folder, &names, &fault) != 0) add_damage(scanner->report, fault.text);
+  if (list_folder(scanner, folder, &names, &fault) != 0) report_damage(scanner->report, fault.text);
   for (size_t i = 0; i < names.n; i++) {
     const char *name = names.at[i], *last = strrchr(name, '/') + 1;
     if (strlen(last) == 16 && strspn(last, "0123456789abcdef") == 16)
@@ -239,7 +240,7 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
         strcmp(name, "snapshot") == 0)
       continue;
     if (strcmp(name, "lock") == 0 || strcmp(name, "commit") == 0 || strcmp(name, "acknowledged") == 0)
-      add_file_size(&scanner, name); /* disk_read() below checks their content */
+      add_file_to_totals(&scanner, name); /* disk_read() below checks their content */
     else if (strcmp(name, "meta-new") == 0)
       add_unknown_file(&scanner, name, "left over from an interrupted first start");
     else if (strcmp(name, "acknowledged-new") == 0)
@@ -255,15 +256,16 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
   if (report->start_error == 0) {
     disk_free(disk);
     if (report->start.commit_is_damaged)
-      add_damage(report, "the file 'commit' is damaged. This is harmless: the node ignores the file when it "
-                         "starts, and you may delete it");
+      report_damage(report,
+                    "the file 'commit' is damaged. This is harmless: the node ignores the file when it "
+                    "starts, and you may delete it");
     report->start_error = state_build(&report->start, UINT64_MAX, key, &store, &report->start_fault);
     if (report->start_error == 0) {
       report->rights = state_rights(store);
       store_free(store);
     }
   }
-  if (report->start_error != 0) add_damage(report, report->start_fault.text);
+  if (report->start_error != 0) report_damage(report, report->start_fault.text);
   *result = report;
   return 0;
 }

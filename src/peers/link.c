@@ -136,7 +136,7 @@ static uint64_t level_in(const char *head, const char *end) {
     if ((size_t)(end - line) < sizeof name - 1 || strncasecmp(line, name, sizeof name - 1) != 0) continue;
     const char *value = line + sizeof name - 1;
     value += strspn(value, " \t");
-    return protocol_parse((struct slice){value, strcspn(value, " \t\r")});
+    return protocol_version_parse((struct slice){value, strcspn(value, " \t\r")});
   }
   return PROTOCOL_FIRST;
 }
@@ -174,7 +174,7 @@ static void receive_upgrade_answer(struct peers *p, struct link *link) {
   }
   const uint64_t level = level_in(head, end + 2);
   stream->peer_level = level < p->level ? level : p->level;
-  if (stream->peer_level < replica_protocol(p->replica)) { /* it would end at what it cannot read */
+  if (stream->peer_level < replica_protocol_version(p->replica)) { /* it would end at what it cannot read */
     join_stream_refused(p->join, link->peer, JOIN_STREAM_OLD);
     outbox_stream_close(p->outbox, stream);
     return;
@@ -532,7 +532,7 @@ void peers_close_followers(struct peers *p) {
 void peers_close_too_old(struct peers *p) {
   for (const struct link *link = NULL; (link = link_next(&p->links, link)) != NULL;)
     if (link->stream->kind == STREAM_FOLLOWER && link->state > LINK_UPGRADING &&
-        link->stream->peer_level < replica_protocol(p->replica))
+        link->stream->peer_level < replica_protocol_version(p->replica))
       outbox_stream_close(p->outbox, link->stream);
 }
 

@@ -41,16 +41,16 @@ static void append_path(struct bytes *out, const struct json_path *path) {
 }
 
 /* An index helps `contains` on arrays, but not on strings. The scan's first match shows the field's type. */
-static bool may_be_array(const struct scan *scan, const struct condition *c) {
+static bool field_may_be_array(const struct scan *scan, const struct condition *c) {
   return (scan->string_paths >> c->path & 1) == 0;
 }
 
-static void choose_fields(const struct scan *scan, struct fields *fields) {
+static void choose_index_fields(const struct scan *scan, struct fields *fields) {
   const struct query *query = &scan->selection->query;
   const struct json_path *paths = query->paths.paths, *range = NULL;
   for (size_t i = 0; i < query->conditions_n && fields->n == 0; i++) {
     const struct condition *c = &query->conditions[i];
-    if (c->op == OPERATOR_CONTAINS && may_be_array(scan, c)) add_field(fields, &paths[c->path]);
+    if (c->op == OPERATOR_CONTAINS && field_may_be_array(scan, c)) add_field(fields, &paths[c->path]);
   }
   for (size_t i = 0; i < query->conditions_n; i++) {
     const struct condition *c = &query->conditions[i];
@@ -76,7 +76,7 @@ static void choose_fields(const struct scan *scan, struct fields *fields) {
 }
 
 /* Returns true if the scan has used an index on just these fields, in any order. */
-static bool has_used(const struct scan *scan, const struct fields *fields) {
+static bool scan_used_index_on(const struct scan *scan, const struct fields *fields) {
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
   const size_t n = store_view_field_indexes(scan->view, scan->collection, indexes);
   for (size_t i = 0; i < n; i++) {
@@ -100,8 +100,8 @@ bool advise_index(const struct scan *scan, const struct store *store, struct byt
     name->n = 0;
     if (scan->source->type == SOURCE_WORDS) return false;
   }
-  choose_fields(scan, &fields);
-  if (fields.n == 0 || has_used(scan, &fields)) return false;
+  choose_index_fields(scan, &fields);
+  if (fields.n == 0 || scan_used_index_on(scan, &fields)) return false;
   for (size_t i = 0; i < fields.n; i++) {
     if (i > 0) bytes_append_string(name, ",");
     append_path(name, fields.paths[i]);

@@ -7,6 +7,6 @@
 
 /* Sets *next to the smallest string that is >= `from` and begins with some spelling of `prefix`. Returns
  * false if there is none. `prefix` must be in lower case. */
-bool id_prefix_next(struct slice prefix, struct slice from, struct bytes *next);
+bool id_prefix_next_candidate(struct slice prefix, struct slice from, struct bytes *next);
 
 #endif

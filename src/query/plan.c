@@ -11,32 +11,33 @@ enum {
   CONTAINS_MAX = 4, /* number of `contains` filters that are considered for one index */
 };
 
-bool source_streams(const struct source *source, const struct query *query) {
+bool source_needs_no_sorting(const struct source *source, const struct query *query) {
   return query->keys_n == 0 && source->type != SOURCE_WORDS &&
          (source->type != SOURCE_INDEX || (source->ranges_n <= 1 && source->ordered == source->candidates));
 }
 
-static double weight_of(const struct source *source) {
+static double cost_per_candidate(const struct source *source) {
   return source->type == SOURCE_INDEX || source->type == SOURCE_WORDS ? INDEX_WEIGHT : 1;
 }
 
 /* Returns the cost of reading a source's unordered candidates and the fraction `share` of the others. */
-static double cost_of(const struct source *source, const struct query *query, const struct scan_goal *goal,
-                      double share) {
+static double estimate_source_cost(const struct source *source, const struct query *query,
+                                   const struct scan_goal *goal, double share) {
   const uint64_t kept = goal->first < source->candidates ? goal->first : source->candidates;
-  const uint64_t passes = query->keys_n > 0 || source_streams(source, query) ? 1 : 1 + kept / PLAN_PASS_MAX;
-  const double each_pass = weight_of(source) * (double)(source->candidates - source->ordered) +
+  const uint64_t passes =
+      query->keys_n > 0 || source_needs_no_sorting(source, query) ? 1 : 1 + kept / PLAN_PASS_MAX;
+  const double each_pass = cost_per_candidate(source) * (double)(source->candidates - source->ordered) +
                            RANGE_WEIGHT * (double)source->ranges_n;
-  return (double)passes * each_pass + weight_of(source) * share * (double)source->ordered;
+  return (double)passes * each_pass + cost_per_candidate(source) * share * (double)source->ordered;
 }
 
-static struct source *new_source(struct plan *plan) {
+static struct source *append_source(struct plan *plan) {
   plan->sources = memory_realloc(plan->sources, (plan->sources_n + 1) * sizeof *plan->sources);
   return &plan->sources[plan->sources_n++];
 }
 
 /* Adds the sources that an index offers. It offers none unless its first field is filtered or sorted by. */
-static void add_index(struct plan *plan, const struct field_index *index, const struct query *query) {
+static void add_index_sources(struct plan *plan, const struct field_index *index, const struct query *query) {
   bool helps =
       query->keys_n > 0 && json_path_equal(&index->fields[0], &query->paths.paths[query->keys[0].path]);
   for (size_t i = 0, contains_n = 0; i < query->conditions_n; i++) {
@@ -45,9 +46,9 @@ static void add_index(struct plan *plan, const struct field_index *index, const 
     if (c->op != OPERATOR_CONTAINS)
       helps = true;
     else if (contains_n++ < CONTAINS_MAX)
-      source_of_index(new_source(plan), index, query, c);
+      source_open_index(append_source(plan), index, query, c);
   }
-  if (helps) source_of_index(new_source(plan), index, query, NULL);
+  if (helps) source_open_index(append_source(plan), index, query, NULL);
 }
 
 void plan_open(struct plan *plan, const struct store_view *view, struct slice collection,
@@ -55,15 +56,15 @@ void plan_open(struct plan *plan, const struct store_view *view, struct slice co
                uint64_t with_words) {
   *plan = (struct plan){0};
   if (listed != UINT64_MAX) {
-    *new_source(plan) = (struct source){
+    *append_source(plan) = (struct source){
         .type = SOURCE_ID_LIST, .candidates = listed, .ordered = query->keys_n == 0 ? listed : 0};
   } else {
     struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
     const size_t n = store_view_field_indexes(view, collection, indexes);
-    source_of_collection(new_source(plan), view, collection, query);
-    for (size_t i = 0; i < n; i++) add_index(plan, &indexes[i], query);
+    source_open_collection(append_source(plan), view, collection, query);
+    for (size_t i = 0; i < n; i++) add_index_sources(plan, &indexes[i], query);
     if (with_words != UINT64_MAX)
-      *new_source(plan) =
+      *append_source(plan) =
           (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = with_words};
   }
 
@@ -75,8 +76,9 @@ void plan_open(struct plan *plan, const struct store_view *view, struct slice co
   double page_cost = 0, whole_cost = 0, count_cost = 0;
   for (size_t i = 0; i < plan->sources_n; i++) {
     const struct source *source = &plan->sources[i];
-    const double page = cost_of(source, query, goal, share), whole = cost_of(source, query, goal, 1),
-                 count = weight_of(source) * (double)(source->candidates - source->sure);
+    const double page = estimate_source_cost(source, query, goal, share),
+                 whole = estimate_source_cost(source, query, goal, 1),
+                 count = cost_per_candidate(source) * (double)(source->candidates - source->sure);
     if (i == 0 || page < page_cost) {
       plan->page = source;
       page_cost = page;
@@ -94,9 +96,9 @@ void plan_open(struct plan *plan, const struct store_view *view, struct slice co
     plan->page = plan->count = plan->fallback;
     plan->counts_with_page = true;
   }
-  plan->patience = (uint64_t)(whole_cost / weight_of(plan->page));
+  plan->patience = (uint64_t)(whole_cost / cost_per_candidate(plan->page));
   /* Drop the fallback if, at the point of switching, finishing the first choice would cost no more. */
-  if (plan->page == plan->fallback || cost_of(plan->page, query, goal, 1) <= 2 * whole_cost)
+  if (plan->page == plan->fallback || estimate_source_cost(plan->page, query, goal, 1) <= 2 * whole_cost)
     plan->fallback = NULL;
 }
 

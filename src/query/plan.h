@@ -40,6 +40,6 @@ void plan_open(struct plan *, const struct store_view *, struct slice collection
 void plan_close(struct plan *);
 
 /* Returns true if the list is in id order and so are the source's candidates, so nothing is sorted. */
-bool source_streams(const struct source *, const struct query *);
+bool source_needs_no_sorting(const struct source *, const struct query *);
 
 #endif

@@ -5,7 +5,7 @@ enum { PREFETCHED_MAX = 8 }; /* how many documents ahead of the current one are 
 
 /* ---- Groups ---- */
 
-static bool begins_with(struct range_reader *r, uint64_t rank, const struct field_key *prefix) {
+static bool entry_has_key_prefix(struct range_reader *r, uint64_t rank, const struct field_key *prefix) {
   struct field_key key;
   field_cursor_key(&r->cursor, rank, &key);
   return key.n >= prefix->n && memcmp(key.bytes, prefix->bytes, prefix->n) == 0;
@@ -16,16 +16,16 @@ static uint64_t clamp(uint64_t rank, uint64_t least, uint64_t most) {
 }
 
 /* Returns the part of an index key that belongs to field number `field`. The key must have that part. */
-static struct value_key part_of(const struct field_key *key, size_t field) {
+static struct value_key key_part_of_field(const struct field_key *key, size_t field) {
   struct slice rest = field_key_slice(key);
   struct value_key part = {0};
-  for (size_t i = 0; i <= field; i++) field_key_next(&rest, &part);
+  for (size_t i = 0; i <= field; i++) field_key_take_part(&rest, &part);
   return part;
 }
 
 /* Moves on to the entries [at, end), which have equal values in the fields of all open levels. Opens the next
  * level on them if they can be ordered further. Otherwise they become the current group. */
-static void enter(struct range_reader *r, uint64_t at, uint64_t end, bool is_exact) {
+static void open_level_or_group(struct range_reader *r, uint64_t at, uint64_t end, bool is_exact) {
   if (!is_exact || r->depth == r->levels_n || at == end) {
     r->at = at;
     r->end = end;
@@ -38,21 +38,22 @@ static void enter(struct range_reader *r, uint64_t at, uint64_t end, bool is_exa
   if (!r->descends[r->depth++]) return;
   struct field_key key;
   field_cursor_key(&r->cursor, end - 1, &key);
-  if (part_of(&key, field).bytes[0] != KEY_MISSING) return;
-  field_key_cut(&key, field + 1);
-  level->end = level->missing_at = clamp(field_tree_begin(r->cursor.tree, field_key_slice(&key)), at, end);
+  if (key_part_of_field(&key, field).bytes[0] != KEY_MISSING) return;
+  field_key_keep_parts(&key, field + 1);
+  level->end = level->missing_at =
+      clamp(field_tree_prefix_begin(r->cursor.tree, field_key_slice(&key)), at, end);
   r->searches++;
 }
 
 /* Removes the entries that share the next value from the deepest level, and passes them to enter(). */
-static void take_value(struct range_reader *r) {
+static void advance_to_next_value(struct range_reader *r) {
   struct reader_level *level = &r->levels[r->depth - 1];
   const bool descends = r->descends[r->depth - 1];
   if (level->at == level->end) {
     const uint64_t at = level->missing_at;
     level->missing_at = level->missing_end;
     if (at < level->missing_end)
-      enter(r, at, level->missing_end, true);
+      open_level_or_group(r, at, level->missing_end, true);
     else
       r->depth--;
     return;
@@ -60,20 +61,20 @@ static void take_value(struct range_reader *r) {
   uint64_t at = descends ? level->end - 1 : level->at, end = at + 1;
   struct field_key key;
   field_cursor_key(&r->cursor, at, &key);
-  field_key_cut(&key, r->range->fixed + r->depth);
+  field_key_keep_parts(&key, r->range->fixed + r->depth);
   /* Many values occur only once. Checking the neighbouring entry first avoids a tree search for those. */
-  if (level->end - level->at > 1 && begins_with(r, descends ? at - 1 : end, &key)) {
+  if (level->end - level->at > 1 && entry_has_key_prefix(r, descends ? at - 1 : end, &key)) {
     if (descends)
-      at = clamp(field_tree_begin(r->cursor.tree, field_key_slice(&key)), level->at, at);
+      at = clamp(field_tree_prefix_begin(r->cursor.tree, field_key_slice(&key)), level->at, at);
     else
-      end = clamp(field_tree_end(r->cursor.tree, field_key_slice(&key)), end, level->end);
+      end = clamp(field_tree_prefix_end(r->cursor.tree, field_key_slice(&key)), end, level->end);
     r->searches++;
   }
   if (descends)
     level->end = at;
   else
     level->at = end;
-  enter(r, at, end, key.is_exact);
+  open_level_or_group(r, at, end, key.is_exact);
 }
 
 /* ---- Opening ---- */
@@ -90,37 +91,37 @@ static void open_range(struct range_reader *r, const struct store_view *view, co
   r->is_backwards = query->keys_n > 0 && query->keys[0].descends;
 }
 
-void reader_open_all(struct range_reader *r, const struct store_view *view, const struct range *range,
-                     const struct query *query) {
+void reader_open_unordered(struct range_reader *r, const struct store_view *view, const struct range *range,
+                           const struct query *query) {
   open_range(r, view, range, query);
-  enter(r, range->at, range->end, true);
+  open_level_or_group(r, range->at, range->end, true);
 }
 
 /* Positions the reader at the cursor `after`, by dropping from each level the entries that sort before it. */
-static void skip_to(struct range_reader *r, const struct query *query, const struct place *after) {
+static void skip_to_cursor(struct range_reader *r, const struct query *query, const struct place *after) {
   const struct range *range = r->range;
   struct field_key key; /* the range's constant fields, then the cursor's value for each open level */
   field_cursor_key(&r->cursor, range->at, &key);
-  field_key_cut(&key, range->fixed);
+  field_key_keep_parts(&key, range->fixed);
   uint64_t at = range->at, end = range->end; /* the entries that equal the cursor in the keys so far */
   for (size_t i = 0; i < range->keys_n && at < end && key.is_exact; i++) {
     struct value_key value;
     value_key_of(&value, after->values[i]);
     const bool is_missing = value.bytes[0] == KEY_MISSING;
     if (range->fields[i] < range->fixed + r->depth) { /* all these entries have the same value here */
-      const struct value_key own = part_of(&key, range->fields[i]);
+      const struct value_key own = key_part_of_field(&key, range->fields[i]);
       const int difference = slice_compare(value_key_slice(&own), value_key_slice(&value));
       if (difference == 0) continue;
       const bool is_reversed = query->keys[i].descends && !is_missing && own.bytes[0] != KEY_MISSING;
-      if ((difference > 0) != is_reversed) enter(r, at, end, true);
+      if ((difference > 0) != is_reversed) open_level_or_group(r, at, end, true);
       return;
     }
-    enter(r, at, end, true);
+    open_level_or_group(r, at, end, true);
     struct reader_level *level = &r->levels[r->depth - 1];
     field_key_append(&key, &value);
     const uint64_t least = at, most = end;
-    at = clamp(field_tree_begin(range->tree, field_key_slice(&key)), least, most);
-    end = clamp(field_tree_end(range->tree, field_key_slice(&key)), least, most);
+    at = clamp(field_tree_prefix_begin(range->tree, field_key_slice(&key)), least, most);
+    end = clamp(field_tree_prefix_end(range->tree, field_key_slice(&key)), least, most);
     r->searches += 2;
     if (is_missing)
       *level = (struct reader_level){0};
@@ -131,7 +132,7 @@ static void skip_to(struct range_reader *r, const struct query *query, const str
   }
   if (key.is_exact && r->decides_order && at < end)
     at = clamp(field_tree_rank(range->tree, field_key_slice(&key), after->id), at, end);
-  enter(r, at, end, key.is_exact);
+  open_level_or_group(r, at, end, key.is_exact);
 }
 
 void reader_open_ordered(struct range_reader *r, const struct store_view *view, struct slice collection,
@@ -141,13 +142,13 @@ void reader_open_ordered(struct range_reader *r, const struct store_view *view, 
   for (size_t i = 0; i < range->keys_n; i++)
     if (range->fields[i] == range->fixed + r->levels_n) r->descends[r->levels_n++] = query->keys[i].descends;
   if (after == NULL || !range_is_ordered(range)) {
-    enter(r, range->at, range->end, true);
+    open_level_or_group(r, range->at, range->end, true);
   } else if (range->tree != NULL) {
-    skip_to(r, query, after);
+    skip_to_cursor(r, query, after);
   } else {
     const uint64_t rank =
         index_rank(r->documents, &(struct index_key){.collection = collection, .id = after->id});
-    enter(r, clamp(rank, range->at, range->end), range->end, true);
+    open_level_or_group(r, clamp(rank, range->at, range->end), range->end, true);
   }
 }
 
@@ -193,7 +194,7 @@ const struct store_record *reader_next(struct range_reader *r) {
   if (r->batch_at == r->batch_n) {
     while (r->at == r->end) {
       if (r->depth == 0) return NULL;
-      take_value(r);
+      advance_to_next_value(r);
     }
     fill_batch(r);
   }
@@ -201,7 +202,7 @@ const struct store_record *reader_next(struct range_reader *r) {
   return r->batch[r->batch_at++];
 }
 
-void reader_finish(struct range_reader *r) {
+void reader_stop_early(struct range_reader *r) {
   r->depth = 0;
   if (!r->is_in_order) return;
   r->at = r->end;

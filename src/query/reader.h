@@ -30,7 +30,7 @@ struct range_reader {
   size_t levels_n, depth; /* how many levels the sort order needs, and how many are open now */
 
   uint64_t at, end;   /* the entries of the current group that are not in the batch yet */
-  bool decides_order; /* copy of range->decides_order; false after reader_open_all() */
+  bool decides_order; /* copy of range->decides_order; false after reader_open_unordered() */
   bool is_in_order;   /* the current group is already in the requested order */
   bool is_backwards;  /* a group that is not in order is read from its end */
   const struct store_record *batch[READER_BATCH_MAX]; /* the next documents of the group */
@@ -38,14 +38,14 @@ struct range_reader {
 };
 
 /* Opens a reader for the whole range. Only a range of the document tree comes in order (by id). */
-void reader_open_all(struct range_reader *, const struct store_view *, const struct range *,
-                     const struct query *);
+void reader_open_unordered(struct range_reader *, const struct store_view *, const struct range *,
+                           const struct query *);
 /* Opens a reader that follows the sort order and skips the groups before the cursor `after` (may be NULL). */
 void reader_open_ordered(struct range_reader *, const struct store_view *, struct slice collection,
                          const struct range *, const struct query *, const struct place *after);
 /* Returns the next document, or NULL at the end. */
 const struct store_record *reader_next(struct range_reader *);
 /* Stops the reader early: at once if the current group is in order, and otherwise after that group. */
-void reader_finish(struct range_reader *);
+void reader_stop_early(struct range_reader *);
 
 #endif

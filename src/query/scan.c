@@ -18,8 +18,8 @@ static int compare_ids(const void *a, const void *b) {
 
 /* Fills scan->listed with the documents that an id filter names, and returns their number. No references are
  * taken, because the scan's snapshot of the store was just made and keeps these records alive. */
-static size_t find_listed(struct scan *scan, const struct store *store, struct slice collection,
-                          const struct condition *ids) {
+static size_t look_up_listed_ids(struct scan *scan, const struct store *store, struct slice collection,
+                                 const struct condition *ids) {
   size_t found = 0, n = 0;
   scan->listed = memory_alloc((ids->operands_n + 1) * sizeof(struct store_record *));
   for (size_t i = 0; i < ids->operands_n; i++) {
@@ -33,7 +33,7 @@ static size_t find_listed(struct scan *scan, const struct store *store, struct s
 }
 
 /* Opens scan->words. Returns false if the collection has no word index that can serve the query. */
-static bool open_words(struct scan *scan) {
+static bool open_word_reader(struct scan *scan) {
   const struct query *query = &scan->selection->query;
   const struct word_index *index = store_view_word_index(scan->view, scan->collection);
   return index != NULL && word_reader_open(&scan->words, index, query);
@@ -47,10 +47,10 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->stage = stage;
   scan->source = source;
   scan->is_counting = counts;
-  scan->streams = source_streams(source, query);
+  scan->streams = source_needs_no_sorting(source, query);
   scan->next = 0;
   scan->is_reading = false;
-  if (source->type == SOURCE_WORDS) open_words(scan);
+  if (source->type == SOURCE_WORDS) open_word_reader(scan);
   scan->best.n = 0;
   scan->best.max = (size_t)(query->keys_n > 0 || left < PLAN_PASS_MAX ? left : PLAN_PASS_MAX);
 }
@@ -70,9 +70,9 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
   scan->has_place = selection->after.n > 0 || goal->after.n > 0;
   const struct store_record *any = store_view_after(scan->view, collection, (struct slice){0});
   if (any != NULL) scan->collection = store_record_collection(any);
-  const uint64_t listed = ids != NULL ? find_listed(scan, store, collection, ids) : UINT64_MAX;
+  const uint64_t listed = ids != NULL ? look_up_listed_ids(scan, store, collection, ids) : UINT64_MAX;
   const uint64_t with_words =
-      open_words(scan) ? word_reader_estimate(&scan->words, &scan->units) : UINT64_MAX;
+      open_word_reader(scan) ? word_reader_estimate_candidates(&scan->words, &scan->units) : UINT64_MAX;
   plan_open(&scan->plan, scan->view, collection, query, goal, listed, with_words);
   for (size_t i = 0; i < plan->sources_n; i++) scan->units += plan->sources[i].searches * SEARCH_UNITS;
   scan->patience = plan->fallback != NULL ? plan->patience : UINT64_MAX;
@@ -110,7 +110,7 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
     const struct range *range = &source->ranges[scan->next++];
     scan->is_reading = scan->stage != SCAN_COUNTS || !range->is_sure;
     if (scan->is_counting)
-      reader_open_all(reader, scan->view, range, query);
+      reader_open_unordered(reader, scan->view, range, query);
     else
       reader_open_ordered(reader, scan->view, scan->collection, range, query,
                           scan->has_place ? &scan->place : NULL);
@@ -129,7 +129,7 @@ static void end_pass(struct scan *scan) {
 
 /* ---- Matches ---- */
 
-static enum scan_result give(struct scan *scan, const struct ranked *match) {
+static enum scan_result return_match(struct scan *scan, const struct ranked *match) {
   scan->record = match->document;
   scan->place = match->place;
   scan->has_place = true;
@@ -138,16 +138,16 @@ static enum scan_result give(struct scan *scan, const struct ranked *match) {
 }
 
 /* Returns true if the total was counted earlier and equals `matches`, so that no more can be found. */
-static bool are_all(const struct scan *scan, uint64_t matches) {
+static bool found_all_matches(const struct scan *scan, uint64_t matches) {
   return scan->plan.count != NULL && !scan->is_counting && matches == scan->total;
 }
 
 /* Handles the match in scan->record: counts it, returns it to the caller, or keeps it for sorting. */
-static enum scan_result take_match(struct scan *scan, size_t *budget) {
+static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   const struct query *query = &scan->selection->query;
   struct best *best = &scan->best;
   if (scan->is_reading && scan->reader.range->yields_to != NULL &&
-      range_yields(scan->reader.range, &scan->judge))
+      range_repeats_document(scan->reader.range, &scan->judge))
     return SCAN_MORE;
   if (scan->is_counting) scan->total++;
   if (scan->stage == SCAN_COUNTS || scan->given == scan->first) return SCAN_MORE;
@@ -155,23 +155,23 @@ static enum scan_result take_match(struct scan *scan, size_t *budget) {
   judge_place(&scan->judge, &match.place);
   if (scan->has_place && order_compare(query, &match.place, &scan->place) <= 0) return SCAN_MORE;
   if (scan->streams) {
-    if (!scan->is_counting && (scan->given + 1 == scan->first || are_all(scan, scan->given + 1)))
+    if (!scan->is_counting && (scan->given + 1 == scan->first || found_all_matches(scan, scan->given + 1)))
       scan->stage = SCAN_IS_OVER;
-    return give(scan, &match);
+    return return_match(scan, &match);
   }
   best_add(best, &match, budget);
-  if (are_all(scan, scan->given + best->n) && best->n < best->max) {
+  if (found_all_matches(scan, scan->given + best->n) && best->n < best->max) {
     end_pass(scan);
   } else if (best->n == best->max && scan->is_reading && !scan->is_counting &&
              range_is_ordered(scan->reader.range) &&
              order_compare(query, &match.place, &best->ranked[0].place) >= 0) {
-    reader_finish(&scan->reader); /* the rest of this range sorts after all the kept matches */
+    reader_stop_early(&scan->reader); /* the rest of this range sorts after all the kept matches */
   }
   return SCAN_MORE;
 }
 
 /* Records which `contains` filters found a string in the first match. query/advice.c uses this. */
-static void note_strings(struct scan *scan) {
+static void record_string_paths(struct scan *scan) {
   const struct query *query = &scan->selection->query;
   for (size_t i = 0; i < query->conditions_n; i++) {
     const struct condition *c = &query->conditions[i];
@@ -181,7 +181,7 @@ static void note_strings(struct scan *scan) {
   scan->has_matched = true;
 }
 
-static enum scan_result look(struct scan *scan, size_t *budget) {
+static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
   if (!scan->is_judging) {
     if (scan->stage == SCAN_LOOKS && scan->patience-- == 0) {
       scan->abandoned = scan->source;
@@ -195,14 +195,14 @@ static enum scan_result look(struct scan *scan, size_t *budget) {
     scan->examined++;
     /* Evaluating the filters also extracts the sort values, so only an unsorted list can skip it. */
     if (scan->is_reading && scan->reader.range->is_sure && scan->selection->query.keys_n == 0)
-      return take_match(scan, budget);
+      return handle_match(scan, budget);
     judge_begin(&scan->judge, store_record_body(scan->record));
   }
   const enum judgement judgement = judge_go_on(&scan->judge, budget);
   scan->is_judging = judgement == JUDGEMENT_MORE;
   if (judgement != JUDGEMENT_HOLDS) return SCAN_MORE;
-  if (!scan->has_matched) note_strings(scan);
-  return take_match(scan, budget);
+  if (!scan->has_matched) record_string_paths(scan);
+  return handle_match(scan, budget);
 }
 
 enum scan_result scan_next(struct scan *scan, size_t *budget) {
@@ -213,7 +213,7 @@ enum scan_result scan_next(struct scan *scan, size_t *budget) {
     switch (scan->stage) {
     case SCAN_COUNTS:
     case SCAN_LOOKS:
-      if (look(scan, budget) == SCAN_MATCH) return SCAN_MATCH;
+      if (examine_next_candidate(scan, budget) == SCAN_MATCH) return SCAN_MATCH;
       break;
     case SCAN_SORTS: { /* heapsort: move the greatest match into the array element that the heap frees */
       const struct ranked last = best_take_last(best, budget);
@@ -223,7 +223,7 @@ enum scan_result scan_next(struct scan *scan, size_t *budget) {
     }
     case SCAN_GIVES:
       budget_spend(budget, 1);
-      if (scan->sorted_at < scan->sorted_n) return give(scan, &best->ranked[scan->sorted_at++]);
+      if (scan->sorted_at < scan->sorted_n) return return_match(scan, &best->ranked[scan->sorted_at++]);
       if (scan->sorted_n == best->max && scan->given < scan->first)
         begin_pass(scan, SCAN_LOOKS, scan->source, false);
       else
@@ -236,7 +236,7 @@ enum scan_result scan_next(struct scan *scan, size_t *budget) {
   return SCAN_MORE;
 }
 
-size_t scan_bytes(const struct scan *scan) {
+size_t scan_memory_bytes(const struct scan *scan) {
   size_t bytes = scan->best.capacity * sizeof(struct ranked);
   for (size_t i = 0; i < scan->plan.sources_n; i++)
     bytes += sizeof(struct source) + 2 * scan->plan.sources[i].ranges_n * sizeof(struct range);

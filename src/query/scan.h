@@ -71,7 +71,7 @@ enum scan_result {
 };
 enum scan_result scan_next(struct scan *, size_t *budget);
 /* Returns the bytes that the scan has allocated, not counting struct scan itself. */
-size_t scan_bytes(const struct scan *);
+size_t scan_memory_bytes(const struct scan *);
 /* Ends the scan. Returns its snapshot of the store for the caller to free, since that can be slow. */
 MUST_CHECK struct store_view *scan_close(struct scan *);
 

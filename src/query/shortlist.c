@@ -14,7 +14,7 @@ static struct store_view *end_scan(struct shortlist *list) {
 }
 
 /* Sets *id to the first id on the list that is greater than `after`. Returns false if there is none. */
-static bool find(struct shortlist *list, struct slice after, struct slice *id) {
+static bool advance_to_id_after(struct shortlist *list, struct slice after, struct slice *id) {
   for (; list->at < list->ids.n; list->at += id->n + 1) {
     *id = slice_of((const char *)list->ids.data + list->at);
     if (slice_compare(*id, after) > 0) return true;
@@ -42,7 +42,7 @@ enum shortlist_result shortlist_next(struct shortlist *list, const struct store 
   if (list->scan == NULL) {
     if (slice_equal(slice_of_bytes(&list->collection), collection)) {
       if (list->is_useless) return SHORTLIST_USELESS;
-      if (find(list, after, id)) return SHORTLIST_NEXT;
+      if (advance_to_id_after(list, after, id)) return SHORTLIST_NEXT;
       if (list->is_complete) return SHORTLIST_END;
     }
     begin_scan(list, store, selection, collection, after);
@@ -57,11 +57,13 @@ enum shortlist_result shortlist_next(struct shortlist *list, const struct store 
   }
   list->is_complete = result == SCAN_END && list->scan->given < IDS_MAX;
   *retired = end_scan(list);
-  return list->is_useless ? SHORTLIST_USELESS : find(list, after, id) ? SHORTLIST_NEXT : SHORTLIST_END;
+  return list->is_useless                       ? SHORTLIST_USELESS
+         : advance_to_id_after(list, after, id) ? SHORTLIST_NEXT
+                                                : SHORTLIST_END;
 }
 
-size_t shortlist_bytes(const struct shortlist *list) {
-  return list->ids.capacity + (list->scan != NULL ? sizeof *list->scan + scan_bytes(list->scan) : 0);
+size_t shortlist_memory_bytes(const struct shortlist *list) {
+  return list->ids.capacity + (list->scan != NULL ? sizeof *list->scan + scan_memory_bytes(list->scan) : 0);
 }
 
 struct store_view *shortlist_close(struct shortlist *list) {

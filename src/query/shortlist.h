@@ -29,7 +29,7 @@ enum shortlist_result {
 enum shortlist_result shortlist_next(struct shortlist *, const struct store *, const struct selection *,
                                      struct slice collection, struct slice after, size_t *budget,
                                      struct slice *id, struct store_view **retired);
-size_t shortlist_bytes(const struct shortlist *);
+size_t shortlist_memory_bytes(const struct shortlist *);
 /* Frees and zeroes the shortlist. Returns a snapshot of the store for the caller to free, or NULL. */
 MUST_CHECK struct store_view *shortlist_close(struct shortlist *);
 

@@ -97,7 +97,7 @@ void source_close(struct source *source) {
 }
 
 /* Returns true if nothing is left to check. `answered` has a bit for each filter that the tree covers. */
-static bool answers_all(const struct query *query, uint64_t answered) {
+static bool covers_all_filters(const struct query *query, uint64_t answered) {
   return query->words_n == 0 && (size_t)__builtin_popcountll(answered) == query->conditions_n;
 }
 
@@ -172,7 +172,7 @@ static void spans_of_id_prefix(struct id_search *s, struct slice prefix, struct 
   for (size_t i = 0; i < prefix.n; i++)
     if (prefix.at[i] != '-' && (prefix.at[i] < '0' || prefix.at[i] > '9')) may_be_number = false;
   uint64_t at = s->whole.at;
-  for (size_t i = 0; at < s->whole.end && id_prefix_next(prefix, id_at(s, at), &target); i++) {
+  for (size_t i = 0; at < s->whole.end && id_prefix_next_candidate(prefix, id_at(s, at), &target); i++) {
     if (i == SPELLINGS_MAX) { /* one unsure span covers the rest, up to the lower case spelling */
       spans_add(spans, at, rank_after_prefix(s, prefix), false);
       break;
@@ -185,8 +185,8 @@ static void spans_of_id_prefix(struct id_search *s, struct slice prefix, struct 
   bytes_close(&target);
 }
 
-void source_of_collection(struct source *source, const struct store_view *view, struct slice collection,
-                          const struct query *query) {
+void source_open_collection(struct source *source, const struct store_view *view, struct slice collection,
+                            const struct query *query) {
   struct id_search s = {.source = source, .documents = store_view_documents(view), .collection = collection};
   struct spans spans = {0};
   uint64_t answered = 0;
@@ -212,7 +212,7 @@ void source_of_collection(struct source *source, const struct store_view *view, 
   for (size_t i = 0; i < spans.n; i++)
     add_range(source, (struct range){.at = spans.all[i].at,
                                      .end = spans.all[i].end,
-                                     .is_sure = spans.all[i].is_sure && answers_all(query, answered),
+                                     .is_sure = spans.all[i].is_sure && covers_all_filters(query, answered),
                                      .decides_order = query->keys_n == 0});
   free(spans.all);
   bytes_close(&s.id);
@@ -230,7 +230,7 @@ struct index_search {
 };
 
 /* Returns the position of the query's path number `path` among the index's fields, or fields_n if absent. */
-static size_t field_of(const struct index_search *s, size_t path) {
+static size_t index_field_of_path(const struct index_search *s, size_t path) {
   size_t i = 0;
   while (i < s->index->fields_n && !json_path_equal(&s->index->fields[i], &s->query->paths.paths[path])) i++;
   return i;
@@ -245,8 +245,8 @@ static uint64_t rank_of_value(struct index_search *s, const struct field_key *pr
   memcpy(key.bytes, prefix->bytes, prefix->n);
   field_key_append(&key, value);
   s->source->searches++;
-  return is_after ? field_tree_end(s->cursor.tree, field_key_slice(&key))
-                  : field_tree_begin(s->cursor.tree, field_key_slice(&key));
+  return is_after ? field_tree_prefix_end(s->cursor.tree, field_key_slice(&key))
+                  : field_tree_prefix_begin(s->cursor.tree, field_key_slice(&key));
 }
 
 /* Returns the span of the keys that start with `prefix` and continue within the filter's i-th key range. */
@@ -283,16 +283,16 @@ static bool spans_of_filter(struct index_search *s, const struct field_key *pref
 }
 
 /* Adds a span whose first `fixed` fields are constant, and records which sort keys its order satisfies. */
-static void add_span(struct index_search *s, struct span span, size_t fixed, uint64_t answered) {
+static void add_span_with_order(struct index_search *s, struct span span, size_t fixed, uint64_t answered) {
   const struct query *query = s->query;
   struct range range = {.tree = s->cursor.tree,
                         .at = span.at,
                         .end = span.end,
-                        .is_sure = span.is_sure && answers_all(query, answered),
+                        .is_sure = span.is_sure && covers_all_filters(query, answered),
                         .yields_to = s->yields_to,
                         .fixed = (uint8_t)fixed};
   for (; range.keys_n < query->keys_n; range.keys_n++) {
-    const size_t field = field_of(s, query->keys[range.keys_n].path);
+    const size_t field = index_field_of_path(s, query->keys[range.keys_n].path);
     if (field == s->index->fields_n || field > fixed + range.levels) break;
     if (field == 0 && range.tree == s->index->elements) break; /* these sort by element, not by array */
     range.fields[range.keys_n] = (uint8_t)field;
@@ -303,15 +303,17 @@ static void add_span(struct index_search *s, struct span span, size_t fixed, uin
 }
 
 /* Adds a span whose documents must all be checked against the filters and then sorted. */
-static void add_doubtful(struct index_search *s, const struct field_tree *tree, uint64_t at, uint64_t end) {
+static void add_unsure_range(struct index_search *s, const struct field_tree *tree, uint64_t at,
+                             uint64_t end) {
   add_range(s->source, (struct range){.tree = tree, .at = at, .end = end, .yields_to = s->yields_to});
 }
 
 /* Sets *key to the first `parts` fields of the span's keys. Returns false if they vary or are truncated. */
-static bool has_one_value(struct index_search *s, struct span span, size_t parts, struct field_key *key) {
+static bool find_common_key_prefix(struct index_search *s, struct span span, size_t parts,
+                                   struct field_key *key) {
   struct field_key last;
   field_cursor_key(&s->cursor, span.at, key);
-  field_key_cut(key, parts);
+  field_key_keep_parts(key, parts);
   if (!key->is_exact || span.end - span.at == 1) return key->is_exact;
   field_cursor_key(&s->cursor, span.end - 1, &last);
   return last.n >= key->n && memcmp(last.bytes, key->bytes, key->n) == 0;
@@ -320,58 +322,58 @@ static bool has_one_value(struct index_search *s, struct span span, size_t parts
 /* Adds the entries of `whole` that pass the filters on index field `field` and on later ones. `prefix` holds
  * their values for the earlier fields. The next field helps only where this field has a single value. */
 /* NOLINTNEXTLINE(misc-no-recursion): once for each field of the index */
-static void narrow(struct index_search *s, const struct field_key *prefix, size_t field, struct span whole,
-                   uint64_t answered) {
+static void add_ranges_from_field(struct index_search *s, const struct field_key *prefix, size_t field,
+                                  struct span whole, uint64_t answered) {
   struct spans spans = {0};
   if (field == s->index->fields_n) {
-    add_span(s, whole, field, answered);
+    add_span_with_order(s, whole, field, answered);
     return;
   }
   spans_add(&spans, whole.at, whole.end, whole.is_sure);
   for (size_t i = 0; i < s->query->conditions_n && spans.n > 0; i++) {
     const struct condition *c = &s->query->conditions[i];
     struct spans own = {0};
-    if (field_of(s, c->path) != field || !spans_of_filter(s, prefix, whole, c, &own)) continue;
+    if (index_field_of_path(s, c->path) != field || !spans_of_filter(s, prefix, whole, c, &own)) continue;
     spans_intersect(&spans, &own);
     answered |= UINT64_C(1) << i;
   }
   for (size_t i = 0; i < spans.n; i++) {
     struct field_key key;
-    if (has_one_value(s, spans.all[i], field + 1, &key))
-      narrow(s, &key, field + 1, spans.all[i], answered);
+    if (find_common_key_prefix(s, spans.all[i], field + 1, &key))
+      add_ranges_from_field(s, &key, field + 1, spans.all[i], answered);
     else
-      add_span(s, spans.all[i], field, answered);
+      add_span_with_order(s, spans.all[i], field, answered);
   }
   free(spans.all);
 }
 
 /* Adds the ranges for a `contains` filter, which matches an equal array element or a substring. */
-static void narrow_by_element(struct index_search *s, const struct field_key *empty,
-                              const struct condition *contains) {
+static void add_ranges_for_contains(struct index_search *s, const struct field_key *empty,
+                                    const struct condition *contains) {
   struct condition equals = *contains, any_string = {.op = OPERATOR_GTE, .operands_n = 1};
   struct operand no_text = {.type = JSON_STRING};
   equals.op = OPERATOR_EQ;
   any_string.operands = &no_text;
   const struct span strings = span_of_key_range(s, empty, &any_string, 0);
-  add_doubtful(s, s->index->values, strings.at, strings.end);
+  add_unsure_range(s, s->index->values, strings.at, strings.end);
 
   s->cursor = (struct field_cursor){.tree = s->index->elements};
-  add_doubtful(s, s->cursor.tree, 0, field_tree_unknown(s->cursor.tree));
+  add_unsure_range(s, s->cursor.tree, 0, field_tree_unknown_key_count(s->cursor.tree));
   for (size_t i = 0; i < (contains->operands[0].type == JSON_STRING ? 1U : 2U); i++) {
     struct span span = span_of_key_range(s, empty, &equals, i);
     struct field_key key;
     if (span.at == span.end) continue;
     if (s->yields_to != NULL) span.is_sure = false;
-    if (has_one_value(s, span, 1, &key))
-      narrow(s, &key, 1, span, UINT64_C(1) << (contains - s->query->conditions));
+    if (find_common_key_prefix(s, span, 1, &key))
+      add_ranges_from_field(s, &key, 1, span, UINT64_C(1) << (contains - s->query->conditions));
     else
-      add_doubtful(s, s->cursor.tree, span.at, span.end);
+      add_unsure_range(s, s->cursor.tree, span.at, span.end);
     s->yields_to = contains;
   }
 }
 
-void source_of_index(struct source *source, const struct field_index *index, const struct query *query,
-                     const struct condition *contains) {
+void source_open_index(struct source *source, const struct field_index *index, const struct query *query,
+                       const struct condition *contains) {
   struct index_search s = {.source = source,
                            .index = index,
                            .query = query,
@@ -381,15 +383,16 @@ void source_of_index(struct source *source, const struct field_index *index, con
   field_key_clear(&empty);
   *source = (struct source){.type = SOURCE_INDEX, .index = index->name};
   if (contains != NULL) {
-    narrow_by_element(&s, &empty, contains);
+    add_ranges_for_contains(&s, &empty, contains);
     return;
   }
-  const uint64_t unknown = field_tree_unknown(index->values);
-  narrow(&s, &empty, 0, (struct span){unknown, field_tree_entries(index->values), true}, 0);
-  add_doubtful(&s, index->values, 0, unknown);
+  const uint64_t unknown = field_tree_unknown_key_count(index->values);
+  add_ranges_from_field(&s, &empty, 0, (struct span){unknown, field_tree_entry_count(index->values), true},
+                        0);
+  add_unsure_range(&s, index->values, 0, unknown);
 }
 
-bool range_yields(const struct range *range, const struct judge *judge) {
+bool range_repeats_document(const struct range *range, const struct judge *judge) {
   struct condition equals = *range->yields_to;
   struct key_range text;
   struct slice element;
@@ -404,7 +407,7 @@ bool range_yields(const struct range *range, const struct judge *judge) {
   return false;
 }
 
-void field_key_cut(struct field_key *key, size_t parts) {
+void field_key_keep_parts(struct field_key *key, size_t parts) {
   const size_t n = field_key_prefix_bytes(field_key_slice(key), parts);
   if (n < key->n) key->is_exact = true; /* only the last part can be inexact */
   key->n = (uint16_t)n;

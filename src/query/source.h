@@ -51,16 +51,16 @@ struct source {
 void source_close(struct source *);
 
 /* Finds the ranges of the collection that can satisfy the query's filters on the id. */
-void source_of_collection(struct source *, const struct store_view *, struct slice collection,
-                          const struct query *);
+void source_open_collection(struct source *, const struct store_view *, struct slice collection,
+                            const struct query *);
 /* Finds the ranges of an index that can satisfy the query's filters. `contains` is NULL, or a `contains`
  * filter on the index's first field; then the index's entries for array elements are used. */
-void source_of_index(struct source *, const struct field_index *, const struct query *,
-                     const struct condition *contains);
+void source_open_index(struct source *, const struct field_index *, const struct query *,
+                       const struct condition *contains);
 
 /* Returns true if the document that just matched belongs to an earlier range; see `yields_to`. */
-bool range_yields(const struct range *, const struct judge *);
+bool range_repeats_document(const struct range *, const struct judge *);
 /* Truncates a key to its first `parts` parts. */
-void field_key_cut(struct field_key *, size_t parts);
+void field_key_keep_parts(struct field_key *, size_t parts);
 
 #endif

@@ -190,11 +190,11 @@ void expiry_watch(struct replica *);
 struct cluster_protocol {
   uint64_t logged;  /* the highest version in the store and the log, committed or not */
   uint64_t queued;  /* the version of a raise that waits for replica_flush() */
-  uint64_t assumed; /* see replica_assume_protocol() */
+  uint64_t assumed; /* see replica_assume_protocol_version() */
 };
 
 /* To be called for each entry that is appended to the log. */
-void protocol_track_entry(struct replica *, const struct coracle_raft_entry *);
+void protocol_note_raise_in_entry(struct replica *, const struct coracle_raft_entry *);
 /* To be called after the log was truncated, or the store was replaced. */
 void protocol_rescan_log(struct replica *);
 

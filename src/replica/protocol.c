@@ -26,16 +26,16 @@ static uint64_t version_from_features(const struct replica *r) {
   return store_index_at(r->store, 0, &index) ? PROTOCOL_INDEXES : PROTOCOL_FIRST;
 }
 
-uint64_t replica_protocol(const struct replica *r) {
+uint64_t replica_protocol_version(const struct replica *r) {
   const uint64_t version = higher(version_from_log(r), r->protocol.assumed);
   return version != 0 ? version : version_from_features(r);
 }
 
-void replica_assume_protocol(struct replica *r, uint64_t version) {
+void replica_assume_protocol_version(struct replica *r, uint64_t version) {
   r->protocol.assumed = version;
 }
 
-void replica_raise_protocol(struct replica *r, uint64_t version) {
+void replica_raise_protocol_version(struct replica *r, uint64_t version) {
   if (version < PROTOCOL_RAISE || version <= version_from_log(r)) return;
   const struct command raise = {.type = COMMAND_RAISE_PROTOCOL, .protocol = version};
   struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&raise));
@@ -45,11 +45,11 @@ void replica_raise_protocol(struct replica *r, uint64_t version) {
   r->protocol.queued = version;
 }
 
-bool replica_has_queued_raise(const struct replica *r) {
+bool replica_has_queued_version_raise(const struct replica *r) {
   return r->protocol.queued != 0;
 }
 
-void protocol_track_entry(struct replica *r, const struct coracle_raft_entry *entry) {
+void protocol_note_raise_in_entry(struct replica *r, const struct coracle_raft_entry *entry) {
   struct command command;
   struct command_once once;
   bool has_once;
@@ -64,5 +64,5 @@ void protocol_rescan_log(struct replica *r) {
   const struct coracle_raft_entry *entry;
   r->protocol.logged = store_protocol(r->store);
   for (uint64_t index = r->applied + 1; (entry = coracle_raft_entry_at(r->raft, index)) != NULL; index++)
-    protocol_track_entry(r, entry);
+    protocol_note_raise_in_entry(r, entry);
 }

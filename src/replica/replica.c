@@ -237,7 +237,7 @@ static void apply_committed(struct replica *r) {
         _exit(1);
       }
       const size_t more = result.store.operations_n > 1 ? result.store.operations_n - 1 : 0;
-      budget_spend(&r->work_left, more + store_take_index_work(r->store));
+      budget_spend(&r->work_left, more + store_take_index_work_count(r->store));
       if (result.store.clock_ms != 0) expiry_follow(r, entry->index, entry->term);
       note_tokens(r);
       if (waiter != NULL)
@@ -308,7 +308,7 @@ static void replace_store(struct replica *r, struct store *store) {
   snapshots_retire_store(r, r->store);
   r->store = store;
   store_limit_deletions(store, r->deletions_max);
-  store_limit_indexes(store, r->index_budget);
+  store_set_index_memory_budget(store, r->index_budget);
   r->is_emptied = false;
   r->applied = snapshot->index;
   r->established_by = snapshot->index; /* only an established cluster takes one */
@@ -325,7 +325,7 @@ void replica_carry_out(struct replica *r) {
   const struct coracle_raft_persist *persist = &effects->persist;
   note_established(r, persist->truncate_from, persist->entries, persist->entries_n);
   if (persist->truncate_from != 0) protocol_rescan_log(r);
-  for (size_t i = 0; i < persist->entries_n; i++) protocol_track_entry(r, persist->entries[i]);
+  for (size_t i = 0; i < persist->entries_n; i++) protocol_note_raise_in_entry(r, persist->entries[i]);
   r->committed = effects->commit_index;
   if (effects->role_changed) {
     struct coracle_raft_status status;
@@ -377,10 +377,10 @@ int replica_restore(struct replica *r, const struct coracle_raft_restored *resto
     /* The store learns what was deleted before the image, as far as the log goes back. If the entries end
      * before the snapshot, there is a gap, and the core keeps none of them. */
     if (n > 0 && entries[0]->index <= end && entries[n - 1]->index >= end) {
-      store_rebuild_deletions_from(r->store, entries[0]->index - 1);
+      store_restart_deletion_history(r->store, entries[0]->index - 1);
       for (size_t i = 0; i < n && entries[i]->index <= end; i++)
         if (entries[i]->type == CORACLE_RAFT_COMMAND)
-          store_rebuild_deletions(r->store, entries[i]->index, entries[i]->data, entries[i]->bytes);
+          store_record_past_deletions(r->store, entries[i]->index, entries[i]->data, entries[i]->bytes);
     }
   }
   note_established(r, 0, entries, n);
@@ -425,7 +425,7 @@ void replica_begin_turn(struct replica *r) {
   free_dropped(r);
   apply_committed(r);
   snapshots_make_room(r);
-  budget_spend(&r->work_left, store_build(r->store, (r->work_left + 1) / 2));
+  budget_spend(&r->work_left, store_build_indexes_step(r->store, (r->work_left + 1) / 2));
   snapshots_tidy(r);
   if (r->is_emptied) return; /* there is no image of that */
   if (may_have_snapshot(r) && snapshots_are_due(r)) snapshots_take(r);

@@ -92,7 +92,7 @@ void replica_storage_has_room(struct replica *);
  * image from a leader needs more, the documents of this node are dropped before it is complete. UINT64_MAX,
  * as at the start: enough. */
 void replica_limit_memory(struct replica *, uint64_t log_bytes, uint64_t left_bytes);
-/* As store_limit_indexes(), also for the stores that replace this one. */
+/* As store_set_index_memory_budget(), also for the stores that replace this one. */
 void replica_limit_indexes(struct replica *, struct index_budget);
 /* The memory that a start would need for log entries that are on the disk alone. */
 uint64_t replica_evicted_bytes(const struct replica *);
@@ -149,13 +149,13 @@ void replica_expire_tokens(struct replica *, uint64_t now_ms);
 
 /* Returns the oldest protocol version that a member may have. Commands of this version can always be
  * proposed, even while members are out of contact. */
-uint64_t replica_protocol(const struct replica *);
+uint64_t replica_protocol_version(const struct replica *);
 /* To be called by a leader before it proposes a command of that version. The cluster must have the version
  * already, or every member must be known to have it. Queues a raise if the log needs one. */
-void replica_raise_protocol(struct replica *, uint64_t version);
-bool replica_has_queued_raise(const struct replica *);
-/* Makes replica_protocol() return at least this version, without a log entry. 0 takes that back. */
-void replica_assume_protocol(struct replica *, uint64_t version);
+void replica_raise_protocol_version(struct replica *, uint64_t version);
+bool replica_has_queued_version_raise(const struct replica *);
+/* Makes replica_protocol_version() return at least this version, without a log entry. 0 takes that back. */
+void replica_assume_protocol_version(struct replica *, uint64_t version);
 
 /* ---- Tokens ---- */
 

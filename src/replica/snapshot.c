@@ -41,7 +41,7 @@ void replica_limit_memory(struct replica *r, uint64_t log_bytes, uint64_t left_b
 
 void replica_limit_indexes(struct replica *r, struct index_budget budget) {
   r->index_budget = budget;
-  store_limit_indexes(r->store, budget);
+  store_set_index_memory_budget(r->store, budget);
 }
 
 /* ---- Releasing ---- */
@@ -111,7 +111,7 @@ static bool is_sent(const struct replica *r, uint64_t index) {
 /* The length of an image of the store. */
 static uint64_t image_bytes(const struct store *store) {
   return IMAGE_HEADER_BYTES + IMAGE_RECORD_BYTES * store_documents(store) + store_bytes(store) +
-         IMAGE_KEY_BYTES * store_keys(store);
+         IMAGE_KEY_BYTES * store_idempotency_key_count(store);
 }
 
 uint64_t replica_shrunk_bytes(const struct replica *r) {

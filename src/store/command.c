@@ -177,7 +177,7 @@ void command_encode(const struct command *c, uint8_t *out) {
     out = write_slice(out, c->id);
     break;
   case LAYOUT_PROTOCOL:
-    assert(c->once == NULL && protocol_is_valid_upgrade(c->protocol));
+    assert(c->once == NULL && protocol_version_is_raise_target(c->protocol));
     out = write_uint(write_uint(out, c->type, 1), c->protocol, 8);
     break;
   case LAYOUT_PREFIX:
@@ -283,7 +283,7 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
     break;
   case LAYOUT_PROTOCOL:
     c.protocol = get_u64(&r);
-    is_valid = !is_once && !has_clock && reader_left(&r) == 0 && protocol_is_valid_upgrade(c.protocol);
+    is_valid = !is_once && !has_clock && reader_left(&r) == 0 && protocol_version_is_raise_target(c.protocol);
     break;
   case LAYOUT_PREFIX:
     break;

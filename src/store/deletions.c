@@ -54,7 +54,7 @@ void deletions_add(struct deletions *d, uint64_t revision, struct slice collecti
   d->names_end = at + n;
 }
 
-uint64_t deletions_after(const struct deletions *d, uint64_t revision) {
+uint64_t deletions_find_first_after(const struct deletions *d, uint64_t revision) {
   uint64_t low = d->first, high = d->end;
   while (low < high) {
     const uint64_t middle = low + (high - low) / 2;
@@ -66,7 +66,7 @@ uint64_t deletions_after(const struct deletions *d, uint64_t revision) {
   return low;
 }
 
-bool deletions_at(const struct deletions *d, uint64_t number, struct deletion *deletion) {
+bool deletions_get(const struct deletions *d, uint64_t number, struct deletion *deletion) {
   if (number < d->first || number >= d->end) return false;
   const struct deletion_entry *entry = deletion_entry_at(d, number);
   const uint64_t position = entry->names_offset % DELETIONS_NAMES_BYTES;
@@ -81,8 +81,8 @@ bool deletions_at(const struct deletions *d, uint64_t number, struct deletion *d
 bool deletions_contain(const struct deletions *d, uint64_t revision, struct slice collection,
                        struct slice id) {
   struct deletion deletion;
-  for (uint64_t number = deletions_after(d, revision - 1);
-       deletions_at(d, number, &deletion) && deletion.revision == revision; number++)
+  for (uint64_t number = deletions_find_first_after(d, revision - 1);
+       deletions_get(d, number, &deletion) && deletion.revision == revision; number++)
     if (slice_equal(deletion.id, id) && slice_equal(deletion.collection, collection)) return true;
   return false;
 }
@@ -96,12 +96,12 @@ void store_limit_deletions(struct store *store, size_t max) {
   store->deletions.max = max;
 }
 
-void store_rebuild_deletions_from(struct store *store, uint64_t revision) {
+void store_restart_deletion_history(struct store *store, uint64_t revision) {
   deletions_close(&store->deletions);
   store->deletions.since = revision;
 }
 
-void store_rebuild_deletions(struct store *store, uint64_t index, const void *command, size_t bytes) {
+void store_record_past_deletions(struct store *store, uint64_t index, const void *command, size_t bytes) {
   struct command c;
   struct command_once once;
   bool has_once;
@@ -109,7 +109,7 @@ void store_rebuild_deletions(struct store *store, uint64_t index, const void *co
   if (command_decode(command, bytes, &c, &once, &has_once) != 0) return;
   if (has_once && !store_replay_outcome(store, &once, c.shared_key, &first)) {
     /* The idempotency key was evicted, so the entry's effect is unknown. Restart the history after it. */
-    store_rebuild_deletions_from(store, index);
+    store_restart_deletion_history(store, index);
     return;
   }
   if (has_once && first.revision != index) return; /* this entry was a retry, and deleted nothing */

@@ -16,7 +16,7 @@ static const char *find_byte(const char *at, const char *end, char byte) {
 }
 
 /* Returns the position in `text` at which a scan has used up its steps, or the end of the text. */
-static const char *walk_end(struct slice text) {
+static const char *find_scan_limit(struct slice text) {
   const char *at = text.at, *end = text.at + text.n;
   const char *quote = NULL; /* the next quotation mark; NULL until it is first searched for */
   bool is_in_string = false;
@@ -39,7 +39,7 @@ static const char *walk_end(struct slice text) {
 }
 
 /* Scans up to `end`, or a little further. Returns a bit mask of the paths whose values are still unknown. */
-static uint64_t walk(struct json_finder *finder, const char *end, size_t *units) {
+static uint64_t scan_for_values(struct json_finder *finder, const char *end, size_t *units) {
   enum { WALK_UNITS = 1024 }; /* work budget for each call of the finder */
   /* Stop at `end` even if the finder is not done: in a truncated text it would wait for more input. */
   for (bool is_through = false; !is_through && finder->at < end;) {
@@ -66,20 +66,23 @@ size_t field_values_find(struct field_values *values, const struct json_paths *p
   const struct slice text = store_record_body(record);
   json_finder_begin(&finder, paths, text, NULL);
   /* A step covers at least one byte, so steps need counting only beyond the first WALK_STEPS_MAX bytes. */
-  values->unknown = walk(&finder, text.at + (text.n < WALK_STEPS_MAX ? text.n : WALK_STEPS_MAX), &units);
-  if (values->unknown != 0) values->unknown = walk(&finder, walk_end(text), &units);
+  values->unknown =
+      scan_for_values(&finder, text.at + (text.n < WALK_STEPS_MAX ? text.n : WALK_STEPS_MAX), &units);
+  if (values->unknown != 0) values->unknown = scan_for_values(&finder, find_scan_limit(text), &units);
   memcpy(values->found, finder.found, paths->n * sizeof *values->found);
   return units / OPERATION_UNITS;
 }
 
-static bool is_known(const struct field_values *values, struct field_span fields) {
+static bool are_field_values_known(const struct field_values *values, struct field_span fields) {
   return (values->unknown >> fields.first & ((UINT64_C(1) << fields.n) - 1)) == 0;
 }
 
 /* Returns true if both documents are known to have the same keys. False may also mean "unknown". */
 static bool have_same_keys(const struct field_values *a, const struct field_values *b,
                            struct field_span fields) {
-  if (a->record == NULL || b->record == NULL || !is_known(a, fields) || !is_known(b, fields)) return false;
+  if (a->record == NULL || b->record == NULL || !are_field_values_known(a, fields) ||
+      !are_field_values_known(b, fields))
+    return false;
   for (size_t i = fields.first; i < fields.first + fields.n; i++)
     if (!slice_equal(a->found[i], b->found[i])) return false;
   return true;
@@ -100,7 +103,7 @@ static bool parts_equal(const struct value_key *a, const struct value_key *b) {
 }
 
 /* Returns the position of `part` in `parts`, or `n` if it is not there. */
-static size_t find_part(const struct value_key *parts, size_t n, const struct value_key *part) {
+static size_t find_key_part(const struct value_key *parts, size_t n, const struct value_key *part) {
   size_t i = 0;
   while (i < n && !parts_equal(&parts[i], part)) i++;
   return i;
@@ -111,7 +114,7 @@ static void set_elements_unknown(struct key_parts *parts) {
   parts->elements_n = 1;
 }
 
-static void find_elements(struct key_parts *parts, struct slice array) {
+static void encode_array_elements(struct key_parts *parts, struct slice array) {
   struct json_cursor cursor = json_open(array);
   struct slice element;
   for (size_t seen = 0; json_next_element(&cursor, &element); seen++) {
@@ -121,15 +124,16 @@ static void find_elements(struct key_parts *parts, struct slice array) {
     }
     struct value_key *key = &parts->elements[parts->elements_n];
     value_key_of(key, element);
-    const bool is_new = find_part(parts->elements, parts->elements_n, key) == parts->elements_n;
+    const bool is_new = find_key_part(parts->elements, parts->elements_n, key) == parts->elements_n;
     if (is_new && key->bytes[0] != KEY_CONTAINER) parts->elements_n++;
   }
 }
 
-static void find_parts(struct key_parts *parts, struct field_span fields, const struct field_values *values) {
+static void encode_key_parts(struct key_parts *parts, struct field_span fields,
+                             const struct field_values *values) {
   parts->fields_n = parts->elements_n = 0;
   if (values->record == NULL) return;
-  if (!is_known(values, fields)) {
+  if (!are_field_values_known(values, fields)) {
     value_key_first(&parts->fields[0], KEY_UNKNOWN);
     parts->fields_n = 1;
     set_elements_unknown(parts);
@@ -138,7 +142,7 @@ static void find_parts(struct key_parts *parts, struct field_span fields, const 
   const struct slice *found = values->found + fields.first;
   for (size_t i = 0; i < fields.n; i++) value_key_of(&parts->fields[i], found[i]);
   parts->fields_n = fields.n;
-  if (found->at != NULL && json_type(*found) == JSON_ARRAY) find_elements(parts, *found);
+  if (found->at != NULL && json_type(*found) == JSON_ARRAY) encode_array_elements(parts, *found);
 }
 
 static struct slice make_key(const struct value_key *first, const struct key_parts *parts,
@@ -161,7 +165,7 @@ struct entry_set {
 
 /* Replaces the entries `old` with `now`, and returns the number of changes. An entry whose key is unchanged
  * is just pointed to the new record, which costs far less than removing it and adding it again. */
-static size_t change_tree(struct field_tree *tree, struct entry_set old, struct entry_set now) {
+static size_t replace_tree_entries(struct field_tree *tree, struct entry_set old, struct entry_set now) {
   struct field_key key;
   bool is_rest_equal = old.parts->fields_n == now.parts->fields_n;
   for (size_t i = 1; is_rest_equal && i < old.parts->fields_n; i++)
@@ -169,7 +173,7 @@ static size_t change_tree(struct field_tree *tree, struct entry_set old, struct 
   uint64_t kept = 0; /* bit mask of the entries in `now` whose keys were also in `old` */
   size_t changes = old.n;
   for (size_t i = 0; i < old.n; i++) {
-    const size_t same = is_rest_equal ? find_part(now.firsts, now.n, &old.firsts[i]) : now.n;
+    const size_t same = is_rest_equal ? find_key_part(now.firsts, now.n, &old.firsts[i]) : now.n;
     kept |= UINT64_C(1) << same;
     field_tree_change(tree, make_key(&old.firsts[i], old.parts, &key), old.record,
                       same < now.n ? now.record : NULL);
@@ -182,25 +186,26 @@ static size_t change_tree(struct field_tree *tree, struct entry_set old, struct 
   return changes;
 }
 
-size_t field_entries_change(struct field_entries *entries, struct field_span fields,
+size_t field_entries_update(struct field_entries *entries, struct field_span fields,
                             const struct field_values *before, const struct field_values *after) {
   struct key_parts other, now;
   const struct key_parts *old = have_same_keys(before, after, fields) ? &now : &other;
-  find_parts(&now, fields, after);
-  if (old == &other) find_parts(&other, fields, before);
-  const size_t changes = change_tree(
+  encode_key_parts(&now, fields, after);
+  if (old == &other) encode_key_parts(&other, fields, before);
+  const size_t changes = replace_tree_entries(
       &entries->values, (struct entry_set){before->record, old, old->fields, before->record != NULL},
       (struct entry_set){after->record, &now, now.fields, after->record != NULL});
   if (old->elements_n == 0 && now.elements_n == 0) return changes;
-  return changes + change_tree(&entries->elements,
-                               (struct entry_set){before->record, old, old->elements, old->elements_n},
-                               (struct entry_set){after->record, &now, now.elements, now.elements_n});
+  return changes +
+         replace_tree_entries(&entries->elements,
+                              (struct entry_set){before->record, old, old->elements, old->elements_n},
+                              (struct entry_set){after->record, &now, now.elements, now.elements_n});
 }
 
-uint64_t field_entries_estimate(struct field_span fields, const struct field_values *values) {
+uint64_t field_entries_estimate_bytes(struct field_span fields, const struct field_values *values) {
   struct key_parts parts;
   struct field_key key;
-  find_parts(&parts, fields, values);
+  encode_key_parts(&parts, fields, values);
   uint64_t bytes = field_tree_entry_bytes(make_key(&parts.fields[0], &parts, &key));
   for (size_t i = 0; i < parts.elements_n; i++)
     bytes += field_tree_entry_bytes(make_key(&parts.elements[i], &parts, &key));

@@ -19,21 +19,22 @@ _Static_assert(STORE_INDEXES_OF_ONE_MAX *INDEX_FIELDS_MAX <= JSON_PATHS_MAX, "on
 /* ---- Contents ---- */
 
 /* Appends an index's fields to the paths that a document is scanned for. `paths` only borrows them. */
-static struct field_span add_fields(struct json_paths *paths, const struct declaration *d) {
+static struct field_span add_index_fields_to_paths(struct json_paths *paths, const struct declaration *d) {
   const struct field_span fields = {paths->n, d->fields_n};
   for (size_t i = 0; i < d->fields_n; i++) paths->paths[paths->n++] = d->fields[i];
   return fields;
 }
 
 /* Updates an index for a changed document. Returns the cost, counted in store operations. */
-static size_t contents_change(struct index_contents *c, struct field_span fields,
-                              const struct field_values *before, const struct field_values *after) {
+static size_t contents_update_document(struct index_contents *c, struct field_span fields,
+                                       const struct field_values *before, const struct field_values *after) {
   if (fields.n == 0) return word_index_change(&c->words, before->record, after->record);
-  return field_entries_change(&c->entries, fields, before, after);
+  return field_entries_update(&c->entries, fields, before, after);
 }
 
-static uint64_t contents_estimate(struct field_span fields, const struct field_values *values) {
-  return fields.n > 0 ? field_entries_estimate(fields, values) : word_index_estimate(values->record);
+static uint64_t estimate_bytes_for_document(struct field_span fields, const struct field_values *values) {
+  return fields.n > 0 ? field_entries_estimate_bytes(fields, values)
+                      : word_index_estimate_bytes(values->record);
 }
 
 static uint64_t contents_bytes(const struct index_contents *c) {
@@ -52,29 +53,30 @@ static bool contents_free_some(struct index_contents *c, size_t records) {
 }
 
 /* Estimates the index's mean bytes per document, from samples spread over the collection. Never returns 0. */
-static uint64_t estimate_entry(const struct declared_index *index, const struct index *documents) {
+static uint64_t estimate_mean_document_bytes(const struct declared_index *index,
+                                             const struct index *documents) {
   enum { SAMPLES = 16 };
   const struct slice collection = declaration_collection(index->declaration);
   const uint64_t first = index_rank(documents, &(struct index_key){.collection = collection});
   const uint64_t n = index_count(documents, collection);
   struct json_paths paths = {0};
-  const struct field_span fields = add_fields(&paths, index->declaration);
+  const struct field_span fields = add_index_fields_to_paths(&paths, index->declaration);
   uint64_t bytes = 0;
   for (uint64_t i = 0; n > 0 && i < SAMPLES; i++) {
     struct store_record *const *records;
     struct field_values values;
     index_run_at(documents, first + n * i / SAMPLES, &records);
     field_values_find(&values, &paths, records[0]);
-    bytes += contents_estimate(fields, &values);
+    bytes += estimate_bytes_for_document(fields, &values);
   }
   const uint64_t bytes_min = field_tree_entry_bytes((struct slice){0});
   return bytes / SAMPLES > bytes_min ? bytes / SAMPLES : bytes_min;
 }
 
-static uint64_t bytes_to_build(const struct declared_index *index, const struct index *documents) {
+static uint64_t estimate_unbuilt_bytes(const struct declared_index *index, const struct index *documents) {
   const uint64_t n = index_count(documents, declaration_collection(index->declaration));
   const uint64_t entry_bytes =
-      index->entry_bytes != 0 ? index->entry_bytes : estimate_entry(index, documents);
+      index->entry_bytes != 0 ? index->entry_bytes : estimate_mean_document_bytes(index, documents);
   return (n - index->documents) * entry_bytes;
 }
 
@@ -95,7 +97,7 @@ static struct state_hash declaration_state_hash(const struct declaration *d) {
 }
 
 /* Splits a name at commas and counts the fields. Returns 0 for invalid, repeated or too many fields. */
-static size_t split_name(struct slice name, struct slice fields[INDEX_FIELDS_MAX]) {
+static size_t split_compound_index_name(struct slice name, struct slice fields[INDEX_FIELDS_MAX]) {
   struct json_paths paths = {0};
   bool is_valid = true;
   for (size_t from = 0, to = 0; is_valid && to <= name.n; to++) {
@@ -114,7 +116,7 @@ static size_t split_name(struct slice name, struct slice fields[INDEX_FIELDS_MAX
 
 size_t index_name_fields(struct slice name, struct slice fields[INDEX_FIELDS_MAX]) {
   if (slice_is(name, "*")) return 0;
-  const size_t n = split_name(name, fields);
+  const size_t n = split_compound_index_name(name, fields);
   if (n > 0) return n;
   fields[0] = name;
   return 1;
@@ -143,13 +145,14 @@ static struct declaration *declaration_new(struct slice collection, struct slice
 static void declaration_unref(struct declaration *d) {
   if (--d->references > 0) return;
   struct json_paths paths = {0};
-  add_fields(&paths, d);
+  add_index_fields_to_paths(&paths, d);
   json_paths_close(&paths);
   free(d);
 }
 
 /* Returns the position of the first index that sorts at or after (collection, member). */
-static size_t place_of(const struct declared_indexes *m, struct slice collection, struct slice member) {
+static size_t find_index_position(const struct declared_indexes *m, struct slice collection,
+                                  struct slice member) {
   size_t i = 0;
   for (; i < m->n; i++) {
     const struct declaration *d = m->all[i].declaration;
@@ -159,7 +162,7 @@ static size_t place_of(const struct declared_indexes *m, struct slice collection
   return i;
 }
 
-static bool is_on(const struct declared_indexes *m, size_t i, struct slice collection) {
+static bool is_index_on_collection(const struct declared_indexes *m, size_t i, struct slice collection) {
   return i < m->n && slice_equal(declaration_collection(m->all[i].declaration), collection);
 }
 
@@ -177,7 +180,7 @@ bool store_index_at(const struct store *store, size_t i, struct store_index *ind
 
 bool store_find_index(const struct store *store, struct slice collection, struct slice member,
                       struct store_index *index) {
-  return store_index_at(store, place_of(&store->indexes, collection, member), index) &&
+  return store_index_at(store, find_index_position(&store->indexes, collection, member), index) &&
          slice_equal(index->collection, collection) && slice_equal(index->member, member);
 }
 
@@ -187,13 +190,13 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   if (store_find_index(store, collection, member, &index)) return STORE_EXISTS;
 
   /* The number of indexes is limited, because each one takes memory and slows down every write. */
-  const size_t first = place_of(m, collection, (struct slice){0});
+  const size_t first = find_index_position(m, collection, (struct slice){0});
   size_t n = 0;
-  while (is_on(m, first + n, collection)) n++;
+  while (is_index_on_collection(m, first + n, collection)) n++;
   if (n == STORE_INDEXES_OF_ONE_MAX || m->n == STORE_INDEXES_MAX) return STORE_FULL;
 
   struct declaration *d = declaration_new(collection, member);
-  const size_t at = place_of(m, collection, member);
+  const size_t at = find_index_position(m, collection, member);
   m->all = memory_realloc(m->all, (m->n + 1) * sizeof *m->all);
   memmove(m->all + at + 1, m->all + at, (m->n - at) * sizeof *m->all);
   m->all[at] = (struct declared_index){.declaration = d};
@@ -202,8 +205,8 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   return STORE_CREATED;
 }
 
-/* Empties an index. store_build() frees the old entries later, in steps. */
-static void remove_entries(struct declared_indexes *m, struct declared_index *index) {
+/* Empties an index. store_build_indexes_step() frees the old entries later, in steps. */
+static void discard_index_entries(struct declared_indexes *m, struct declared_index *index) {
   m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
   m->removed[m->removed_n++] = index->contents;
   bytes_close(&index->built);
@@ -211,9 +214,9 @@ static void remove_entries(struct declared_indexes *m, struct declared_index *in
 }
 
 /* Also raises the size estimate, or an index that outgrows its estimate would be rebuilt for ever. */
-static void give_up(struct declared_indexes *m, struct declared_index *index) {
+static void discard_index_for_memory(struct declared_indexes *m, struct declared_index *index) {
   if (index->entry_bytes < UINT16_MAX) index->entry_bytes += index->entry_bytes / 2;
-  remove_entries(m, index);
+  discard_index_entries(m, index);
   index->lacks_memory = true;
 }
 
@@ -221,37 +224,39 @@ enum store_outcome store_remove_index(struct store *store, struct slice collecti
   struct declared_indexes *m = &store->indexes;
   struct store_index index;
   if (!store_find_index(store, collection, member, &index)) return STORE_NOT_FOUND;
-  const size_t at = place_of(m, collection, member);
+  const size_t at = find_index_position(m, collection, member);
   state_hash_subtract(&store->state_hash, declaration_state_hash(m->all[at].declaration));
-  remove_entries(m, &m->all[at]);
+  discard_index_entries(m, &m->all[at]);
   declaration_unref(m->all[at].declaration);
   memmove(m->all + at, m->all + at + 1, (--m->n - at) * sizeof *m->all);
   return STORE_DELETED;
 }
 
-void declared_indexes_empty(struct declared_indexes *m, struct slice collection) {
-  for (size_t i = place_of(m, collection, (struct slice){0}); is_on(m, i, collection); i++) {
-    remove_entries(m, &m->all[i]);
+void declared_indexes_clear_entries(struct declared_indexes *m, struct slice collection) {
+  for (size_t i = find_index_position(m, collection, (struct slice){0});
+       is_index_on_collection(m, i, collection); i++) {
+    discard_index_entries(m, &m->all[i]);
     m->all[i].is_ready = true;
   }
 }
 
 /* ---- Writes ---- */
 
-static bool covers(const struct declared_index *index, struct slice id) {
+static bool is_built_up_to_id(const struct declared_index *index, struct slice id) {
   return index->is_ready || slice_compare(id, slice_of_bytes(&index->built)) <= 0;
 }
 
-void declared_indexes_change(struct declared_indexes *m, const struct store_record *old,
-                             const struct store_record *record) {
+void declared_indexes_apply_write(struct declared_indexes *m, const struct store_record *old,
+                                  const struct store_record *record) {
   if (m->n == 0) return;
   const struct store_record *any = old != NULL ? old : record;
   const struct slice collection = store_record_collection(any), id = store_record_id(any);
-  const size_t first = place_of(m, collection, (struct slice){0});
+  const size_t first = find_index_position(m, collection, (struct slice){0});
   struct declared_index *indexes = &m->all[first];
   size_t n = 0;
   bool is_covered = false;
-  for (; is_on(m, first + n, collection); n++) is_covered = is_covered || covers(&indexes[n], id);
+  for (; is_index_on_collection(m, first + n, collection); n++)
+    is_covered = is_covered || is_built_up_to_id(&indexes[n], id);
   if (!is_covered) return;
 
   /* Scan the old and the new document only once each, for the fields of all indexes together. */
@@ -259,16 +264,16 @@ void declared_indexes_change(struct declared_indexes *m, const struct store_reco
   struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
   struct field_values before, after;
   paths.n = 0;
-  for (size_t i = 0; i < n; i++) fields[i] = add_fields(&paths, indexes[i].declaration);
+  for (size_t i = 0; i < n; i++) fields[i] = add_index_fields_to_paths(&paths, indexes[i].declaration);
   m->work += field_values_find(&before, &paths, old);
   m->work += field_values_find(&after, &paths, record);
   for (size_t i = 0; i < n; i++) {
-    if (!covers(&indexes[i], id)) continue;
+    if (!is_built_up_to_id(&indexes[i], id)) continue;
     if (old == NULL && m->budget.is_used_up) {
-      give_up(m, &indexes[i]);
+      discard_index_for_memory(m, &indexes[i]);
       continue;
     }
-    m->work += contents_change(&indexes[i].contents, fields[i], &before, &after);
+    m->work += contents_update_document(&indexes[i].contents, fields[i], &before, &after);
     if (old == NULL) indexes[i].documents++;
     if (record == NULL) indexes[i].documents--;
   }
@@ -277,18 +282,18 @@ void declared_indexes_change(struct declared_indexes *m, const struct store_reco
 /* ---- Building ---- */
 
 /* Adds documents to an index until m->work reaches `until`, the index is complete, or memory runs out. */
-static void build(struct declared_indexes *m, struct declared_index *index, const struct index *documents,
-                  size_t until) {
+static void continue_index_build(struct declared_indexes *m, struct declared_index *index,
+                                 const struct index *documents, size_t until) {
   const struct slice collection = declaration_collection(index->declaration);
   /* Estimate only now: while a snapshot loads, indexes are declared before the documents are verified. */
-  if (index->entry_bytes == 0) index->entry_bytes = estimate_entry(index, documents);
-  if (index->built.n == 0 && bytes_to_build(index, documents) > m->budget.bytes) {
+  if (index->entry_bytes == 0) index->entry_bytes = estimate_mean_document_bytes(index, documents);
+  if (index->built.n == 0 && estimate_unbuilt_bytes(index, documents) > m->budget.bytes) {
     index->lacks_memory = true;
     return;
   }
   static const struct field_values no_document;
   struct json_paths paths = {0};
-  const struct field_span fields = add_fields(&paths, index->declaration);
+  const struct field_span fields = add_index_fields_to_paths(&paths, index->declaration);
   while (m->work < until) {
     const struct index_key key = {.collection = collection, .id = slice_of_bytes(&index->built)};
     struct store_record *const *records;
@@ -297,13 +302,13 @@ static void build(struct declared_indexes *m, struct declared_index *index, cons
     for (; i < n && m->work < until && slice_equal(store_record_collection(records[i]), collection); i++) {
       struct field_values values;
       m->work += field_values_find(&values, &paths, records[i]);
-      const uint64_t bytes = contents_estimate(fields, &values);
+      const uint64_t bytes = estimate_bytes_for_document(fields, &values);
       if (bytes > m->budget.bytes) {
-        give_up(m, index);
+        discard_index_for_memory(m, index);
         return;
       }
       m->budget.bytes -= bytes;
-      const size_t work = contents_change(&index->contents, fields, &no_document, &values);
+      const size_t work = contents_update_document(&index->contents, fields, &no_document, &values);
       m->work += work > 0 ? work : 1;
       index->documents++;
     }
@@ -321,10 +326,10 @@ static bool is_building(const struct declared_index *index) {
   return !index->is_ready && !index->lacks_memory;
 }
 
-size_t store_build(struct store *store, size_t operations) {
+size_t store_build_indexes_step(struct store *store, size_t operations) {
   enum { RELEASED_PER_OPERATION = 4 }; /* records */
   struct declared_indexes *m = &store->indexes;
-  if (operations == 0 || store_is_built(store)) return 0;
+  if (operations == 0 || store_index_work_is_done(store)) return 0;
   const size_t until = m->work + operations;
   if (m->removed_n > 0) {
     m->work = until;
@@ -332,17 +337,17 @@ size_t store_build(struct store *store, size_t operations) {
       m->removed_n--;
   }
   for (size_t i = 0; i < m->n && m->work < until; i++)
-    if (is_building(&m->all[i])) build(m, &m->all[i], &store->index, until);
-  return store_take_index_work(store);
+    if (is_building(&m->all[i])) continue_index_build(m, &m->all[i], &store->index, until);
+  return store_take_index_work_count(store);
 }
 
-bool store_is_built(const struct store *store) {
+bool store_index_work_is_done(const struct store *store) {
   for (size_t i = 0; i < store->indexes.n; i++)
     if (is_building(&store->indexes.all[i])) return false;
   return store->indexes.removed_n == 0;
 }
 
-size_t store_take_index_work(struct store *store) {
+size_t store_take_index_work_count(struct store *store) {
   const size_t work = store->indexes.work;
   store->indexes.work = 0;
   return work;
@@ -350,22 +355,22 @@ size_t store_take_index_work(struct store *store) {
 
 /* ---- Memory ---- */
 
-void store_limit_indexes(struct store *store, struct index_budget budget) {
+void store_set_index_memory_budget(struct store *store, struct index_budget budget) {
   struct declared_indexes *m = &store->indexes;
   m->budget = budget;
   for (size_t i = 0; i < m->n; i++)
     if (m->all[i].lacks_memory)
-      m->all[i].lacks_memory = bytes_to_build(&m->all[i], &store->index) > budget.bytes;
+      m->all[i].lacks_memory = estimate_unbuilt_bytes(&m->all[i], &store->index) > budget.bytes;
 }
 
-bool store_index_fits(const struct store *store, struct slice collection, struct slice member,
-                      uint64_t *bytes) {
+bool store_index_fits_in_memory(const struct store *store, struct slice collection, struct slice member,
+                                uint64_t *bytes) {
   const struct declared_indexes *m = &store->indexes;
   const struct declared_index index = {.declaration = declaration_new(collection, member)};
-  uint64_t all_bytes = *bytes = bytes_to_build(&index, &store->index);
+  uint64_t all_bytes = *bytes = estimate_unbuilt_bytes(&index, &store->index);
   declaration_unref(index.declaration);
   for (size_t i = 0; i < m->n; i++)
-    if (is_building(&m->all[i])) all_bytes += bytes_to_build(&m->all[i], &store->index);
+    if (is_building(&m->all[i])) all_bytes += estimate_unbuilt_bytes(&m->all[i], &store->index);
   return all_bytes <= m->budget.bytes;
 }
 
@@ -390,7 +395,8 @@ size_t store_view_field_indexes(const struct store_view *view, struct slice coll
                                 struct field_index indexes[STORE_INDEXES_OF_ONE_MAX]) {
   const struct declared_indexes *m = &view->indexes;
   size_t n = 0;
-  for (size_t i = place_of(m, collection, (struct slice){0}); is_on(m, i, collection); i++) {
+  for (size_t i = find_index_position(m, collection, (struct slice){0});
+       is_index_on_collection(m, i, collection); i++) {
     const struct declared_index *index = &m->all[i];
     if (!index->is_ready || index->declaration->fields_n == 0) continue;
     indexes[n++] = (struct field_index){.name = declaration_member(index->declaration),
@@ -404,7 +410,8 @@ size_t store_view_field_indexes(const struct store_view *view, struct slice coll
 
 const struct word_index *store_view_word_index(const struct store_view *view, struct slice collection) {
   const struct declared_indexes *m = &view->indexes;
-  for (size_t i = place_of(m, collection, (struct slice){0}); is_on(m, i, collection); i++)
+  for (size_t i = find_index_position(m, collection, (struct slice){0});
+       is_index_on_collection(m, i, collection); i++)
     if (m->all[i].is_ready && m->all[i].declaration->fields_n == 0) return &m->all[i].contents.words;
   return NULL;
 }

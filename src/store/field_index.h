@@ -43,21 +43,22 @@ void field_key_append(struct field_key *, const struct value_key *);
 /* Returns the length in bytes of a key's first `parts` parts, or of the whole key if it has fewer. */
 size_t field_key_prefix_bytes(struct slice key, size_t parts);
 /* Moves the first part of *rest into *part. Returns false if no part is left. */
-bool field_key_next(struct slice *rest, struct value_key *part);
+bool field_key_take_part(struct slice *rest, struct value_key *part);
 
 /* ---- Trees (field_tree.c) ---- */
 
 struct field_tree;
 
-uint64_t field_tree_entries(const struct field_tree *);
-/* The entries whose keys begin with `prefix` have the ranks in [field_tree_begin(), field_tree_end()). If
- * there are none, both functions return the rank that such an entry would have. */
-uint64_t field_tree_begin(const struct field_tree *, struct slice prefix);
-uint64_t field_tree_end(const struct field_tree *, struct slice prefix);
+uint64_t field_tree_entry_count(const struct field_tree *);
+/* The entries whose keys begin with `prefix` have the ranks in [field_tree_prefix_begin(),
+ * field_tree_prefix_end()). If there are none, both functions return the rank that such an entry would have.
+ */
+uint64_t field_tree_prefix_begin(const struct field_tree *, struct slice prefix);
+uint64_t field_tree_prefix_end(const struct field_tree *, struct slice prefix);
 /* Returns the number of entries at or before (key, id). `key` must be a complete key, not a prefix. */
 uint64_t field_tree_rank(const struct field_tree *, struct slice key, struct slice id);
 /* Returns the number of entries with the key KEY_UNKNOWN. They sort before all others. */
-uint64_t field_tree_unknown(const struct field_tree *);
+uint64_t field_tree_unknown_key_count(const struct field_tree *);
 
 /* Reads entries by rank, in any order. It caches the last leaf, so reading nearby ranks needs no search. To
  * initialise it, set `tree` and zero the rest. It need not be closed. */

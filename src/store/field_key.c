@@ -23,7 +23,7 @@ size_t field_key_prefix_bytes(struct slice key, size_t parts) {
   return n;
 }
 
-bool field_key_next(struct slice *rest, struct value_key *part) {
+bool field_key_take_part(struct slice *rest, struct value_key *part) {
   if (rest->n == 0) return false;
   const uint8_t *bytes = (const uint8_t *)rest->at;
   size_t i = 0;

@@ -83,7 +83,7 @@ static struct inner *as_inner(struct field_node *node) {
 
 /* ---- Comparing ---- */
 
-static uint64_t big_endian(const uint8_t *b) {
+static uint64_t read_big_endian_u64(const uint8_t *b) {
   return (uint64_t)b[0] << 56 | (uint64_t)b[1] << 48 | (uint64_t)b[2] << 40 | (uint64_t)b[3] << 32 |
          (uint64_t)b[4] << 24 | (uint64_t)b[5] << 16 | (uint64_t)b[6] << 8 | b[7];
 }
@@ -95,11 +95,12 @@ static struct probe probe_of(struct slice key, struct slice id, bool is_past) {
   memset(bytes, is_past ? UINT8_MAX : 0, sizeof bytes);
   if (key_n > 0) memcpy(bytes, key.at, key_n);
   if (id_n > 0) memcpy(bytes + key_n, id.at, id_n);
-  return (struct probe){key, id, is_past, {big_endian(bytes), big_endian(bytes + sizeof(uint64_t))}};
+  return (struct probe){
+      key, id, is_past, {read_big_endian_u64(bytes), read_big_endian_u64(bytes + sizeof(uint64_t))}};
 }
 
 /* Keys are short and mostly differ early, so a loop is faster than memcmp(). */
-static size_t common_bytes(struct slice a, struct slice b) {
+static size_t common_prefix_bytes(struct slice a, struct slice b) {
   const size_t n = a.n < b.n ? a.n : b.n;
   size_t i = 0;
   while (i < n && a.at[i] == b.at[i]) i++;
@@ -108,7 +109,7 @@ static size_t common_bytes(struct slice a, struct slice b) {
 
 /* Compares an entry's key with a probe's key. The caller may strip a common prefix from both. */
 static int compare_key(struct slice key, struct slice wanted, bool is_past) {
-  const size_t n = common_bytes(key, wanted);
+  const size_t n = common_prefix_bytes(key, wanted);
   if (n == wanted.n) return is_past ? -1 : n < key.n;
   return n == key.n ? -1 : (uint8_t)key.at[n] - (uint8_t)wanted.at[n];
 }
@@ -135,7 +136,7 @@ static void prefetch_leaf(const struct branch *branch) {
 }
 
 /* Returns the number of the branch whose subtree covers the probe's position. */
-static size_t branch_for(const struct inner *inner, const struct probe *probe) {
+static size_t find_branch(const struct inner *inner, const struct probe *probe) {
   size_t low = 1, high = inner->node.n;
   while (low < high) {
     const size_t middle = (low + high) / 2;
@@ -172,12 +173,12 @@ static struct slice suffix_of(struct field_leaf *leaf, size_t g) {
   return (struct slice){prefix_of(leaf) + leaf->prefix_bytes + begin, leaf->groups[g].suffix_end - begin};
 }
 
-static size_t front_bytes(struct field_leaf *leaf) {
+static size_t bytes_before_free_space(struct field_leaf *leaf) {
   return sizeof *leaf + leaf->groups_n * sizeof(struct group) + leaf->prefix_bytes + suffix_bytes(leaf);
 }
 
 static size_t used_bytes(struct field_leaf *leaf) {
-  return front_bytes(leaf) + leaf->node.n * sizeof(struct store_record *);
+  return bytes_before_free_space(leaf) + leaf->node.n * sizeof(struct store_record *);
 }
 
 /* Returns the total length that the leaf's distinct keys would have without prefix compression. */
@@ -198,7 +199,7 @@ static size_t group_of_entry(struct field_leaf *leaf, size_t entry) {
 }
 
 /* Copies the key of group `g` into *key, and returns it as a slice. Does not set key->is_exact. */
-static struct slice read_key(struct field_leaf *leaf, size_t g, struct field_key *key) {
+static struct slice copy_group_key(struct field_leaf *leaf, size_t g, struct field_key *key) {
   const struct slice suffix = suffix_of(leaf, g);
   memcpy(key->bytes, prefix_of(leaf), leaf->prefix_bytes);
   memcpy(key->bytes + leaf->prefix_bytes, suffix.at, suffix.n);
@@ -206,34 +207,36 @@ static struct slice read_key(struct field_leaf *leaf, size_t g, struct field_key
   return field_key_slice(key);
 }
 
-struct spot {
+struct leaf_search_result {
   size_t group;    /* the first group whose key is at or after the probe's key */
   bool is_equal;   /* that group's key equals the probe's key */
   bool has_prefix; /* the probe's key begins with the leaf's prefix */
 };
 
-static struct spot find_group(struct field_leaf *leaf, const struct probe *probe) {
+static struct leaf_search_result find_group(struct field_leaf *leaf, const struct probe *probe) {
   const struct slice prefix = {prefix_of(leaf), leaf->prefix_bytes};
   for (size_t at = leaf->node.n * sizeof(struct store_record *); at < leaf->bytes; at += CACHE_LINE_BYTES)
     __builtin_prefetch((const char *)leaf + at); /* the part that prefetch_leaf() did not load */
-  if (common_bytes(prefix, probe->key) < prefix.n)
-    return (struct spot){.group = compare_key(prefix, probe->key, probe->is_past) > 0 ? 0 : leaf->groups_n};
+  if (common_prefix_bytes(prefix, probe->key) < prefix.n)
+    return (struct leaf_search_result){
+        .group = compare_key(prefix, probe->key, probe->is_past) > 0 ? 0 : leaf->groups_n};
 
   const struct slice wanted = {probe->key.at + prefix.n, probe->key.n - prefix.n};
   size_t low = 0, high = leaf->groups_n;
   while (low < high) {
     const size_t middle = low + (high - low) / 2;
     const int order = compare_key(suffix_of(leaf, middle), wanted, probe->is_past);
-    if (order == 0) return (struct spot){.group = middle, .is_equal = true, .has_prefix = true};
+    if (order == 0) return (struct leaf_search_result){.group = middle, .is_equal = true, .has_prefix = true};
     if (order > 0)
       high = middle;
     else
       low = middle + 1;
   }
-  return (struct spot){.group = low, .has_prefix = true};
+  return (struct leaf_search_result){.group = low, .has_prefix = true};
 }
 
-static size_t entries_until(struct field_leaf *leaf, struct spot spot, const struct probe *probe) {
+static size_t count_entries_up_to_probe(struct field_leaf *leaf, struct leaf_search_result spot,
+                                        const struct probe *probe) {
   const struct store_record **documents = documents_of(leaf);
   size_t low = group_begin(leaf, spot.group).entries_end;
   if (!spot.is_equal || probe->id.n == 0) return low;
@@ -264,7 +267,7 @@ static size_t separator_bytes(const struct separator *s) {
 }
 
 /* Nodes are allocated from the same slabs as documents, like the nodes in index.c. */
-static void *allocate(struct field_tree *tree, size_t bytes) {
+static void *allocate_for_tree(struct field_tree *tree, size_t bytes) {
   tree->bytes += bytes;
   return slab_alloc(SLAB_DOCUMENTS, bytes);
 }
@@ -283,21 +286,21 @@ static void drop_node(struct field_tree *tree, struct field_node *node) {
 }
 
 static struct inner *new_inner(struct field_tree *tree, size_t height) {
-  struct inner *inner = allocate(tree, sizeof *inner);
+  struct inner *inner = allocate_for_tree(tree, sizeof *inner);
   inner->node = (struct field_node){.references = 1, .height = (uint16_t)height};
   return inner;
 }
 
 static struct field_leaf *new_leaf(struct field_tree *tree, size_t bytes) {
   bytes = (bytes + LEAF_STEP_BYTES - 1) / LEAF_STEP_BYTES * LEAF_STEP_BYTES;
-  struct field_leaf *leaf = allocate(tree, bytes);
+  struct field_leaf *leaf = allocate_for_tree(tree, bytes);
   *leaf = (struct field_leaf){.node.references = 1, .bytes = (uint32_t)bytes};
   return leaf;
 }
 
 /* Makes an inner node safe to change: if another tree shares it, *reference is pointed to a private copy. The
  * caller must already have done this for all its ancestors. */
-static struct inner *own_inner(struct field_tree *tree, struct field_node **reference) {
+static struct inner *make_inner_writable(struct field_tree *tree, struct field_node **reference) {
   struct inner *inner = as_inner(*reference);
   if (inner->node.references == 1) return inner;
   struct inner *copy = new_inner(tree, inner->node.height);
@@ -313,7 +316,8 @@ static struct inner *own_inner(struct field_tree *tree, struct field_node **refe
 }
 
 /* Makes a leaf safe to change, copying it if it is shared, and resizes it to have about `room` free bytes. */
-static struct field_leaf *own_leaf(struct field_tree *tree, struct field_node **reference, size_t room) {
+static struct field_leaf *make_leaf_writable(struct field_tree *tree, struct field_node **reference,
+                                             size_t room) {
   struct field_leaf *leaf = as_leaf(*reference);
   const size_t needed = used_bytes(leaf) + room;
   if (leaf->node.references == 1 && needed <= leaf->bytes && leaf->bytes < needed + 2 * LEAF_STEP_BYTES)
@@ -322,7 +326,7 @@ static struct field_leaf *own_leaf(struct field_tree *tree, struct field_node **
   copy->node.n = leaf->node.n;
   copy->groups_n = leaf->groups_n;
   copy->prefix_bytes = leaf->prefix_bytes;
-  memcpy(copy->groups, leaf->groups, front_bytes(leaf) - sizeof *leaf);
+  memcpy(copy->groups, leaf->groups, bytes_before_free_space(leaf) - sizeof *leaf);
   memcpy(documents_of(copy), documents_of(leaf), leaf->node.n * sizeof(struct store_record *));
   drop_node(tree, &leaf->node);
   *reference = &copy->node;
@@ -336,11 +340,11 @@ struct field_tree field_tree_share(const struct field_tree *tree) {
 
 /* Releases a reference to a subtree, last branch first, and charges the work to the budget *records. Returns
  * false if the budget ran out first; the next call then continues. */
-static bool free_some(struct field_tree *tree, struct field_node *node, size_t *records) {
+static bool release_subtree_step(struct field_tree *tree, struct field_node *node, size_t *records) {
   enum { RECORDS_PER_NODE = 4 }; /* freeing a node takes as long as freeing this many records */
   for (; node->references == 1 && node->height > 0 && node->n > 0; node->n--) {
     struct branch *last = &as_inner(node)->branches[node->n - 1];
-    if (*records == 0 || !free_some(tree, last->node, records)) return false;
+    if (*records == 0 || !release_subtree_step(tree, last->node, records)) return false;
     drop_separator(tree, last->separator);
   }
   *records -= *records < RECORDS_PER_NODE ? *records : RECORDS_PER_NODE;
@@ -350,7 +354,7 @@ static bool free_some(struct field_tree *tree, struct field_node *node, size_t *
 
 bool field_tree_free_some(struct field_tree *tree, size_t records) {
   if (records == 0) records = 1;
-  if (tree->root != NULL && !free_some(tree, tree->root, &records)) return false;
+  if (tree->root != NULL && !release_subtree_step(tree, tree->root, &records)) return false;
   *tree = (struct field_tree){0};
   return true;
 }
@@ -369,12 +373,13 @@ struct span {
 };
 
 /* Builds a leaf from one or two spans, with their longest common key prefix of at most `prefix_max` bytes. */
-static struct field_node *leaf_of_spans(struct field_tree *tree, const struct span *spans, size_t spans_n,
-                                        size_t prefix_max) {
+static struct field_node *new_leaf_from_spans(struct field_tree *tree, const struct span *spans,
+                                              size_t spans_n, size_t prefix_max) {
   struct field_key one, other;
   const struct span *last = &spans[spans_n - 1];
-  size_t prefix_n = common_bytes(read_key(spans->leaf, group_of_entry(spans->leaf, spans->from), &one),
-                                 read_key(last->leaf, group_of_entry(last->leaf, last->to - 1), &other));
+  size_t prefix_n =
+      common_prefix_bytes(copy_group_key(spans->leaf, group_of_entry(spans->leaf, spans->from), &one),
+                          copy_group_key(last->leaf, group_of_entry(last->leaf, last->to - 1), &other));
   if (prefix_n > prefix_max) prefix_n = prefix_max;
 
   struct {
@@ -388,8 +393,8 @@ static struct field_node *leaf_of_spans(struct field_tree *tree, const struct sp
       const size_t end = s->leaf->groups[g].entries_end < s->to ? s->leaf->groups[g].entries_end : s->to;
       const bool continues_group =
           groups_n > 0 && at == s->from &&
-          slice_equal(read_key(sources[groups_n - 1].leaf, sources[groups_n - 1].g, &other),
-                      read_key(s->leaf, g, &one));
+          slice_equal(copy_group_key(sources[groups_n - 1].leaf, sources[groups_n - 1].g, &other),
+                      copy_group_key(s->leaf, g, &one));
       if (!continues_group) {
         sources[groups_n].leaf = s->leaf;
         sources[groups_n++].g = g;
@@ -409,7 +414,7 @@ static struct field_node *leaf_of_spans(struct field_tree *tree, const struct sp
   memcpy(leaf->groups, groups, groups_n * sizeof *groups);
   memcpy(prefix_of(leaf), one.bytes, prefix_n);
   for (size_t g = 0; g < groups_n; g++) {
-    const struct slice key = read_key(sources[g].leaf, sources[g].g, &one);
+    const struct slice key = copy_group_key(sources[g].leaf, sources[g].g, &one);
     memcpy(prefix_of(leaf) + prefix_n + group_begin(leaf, g).suffix_end, key.at + prefix_n, key.n - prefix_n);
   }
   const struct store_record **to = documents_of(leaf);
@@ -419,7 +424,7 @@ static struct field_node *leaf_of_spans(struct field_tree *tree, const struct sp
 }
 
 /* Inserts an empty group at position `g`. The leaf must have room for it. */
-static void open_group(struct field_leaf *leaf, size_t g, struct slice suffix) {
+static void insert_empty_group(struct field_leaf *leaf, size_t g, struct slice suffix) {
   const struct group begin = group_begin(leaf, g);
   char *group = (char *)&leaf->groups[g], *at = prefix_of(leaf) + leaf->prefix_bytes + begin.suffix_end;
   memmove(at + sizeof begin + suffix.n, at, suffix_bytes(leaf) - begin.suffix_end);
@@ -429,7 +434,7 @@ static void open_group(struct field_leaf *leaf, size_t g, struct slice suffix) {
   leaf->groups_n++;
 }
 
-static void close_group(struct field_leaf *leaf, size_t g, size_t suffix_n) {
+static void remove_group(struct field_leaf *leaf, size_t g, size_t suffix_n) {
   const struct group begin = group_begin(leaf, g);
   char *next = (char *)&leaf->groups[g + 1], *at = prefix_of(leaf) + leaf->prefix_bytes + begin.suffix_end;
   const size_t behind = suffix_bytes(leaf) - begin.suffix_end - suffix_n;
@@ -438,7 +443,7 @@ static void close_group(struct field_leaf *leaf, size_t g, size_t suffix_n) {
   leaf->groups_n--;
 }
 
-static void shift_group(struct group *group, struct group by) {
+static void shift_group_ends(struct group *group, struct group by) {
   group->entries_end = (uint16_t)(group->entries_end + by.entries_end);
   group->suffix_end = (uint16_t)(group->suffix_end + by.suffix_end);
 }
@@ -449,25 +454,27 @@ static void shift_groups(struct field_leaf *leaf, size_t g, int entries, int suf
   struct group *group = leaf->groups + g, *end = leaf->groups + leaf->groups_n;
   const struct group by = {(uint16_t)entries, (uint16_t)suffix_n}; /* negative numbers wrap around */
   for (; end - group >= BLOCK; group += BLOCK)
-    for (size_t i = 0; i < BLOCK; i++) shift_group(group + i, by);
-  for (; group < end; group++) shift_group(group, by);
+    for (size_t i = 0; i < BLOCK; i++) shift_group_ends(group + i, by);
+  for (; group < end; group++) shift_group_ends(group, by);
 }
 
 /* The leaf must have fewer than LEAF_ENTRIES_MAX entries. */
 static void leaf_insert(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
                         const struct store_record *record) {
   struct field_leaf *leaf = as_leaf(*reference);
-  const struct spot spot = find_group(leaf, probe);
-  const size_t at = entries_until(leaf, spot, probe);
+  const struct leaf_search_result spot = find_group(leaf, probe);
+  const size_t at = count_entries_up_to_probe(leaf, spot, probe);
   if (!spot.has_prefix) {
-    const size_t prefix_n = common_bytes((struct slice){prefix_of(leaf), leaf->prefix_bytes}, probe->key);
-    *reference = leaf_of_spans(tree, &(struct span){leaf, 0, leaf->node.n}, 1, prefix_n);
+    const size_t prefix_n =
+        common_prefix_bytes((struct slice){prefix_of(leaf), leaf->prefix_bytes}, probe->key);
+    *reference = new_leaf_from_spans(tree, &(struct span){leaf, 0, leaf->node.n}, 1, prefix_n);
     drop_node(tree, &leaf->node);
     leaf = as_leaf(*reference);
   }
   const struct slice suffix = {probe->key.at + leaf->prefix_bytes, probe->key.n - leaf->prefix_bytes};
-  leaf = own_leaf(tree, reference, sizeof record + (spot.is_equal ? 0 : sizeof(struct group) + suffix.n));
-  if (!spot.is_equal) open_group(leaf, spot.group, suffix);
+  leaf = make_leaf_writable(tree, reference,
+                            sizeof record + (spot.is_equal ? 0 : sizeof(struct group) + suffix.n));
+  if (!spot.is_equal) insert_empty_group(leaf, spot.group, suffix);
   shift_groups(leaf, spot.group, 1, spot.is_equal ? 0 : (int)suffix.n);
   leaf->node.n++;
   const struct store_record **documents = documents_of(leaf);
@@ -476,11 +483,12 @@ static void leaf_insert(struct field_tree *tree, struct field_node **reference, 
 }
 
 /* Replaces or removes the entry of `old`. It compares pointers, since comparing ids would read documents. */
-static void leaf_change(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
-                        const struct store_record *old, const struct store_record *record) {
-  const struct spot spot = find_group(as_leaf(*reference), probe);
+static void leaf_replace_or_remove(struct field_tree *tree, struct field_node **reference,
+                                   const struct probe *probe, const struct store_record *old,
+                                   const struct store_record *record) {
+  const struct leaf_search_result spot = find_group(as_leaf(*reference), probe);
   assert(spot.is_equal);
-  struct field_leaf *leaf = own_leaf(tree, reference, 0);
+  struct field_leaf *leaf = make_leaf_writable(tree, reference, 0);
   const struct store_record **documents = documents_of(leaf);
   const size_t begin = group_begin(leaf, spot.group).entries_end, end = leaf->groups[spot.group].entries_end;
   size_t at = begin;
@@ -494,7 +502,7 @@ static void leaf_change(struct field_tree *tree, struct field_node **reference, 
   leaf->node.n--;
   const bool is_last = end - begin == 1;
   const size_t suffix_n = is_last ? suffix_of(leaf, spot.group).n : 0;
-  if (is_last) close_group(leaf, spot.group, suffix_n);
+  if (is_last) remove_group(leaf, spot.group, suffix_n);
   shift_groups(leaf, spot.group, -1, -(int)suffix_n);
 }
 
@@ -510,26 +518,27 @@ static struct branch split_leaf(struct field_tree *tree, struct branch *left, co
   struct field_leaf *leaf = as_leaf(left->node);
   const size_t n = leaf->node.n;
   /* Adding at the end suggests ascending order. The left leaf then stops growing, so keep it fuller. */
-  const size_t keep = entries_until(leaf, find_group(leaf, probe), probe) == n ? n - n / 8 : n / 2;
+  const size_t keep =
+      count_entries_up_to_probe(leaf, find_group(leaf, probe), probe) == n ? n - n / 8 : n / 2;
   struct field_key buffer;
-  const struct slice key = read_key(leaf, group_of_entry(leaf, keep), &buffer);
+  const struct slice key = copy_group_key(leaf, group_of_entry(leaf, keep), &buffer);
   const struct slice id = store_record_id(documents_of(leaf)[keep]);
-  struct separator *s = allocate(tree, sizeof *s + key.n + id.n);
+  struct separator *s = allocate_for_tree(tree, sizeof *s + key.n + id.n);
   *s = (struct separator){.references = 1, .key_bytes = (uint16_t)key.n, .id_bytes = (uint16_t)id.n};
   memcpy(s->data, key.at, key.n);
   memcpy(s->data + key.n, id.at, id.n);
   const struct branch right = {.head = probe_of(key, id, false).head,
-                               .node = leaf_of_spans(tree, &(struct span){leaf, keep, n}, 1, SIZE_MAX),
+                               .node = new_leaf_from_spans(tree, &(struct span){leaf, keep, n}, 1, SIZE_MAX),
                                .entries = n - keep,
                                .separator = s};
-  left->node = leaf_of_spans(tree, &(struct span){leaf, 0, keep}, 1, SIZE_MAX);
+  left->node = new_leaf_from_spans(tree, &(struct span){leaf, 0, keep}, 1, SIZE_MAX);
   drop_node(tree, &leaf->node);
   return right;
 }
 
 static struct branch split_inner(struct field_tree *tree, struct branch *left) {
   enum { KEPT = BRANCHES_MAX / 2 };
-  struct inner *inner = own_inner(tree, &left->node), *other = new_inner(tree, inner->node.height);
+  struct inner *inner = make_inner_writable(tree, &left->node), *other = new_inner(tree, inner->node.height);
   other->node.n = (uint16_t)(inner->node.n - KEPT);
   inner->node.n = KEPT;
   memcpy(other->branches, inner->branches + KEPT, other->node.n * sizeof(struct branch));
@@ -541,7 +550,8 @@ static struct branch split_inner(struct field_tree *tree, struct branch *left) {
 }
 
 /* Full nodes are split on the way down, so a parent always has room for another branch. */
-static void insert(struct field_tree *tree, const struct probe *probe, const struct store_record *record) {
+static void insert_entry(struct field_tree *tree, const struct probe *probe,
+                         const struct store_record *record) {
   if (tree->root == NULL) tree->root = &new_leaf(tree, sizeof(struct field_leaf))->node;
   if (is_full(tree->root)) {
     struct inner *root = new_inner(tree, tree->root->height + 1U);
@@ -550,8 +560,8 @@ static void insert(struct field_tree *tree, const struct probe *probe, const str
   }
   struct field_node **reference = &tree->root;
   while ((*reference)->height > 0) {
-    struct inner *inner = own_inner(tree, reference);
-    const size_t i = branch_for(inner, probe);
+    struct inner *inner = make_inner_writable(tree, reference);
+    const size_t i = find_branch(inner, probe);
     struct branch *branch = &inner->branches[i];
     if (is_full(branch->node)) {
       const struct branch right =
@@ -570,13 +580,13 @@ static void insert(struct field_tree *tree, const struct probe *probe, const str
 
 /* ---- Replacing and removing ---- */
 
-static void close_branch(struct inner *inner, size_t i) {
+static void remove_branch(struct inner *inner, size_t i) {
   inner->node.n--;
   memmove(inner->branches + i, inner->branches + i + 1, (inner->node.n - i) * sizeof(struct branch));
 }
 
 /* Merges branch i + 1 into branch i, if both exist and the result is at most three quarters full. */
-static void merge(struct field_tree *tree, struct inner *inner, size_t i) {
+static void merge_branches_if_small(struct field_tree *tree, struct inner *inner, size_t i) {
   if (i + 1 >= inner->node.n) return;
   struct branch *left = &inner->branches[i], *right = left + 1;
   if (inner->node.height == 1) {
@@ -584,12 +594,12 @@ static void merge(struct field_tree *tree, struct inner *inner, size_t i) {
     struct field_leaf *a = as_leaf(left->node), *b = as_leaf(right->node);
     if (key_bytes(a) + key_bytes(b) > LEAF_KEY_BYTES_MAX * 3 / 4) return;
     const struct span both[] = {{a, 0, a->node.n}, {b, 0, b->node.n}};
-    left->node = leaf_of_spans(tree, both, 2, SIZE_MAX);
+    left->node = new_leaf_from_spans(tree, both, 2, SIZE_MAX);
     drop_node(tree, &a->node);
     drop_separator(tree, right->separator);
   } else {
     if (left->node->n + right->node->n > BRANCHES_MAX * 3 / 4) return;
-    struct inner *a = own_inner(tree, &left->node), *b = own_inner(tree, &right->node);
+    struct inner *a = make_inner_writable(tree, &left->node), *b = make_inner_writable(tree, &right->node);
     b->branches[0].head = right->head;
     b->branches[0].separator = right->separator;
     memcpy(a->branches + a->node.n, b->branches, b->node.n * sizeof(struct branch));
@@ -597,42 +607,43 @@ static void merge(struct field_tree *tree, struct inner *inner, size_t i) {
   }
   left->entries += right->entries;
   drop_node(tree, right->node);
-  close_branch(inner, i + 1);
+  remove_branch(inner, i + 1);
 }
 
 /* Replaces or removes an entry in a subtree. If that leaves the subtree empty, the caller must drop it. */
-static void change_below(struct field_tree *tree, struct field_node **reference, const struct probe *probe,
-                         const struct store_record *old, const struct store_record *record) {
+static void subtree_replace_or_remove(struct field_tree *tree, struct field_node **reference,
+                                      const struct probe *probe, const struct store_record *old,
+                                      const struct store_record *record) {
   if ((*reference)->height == 0) {
-    leaf_change(tree, reference, probe, old, record);
+    leaf_replace_or_remove(tree, reference, probe, old, record);
     return;
   }
-  struct inner *inner = own_inner(tree, reference);
-  const size_t i = branch_for(inner, probe);
+  struct inner *inner = make_inner_writable(tree, reference);
+  const size_t i = find_branch(inner, probe);
   struct branch *branch = &inner->branches[i];
-  change_below(tree, &branch->node, probe, old, record);
+  subtree_replace_or_remove(tree, &branch->node, probe, old, record);
   if (record != NULL) return;
   if (--branch->entries == 0) {
     drop_node(tree, branch->node);
     drop_separator(tree, branch->separator);
-    close_branch(inner, i);
+    remove_branch(inner, i);
     if (i == 0 && inner->node.n > 0) {
       drop_separator(tree, branch->separator);
       branch->separator = NULL;
     }
   }
-  merge(tree, inner, i);
-  if (i > 0) merge(tree, inner, i - 1);
+  merge_branches_if_small(tree, inner, i);
+  if (i > 0) merge_branches_if_small(tree, inner, i - 1);
 }
 
 void field_tree_change(struct field_tree *tree, struct slice key, const struct store_record *old,
                        const struct store_record *record) {
   const struct probe probe = probe_of(key, store_record_id(old != NULL ? old : record), false);
   if (old == NULL) {
-    insert(tree, &probe, record);
+    insert_entry(tree, &probe, record);
     return;
   }
-  change_below(tree, &tree->root, &probe, old, record);
+  subtree_replace_or_remove(tree, &tree->root, &probe, old, record);
   if (record != NULL) return;
   if (--tree->entries == 0) {
     drop_node(tree, tree->root);
@@ -640,7 +651,7 @@ void field_tree_change(struct field_tree *tree, struct slice key, const struct s
     return;
   }
   while (tree->root->height > 0 && tree->root->n == 1) {
-    struct inner *root = own_inner(tree, &tree->root);
+    struct inner *root = make_inner_writable(tree, &tree->root);
     tree->root = root->branches[0].node;
     drop_node(tree, &root->node);
   }
@@ -654,22 +665,22 @@ static uint64_t rank_of(const struct field_tree *tree, struct probe probe) {
   if (node == NULL) return 0;
   while (node->height > 0) {
     const struct inner *inner = as_inner(node);
-    const size_t i = branch_for(inner, &probe);
+    const size_t i = find_branch(inner, &probe);
     for (size_t left = 0; left < i; left++) rank += inner->branches[left].entries;
     node = inner->branches[i].node;
   }
-  return rank + entries_until(as_leaf(node), find_group(as_leaf(node), &probe), &probe);
+  return rank + count_entries_up_to_probe(as_leaf(node), find_group(as_leaf(node), &probe), &probe);
 }
 
-uint64_t field_tree_entries(const struct field_tree *tree) {
+uint64_t field_tree_entry_count(const struct field_tree *tree) {
   return tree->entries;
 }
 
-uint64_t field_tree_begin(const struct field_tree *tree, struct slice prefix) {
+uint64_t field_tree_prefix_begin(const struct field_tree *tree, struct slice prefix) {
   return prefix.n > 0 ? rank_of(tree, probe_of(prefix, (struct slice){0}, false)) : 0;
 }
 
-uint64_t field_tree_end(const struct field_tree *tree, struct slice prefix) {
+uint64_t field_tree_prefix_end(const struct field_tree *tree, struct slice prefix) {
   return prefix.n > 0 ? rank_of(tree, probe_of(prefix, (struct slice){0}, true)) : tree->entries;
 }
 
@@ -677,17 +688,17 @@ uint64_t field_tree_rank(const struct field_tree *tree, struct slice key, struct
   return rank_of(tree, probe_of(key, id, false));
 }
 
-uint64_t field_tree_unknown(const struct field_tree *tree) {
+uint64_t field_tree_unknown_key_count(const struct field_tree *tree) {
   struct value_key unknown;
   struct field_key key;
   value_key_first(&unknown, KEY_UNKNOWN);
   field_key_clear(&key);
   field_key_append(&key, &unknown);
-  return field_tree_end(tree, field_key_slice(&key));
+  return field_tree_prefix_end(tree, field_key_slice(&key));
 }
 
 /* Moves the cursor to the leaf that holds the entry of that rank, and returns its position in the leaf. */
-static size_t seek(struct field_cursor *cursor, uint64_t rank) {
+static size_t move_cursor_to_rank(struct field_cursor *cursor, uint64_t rank) {
   if (rank - cursor->first < cursor->n) return (size_t)(rank - cursor->first);
   assert(rank < cursor->tree->entries);
   struct field_node *node = cursor->tree->root;
@@ -705,14 +716,14 @@ static size_t seek(struct field_cursor *cursor, uint64_t rank) {
 }
 
 const struct store_record *field_cursor_document(struct field_cursor *cursor, uint64_t rank) {
-  const size_t place = seek(cursor, rank);
+  const size_t place = move_cursor_to_rank(cursor, rank);
   return cursor->documents[place];
 }
 
 void field_cursor_key(struct field_cursor *cursor, uint64_t rank, struct field_key *key) {
-  const size_t place = seek(cursor, rank);
-  struct slice rest = read_key(cursor->leaf, group_of_entry(cursor->leaf, place), key);
+  const size_t place = move_cursor_to_rank(cursor, rank);
+  struct slice rest = copy_group_key(cursor->leaf, group_of_entry(cursor->leaf, place), key);
   key->is_exact = true;
-  for (struct value_key part; field_key_next(&rest, &part);)
+  for (struct value_key part; field_key_take_part(&rest, &part);)
     key->is_exact = value_key_is_exact(value_key_slice(&part));
 }

@@ -291,7 +291,7 @@ static int read_key(struct image_decoder *d) {
   d->head_bytes = 0;
   if (!key_decode(d->head, &key)) return CORACLE_EMALFORMED;
   if (key.revision <= d->last_key || key.revision > d->store->revision) return CORACLE_EMALFORMED;
-  if (store_find_key(d->store, key.once.key, &known)) return CORACLE_EMALFORMED;
+  if (store_find_idempotency_key(d->store, key.once.key, &known)) return CORACLE_EMALFORMED;
   store_add_idempotency_key(d->store, d->head);
   d->last_key = key.revision;
   return 0;
@@ -305,7 +305,7 @@ static int read_clock_and_indexes(struct image_decoder *d) {
   }
   if (d->has_protocol) {
     const uint64_t version = get_u64(&r), revision = get_u64(&r);
-    if (!protocol_is_valid_upgrade(version) || revision == 0 || revision > d->store->revision)
+    if (!protocol_version_is_raise_target(version) || revision == 0 || revision > d->store->revision)
       return CORACLE_EMALFORMED;
     store_raise_protocol(d->store, version, revision);
   }
@@ -345,7 +345,7 @@ int image_decoder_feed(struct image_decoder *d, const void *data, size_t n) {
       if (gather(&in, d->record->data, &d->data_bytes, record_bytes(d->record))) error = end_record(d);
     } else if (store_documents(d->store) < d->documents) {
       if (gather(&in, d->head, &d->head_bytes, IMAGE_RECORD_BYTES)) error = begin_record(d);
-    } else if (store_keys(d->store) < d->keys) {
+    } else if (store_idempotency_key_count(d->store) < d->keys) {
       if (gather(&in, d->head, &d->head_bytes, IMAGE_KEY_BYTES)) error = read_key(d);
     } else if (d->rest.n < d->rest_bytes) {
       bytes_reserve(&d->rest, d->rest_bytes - d->rest.n);
@@ -364,9 +364,10 @@ int image_decoder_finish(struct image_decoder *d, struct store **store) {
   if (!d->has_header) return CORACLE_EMALFORMED;
   if (store_documents(d->store) != d->documents || store_bytes(d->store) != d->bytes)
     return CORACLE_EMALFORMED;
-  if (store_keys(d->store) != d->keys || d->rest.n != d->rest_bytes) return CORACLE_EMALFORMED;
+  if (store_idempotency_key_count(d->store) != d->keys || d->rest.n != d->rest_bytes)
+    return CORACLE_EMALFORMED;
   if (!state_hash_equal(store_state_hash(d->store), d->state_hash)) return CORACLE_EMALFORMED;
-  store_rebuild_deletions_from(d->store, store_revision(d->store));
+  store_restart_deletion_history(d->store, store_revision(d->store));
   *store = d->store;
   d->store = NULL;
   return 0;

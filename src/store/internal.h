@@ -194,7 +194,7 @@ struct declared_indexes {
   struct index_contents *removed; /* owned: the contents of former indexes, which are being released */
   size_t removed_n;
   struct index_budget budget; /* less what was built since it was given */
-  size_t work; /* done since store_take_index_work(), in operations that would take as long */
+  size_t work; /* done since store_take_index_work_count(), in operations that would take as long */
 };
 
 /* STORE_CREATED, or else STORE_EXISTS or STORE_FULL. */
@@ -203,10 +203,10 @@ enum store_outcome store_declare_index(struct store *, struct slice collection, 
 enum store_outcome store_remove_index(struct store *, struct slice collection, struct slice member);
 
 /* Notes that a document was written in the place of another. Either may be NULL. */
-void declared_indexes_change(struct declared_indexes *, const struct store_record *old,
-                             const struct store_record *record);
+void declared_indexes_apply_write(struct declared_indexes *, const struct store_record *old,
+                                  const struct store_record *record);
 /* Empties the indexes of a dropped collection: they are released as a whole instead of entry by entry. */
-void declared_indexes_empty(struct declared_indexes *, struct slice collection);
+void declared_indexes_clear_entries(struct declared_indexes *, struct slice collection);
 /* The same indexes for a view. Without their contents they are not ready there. */
 struct declared_indexes declared_indexes_share(const struct declared_indexes *, bool with_contents);
 /* As index_free_some(). */

@@ -63,8 +63,8 @@ static void chunk_unref(struct idempotency_chunk *chunk) {
   if (--chunk->references == 0) free(chunk);
 }
 
-bool store_find_key(const struct store *store, const uint8_t key[COMMAND_DIGEST_BYTES],
-                    struct store_key *found) {
+bool store_find_idempotency_key(const struct store *store, const uint8_t key[COMMAND_DIGEST_BYTES],
+                                struct store_key *found) {
   const struct keys *keys = &store->keys;
   if (keys->table == NULL) return false;
   const uint32_t bucket = bucket_of(keys, key);
@@ -82,7 +82,7 @@ bool store_find_key(const struct store *store, const uint8_t key[COMMAND_DIGEST_
   return false;
 }
 
-uint64_t store_keys(const struct store *store) {
+uint64_t store_idempotency_key_count(const struct store *store) {
   return store->keys.end - store->keys.first;
 }
 
@@ -102,7 +102,7 @@ static void forget_oldest_key(struct keys *keys) {
 
 void store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTES]) {
   struct keys *keys = &store->keys;
-  if (store_keys(store) == STORE_KEYS_MAX) {
+  if (store_idempotency_key_count(store) == STORE_KEYS_MAX) {
     state_hash_subtract(&store->state_hash, state_hash_of(entry_at(keys, keys->first)->bytes, KEY_BYTES));
     forget_oldest_key(keys);
   }
@@ -126,7 +126,7 @@ void store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTE
 }
 
 /* Sets [*from, *to) to the sequence numbers of the chunks that are allocated. */
-static void chunk_range(const struct keys *keys, uint64_t *from, uint64_t *to) {
+static void get_allocated_chunk_range(const struct keys *keys, uint64_t *from, uint64_t *to) {
   *from = keys->first / KEYS_PER_CHUNK;
   *to = (keys->end + KEYS_PER_CHUNK - 1) / KEYS_PER_CHUNK;
 }
@@ -134,7 +134,7 @@ static void chunk_range(const struct keys *keys, uint64_t *from, uint64_t *to) {
 bool keys_free_step(struct keys *keys, size_t chunks) {
   uint64_t from, to;
   if (keys->table == NULL) return true;
-  for (chunk_range(keys, &from, &to); from < to; from++) {
+  for (get_allocated_chunk_range(keys, &from, &to); from < to; from++) {
     if (chunks-- == 0) return false;
     chunk_unref(keys->table->chunks[from % KEYS_CHUNKS]);
     keys->first = (from + 1) * KEYS_PER_CHUNK;
@@ -152,7 +152,7 @@ struct keys_view keys_take_view(const struct keys *keys) {
   struct keys_view view = {0};
   uint64_t from, to;
   if (keys->first == keys->end) return view;
-  chunk_range(keys, &from, &to);
+  get_allocated_chunk_range(keys, &from, &to);
   view.chunks = memory_alloc((size_t)(to - from) * sizeof(struct idempotency_chunk *));
   for (; from < to; from++) {
     struct idempotency_chunk *chunk = keys->table->chunks[from % KEYS_CHUNKS];
@@ -201,10 +201,10 @@ static bool is_same_request(const struct store_key *first, const struct command_
 /* Finds the stored outcome of the request that is being retried. Before the first protocol version raise,
  * keys were not scoped by access token; `shared_key` is the key in that old form. A match on it counts only
  * if it dates from that time and has the same request hash; otherwise it belongs to another client. */
-static bool find_first_try(const struct store *store, const struct command_once *once,
-                           const uint8_t *shared_key, struct store_key *first) {
-  if (store_find_key(store, once->key, first)) return true;
-  if (shared_key == NULL || !store_find_key(store, shared_key, first)) return false;
+static bool find_original_outcome(const struct store *store, const struct command_once *once,
+                                  const uint8_t *shared_key, struct store_key *first) {
+  if (store_find_idempotency_key(store, once->key, first)) return true;
+  if (shared_key == NULL || !store_find_idempotency_key(store, shared_key, first)) return false;
   const uint64_t raised_at = store->protocol.first_raise_revision;
   return (raised_at == 0 || first->revision < raised_at) && is_same_request(first, once);
 }
@@ -212,7 +212,7 @@ static bool find_first_try(const struct store *store, const struct command_once 
 bool store_replay_outcome(const struct store *store, const struct command_once *once,
                           const uint8_t *shared_key, struct store_result *result) {
   struct store_key first;
-  if (!find_first_try(store, once, shared_key, &first)) return false;
+  if (!find_original_outcome(store, once, shared_key, &first)) return false;
   if (!is_same_request(&first, once)) {
     result->outcome = STORE_KEY_REUSED;
     return true;

@@ -189,7 +189,7 @@ static void count_change(struct store *store, const struct store_record *old,
 void store_insert(struct store *store, uint64_t hash, struct store_record *record) {
   table_insert(&store->table, hash, record);
   index_insert(&store->index, record);
-  declared_indexes_change(&store->indexes, NULL, record);
+  declared_indexes_apply_write(&store->indexes, NULL, record);
   expiring_change(&store->expiring, NULL, record);
   count_change(store, NULL, record);
   store->documents++;
@@ -198,7 +198,7 @@ void store_insert(struct store *store, uint64_t hash, struct store_record *recor
 void store_replace(struct store *store, uint64_t hash, struct store_record *old,
                    struct store_record *record) {
   count_change(store, old, record);
-  declared_indexes_change(&store->indexes, old, record);
+  declared_indexes_apply_write(&store->indexes, old, record);
   expiring_change(&store->expiring, old, record);
   table_replace(&store->table, hash, old, record);
   index_replace(&store->index, old, record);
@@ -207,7 +207,7 @@ void store_replace(struct store *store, uint64_t hash, struct store_record *old,
 void store_remove(struct store *store, uint64_t hash, struct store_record *old) {
   store->documents--;
   count_change(store, old, NULL);
-  declared_indexes_change(&store->indexes, old, NULL);
+  declared_indexes_apply_write(&store->indexes, old, NULL);
   expiring_change(&store->expiring, old, NULL);
   table_remove(&store->table, hash, old);
   index_remove(&store->index, old);
@@ -226,7 +226,7 @@ bool store_drop(struct store *store, struct slice collection) {
   store->outdated_bytes += totals.bytes;
   store->expiring.n -= totals.expiring;
   state_hash_subtract(&store->state_hash, totals.hash);
-  declared_indexes_empty(&store->indexes, collection);
+  declared_indexes_clear_entries(&store->indexes, collection);
   index_remove(&store->collections, entry);
   return true;
 }

@@ -198,20 +198,21 @@ bool store_find_index(const struct store *, struct slice collection, struct slic
 
 /* Builds indexes for about as long as `operations` operations on the store would take. Returns how many that
  * were. */
-size_t store_build(struct store *, size_t operations);
-bool store_is_built(const struct store *); /* or waits for memory */
+size_t store_build_indexes_step(struct store *, size_t operations);
+bool store_index_work_is_done(const struct store *); /* or waits for memory */
 
 /* The memory that indexes may take. A new store has no limit. */
 struct index_budget {
   uint64_t bytes;  /* for building: a build that needs more does not begin, or stops and frees its entries */
   bool is_used_up; /* an index that is ready frees its entries too, rather than take one more */
 };
-void store_limit_indexes(struct store *, struct index_budget);
+void store_set_index_memory_budget(struct store *, struct index_budget);
 /* Whether the budget has room for one more index, beside those that are being built. *bytes is its estimated
  * size. The member is valid. */
-bool store_index_fits(const struct store *, struct slice collection, struct slice member, uint64_t *bytes);
+bool store_index_fits_in_memory(const struct store *, struct slice collection, struct slice member,
+                                uint64_t *bytes);
 /* How much work indexes have caused in writes since the last call, as a number of operations. */
-size_t store_take_index_work(struct store *);
+size_t store_take_index_work_count(struct store *);
 
 /* ---- Documents that expire ---- */
 
@@ -243,19 +244,20 @@ struct store_key {
   enum store_outcome failed_outcome; /* likewise */
 };
 /* False: the key is not remembered. */
-bool store_find_key(const struct store *, const uint8_t key[COMMAND_DIGEST_BYTES], struct store_key *);
+bool store_find_idempotency_key(const struct store *, const uint8_t key[COMMAND_DIGEST_BYTES],
+                                struct store_key *);
 /* Returns whether a command with this key was applied before. If so, *result gets the original outcome, or
  * STORE_KEY_REUSED if the request differs. `shared_key` is as in struct command, and may be NULL. */
 bool store_replay_outcome(const struct store *, const struct command_once *, const uint8_t *shared_key,
                           struct store_result *result);
-uint64_t store_keys(const struct store *);
+uint64_t store_idempotency_key_count(const struct store *);
 
 /* ---- Deletions ---- */
 
 /* The newest deletions, in log order: a deleted document leaves no trace among the others, so readers that
  * follow changes learn of it here (watch/tail.h). Each node remembers them for itself. They are no part of
  * the replicated state, of its hash or of an image. A store that was made from an image knows the deletions
- * after it, and those before it that store_rebuild_deletions() was told. */
+ * after it, and those before it that store_record_past_deletions() was told. */
 struct deletion {
   uint64_t revision;
   struct slice collection, id; /* no id: the whole collection was dropped */
@@ -285,18 +287,18 @@ struct deletions {
 };
 const struct deletions *store_deletions(const struct store *);
 /* The number of the first deletion after that revision, or else of the next that will come. */
-uint64_t deletions_after(const struct deletions *, uint64_t revision);
+uint64_t deletions_find_first_after(const struct deletions *, uint64_t revision);
 /* False: there is none of that number yet, or it is forgotten. Borrowed until the next deletion is added. */
-bool deletions_at(const struct deletions *, uint64_t number, struct deletion *);
+bool deletions_get(const struct deletions *, uint64_t number, struct deletion *);
 /* Whether this very deletion is remembered. */
 bool deletions_contain(const struct deletions *, uint64_t revision, struct slice collection, struct slice id);
 
 /* The store remembers at most `max` deletions; 0: as many as there is room for. */
 void store_limit_deletions(struct store *, size_t max);
 /* For a store that was just made from an image: the caller will tell all deletions after that revision with
- * store_rebuild_deletions(), before anything is applied. The revision is at most that of the image. */
-void store_rebuild_deletions_from(struct store *, uint64_t revision);
+ * store_record_past_deletions(), before anything is applied. The revision is at most that of the image. */
+void store_restart_deletion_history(struct store *, uint64_t revision);
 /* Remembers the deletions of a log entry from before the image. Entries come in log order. */
-void store_rebuild_deletions(struct store *, uint64_t index, const void *command, size_t bytes);
+void store_record_past_deletions(struct store *, uint64_t index, const void *command, size_t bytes);
 
 #endif

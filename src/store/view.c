@@ -12,7 +12,7 @@ static struct store_view *take(const struct store *store, bool with_index_conten
                               .indexes = declared_indexes_share(&store->indexes, with_index_contents),
                               .numbers = {.revision = store->revision,
                                           .documents = store->documents,
-                                          .keys = store_keys(store),
+                                          .keys = store_idempotency_key_count(store),
                                           .bytes = store->bytes,
                                           .state_hash = store->state_hash},
                               .clock_ms = store->expiring.clock_ms,

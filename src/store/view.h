@@ -31,8 +31,8 @@ void store_view_free(struct store_view *);
  * no longer exists then. After the first call the view must not be used for anything else. */
 MUST_CHECK bool store_view_free_some(struct store_view *, size_t records);
 
-/* The values of store_revision(), store_documents(), store_keys(), store_bytes() and store_state_hash() when
- * the view was taken. */
+/* The values of store_revision(), store_documents(), store_idempotency_key_count(), store_bytes() and
+ * store_state_hash() when the view was taken. */
 struct store_numbers {
   uint64_t revision, documents, keys, bytes;
   struct state_hash state_hash;

@@ -24,7 +24,7 @@ struct shape {
 };
 
 /* Size classes begin at 16, 24, 32, 48, 64 bytes and so on. The first also has all smaller documents. */
-static size_t class_of(const struct store_record *record) {
+static size_t size_class_of_record(const struct store_record *record) {
   const uint32_t bytes = record->body_bytes;
   if (bytes > WORD_DOCUMENT_BYTES_MAX) return WORD_CLASSES - 1;
   if (bytes < 16) return 0;
@@ -32,7 +32,7 @@ static size_t class_of(const struct store_record *record) {
   return 2 * (power - 4) + (bytes >> (power - 1) & 1);
 }
 
-static struct shape shape_of(size_t class) {
+static struct shape block_shape_of_class(size_t class) {
   if (class == WORD_CLASSES - 1) return (struct shape){0, WORD_SLOTS_MAX};
   struct shape shape = {BITS_PER_BYTE * ((class % 2 == 0 ? 16U : 24U) << class / 2), WORD_SLOTS_MAX};
   while (shape.rows * shape.slots > BLOCK_BITS_MAX) shape.slots /= 2;
@@ -67,16 +67,16 @@ static uint64_t *bits_of(struct word_node *block) {
   return (uint64_t *)(void *)block->data;
 }
 
-static size_t words_for(size_t bits) {
+static size_t u64_count_for_bits(size_t bits) {
   return (bits + 63) / 64;
 }
 
 static struct word_slot *slots_of(struct word_node *block, struct shape shape) {
-  return (struct word_slot *)(void *)(bits_of(block) + words_for((size_t)shape.rows * shape.slots));
+  return (struct word_slot *)(void *)(bits_of(block) + u64_count_for_bits((size_t)shape.rows * shape.slots));
 }
 
 static size_t block_bytes(struct shape shape) {
-  return words_for((size_t)shape.rows * shape.slots) * sizeof(uint64_t) +
+  return u64_count_for_bits((size_t)shape.rows * shape.slots) * sizeof(uint64_t) +
          shape.slots * sizeof(struct word_slot);
 }
 
@@ -89,7 +89,7 @@ static struct word_node *node_new(size_t data_bytes) {
 }
 
 /* Makes a node safe to change: if a store view shares it, *reference is pointed to a private copy. */
-static struct word_node *own(struct word_node **reference, size_t *units) {
+static struct word_node *make_node_writable(struct word_node **reference, size_t *units) {
   struct word_node *node = *reference;
   if (node->references == 1) return node;
   struct word_node *copy = node_new(node->bytes - sizeof *node);
@@ -102,13 +102,14 @@ static struct word_node *own(struct word_node **reference, size_t *units) {
 }
 
 /* Returns which child of a node at `level` leads to block number `block`. Blocks are at level 0. */
-static uint32_t child_for(uint32_t block, unsigned level) {
+static uint32_t child_leading_to_block(uint32_t block, unsigned level) {
   return block >> 8 * (level - 1) & (CHILDREN - 1);
 }
 
 static struct word_node *block_at(const struct word_class *class, uint32_t block) {
   struct word_node *node = class->root;
-  for (unsigned level = LEVELS; level > 0; level--) node = children_of(node)[child_for(block, level)];
+  for (unsigned level = LEVELS; level > 0; level--)
+    node = children_of(node)[child_leading_to_block(block, level)];
   return node;
 }
 
@@ -119,7 +120,7 @@ struct word_index word_index_share(const struct word_index *index) {
 }
 
 /* Releases a subtree, last child first. Returns false if the budget *records ran out before it finished. */
-static bool unref_some(struct word_node *node, size_t *records) {
+static bool release_blocks_step(struct word_node *node, size_t *records) {
   enum { RECORDS_PER_NODE = 16 }; /* freeing a node takes as long as freeing this many records */
   if (node->references > 1) {
     node->references--;
@@ -127,7 +128,7 @@ static bool unref_some(struct word_node *node, size_t *records) {
     return true;
   }
   for (; node->children_n > 0; node->children_n--)
-    if (*records == 0 || !unref_some(children_of(node)[node->children_n - 1], records)) return false;
+    if (*records == 0 || !release_blocks_step(children_of(node)[node->children_n - 1], records)) return false;
   free(node);
   budget_spend(records, RECORDS_PER_NODE);
   return true;
@@ -136,7 +137,8 @@ static bool unref_some(struct word_node *node, size_t *records) {
 bool word_index_free_some(struct word_index *index, size_t records) {
   if (records == 0) records = 1;
   for (size_t i = 0; i < WORD_CLASSES; i++) {
-    if (index->classes[i].root != NULL && !unref_some(index->classes[i].root, &records)) return false;
+    if (index->classes[i].root != NULL && !release_blocks_step(index->classes[i].root, &records))
+      return false;
     index->classes[i] = (struct word_class){0};
   }
   index->bytes = 0;
@@ -152,13 +154,13 @@ struct change {
   size_t units; /* units of work done so far */
 };
 
-static struct change change_for(struct word_index *index, const struct store_record *record) {
-  const size_t class = class_of(record);
-  return (struct change){index, &index->classes[class], shape_of(class), 0};
+static struct change begin_size_class_change(struct word_index *index, const struct store_record *record) {
+  const size_t class = size_class_of_record(record);
+  return (struct change){index, &index->classes[class], block_shape_of_class(class), 0};
 }
 
 /* Returns the block that holds `slot`, made safe to change. Appends a block if the slot is past the last. */
-static struct word_node *own_block(struct change *c, uint32_t slot) {
+static struct word_node *make_block_writable(struct change *c, uint32_t slot) {
   const uint32_t block = slot / c->shape.slots;
   struct word_node **reference = &c->class->root;
   assert(block < CHILDREN * CHILDREN * CHILDREN);
@@ -168,10 +170,10 @@ static struct word_node *own_block(struct change *c, uint32_t slot) {
       memset((*reference)->data, 0, (*reference)->bytes - sizeof **reference);
       c->index->bytes += (*reference)->bytes;
     }
-    struct word_node *node = own(reference, &c->units);
+    struct word_node *node = make_node_writable(reference, &c->units);
     if (level == 0) return node;
-    if (child_for(block, level) == node->children_n) node->children_n++;
-    reference = &children_of(node)[child_for(block, level)];
+    if (child_leading_to_block(block, level) == node->children_n) node->children_n++;
+    reference = &children_of(node)[child_leading_to_block(block, level)];
   }
 }
 
@@ -188,24 +190,24 @@ static void free_last_block(struct word_index *index, struct word_node **referen
   *reference = NULL;
 }
 
-/* The result is valid until own_block() is called. */
+/* The result is valid until make_block_writable() is called. */
 static struct word_slot *slot_at(const struct change *c, uint32_t slot) {
   const uint32_t block = slot >> __builtin_ctz(c->shape.slots);
   return &slots_of(block_at(c->class, block), c->shape)[slot & (c->shape.slots - 1)];
 }
 
-static uint32_t top_bit(uint32_t n) {
+static uint32_t floor_power_of_two(uint32_t n) {
   return UINT32_C(1) << (31 - __builtin_clz(n));
 }
 
 static uint32_t *bucket_of(const struct change *c, const struct store_record *record) {
-  const uint32_t n = c->class->documents, top = top_bit(n);
+  const uint32_t n = c->class->documents, top = floor_power_of_two(n);
   const uint64_t hash = (uint64_t)(uintptr_t)record * UINT64_C(0x9e3779b97f4a7c15);
   const uint32_t bucket = (uint32_t)(hash >> 32) & (2 * top - 1);
   return &slot_at(c, bucket < n ? bucket : bucket - top)->bucket;
 }
 
-static void link_slot(const struct change *c, uint32_t number) {
+static void add_slot_to_hash_table(const struct change *c, uint32_t number) {
   struct word_slot *slot = slot_at(c, number);
   uint32_t *bucket = bucket_of(c, slot->record);
   slot->next = *bucket;
@@ -213,7 +215,7 @@ static void link_slot(const struct change *c, uint32_t number) {
 }
 
 /* Removes a record from the hash table, and returns its slot number. */
-static uint32_t unlink_record(const struct change *c, const struct store_record *record) {
+static uint32_t remove_from_hash_table(const struct change *c, const struct store_record *record) {
   for (uint32_t *link = bucket_of(c, record);;) {
     assert(*link != 0);
     const uint32_t number = *link - 1;
@@ -227,22 +229,22 @@ static uint32_t unlink_record(const struct change *c, const struct store_record 
 }
 
 /* Redistributes the slots of one bucket after the number of buckets has changed. */
-static void rehash(const struct change *c, uint32_t bucket) {
+static void rehash_bucket(const struct change *c, uint32_t bucket) {
   uint32_t link = slot_at(c, bucket)->bucket;
   slot_at(c, bucket)->bucket = 0;
   while (link != 0) {
     const uint32_t number = link - 1;
     link = slot_at(c, number)->next;
-    link_slot(c, number);
+    add_slot_to_hash_table(c, number);
   }
 }
 
 /* Replaces the record in a slot; the old or the new record may be NULL. Only the signature bits that differ
  * are written, because each bit lies in a different cache line. */
-static void fill_slot(struct change *c, uint32_t number, const struct store_record *record) {
-  struct word_node *block = own_block(c, number);
+static void set_slot_record(struct change *c, uint32_t number, const struct store_record *record) {
+  struct word_node *block = make_block_writable(c, number);
   const struct shape shape = c->shape;
-  const size_t column = number % shape.slots, words_n = words_for(shape.rows);
+  const size_t column = number % shape.slots, words_n = u64_count_for_bits(shape.rows);
   struct word_slot *slot = &slots_of(block, shape)[column];
   const struct store_record *old = slot->record;
   slot->record = record;
@@ -251,8 +253,8 @@ static void fill_slot(struct change *c, uint32_t number, const struct store_reco
   uint64_t before[BLOCK_BITS_MAX / 64], after[BLOCK_BITS_MAX / 64];
   memset(before, 0, words_n * sizeof before[0]);
   memset(after, 0, words_n * sizeof after[0]);
-  if (old != NULL) c->units += signature_add(before, shape.rows, store_record_body(old));
-  if (record != NULL) c->units += signature_add(after, shape.rows, store_record_body(record));
+  if (old != NULL) c->units += signature_add_document(before, shape.rows, store_record_body(old));
+  if (record != NULL) c->units += signature_add_document(after, shape.rows, store_record_body(record));
   for (size_t i = 0; i < words_n; i++) {
     for (uint64_t changed = before[i] ^ after[i]; changed != 0; changed &= changed - 1) {
       const size_t bit = (64 * i + (size_t)__builtin_ctzll(changed)) * shape.slots + column;
@@ -263,32 +265,32 @@ static void fill_slot(struct change *c, uint32_t number, const struct store_reco
 
 static size_t add_document(struct change c, const struct store_record *record) {
   const uint32_t number = c.class->documents++;
-  fill_slot(&c, number, record);
-  if (number > 0) rehash(&c, number - top_bit(number));
-  link_slot(&c, number);
+  set_slot_record(&c, number, record);
+  if (number > 0) rehash_bucket(&c, number - floor_power_of_two(number));
+  add_slot_to_hash_table(&c, number);
   return c.units;
 }
 
 static size_t replace_document(struct change c, const struct store_record *old,
                                const struct store_record *record) {
-  const uint32_t number = unlink_record(&c, old);
-  fill_slot(&c, number, record);
-  link_slot(&c, number);
+  const uint32_t number = remove_from_hash_table(&c, old);
+  set_slot_record(&c, number, record);
+  add_slot_to_hash_table(&c, number);
   return c.units;
 }
 
 /* Moves the class's last document into the freed slot, so that the index shrinks with its collection. */
 static size_t remove_document(struct change c, const struct store_record *old) {
-  const uint32_t number = unlink_record(&c, old), last = c.class->documents - 1;
+  const uint32_t number = remove_from_hash_table(&c, old), last = c.class->documents - 1;
   if (number != last) {
     const struct store_record *moved = slot_at(&c, last)->record;
-    unlink_record(&c, moved);
-    fill_slot(&c, number, moved);
-    link_slot(&c, number);
+    remove_from_hash_table(&c, moved);
+    set_slot_record(&c, number, moved);
+    add_slot_to_hash_table(&c, number);
   }
-  fill_slot(&c, last, NULL);
+  set_slot_record(&c, last, NULL);
   c.class->documents--;
-  rehash(&c, last);
+  rehash_bucket(&c, last);
   if (last % c.shape.slots == 0) free_last_block(c.index, &c.class->root);
   return c.units;
 }
@@ -296,50 +298,50 @@ static size_t remove_document(struct change c, const struct store_record *old) {
 size_t word_index_change(struct word_index *index, const struct store_record *old,
                          const struct store_record *record) {
   size_t units = 0;
-  if (old != NULL && record != NULL && class_of(old) == class_of(record)) {
-    units = replace_document(change_for(index, old), old, record);
+  if (old != NULL && record != NULL && size_class_of_record(old) == size_class_of_record(record)) {
+    units = replace_document(begin_size_class_change(index, old), old, record);
   } else {
-    if (old != NULL) units += remove_document(change_for(index, old), old);
-    if (record != NULL) units += add_document(change_for(index, record), record);
+    if (old != NULL) units += remove_document(begin_size_class_change(index, old), old);
+    if (record != NULL) units += add_document(begin_size_class_change(index, record), record);
   }
   return 1 + units / UNITS_PER_OPERATION;
 }
 
-uint64_t word_index_estimate(const struct store_record *record) {
-  const struct shape shape = shape_of(class_of(record));
+uint64_t word_index_estimate_bytes(const struct store_record *record) {
+  const struct shape shape = block_shape_of_class(size_class_of_record(record));
   return (block_bytes(shape) + 2 * sizeof(struct word_node)) / shape.slots + 1;
 }
 
 /* ---- Searching ---- */
 
 /* Moves the reader to the first size class, at or after `class`, that has documents. */
-static void enter_class(struct word_reader *r, size_t class) {
+static void seek_nonempty_class(struct word_reader *r, size_t class) {
   while (class < WORD_CLASSES && r->index->classes[class].documents == 0) class += 1;
   r->class = class;
   r->next = 0;
   if (class == WORD_CLASSES) return;
-  const uint32_t rows = shape_of(class).rows;
-  for (size_t i = 0; i < r->grams_n; i++) r->rows[i] = signature_bit(r->grams[i], rows);
+  const uint32_t rows = block_shape_of_class(class).rows;
+  for (size_t i = 0; i < r->grams_n; i++) r->rows[i] = signature_bit_of_gram(r->grams[i], rows);
 }
 
 bool word_reader_open(struct word_reader *r, const struct word_index *index, const struct query *query) {
   *r = (struct word_reader){.index = index};
-  r->grams_n = signature_grams(query, r->grams);
-  enter_class(r, 0);
+  r->grams_n = signature_query_grams(query, r->grams);
+  seek_nonempty_class(r, 0);
   return r->grams_n > 0;
 }
 
-static void skip_empty_words(struct word_reader *r) {
+static void trim_candidate_mask(struct word_reader *r) {
   while (r->words_n > 0 && r->candidates[r->words_n - 1] == 0) r->words_n--;
 }
 
 /* Sets r->candidates to the documents that may match, in the block that begins at slot `first`. */
-static void test_block(struct word_reader *r, struct shape shape, uint32_t first) {
+static void find_block_candidates(struct word_reader *r, struct shape shape, uint32_t first) {
   enum { WORDS = WORD_SLOTS_MAX / 64 };
   const struct word_class *class = &r->index->classes[r->class];
   struct word_node *block = block_at(class, first / shape.slots);
   const uint32_t n = class->documents - first < shape.slots ? class->documents - first : shape.slots;
-  const size_t words_n = words_for(n);
+  const size_t words_n = u64_count_for_bits(n);
   uint64_t found[WORDS];
   memset(found, 0xff, sizeof found);
   for (size_t i = 0; i < r->grams_n && shape.rows > 0; i++) {
@@ -355,63 +357,63 @@ static void test_block(struct word_reader *r, struct shape shape, uint32_t first
   memcpy(r->candidates, found, sizeof found);
   r->slots = slots_of(block, shape);
   r->words_n = words_n;
-  skip_empty_words(r);
+  trim_candidate_mask(r);
 }
 
-static size_t block_units(const struct word_reader *r) {
+static size_t work_units_per_block(const struct word_reader *r) {
   return 16 + 4 * r->grams_n;
 }
 
-uint64_t word_reader_estimate(const struct word_reader *reader, size_t *units) {
+uint64_t word_reader_estimate_candidates(const struct word_reader *reader, size_t *units) {
   enum { SAMPLES = 8 }; /* number of blocks sampled in each size class */
   struct word_reader r = *reader;
   uint64_t estimate = 0;
-  for (enter_class(&r, 0); !word_reader_is_at_end(&r); enter_class(&r, r.class + 1)) {
+  for (seek_nonempty_class(&r, 0); !word_reader_is_at_end(&r); seek_nonempty_class(&r, r.class + 1)) {
     const uint32_t documents = r.index->classes[r.class].documents;
-    const struct shape shape = shape_of(r.class);
+    const struct shape shape = block_shape_of_class(r.class);
     const uint64_t blocks = (documents - 1) / shape.slots + 1, samples = blocks < SAMPLES ? blocks : SAMPLES;
     uint64_t found = 0;
     assert(samples > 0);
     for (uint64_t i = 0; i < samples; i++) {
-      test_block(&r, shape, (uint32_t)(i * blocks / samples) * shape.slots);
+      find_block_candidates(&r, shape, (uint32_t)(i * blocks / samples) * shape.slots);
       for (size_t w = 0; w < r.words_n; w++) found += (uint64_t)__builtin_popcountll(r.candidates[w]);
     }
-    *units += samples * block_units(&r);
+    *units += samples * work_units_per_block(&r);
     estimate += found * blocks / samples + documents / shape.slots;
   }
   return estimate;
 }
 
-static void read_block(struct word_reader *r) {
+static void advance_to_next_block(struct word_reader *r) {
   enum { BLOCKS_AHEAD = 2 };
   const struct word_class *class = &r->index->classes[r->class];
-  const struct shape shape = shape_of(r->class);
+  const struct shape shape = block_shape_of_class(r->class);
   const uint32_t ahead = r->next + BLOCKS_AHEAD * shape.slots;
   if (ahead < class->documents) {
     const uint64_t *bits = bits_of(block_at(class, ahead / shape.slots));
     for (size_t i = 0; i < r->grams_n; i++) __builtin_prefetch(&bits[r->rows[i] * shape.slots / 64]);
   }
-  test_block(r, shape, r->next);
+  find_block_candidates(r, shape, r->next);
   r->next += shape.slots;
 }
 
 /* Returns the current block's next candidate without consuming it. There must be one. */
-static const struct store_record *peek(const struct word_reader *r) {
+static const struct store_record *peek_candidate(const struct word_reader *r) {
   return r->slots[64 * (r->words_n - 1) + (size_t)__builtin_ctzll(r->candidates[r->words_n - 1])].record;
 }
 
 const struct store_record *word_reader_next(struct word_reader *r, size_t *budget) {
   while (r->words_n == 0) {
     if (word_reader_is_at_end(r) || *budget == 0) return NULL;
-    budget_spend(budget, block_units(r));
+    budget_spend(budget, work_units_per_block(r));
     if (r->next < r->index->classes[r->class].documents)
-      read_block(r);
+      advance_to_next_block(r);
     else
-      enter_class(r, r->class + 1);
+      seek_nonempty_class(r, r->class + 1);
   }
-  const struct store_record *record = peek(r);
+  const struct store_record *record = peek_candidate(r);
   r->candidates[r->words_n - 1] &= r->candidates[r->words_n - 1] - 1;
-  skip_empty_words(r);
-  if (r->words_n > 0) __builtin_prefetch(peek(r));
+  trim_candidate_mask(r);
+  if (r->words_n > 0) __builtin_prefetch(peek_candidate(r));
   return record;
 }

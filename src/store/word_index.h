@@ -38,7 +38,7 @@ struct word_index {
 size_t word_index_change(struct word_index *, const struct store_record *old,
                          const struct store_record *record);
 /* Returns the bytes that a document adds to the index, which is its share of one block. */
-uint64_t word_index_estimate(const struct store_record *);
+uint64_t word_index_estimate_bytes(const struct store_record *);
 /* Returns a read-only copy of the index, in constant time. The caller must free it. */
 struct word_index word_index_share(const struct word_index *);
 /* Frees part of the index, working about as long as freeing `records` records. Returns true when done. */
@@ -66,7 +66,7 @@ struct word_reader {
 bool word_reader_open(struct word_reader *, const struct word_index *, const struct query *);
 /* Estimates the number of candidates from a sample, plus one per block, since testing a block takes about as
  * long as matching a document against the query. Adds the work that it did to *units. */
-uint64_t word_reader_estimate(const struct word_reader *, size_t *units);
+uint64_t word_reader_estimate_candidates(const struct word_reader *, size_t *units);
 /* Returns the next candidate. NULL means that the budget ran out, or that the reader is at its end. */
 const struct store_record *word_reader_next(struct word_reader *, size_t *budget);
 static inline bool word_reader_is_at_end(const struct word_reader *reader) {

@@ -22,7 +22,7 @@ void tail_open(struct tail *t, struct slice collections, uint64_t index, bool re
 /* Returns the first watched collection starting at `name`; .at is NULL if there is none. */
 static struct slice followed_from(const struct tail *t, struct slice name) {
   struct slice rest = t->collections, followed;
-  if (rest.at == NULL) return t->grant != NULL ? grant_first_name_from(t->grant, name) : name;
+  if (rest.at == NULL) return t->grant != NULL ? grant_seek_allowed_collection(t->grant, name) : name;
   while (collection_list_next(&rest, &followed))
     if (slice_compare(followed, name) >= 0) return followed;
   return (struct slice){0};
@@ -66,7 +66,7 @@ static void begin_walk(struct tail *t, const struct replica *replica) {
   walk->resets = t->resets || t->index < deletions->since;
   walk->since = walk->resets ? 0 : t->index;
   walk->end = replica_applied(replica);
-  walk->deletion = walk->resets ? deletions->end : deletions_after(deletions, t->index);
+  walk->deletion = walk->resets ? deletions->end : deletions_find_first_after(deletions, t->index);
   t->walk = walk;
   t->resets = false;
   t->step = 0;
@@ -83,7 +83,7 @@ static void save_position(struct walk *walk, struct slice collection, struct sli
 
 /* The walk continues behind a place, so this makes one just before the id. Ids are UTF-8 without control
  * characters, so none has a byte 0 or 0xff. */
-void tail_skip(struct tail *t, struct slice id) {
+void tail_skip_to_id(struct tail *t, struct slice id) {
   struct walk *walk = t->walk;
   uint8_t *place = (uint8_t *)walk->names + walk->collection_bytes;
   if (id.n > 0) {
@@ -153,7 +153,7 @@ static enum tail_result walk_next(struct tail *t, const struct replica *replica,
     *change = (struct change){.type = CHANGE_RESET};
     return TAIL_CHANGE;
   }
-  while (!walk->resets && *budget > 0 && deletions_at(deletions, walk->deletion, &d) &&
+  while (!walk->resets && *budget > 0 && deletions_get(deletions, walk->deletion, &d) &&
          d.revision <= walk->end) {
     walk->deletion++;
     budget_spend(budget, DELETION_UNITS);

@@ -60,7 +60,7 @@ void tail_close(struct tail *);
 void tail_reset(struct tail *);
 /* Skips the current collection's documents before `id`, or all its remaining ones if `id` is empty. Call it
  * only after a change with `is_first`. Later writes to the skipped documents are still reported. */
-void tail_skip(struct tail *, struct slice id);
+void tail_skip_to_id(struct tail *, struct slice id);
 
 enum tail_result {
   TAIL_CHANGE, /* *change holds the next change */

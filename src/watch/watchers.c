@@ -192,8 +192,8 @@ static void put_to_sleep(struct watchers *s, struct watcher *watcher, struct lis
   heap_place_watcher(s, watcher, s->heap_n);
 }
 
-void watchers_add(struct watchers *s, struct watcher *watcher, struct slice collections, uint64_t index,
-                  uint64_t until_ms) {
+void watchers_await_change(struct watchers *s, struct watcher *watcher, struct slice collections,
+                           uint64_t index, uint64_t until_ms) {
   if (watcher->topic == NULL) {
     if (s->readers++ == 0) s->seen = index; /* the first watcher sets where polling starts */
     watcher->topic = topic_subscribe(s, collections);
@@ -211,7 +211,7 @@ void watchers_await_log_load(struct watchers *s, struct watcher *watcher, uint64
   put_to_sleep(s, watcher, &s->loading, until_ms);
 }
 
-void watchers_remove(struct watchers *s, struct watcher *watcher) {
+void watchers_cancel_wait(struct watchers *s, struct watcher *watcher) {
   const size_t place = watcher->place;
   list_remove(&watcher->link);
   if (place == 0) return; /* a woken watcher is no longer in the heap */
@@ -223,7 +223,7 @@ void watchers_remove(struct watchers *s, struct watcher *watcher) {
 /* ---- Waking ---- */
 
 static void wake_watcher(struct watchers *s, struct watcher *watcher) {
-  watchers_remove(s, watcher);
+  watchers_cancel_wait(s, watcher);
   list_append(&s->awake, &watcher->link);
 }
 
@@ -318,7 +318,7 @@ void watchers_poll(struct watchers *s, const struct replica *replica, bool is_wh
     wake_watcher(s, s->heap[0]);
 }
 
-bool watchers_are_due(const struct watchers *s, const struct replica *replica, uint64_t now_ms) {
+bool watchers_need_poll(const struct watchers *s, const struct replica *replica, uint64_t now_ms) {
   const bool has_behind = !list_is_empty(&s->behind);
   return !state_hash_equal(s->tokens, store_tokens_hash(replica_store(replica))) ||
          !list_is_empty(&s->awake) || (!list_is_empty(&s->loading) && !replica_loads_for_reader(replica)) ||

@@ -1,6 +1,6 @@
 /* A watcher is a client of the change feed that sleeps until a collection that it watches changes.
  *
- *     watchers_add(watchers, &watcher, collection, replica_applied(replica), until_ms);
+ *     watchers_await_change(watchers, &watcher, collection, replica_applied(replica), until_ms);
  *     ...
  *     watchers_poll(watchers, replica, is_whole, now_ms);      // once per turn
  *     while ((watcher = watchers_next_woken(watchers)) != NULL) ...
@@ -43,8 +43,8 @@ void watchers_free(struct watchers *);
 
 /* Puts the watcher to sleep until one of the collections changes, or until the deadline. If collections.at is
  * NULL, any change counts. `index` is the applied index, up to which the watcher has seen all changes. */
-void watchers_add(struct watchers *, struct watcher *, struct slice collections, uint64_t index,
-                  uint64_t until_ms);
+void watchers_await_change(struct watchers *, struct watcher *, struct slice collections, uint64_t index,
+                           uint64_t until_ms);
 /* Puts the watcher to sleep until the store is loaded and has applied `index`, or until the deadline. */
 void watchers_await_apply(struct watchers *, struct watcher *, uint64_t index, uint64_t until_ms);
 /* Puts the watcher to sleep while the replica loads log entries from disk, or until the deadline. */
@@ -54,13 +54,14 @@ static inline bool watcher_is_queued(const struct watcher *watcher) {
   return list_is_linked(&watcher->link);
 }
 /* Cancels a watcher's sleep or pending wake-up, so that watchers_next_woken() does not return it. */
-void watchers_remove(struct watchers *, struct watcher *);
-/* Unregisters a watcher for good. If it still sleeps or awaits delivery, call watchers_remove() first. */
+void watchers_cancel_wait(struct watchers *, struct watcher *);
+/* Unregisters a watcher for good. If it still sleeps or awaits delivery, call watchers_cancel_wait() first.
+ */
 void watchers_unregister(struct watchers *, struct watcher *);
 /* Returns the log index up to which the watcher can skip entries after `index`, as none changed its topic. */
 uint64_t watchers_skippable_index(const struct watchers *, const struct watcher *, uint64_t index);
 
-bool watchers_are_due(const struct watchers *, const struct replica *, uint64_t now_ms);
+bool watchers_need_poll(const struct watchers *, const struct replica *, uint64_t now_ms);
 /* Wakes the watchers whose wait is over or has timed out. `is_whole` says that the store is fully loaded. */
 void watchers_poll(struct watchers *, const struct replica *, bool is_whole, uint64_t now_ms);
 /* Returns the next watcher that has woken, or NULL. The watcher is then no longer in any list. */

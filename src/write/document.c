@@ -75,7 +75,7 @@ bool new_document_prepare(struct exchange *x, struct slice value, struct slice r
       parsed.id = (struct bytes){0};
     } else {
       d->has_generated_id = true;
-      new_id_make(x, collection, (char *)bytes_reserve(&d->own_id, ULID_CHARACTERS));
+      new_id_generate(x, collection, (char *)bytes_reserve(&d->own_id, ULID_CHARACTERS));
       d->own_id.n = ULID_CHARACTERS;
     }
     if (document_id_is_valid(slice_of_bytes(&d->own_id)))

@@ -25,7 +25,7 @@ bool new_document_prepare(struct exchange *, struct slice value, struct slice ra
 void new_document_close(struct new_document *);
 
 /* Generates the id for a new document in the collection. Only the leader may call this. */
-void new_id_make(struct exchange *, struct slice collection, char text[ULID_CHARACTERS]);
+void new_id_generate(struct exchange *, struct slice collection, char text[ULID_CHARACTERS]);
 
 /* Returns the raw value of a JSON object's "id" field; .at is NULL if there is none. */
 struct slice document_find_id(struct slice value);

@@ -6,7 +6,7 @@
 
 /* Returns true if the index exists or may be declared: all nodes support indexes, and the client's access
  * token has not used up its quota. For a limited token, it also counts the new index as pending. */
-bool index_may_be_declared(const struct exchange *, struct slice collection, struct slice field,
-                           struct error *);
+bool index_admit_declaration(const struct exchange *, struct slice collection, struct slice field,
+                             struct error *);
 
 #endif

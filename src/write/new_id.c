@@ -22,12 +22,12 @@ struct id_generator {
   size_t searched_n;
 };
 
-static void new_ids_init(const struct api *api, void *state) {
+static void id_generator_init(const struct api *api, void *state) {
   ulids_init(&((struct id_generator *)state)->ulids, api->seed);
 }
 
-static struct id_generator *new_ids_of(struct exchange *x) {
-  static const struct endpoint_state_type type = {sizeof(struct id_generator), new_ids_init};
+static struct id_generator *id_generator_of(struct exchange *x) {
+  static const struct endpoint_state_type type = {sizeof(struct id_generator), id_generator_init};
   return api_endpoint_state(x->api, &type);
 }
 
@@ -43,8 +43,8 @@ static bool has_id_in_time_range(const struct store *store, struct slice collect
 
 /* Advances the generator past the collection's newest future ULID, found by binary search over time. Usually
  * the first lookup shows that there is none. */
-static void skip_ids_in_collection(struct exchange *x, struct slice collection) {
-  struct ulids *ulids = &new_ids_of(x)->ulids;
+static void advance_past_collection_ids(struct exchange *x, struct slice collection) {
+  struct ulids *ulids = &id_generator_of(x)->ulids;
   const struct store *store = replica_store(x->replica);
   const uint64_t now_ms = x->view->wall_ms, end_ms = now_ms + AHEAD_MS_MAX;
   uint64_t from_ms = now_ms > ulids->earliest_ms ? now_ms : ulids->earliest_ms, to_ms = end_ms;
@@ -63,13 +63,13 @@ static void advance_past_id(struct exchange *x, struct slice id) {
   const uint64_t now_ms = x->view->wall_ms;
   uint64_t ms;
   if (ulid_read_ms(id.at, id.n, &ms) && ms >= now_ms && ms < now_ms + AHEAD_MS_MAX)
-    ulids_go_beyond(&new_ids_of(x)->ulids, ms);
+    ulids_go_beyond(&id_generator_of(x)->ulids, ms);
 }
 
 /* Advances the generator past the ids in committed but unapplied entries, the newest ones after a restart. */
-static void skip_ids_in_log(struct exchange *x) {
+static void advance_past_log_ids(struct exchange *x) {
   const uint64_t applied = replica_applied(x->replica);
-  uint64_t index = new_ids_of(x)->commit;
+  uint64_t index = id_generator_of(x)->commit;
   for (int i = 0; i < ENTRIES_MAX && index > applied; i++, index--) {
     const struct coracle_raft_entry *entry = replica_entry(x->replica, index);
     struct command command, operation;
@@ -83,16 +83,16 @@ static void skip_ids_in_log(struct exchange *x) {
   }
 }
 
-void new_id_make(struct exchange *x, struct slice collection, char text[ULID_CHARACTERS]) {
-  struct id_generator *ids = new_ids_of(x);
+void new_id_generate(struct exchange *x, struct slice collection, char text[ULID_CHARACTERS]) {
+  struct id_generator *ids = id_generator_of(x);
   if (ids->term != x->view->term) {
     ids->term = x->view->term;
     ids->commit = x->view->commit;
     ids->is_done = false;
     ids->searched_n = 0;
-    skip_ids_in_log(x);
+    advance_past_log_ids(x);
   }
-  if (!ids->is_done) skip_ids_in_collection(x, collection);
+  if (!ids->is_done) advance_past_collection_ids(x, collection);
   for (int i = 0; i < COLLECTIONS_AT_ONCE && !ids->is_done; i++) {
     const struct slice last = {ids->searched, ids->searched_n};
     struct slice name;
@@ -102,7 +102,7 @@ void new_id_make(struct exchange *x, struct slice collection, char text[ULID_CHA
       ids->is_done = x->view->applied >= ids->commit;
       break;
     }
-    skip_ids_in_collection(x, name);
+    advance_past_collection_ids(x, name);
     memcpy(ids->searched, name.at, name.n);
     ids->searched_n = name.n;
   }

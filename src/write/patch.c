@@ -79,7 +79,8 @@ enum json_patch_progress patcher_step(struct patcher *p, size_t *budget, struct 
   return progress;
 }
 
-bool patcher_result(const struct patcher *p, struct slice id, struct bytes *document, struct error *error) {
+bool patcher_copy_result(const struct patcher *p, struct slice id, struct bytes *document,
+                         struct error *error) {
   struct parsed_document parsed;
   const struct slice result = json_patch_result(p->patch);
   if (!document_parse(result, document_find_id(result), &parsed, error))

@@ -2,7 +2,7 @@
  *
  *     if (!patcher_is_open(&p) && !patcher_open(&p, api, kind, document, patch, budget)) ...   // next turn
  *     if (patcher_step(&p, budget, &error) == JSON_PATCH_MORE) ...                             // next turn
- *     patcher_result(&p, id, &document, &error);
+ *     patcher_copy_result(&p, id, &document, &error);
  *     patcher_close(&p);
  *
  * Applying a patch can take many times the memory of its text, so a node applies only a few at a time. */
@@ -32,7 +32,7 @@ bool patcher_is_open(const struct patcher *);
 enum json_patch_progress patcher_step(struct patcher *, size_t *budget, struct error *);
 /* Copies the finished document into *document, and restores the id if the patch removed it. Fails if the
  * result is not an object, is too large, or has a different id. */
-bool patcher_result(const struct patcher *, struct slice id, struct bytes *document, struct error *);
+bool patcher_copy_result(const struct patcher *, struct slice id, struct bytes *document, struct error *);
 /* Releases the patcher. Does nothing if it is closed. */
 void patcher_close(struct patcher *);
 

@@ -146,7 +146,8 @@ static void check_image(const struct store *store) {
   const size_t n = image_encoder_bytes(encoder);
   FUZZ_CHECK(image_encoder_read(encoder, 0, bytes_reserve(&image, n), n) == n);
   FUZZ_CHECK(image_decoder_feed(decoder, image.data, n) == 0 && image_decoder_finish(decoder, &back) == 0);
-  FUZZ_CHECK(store_keys(back) == store_keys(store) && store_documents(back) == store_documents(store));
+  FUZZ_CHECK(store_idempotency_key_count(back) == store_idempotency_key_count(store) &&
+             store_documents(back) == store_documents(store));
   FUZZ_CHECK(state_hash_equal(store_state_hash(back), store_state_hash(store)));
   store_free(back);
   image_decoder_free(decoder);

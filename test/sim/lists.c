@@ -63,7 +63,7 @@ static bool is_built(struct sim *s, int node) {
   struct store_index index;
   for (size_t i = 0; store_index_at(store, i, &index); i++)
     if (!index.is_ready || index.documents != store_count(store, index.collection)) return false;
-  return store_is_built(store);
+  return store_index_work_is_done(store);
 }
 
 /* Where nothing else is to be done, indexes get ready, however few operations a node applies in a turn. So

@@ -368,7 +368,7 @@ static void compare_document(struct world *w, int node, const struct model *m,
 static void compare_key(struct world *w, int node, const struct model *m, const struct store_key *key,
                         const struct store *store) {
   struct store_key found;
-  if (!store_find_key(store, key->once.key, &found))
+  if (!store_find_idempotency_key(store, key->once.key, &found))
     world_fail(w, "%c does not remember at %" PRIu64 " the idempotency key of %" PRIu64, 'a' + node,
                m->applied, key->revision);
   if (found.revision != key->revision || found.outcome != key->outcome || found.failed != key->failed ||
@@ -386,7 +386,7 @@ void model_compare(struct world *w, int node, struct model *m, const struct stor
   if (store_documents(store) != m->documents_n)
     world_fail(w, "%c has %" PRIu64 " documents at %" PRIu64 ", and there must be %" PRIu64, 'a' + node,
                store_documents(store), m->applied, m->documents_n);
-  if (store_keys(store) != m->keys.n)
+  if (store_idempotency_key_count(store) != m->keys.n)
     world_fail(w, "%c remembers %" PRIu64 " idempotency keys at %" PRIu64 ", and there must be %zu",
-               'a' + node, store_keys(store), m->applied, m->keys.n);
+               'a' + node, store_idempotency_key_count(store), m->applied, m->keys.n);
 }

@@ -132,12 +132,12 @@ void record_documents(struct world *w, int node, struct cluster_record *cluster,
   const struct state_hash state = store_state_hash(store);
   if (committed->has_state && !state_hash_equal(committed->state, state))
     world_fail(w, "%c has other documents at %" PRIu64 " than another node had", 'a' + node, applied);
-  if (committed->has_state && committed->keys != store_keys(store))
+  if (committed->has_state && committed->keys != store_idempotency_key_count(store))
     world_fail(w, "%c remembers %" PRIu64 " idempotency keys at %" PRIu64 ", and another node %" PRIu64,
-               'a' + node, store_keys(store), applied, committed->keys);
+               'a' + node, store_idempotency_key_count(store), applied, committed->keys);
   committed->has_state = true;
   committed->state = state;
-  committed->keys = store_keys(store);
+  committed->keys = store_idempotency_key_count(store);
   if (cluster->model.applied == applied) model_compare(w, node, &cluster->model, store);
 }
 

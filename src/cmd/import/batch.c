@@ -219,7 +219,7 @@ static bool look_up(struct import_target *target) {
       append_id(&path, import_slice(batch, item->id));
     }
     if (ids_n == 0) continue;
-    is_answered = client_stream(target->client, "GET", bytes_text(&path), &stream);
+    is_answered = client_request_streamed(target->client, "GET", bytes_text(&path), &stream);
   }
   /* A document that was not found was deleted in the meantime, and can be created. */
   for (size_t i = 0; is_answered && i < batch->n; i++) batch->items[i].exists = false;
@@ -302,7 +302,7 @@ static bool send_documents(struct import_target *target) {
   }
   if (target->sent_n == 0) return true;
   bytes_printf(&path, "/v1/collections/%s?existing=%s", target->collection, words[target->existing]);
-  const bool is_answered = client_stream(target->client, "POST", bytes_text(&path), &stream);
+  const bool is_answered = client_request_streamed(target->client, "POST", bytes_text(&path), &stream);
   for (size_t i = 0; i < target->sent_n; i++) {
     struct import_item *item = &batch->items[target->sent[i]];
     item->may_be_stored = item->may_be_stored || !item->is_answered;

@@ -553,7 +553,7 @@ static int store(struct import *import) {
   if (is_whole) tell_refused(import); /* else they are refused again */
   print_summary(import);
   if (!is_whole) tell_rest(import);
-  const bool is_written = client_flush(&import->client);
+  const bool is_written = client_flush_stdout(&import->client);
   if (!is_written) client_print_error(&import->client);
   return is_written && is_whole && import->refused.n == 0 ? 0 : 1;
 }

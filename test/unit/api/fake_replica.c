@@ -55,7 +55,7 @@ void fake_replica_compact(struct replica *replica) {
 
 void fake_replica_restart(struct replica *replica) {
   fake_replica_compact(replica);
-  store_rebuild_deletions_from(replica->store, replica->applied);
+  store_restart_deletion_history(replica->store, replica->applied);
 }
 
 void fake_replica_free(struct replica *replica) {
@@ -79,7 +79,7 @@ bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
     int error = store_apply(replica->store, result->index, entry->data, entry->bytes, &result->store);
     assert(error == 0);
     while (store_is_busy(replica->store)) store_go_on(replica->store, 1);
-    while (!store_is_built(replica->store)) store_build(replica->store, 1);
+    while (!store_index_work_is_done(replica->store)) store_build_indexes_step(replica->store, 1);
   }
   coracle_raft_entry_unref(entry);
   return true;
@@ -171,11 +171,11 @@ void replica_propose(struct replica *replica, struct coracle_raft_entry *entry, 
   replica->proposals[replica->proposals_n++].waiter = waiter;
 }
 
-uint64_t replica_protocol(const struct replica *replica) {
+uint64_t replica_protocol_version(const struct replica *replica) {
   return replica->protocol;
 }
 
-void replica_raise_protocol(struct replica *replica, uint64_t version) {
+void replica_raise_protocol_version(struct replica *replica, uint64_t version) {
   if (version > replica->protocol) replica->protocol = version;
 }
 

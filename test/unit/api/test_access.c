@@ -347,7 +347,7 @@ static void a_forwarded_request_is_the_same_but_for_the_connection(void **state)
       "Keep-Alive: 5\r\nVia: 1.1 proxy\r\n",
       "{\"x\":1}");
   assert_int_equal(c.action, API_FORWARD);
-  api_forward_request(c.api, &c.view, &c.call, &c.request, &c.answer);
+  api_write_forwarded_request(c.api, &c.view, &c.call, &c.request, &c.answer);
   bytes_append(&c.answer, "", 1);
   assert_string_equal((char *)c.answer.data, "PUT " ITEMS "/%61 HTTP/1.1\r\n"
                                              "Host: 127.0.0.1:8002\r\n"
@@ -372,7 +372,7 @@ static void a_forwarded_answer_comes_back_as_it_was(void **state) {
   struct api_call call = {.keep_alive = true};
   struct slice head = slice_of("ETag: \"17\"\r\ncontent-length: 999\r\nConnection: close\r\n"
                                "Coracle-Node: b\r\nContent-Type: application/json\r\n");
-  api_forward_response(c.api, &call, 201, head, slice_of("{}"), &c.answer);
+  api_relay_leader_response(c.api, &call, 201, head, slice_of("{}"), &c.answer);
   read_answer(&c);
   assert_int_equal(c.status, 201);
   assert_header(&c, "ETag", "\"17\"");
@@ -384,7 +384,7 @@ static void a_forwarded_answer_comes_back_as_it_was(void **state) {
 
   c.answer.n = 0;
   call.keep_alive = false;
-  api_forward_response(c.api, &call, 204, slice_of(""), (struct slice){0}, &c.answer);
+  api_relay_leader_response(c.api, &call, 204, slice_of(""), (struct slice){0}, &c.answer);
   read_answer(&c);
   assert_int_equal(c.status, 204);
   assert_header(&c, "Connection", "close");
@@ -397,11 +397,11 @@ static void a_forward_that_failed_says_whether_it_was_sent(void **state) {
   struct client c;
   struct api_call call = {.keep_alive = true};
   client_open(&c, FOLLOWER, API_FORWARD_WRITES);
-  api_forward_failed(c.api, &c.view, &call, false, &c.answer);
+  api_respond_forward_failed(c.api, &c.view, &call, false, &c.answer);
   read_answer(&c);
   assert_problem(&c, 503, "leader_unreachable");
   c.answer.n = 0;
-  api_forward_failed(c.api, &c.view, &call, true, &c.answer);
+  api_respond_forward_failed(c.api, &c.view, &call, true, &c.answer);
   read_answer(&c);
   assert_problem(&c, 504, "outcome_unknown");
   assert_non_null(strstr(c.body, "\"outcome\":\"unknown\""));

@@ -158,7 +158,7 @@ static void a_poll_waits_for_a_change(void **state) {
   ask_begin(&c, "GET", CHANGES "?wait_ms=300&since=" AT(16), NULL, (struct slice){0});
   while (ask_on(&c)) continue;
   assert_int_equal(c.next, API_SLEEPING);
-  assert_int_equal(api_wakeup_ms(c.api), 1300);
+  assert_int_equal(api_next_watcher_poll_ms(c.api), 1300);
   c.view.now_ms = 1300;
   while (ask_on(&c)) continue;
   ask_end(&c);

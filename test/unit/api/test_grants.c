@@ -16,7 +16,7 @@ static void a_token_is_whole_or_not(void **state) {
   const uint8_t random[TOKEN_RANDOM_BYTES] = {1, 2, 3};
   char text[TOKEN_TEXT_BYTES], other[TOKEN_TEXT_BYTES + 1];
   (void)state;
-  token_format(random, text);
+  token_from_random_bytes(random, text);
   assert_int_equal(strlen(text), TOKEN_TEXT_BYTES - 1);
   assert_true(token_checksum_is_valid(slice_of(text)));
   for (size_t n = 0; n < strlen(text); n++) {
@@ -123,18 +123,18 @@ static void patterns_are_those_of_the_model(void **state) {
     const struct patterns p = choose(&random, &one), q = choose(&random, &other);
     bool covers = true;
     for (size_t i = 0; i < NAMES_N; i++) {
-      assert_int_equal(grant_has_collection(&one, slice_of(names[i])), sees(&p, names[i]));
+      assert_int_equal(grant_allows_collection(&one, slice_of(names[i])), sees(&p, names[i]));
       covers = covers && (!sees(&q, names[i]) || sees(&p, names[i]));
       /* No name that is seen lies between one and the next that is told. */
-      const struct slice next = grant_first_name_from(&one, slice_of(names[i]));
+      const struct slice next = grant_seek_allowed_collection(&one, slice_of(names[i]));
       size_t seen = i;
       while (seen < NAMES_N && !sees(&p, names[seen])) seen++;
       if (seen < NAMES_N) assert_true(next.at != NULL && slice_compare(next, slice_of(names[seen])) <= 0);
       if (next.at != NULL) assert_true(slice_compare(next, slice_of(names[i])) >= 0);
       if (seen == i) assert_true(slice_is(next, names[i]));
     }
-    if (grant_covers(&one, &other)) assert_true(covers);
-    assert_true(grant_covers(&one, &one));
+    if (grant_allows_all_of(&one, &other)) assert_true(covers);
+    assert_true(grant_allows_all_of(&one, &one));
     bytes_close(&one.collections);
     bytes_close(&other.collections);
   }

@@ -45,22 +45,22 @@ static void requests_are_counted_by_route(void **state) {
   (void)state;
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
-  struct api_requests *requests = api_requests_new(c.api);
+  struct api_request_counters *requests = api_request_counters_new(c.api);
   c.view.report.requests = requests;
   for (int i = 0; i < 40; i++) {
     char path[64];
     snprintf(path, sizeof path, "/v1/collections/c%d/%d", i, i);
     ask(&c, "PUT", path, JSON, "{}");
-    api_requests_count(requests, &c.call, c.status, 1500);
+    api_record_response_metrics(requests, &c.call, c.status, 1500);
     snprintf(path, sizeof path, "/nowhere/%d", i);
     ask(&c, "GET", path, NULL, NULL);
-    api_requests_count(requests, &c.call, c.status, 1);
+    api_record_response_metrics(requests, &c.call, c.status, 1);
   }
   ask(&c, "HEAD", "/livez", NULL, NULL);
-  api_requests_count(requests, &c.call, c.status, 1);
+  api_record_response_metrics(requests, &c.call, c.status, 1);
   ask(&c, "PUT", "/v1/collections/c/x", JSON, "{}");
-  api_requests_count(requests, &c.call, 503, 9000000);
-  api_requests_count(requests, &c.call, 299, 1); /* a newer leader's */
+  api_record_response_metrics(requests, &c.call, 503, 9000000);
+  api_record_response_metrics(requests, &c.call, 299, 1); /* a newer leader's */
 
   ask(&c, "GET", "/metrics", NULL, NULL);
   assert_true(has(&c, "\ncoracle_http_requests_total" DOCUMENT_PUT ",status=\"201\"} 40\n"));
@@ -107,10 +107,10 @@ static void rights_are_told(void **state) {
   (void)state;
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
-  struct api_requests *requests = api_requests_new(c.api);
+  struct api_request_counters *requests = api_request_counters_new(c.api);
   c.view.report.requests = requests;
   ask(&c, "GET", "/v1/collections", NULL, NULL);
-  api_requests_count(requests, &c.call, c.status, 1);
+  api_record_response_metrics(requests, &c.call, c.status, 1);
   ask(&c, "GET", "/metrics", NULL, NULL);
   assert_true(has(&c, "\ncoracle_open 1\n") && has(&c, "\ncoracle_requests_without_token_total 0\n"));
   assert_true(has(&c, "{reason=\"token_needed\"} 0\n") && has(&c, "{reason=\"not_allowed\"} 0\n"));
@@ -138,7 +138,7 @@ static void rights_are_told(void **state) {
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
     ask(&c, cases[i].method, cases[i].path, cases[i].headers, NULL);
     assert_int_equal(c.status, cases[i].status);
-    api_requests_count(requests, &c.call, c.status, 1);
+    api_record_response_metrics(requests, &c.call, c.status, 1);
   }
   ask(&c, "GET", "/metrics", WITH("ops"), NULL);
   assert_true(has(&c, "\ncoracle_open 0\n") && has(&c, "\ncoracle_requests_without_token_total 2\n"));

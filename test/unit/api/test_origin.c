@@ -477,12 +477,12 @@ static void a_forwarded_write_is_judged_where_it_came(void **state) {
   assert_problem(&c, 403, "origin_not_allowed");
   ask(&c, "PUT", ITEMS "/a", JSON FROM(ALLOWED), "{}");
   assert_int_equal(c.action, API_FORWARD);
-  api_forward_request(c.api, &c.view, &c.call, &c.request, &forwarded);
+  api_write_forwarded_request(c.api, &c.view, &c.call, &c.request, &forwarded);
   bytes_append(&forwarded, "", 1);
   assert_null(strstr((char *)forwarded.data, "Origin"));
   struct slice head = slice_of("ETag: \"17\"\r\nVary: Origin\r\nAccess-Control-Allow-Origin: *\r\n"
                                "access-control-expose-headers: ETag\r\n");
-  api_forward_response(c.api, &c.call, 200, head, slice_of("{}"), &c.answer);
+  api_relay_leader_response(c.api, &c.call, 200, head, slice_of("{}"), &c.answer);
   read_answer(&c);
   assert_header(&c, "ETag", "\"17\"");
   assert_header(&c, "Access-Control-Allow-Origin", ALLOWED);

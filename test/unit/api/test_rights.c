@@ -261,7 +261,7 @@ static void the_leader_logs_the_address_of_a_followers_client(void **state) {
   ask_begin(&follower, "DELETE", COLLECTIONS "/orders/o", BEARER(APP), (struct slice){0});
   assert_int_equal(follower.action, API_FORWARD);
   assert_int_equal(address_parse("[2001:db8::7]:40000", &follower.call.client), 0);
-  api_forward_request(follower.api, &follower.view, &follower.call, &follower.request, &sent);
+  api_write_forwarded_request(follower.api, &follower.view, &follower.call, &follower.request, &sent);
   api_call_close(&follower.call);
 
   memcpy(bytes_reserve(&sent, 1) - 2, "", 1); /* the client adds the empty line */

@@ -343,7 +343,7 @@ static void ids_print_in_hexadecimal(void **state) {
   (void)state;
   const uint8_t id[CLUSTER_ID_BYTES] = {0x00, 0x0f, 0xf0, 0xff, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 0xab, 0xcd};
   char text[CLUSTER_ID_TEXT_BYTES];
-  assert_ptr_equal(cluster_id_text(id, text), text);
+  assert_ptr_equal(cluster_id_to_hex(id, text), text);
   assert_string_equal(text, "000ff0ff0102030405060708090aabcd");
 }
 
@@ -365,10 +365,10 @@ static void an_id_names_its_founder(void **state) {
   enum { WALL_MS = 1789000000123, PROTOCOL = 7 };
   uint8_t id[CLUSTER_ID_BYTES];
   memset(id, 0xab, sizeof id);
-  cluster_id_set_time(id, WALL_MS);
-  assert_int_equal(cluster_id_protocol(id), 0);
-  cluster_id_set_protocol(id, PROTOCOL);
-  assert_int_equal(cluster_id_protocol(id), PROTOCOL);
+  cluster_id_set_created_ms(id, WALL_MS);
+  assert_int_equal(cluster_id_protocol_version(id), 0);
+  cluster_id_set_protocol_version(id, PROTOCOL);
+  assert_int_equal(cluster_id_protocol_version(id), PROTOCOL);
   assert_int_equal(cluster_id_created_ms(id), WALL_MS);
   for (int i = 10; i < CLUSTER_ID_BYTES; i++) assert_int_equal(id[i], 0xab); /* as random as they were */
 }

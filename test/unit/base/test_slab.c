@@ -95,14 +95,14 @@ static void goes_back(void **state) {
   const uint64_t used = slab_used_bytes();
   if (is_watched()) SKIP("sanitizers switch the allocator off");
   const unsigned long before = resident();
-  const uint64_t free_before = slab_unused_bytes();
+  const uint64_t free_before = slab_resident_free_bytes();
   for (size_t i = 0; i < N; i++) memset(pieces[i] = slab_alloc(SLAB_DOCUMENTS, BYTES), 1, BYTES);
   assert_true(slab_used_bytes() - used == (uint64_t)N * BYTES);
   assert_true(resident() + free_before / 4096 >= before + PAGES); /* what was free is used first */
   for (size_t i = 0; i < N; i++)
     if (i % KEPT_EVERY != 0) slab_free(SLAB_DOCUMENTS, pieces[i], BYTES);
   assert_true(resident() < before + PAGES / 8);
-  assert_true(slab_unused_bytes() < free_before + (uint64_t)N * BYTES / 8);
+  assert_true(slab_resident_free_bytes() < free_before + (uint64_t)N * BYTES / 8);
   for (size_t i = 0; i < N; i += KEPT_EVERY) slab_free(SLAB_DOCUMENTS, pieces[i], BYTES);
   assert_true(slab_used_bytes() == used);
 }
@@ -117,11 +117,11 @@ static void goes_back_a_little_in_each_turn(void **state) {
   const pid_t child = fork();
   if (child == 0) {
     for (size_t i = 0; i < N; i++) pieces[i] = slab_alloc(SLAB_LOG, BYTES);
-    const uint64_t free_before = slab_unused_bytes();
+    const uint64_t free_before = slab_resident_free_bytes();
     slab_release_empty_slabs();
     for (size_t i = 0; i < N; i++) slab_free(SLAB_LOG, pieces[i], BYTES);
     while (slab_release_empty_slabs()) turns++;
-    _exit(slab_unused_bytes() < free_before + (uint64_t)N * BYTES / 8 ? turns : 0);
+    _exit(slab_resident_free_bytes() < free_before + (uint64_t)N * BYTES / 8 ? turns : 0);
   }
   assert_int_equal(waitpid(child, &status, 0), child);
   assert_true(WIFEXITED(status));
@@ -171,7 +171,7 @@ static void free_pieces(void **list, enum slab_pool kind) {
 
 /* The slots have counted as many bytes as the process has grown by, but for the heads of spans. */
 static void check_count(uint64_t counted_before, uint64_t own_before) {
-  const uint64_t counted = slab_used_bytes() + slab_unused_bytes() - counted_before;
+  const uint64_t counted = slab_used_bytes() + slab_resident_free_bytes() - counted_before;
   assert_in_range(read_mappings().own_bytes - own_before + MIB, counted + MIB / 2, counted + 2 * MIB);
 }
 
@@ -181,7 +181,7 @@ static void huge_pages_are_for_many_documents(void **state) {
   (void)state;
   if (is_watched()) SKIP("sanitizers switch the allocator off");
   const struct mappings before = read_mappings();
-  const uint64_t counted = slab_used_bytes() + slab_unused_bytes();
+  const uint64_t counted = slab_used_bytes() + slab_resident_free_bytes();
   void **log = add_pieces(NULL, SLAB_LOG, 20), **documents = add_pieces(NULL, SLAB_DOCUMENTS, 15);
   assert_true(read_mappings().huge_bytes == before.huge_bytes);
   for (int i = 0; i < 8; i++) {
@@ -205,7 +205,7 @@ static void huge_pages_are_for_many_documents(void **state) {
   free_pieces(log, SLAB_LOG);
   /* The unused rest of the last huge page stays, with less than 2 MiB. */
   assert_true(read_mappings().own_bytes < before.own_bytes + 4 * (uint64_t)MIB);
-  assert_true(slab_unused_bytes() < counted + 3 * (uint64_t)MIB);
+  assert_true(slab_resident_free_bytes() < counted + 3 * (uint64_t)MIB);
 }
 
 static void free_huge_pages_are_counted(void **state) {

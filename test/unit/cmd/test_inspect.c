@@ -26,7 +26,7 @@ static char *printed(const struct files *files, const struct inspect_options *op
   char *text, *complaints;
   size_t n;
   FILE *out = open_memstream(&text, &n), *err = open_memstream(&complaints, &n);
-  *status = inspect_files(files, options, false, scene_key, out, err);
+  *status = inspect_data_directory(files, options, false, scene_key, out, err);
   fclose(out);
   fclose(err);
   free(complaints);

@@ -21,7 +21,7 @@
 
 #include "unit.h"
 
-static const struct recovery_identity identity = {
+static const struct recovered_node_identity identity = {
     .id = 0x7777, .cluster = {0xee, 0xff}, .start_min = 1000, .salt_seed = 3};
 
 static const struct recovery_request newest = {.until = UINT64_MAX};
@@ -160,7 +160,7 @@ static void test_looking_tells_all_and_changes_nothing(void **state) {
   assert_int_equal(recovery.last_index, scene.last_index);
   assert_int_equal(recovery.documents, store_documents(scene.store));
   assert_int_equal(recovery.document_bytes, store_bytes(scene.store));
-  assert_int_equal(recovery.keys, store_keys(scene.store));
+  assert_int_equal(recovery.keys, store_idempotency_key_count(scene.store));
   assert_true(recovery.keys > 0);
   assert_int_equal(recovery.revision, store_revision(scene.store));
   assert_int_equal(recovery.configuration.members_n, 3);
@@ -351,7 +351,7 @@ static void test_tokens_stay(void **state) {
       struct disk_fault fault;
       struct bytes text = {0};
       assert_int_equal(recovery_plan(scene.table, &request, scene_key, &recovery, &fault), 0);
-      recovery_text(&options, &recovery, &text);
+      recovery_append_description(&options, &recovery, &text);
       bytes_append(&text, "", 1);
       const char *told = (const char *)text.data;
       assert_non_null(strstr(told, goes_back == 1 ? "\n  tokens     1; requests without a token may manage\n"

@@ -96,7 +96,7 @@ static void that_snapshot_is_tried_again_if_it_had_no_room(void **state) {
 static void poll_from_now(struct world *w, int node, char target[TARGET_BYTES]) {
   char cluster[CLUSTER_ID_TEXT_BYTES];
   snprintf(target, TARGET_BYTES, "/v1/changes?wait_ms=0&since=%s-%d",
-           cluster_id_text(w->processes[node].disk.cluster, cluster), (int)status_of(w, node).commit_index);
+           cluster_id_to_hex(w->processes[node].disk.cluster, cluster), (int)status_of(w, node).commit_index);
 }
 
 /* All documents must be in the answer once. Returns whether they come in the order of the log. */

@@ -60,16 +60,16 @@ static void it_ends_above_where_it_begins(void **state) {
                {2500, STORAGE_MEMORY_SHORT}, {0, STORAGE_MEMORY_OUT},     {1999, STORAGE_MEMORY_OUT},
                {2000, STORAGE_MEMORY_FULL},  {32000, STORAGE_FINE}};
   for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
-    now = memory_condition(now, MAX_BYTES, steps[i].left);
+    now = classify_free_memory(now, MAX_BYTES, steps[i].left);
     assert_int_equal(now, steps[i].is);
   }
 }
 
 static void the_log_gets_less_as_less_is_left(void **state) {
   (void)state;
-  assert_int_equal(memory_log_budget(64000, 64000), 16000);
-  assert_int_equal(memory_log_budget(64000, 8000), 2000);
-  assert_int_equal(memory_log_budget(64000, 0), 1000); /* or there would be nothing but snapshots */
+  assert_int_equal(log_memory_budget_bytes(64000, 64000), 16000);
+  assert_int_equal(log_memory_budget_bytes(64000, 8000), 2000);
+  assert_int_equal(log_memory_budget_bytes(64000, 0), 1000); /* or there would be nothing but snapshots */
 }
 
 /* ---- The leader ---- */

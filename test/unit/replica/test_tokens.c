@@ -61,7 +61,7 @@ static void a_raise_counts_while_it_is_in_the_log(void **state) {
   const struct coracle_raft_effects *effects;
   struct replica *r =
       restarted(2, (struct command){.type = COMMAND_RAISE_PROTOCOL, .protocol = PROTOCOL_RAISE});
-  assert_int_equal(replica_protocol(r), PROTOCOL_RAISE);
+  assert_int_equal(replica_protocol_version(r), PROTOCOL_RAISE);
 
   /* The leader of a later term replaces the raise, and then appends one of its own. */
   for (uint64_t index = TOKEN_INDEX; index <= LAST_INDEX; index++) {
@@ -81,16 +81,16 @@ static void a_raise_counts_while_it_is_in_the_log(void **state) {
     const struct coracle_raft_event event = {
         .type = CORACLE_RAFT_RECEIVE, .now_ms = NOW_MS, .message = &append};
     assert_int_equal(replica_step(r, &event, &effects), 0);
-    assert_int_equal(replica_protocol(r), index == TOKEN_INDEX ? PROTOCOL_FIRST : PROTOCOL_RAISE);
+    assert_int_equal(replica_protocol_version(r), index == TOKEN_INDEX ? PROTOCOL_FIRST : PROTOCOL_RAISE);
     coracle_raft_entry_unref(entry);
   }
   replica_free(r);
 
   r = restarted(2, put_command("c", "a", "{}"));
-  replica_raise_protocol(r, PROTOCOL_RAISE);
-  assert_int_equal(replica_protocol(r), PROTOCOL_RAISE);
+  replica_raise_protocol_version(r, PROTOCOL_RAISE);
+  assert_int_equal(replica_protocol_version(r), PROTOCOL_RAISE);
   replica_refuse(r);
-  assert_int_equal(replica_protocol(r), PROTOCOL_FIRST);
+  assert_int_equal(replica_protocol_version(r), PROTOCOL_FIRST);
   replica_free(r);
 }
 

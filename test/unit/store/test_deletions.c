@@ -11,7 +11,7 @@
 static void assert_deletion(const struct deletions *d, uint64_t number, uint64_t revision,
                             const char *collection, const char *id) {
   struct deletion deletion;
-  assert_true(deletions_at(d, number, &deletion));
+  assert_true(deletions_get(d, number, &deletion));
   assert_int_equal(deletion.revision, revision);
   assert_true(slice_is(deletion.collection, collection));
   assert_true(slice_is(deletion.id, id));
@@ -35,9 +35,9 @@ static void only_what_was_there_is_remembered(void **state) {
   assert_deletion(d, 1, 6, "items", "");
   assert_true(deletions_contain(d, 3, slice_of("items"), slice_of("a")));
   assert_false(deletions_contain(d, 2, slice_of("items"), slice_of("b")));
-  assert_int_equal(deletions_after(d, 0), 0);
-  assert_int_equal(deletions_after(d, 3), 1);
-  assert_int_equal(deletions_after(d, 6), 2);
+  assert_int_equal(deletions_find_first_after(d, 0), 0);
+  assert_int_equal(deletions_find_first_after(d, 3), 1);
+  assert_int_equal(deletions_find_first_after(d, 6), 2);
   assert_int_equal(d->since, 0);
   store_free(store);
 }
@@ -58,15 +58,15 @@ static void the_oldest_are_forgotten(void **state) {
     assert_true(d.end - d.first <= DELETIONS_MAX);
     if (i % 1000 != 0 || i == 0) continue;
     struct deletion first, last;
-    assert_true(deletions_at(&d, d.first, &first) && deletions_at(&d, i, &last));
+    assert_true(deletions_get(&d, d.first, &first) && deletions_get(&d, i, &last));
     assert_memory_equal(last.id.at, number, 8);
     snprintf(number, sizeof number, "%08u", (unsigned)d.first);
     assert_memory_equal(first.id.at, number, 8);
     assert_int_equal(d.since, d.first > 0 ? 1 + (d.first - 1) / 3 : 0);
   }
   assert_true(d.first > N / 2);
-  assert_false(deletions_at(&d, d.first - 1, &(struct deletion){0}));
-  assert_false(deletions_at(&d, d.end, &(struct deletion){0}));
+  assert_false(deletions_get(&d, d.first - 1, &(struct deletion){0}));
+  assert_false(deletions_get(&d, d.end, &(struct deletion){0}));
   deletions_close(&d);
 }
 
@@ -80,8 +80,8 @@ static void an_image_knows_none(void **state) {
   uint8_t encoded[200];
   assert_true(command_size(&batch) <= sizeof encoded);
   command_encode(&batch, encoded);
-  store_rebuild_deletions_from(store, 16);
-  store_rebuild_deletions(store, 17, encoded, command_size(&batch));
+  store_restart_deletion_history(store, 16);
+  store_record_past_deletions(store, 17, encoded, command_size(&batch));
   assert_int_equal(store_deletions(store)->since, 16);
   assert_deletion(store_deletions(store), 0, 17, "items", "a");
   assert_int_equal(store_deletions(store)->end, 1);
@@ -92,7 +92,7 @@ static void recall(struct store *store, uint64_t index, const struct command *co
   uint8_t encoded[200];
   assert_true(command_size(command) <= sizeof encoded);
   command_encode(command, encoded);
-  store_rebuild_deletions(store, index, encoded, command_size(command));
+  store_record_past_deletions(store, index, encoded, command_size(command));
 }
 
 /* Sent again it does nothing, and there is nothing to tell of. Without the key nobody knows. */
@@ -109,7 +109,7 @@ static void what_was_sent_again_deleted_nothing(void **state) {
   assert_int_equal(outcome(store, 4, &drop), STORE_DROPPED);
   assert_non_null(store_get(store, slice_of("items"), slice_of("b")));
   assert_int_equal(store_deletions(store)->end, 1);
-  store_rebuild_deletions_from(store, 0);
+  store_restart_deletion_history(store, 0);
   recall(store, 2, &drop);
   recall(store, 4, &drop);
   assert_int_equal(store_deletions(store)->end, 1);

@@ -23,7 +23,7 @@ static enum store_outcome undeclare(struct store *store, const char *collection,
 }
 
 static void build_all(struct store *store) {
-  while (!store_is_built(store)) store_build(store, 3);
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, 3);
 }
 
 /* ---- Declarations ---- */
@@ -114,7 +114,7 @@ static bool find_index(const struct store_view *view, const char *name, struct f
 static void append_entries(const struct store_view *view, const struct field_tree *tree,
                            struct bytes *lines) {
   struct field_cursor cursor = {.tree = tree};
-  for (uint64_t rank = 0; rank < field_tree_entries(tree); rank++) {
+  for (uint64_t rank = 0; rank < field_tree_entry_count(tree); rank++) {
     const struct store_record *document = field_cursor_document(&cursor, rank);
     struct field_key key;
     field_cursor_key(&cursor, rank, &key);
@@ -130,7 +130,7 @@ static struct bytes entries_of(const struct store_view *view, const char *name) 
   struct bytes lines = {0};
   struct field_index index = {0};
   if (!find_index(view, name, &index)) return lines;
-  assert_int_equal(field_tree_entries(index.values), store_view_count(view, slice_of("items")));
+  assert_int_equal(field_tree_entry_count(index.values), store_view_count(view, slice_of("items")));
   append_entries(view, index.values, &lines);
   append_entries(view, index.elements, &lines);
   return lines;
@@ -168,7 +168,7 @@ static void change(struct store *store, struct random *r) {
   if (what >= 15 && what < 200) outcome(store, index, &removal);
   if (what >= 200) put(store, index, what < 250 ? "others" : "items", id, body);
   while (!store_go_on(store, 5)) continue;
-  if (random_below(r, 2) == 0) store_build(store, 1 + random_below(r, 5));
+  if (random_below(r, 2) == 0) store_build_indexes_step(store, 1 + random_below(r, 5));
 }
 
 static void they_are_as_if_built_anew(void **state) {
@@ -262,7 +262,7 @@ static struct store_view *view_of(const char *name, const char *const *bodies, s
 static void assert_ids(const struct field_tree *tree, const char *ids) {
   struct field_cursor cursor = {.tree = tree};
   char found[32] = {0};
-  assert_int_equal(field_tree_entries(tree), strlen(ids));
+  assert_int_equal(field_tree_entry_count(tree), strlen(ids));
   for (size_t i = 0; ids[i] != 0; i++) found[i] = store_record_id(field_cursor_document(&cursor, i)).at[0];
   assert_string_equal(found, ids);
 }
@@ -288,13 +288,13 @@ static void a_compound_orders_field_after_field(void **state) {
   value_key_of(&wanted, slice_of("\"a\""));
   field_key_clear(&key);
   field_key_append(&key, &wanted);
-  assert_int_equal(field_tree_begin(index.values, field_key_slice(&key)), 5);
-  assert_int_equal(field_tree_end(index.values, field_key_slice(&key)), 8);
+  assert_int_equal(field_tree_prefix_begin(index.values, field_key_slice(&key)), 5);
+  assert_int_equal(field_tree_prefix_end(index.values, field_key_slice(&key)), 8);
 
   field_cursor_key(&(struct field_cursor){.tree = index.values}, 8, &key);
   struct slice rest = field_key_slice(&key);
   value_key_of(&wanted, slice_of("\"a\\u0000\""));
-  assert_true(key.is_exact && field_key_next(&rest, &part));
+  assert_true(key.is_exact && field_key_take_part(&rest, &part));
   assert_true(slice_equal(value_key_slice(&part), value_key_slice(&wanted)));
   assert_int_equal(field_key_prefix_bytes(field_key_slice(&key), 1), key.n - rest.n);
   store_view_free(view);
@@ -320,7 +320,7 @@ static void a_key_ends_behind_an_inexact_part(void **state) {
   assert_ids(index.values, "ab");
   field_cursor_key(&(struct field_cursor){.tree = index.values}, 0, &key);
   assert_false(key.is_exact);
-  assert_int_equal(field_tree_end(index.values, field_key_slice(&key)), 2);
+  assert_int_equal(field_tree_prefix_end(index.values, field_key_slice(&key)), 2);
   store_view_free(view);
   bytes_close(&a);
   bytes_close(&b);
@@ -340,8 +340,8 @@ static void an_array_has_an_entry_for_each_different_element(void **state) {
   struct store_view *view = view_of("x,n", bodies, sizeof bodies / sizeof *bodies, &index);
   assert_ids(index.values, "cbadef");
   assert_ids(index.elements, "fbaaeea");
-  assert_int_equal(field_tree_unknown(index.values), 0);
-  assert_int_equal(field_tree_unknown(index.elements), 1);
+  assert_int_equal(field_tree_unknown_key_count(index.values), 0);
+  assert_int_equal(field_tree_unknown_key_count(index.elements), 1);
   store_view_free(view);
   bytes_close(&most);
   bytes_close(&more);
@@ -362,7 +362,7 @@ static void a_field_behind_a_long_text_is_known(void **state) {
   struct field_index index = {0};
   struct store_view *view = view_of("n", bodies, N, &index);
   assert_ids(index.values, "defbac");
-  assert_int_equal(field_tree_unknown(index.values), 3);
+  assert_int_equal(field_tree_unknown_key_count(index.values), 3);
   assert_ids(index.elements, "def");
   store_view_free(view);
   for (size_t i = 0; i < N; i++) bytes_close(&texts[i]);
@@ -417,7 +417,7 @@ static void assert_index(const struct store *store, bool is_ready, uint64_t docu
 }
 
 static void limit_and_build(struct store *store, uint64_t bytes) {
-  store_limit_indexes(store, (struct index_budget){.bytes = bytes});
+  store_set_index_memory_budget(store, (struct index_budget){.bytes = bytes});
   build_all(store);
 }
 
@@ -425,11 +425,12 @@ static void a_build_waits_for_memory(void **state) {
   (void)state;
   struct store *store = store_of_many();
   uint64_t bytes;
-  store_limit_indexes(store, (struct index_budget){.bytes = MANY_BYTES});
-  assert_true(store_index_fits(store, slice_of("items"), slice_of("a"), &bytes));
+  store_set_index_memory_budget(store, (struct index_budget){.bytes = MANY_BYTES});
+  assert_true(store_index_fits_in_memory(store, slice_of("items"), slice_of("a"), &bytes));
   assert_in_range(bytes, 50 * MANY, 60 * MANY);
   declare(store, "items", "a");
-  assert_false(store_index_fits(store, slice_of("items"), slice_of("b"), &bytes)); /* beside the first */
+  assert_false(
+      store_index_fits_in_memory(store, slice_of("items"), slice_of("b"), &bytes)); /* beside the first */
   limit_and_build(store, MANY_BYTES / 2);
   assert_index(store, false, 0);
   limit_and_build(store, MANY_BYTES);
@@ -443,8 +444,8 @@ static void a_build_that_runs_short_frees_itself(void **state) {
   (void)state;
   struct store *store = store_of_many();
   declare(store, "items", "a");
-  store_limit_indexes(store, (struct index_budget){.bytes = MANY_BYTES});
-  store_build(store, MANY / 2);
+  store_set_index_memory_budget(store, (struct index_budget){.bytes = MANY_BYTES});
+  store_build_indexes_step(store, MANY / 2);
   limit_and_build(store, 100);
   assert_index(store, false, 0);
   put(store, MANY + 2, "items", "1", "{}");
@@ -460,7 +461,7 @@ static void an_index_does_not_grow_into_the_last_memory(void **state) {
   struct store *store = store_of_many();
   declare(store, "items", "a");
   build_all(store);
-  store_limit_indexes(store, (struct index_budget){.is_used_up = true});
+  store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
   put(store, MANY + 2, "items", "1", "{}");
   assert_index(store, true, MANY);
   put(store, MANY + 3, "items", "new", "{}");

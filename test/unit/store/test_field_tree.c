@@ -62,8 +62,8 @@ static void check(const struct fixture *f, const struct model *m) {
   uint64_t rank = 0;
   for (size_t k = 0; k < KEYS; k++) {
     const struct slice key = field_key_slice(&f->keys[k]), first = {key.at, field_key_prefix_bytes(key, 1)};
-    assert_int_equal(field_tree_begin(&m->tree, key), rank);
-    if (k % 6 == 0) assert_int_equal(field_tree_begin(&m->tree, first), rank);
+    assert_int_equal(field_tree_prefix_begin(&m->tree, key), rank);
+    if (k % 6 == 0) assert_int_equal(field_tree_prefix_begin(&m->tree, first), rank);
     for (size_t id = 0; id < f->ids_n; id++) {
       if (m->slots[k * IDS + id] != NULL) {
         struct field_key found;
@@ -73,10 +73,10 @@ static void check(const struct fixture *f, const struct model *m) {
       }
       assert_int_equal(field_tree_rank(&m->tree, key, store_record_id(f->records[id][0])), rank);
     }
-    assert_int_equal(field_tree_end(&m->tree, key), rank);
-    if (k % 6 == 5) assert_int_equal(field_tree_end(&m->tree, first), rank);
+    assert_int_equal(field_tree_prefix_end(&m->tree, key), rank);
+    if (k % 6 == 5) assert_int_equal(field_tree_prefix_end(&m->tree, first), rank);
   }
-  assert_int_equal(field_tree_entries(&m->tree), rank);
+  assert_int_equal(field_tree_entry_count(&m->tree), rank);
   for (size_t slot = SLOTS; slot-- > 0;)
     if (m->slots[slot] != NULL) assert_ptr_equal(field_cursor_document(&cursor, --rank), m->slots[slot]);
 }

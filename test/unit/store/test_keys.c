@@ -40,27 +40,27 @@ static void the_second_time_is_told_of_the_first(void **state) {
   struct store *store = store_new(test_hash_key);
   const struct command_once once = once_of(1, 1);
   const struct command command = with(put_command("c", "d", "1"), &once);
-  assert_int_equal(store_keys(store), 0);
+  assert_int_equal(store_idempotency_key_count(store), 0);
 
   struct store_result result = apply(store, 5, &command);
   assert_int_equal(result.outcome, STORE_CREATED);
   assert_true(result.revision == 5 && !result.replayed && result.record->revision == 5);
   store_result_close(&result);
-  assert_int_equal(store_keys(store), 1);
+  assert_int_equal(store_idempotency_key_count(store), 1);
 
   put(store, 6, "c", "d", "2");
   assert_replayed(store, 7, &command, STORE_CREATED, 5);
   assert_replayed(store, 8, &command, STORE_CREATED, 5);
   assert_true(slice_is(store_record_body(store_get(store, slice_of("c"), slice_of("d"))), "2"));
-  assert_int_equal(store_keys(store), 1);
+  assert_int_equal(store_idempotency_key_count(store), 1);
 
   struct store_key found;
-  assert_true(store_find_key(store, once.key, &found));
+  assert_true(store_find_idempotency_key(store, once.key, &found));
   assert_memory_equal(&found.once, &once, sizeof once);
   assert_true(found.revision == 5);
   assert_int_equal(found.outcome, STORE_CREATED);
   const struct command_once other = once_of(2, 1);
-  assert_false(store_find_key(store, other.key, &found));
+  assert_false(store_find_idempotency_key(store, other.key, &found));
   store_free(store);
 }
 
@@ -156,7 +156,7 @@ static void every_decision_is_remembered(void **state) {
     const struct command command = with(rows[i].command, &once[i]);
     assert_replayed(store, 100 + i, &command, rows[i].outcome, 1 + i);
   }
-  assert_int_equal(store_keys(store), ROWS);
+  assert_int_equal(store_idempotency_key_count(store), ROWS);
   store_free(store);
 }
 
@@ -196,7 +196,7 @@ static void a_base_that_moved_is_not_remembered(void **state) {
                                       .operations_n = 1,
                                       .once = &once};
   assert_int_equal(outcome(store, 3, &transaction), STORE_BASE_MOVED);
-  assert_int_equal(store_keys(store), 0);
+  assert_int_equal(store_idempotency_key_count(store), 0);
   command.revision = 1;
   assert_int_equal(outcome(store, 4, &command), STORE_REPLACED);
   assert_replayed(store, 5, &command, STORE_REPLACED, 4);
@@ -217,7 +217,7 @@ static void remember(struct store *store, uint64_t from, uint64_t to) {
 static bool is_known(const struct store *store, uint64_t n) {
   const struct command_once once = once_of(n, n);
   struct store_key key;
-  if (!store_find_key(store, once.key, &key)) return false;
+  if (!store_find_idempotency_key(store, once.key, &key)) return false;
   assert_true(key.revision == n + 1);
   return true;
 }
@@ -238,7 +238,7 @@ static void the_newest_million(void **state) {
   const size_t per_key = (allocated_bytes() - before) / STORE_KEYS_MAX;
   print_message("%zu bytes a key\n", per_key);
   assert_true(per_key <= 80);
-  assert_int_equal(store_keys(store), STORE_KEYS_MAX);
+  assert_int_equal(store_idempotency_key_count(store), STORE_KEYS_MAX);
   assert_true(is_known(store, 0));
 
   uint64_t n = STORE_KEYS_MAX;
@@ -251,13 +251,13 @@ static void the_newest_million(void **state) {
 
   remember(store, n, n + 1);
   n++;
-  assert_int_equal(store_keys(store), STORE_KEYS_MAX);
+  assert_int_equal(store_idempotency_key_count(store), STORE_KEYS_MAX);
   assert_false(is_known(store, 0));
   assert_true(is_known(store, 1) && is_known(store, n - 1));
 
   remember(store, n, n + 100000); /* their numbers begin anew in between */
   n += 100000;
-  assert_int_equal(store_keys(store), STORE_KEYS_MAX);
+  assert_int_equal(store_idempotency_key_count(store), STORE_KEYS_MAX);
   assert_false(is_known(store, n - STORE_KEYS_MAX - 2)); /* one number was the replay's */
   assert_true(is_known(store, n - STORE_KEYS_MAX) && is_known(store, n - 1));
   struct bytes same = encode_view(view);
@@ -345,7 +345,7 @@ static bool is_taken(const struct forged *keys, size_t n) {
   bytes_append(&image, records.data, records.n);
   struct store *store = decode_whole(&image);
   const bool taken = store != NULL;
-  if (taken) assert_int_equal(store_keys(store), n);
+  if (taken) assert_int_equal(store_idempotency_key_count(store), n);
   store_free(store);
   bytes_close(&records);
   bytes_close(&image);

@@ -209,13 +209,13 @@ static void compare_keys(const struct world *w) {
     const struct command_once once = once_of(i, 0);
     struct store_key key;
     const bool known = w->keys[i].revision != 0;
-    assert_int_equal(store_find_key(w->store, once.key, &key), known);
+    assert_int_equal(store_find_idempotency_key(w->store, once.key, &key), known);
     if (!known) continue;
     n++;
     assert_true(key.revision == w->keys[i].revision && key.outcome == w->keys[i].outcome);
     assert_memory_equal(&key.once, &w->keys[i].once, sizeof key.once);
   }
-  assert_true(store_keys(w->store) == n);
+  assert_true(store_idempotency_key_count(w->store) == n);
 }
 
 static void compare_result(const struct world *w, const struct command *c, const struct store_result *result,

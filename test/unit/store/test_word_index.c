@@ -104,10 +104,10 @@ static void views_find_all_matches_while_writes_go_on(void **state) {
         write_document(store, below(&seed, DOCUMENTS), NULL);
       else
         write_random_document(store, &seed, below(&seed, DOCUMENTS));
-      if (round == 1) store_build(store, 1);
+      if (round == 1) store_build_indexes_step(store, 1);
     }
     if (round == 0) continue;
-    while (!store_is_built(store)) store_build(store, 100);
+    while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
     if (view != NULL) check_searches(view);
     while (view != NULL && !store_view_free_some(view, 1)) continue;
     view = store_view_take_documents(store);
@@ -132,8 +132,8 @@ static void a_rare_word_has_few_candidates_in_little_memory(void **state) {
     write_document(store, i, body);
   }
   uint64_t estimate;
-  assert_true(store_index_fits(store, slice_of("c"), slice_of("*"), &estimate));
-  while (!store_is_built(store)) store_build(store, 100);
+  assert_true(store_index_fits_in_memory(store, slice_of("c"), slice_of("*"), &estimate));
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
   assert_true(memory_of(store) < store_bytes(store) / 2);
   assert_true(memory_of(store) < estimate + estimate / 20);
   struct store_view *view = store_view_take_documents(store);

@@ -75,8 +75,8 @@ static bool read_on(struct mirror *m, const struct replica *replica, size_t budg
 
 /* Once it has slept, it is known which entries concern it. */
 static void rest(struct mirror *m, struct watchers *watchers, const struct replica *replica) {
-  watchers_add(watchers, &m->watcher, m->tail.collections, replica_applied(replica), UINT64_MAX);
-  watchers_remove(watchers, &m->watcher);
+  watchers_await_change(watchers, &m->watcher, m->tail.collections, replica_applied(replica), UINT64_MAX);
+  watchers_cancel_wait(watchers, &m->watcher);
   m->tail.watchers = watchers;
   m->tail.watcher = &m->watcher;
 }

@@ -27,16 +27,17 @@ static void close_scene(struct scene *s) {
 
 static void add(struct scene *s, struct watcher *watcher, const char *collection, uint64_t until_ms) {
   const struct slice name = collection != NULL ? slice_of(collection) : (struct slice){0};
-  watchers_add(s->watchers, watcher, name, replica_applied(s->replica), until_ms);
+  watchers_await_change(s->watchers, watcher, name, replica_applied(s->replica), until_ms);
 }
 
 static void leave(struct scene *s, struct watcher *watcher) {
-  if (watcher_is_queued(watcher)) watchers_remove(s->watchers, watcher);
+  if (watcher_is_queued(watcher)) watchers_cancel_wait(s->watchers, watcher);
   watchers_unregister(s->watchers, watcher);
 }
 
 static void look(struct scene *s, uint64_t now_ms) {
-  if (watchers_are_due(s->watchers, s->replica, now_ms)) watchers_poll(s->watchers, s->replica, true, now_ms);
+  if (watchers_need_poll(s->watchers, s->replica, now_ms))
+    watchers_poll(s->watchers, s->replica, true, now_ms);
 }
 
 static void only_those_whom_it_concerns(void **state) {
@@ -160,7 +161,7 @@ static void each_has_a_time(void **state) {
     all[i] = (struct watcher){0};
     add(&s, &all[i], "a", 1 + i * 7919 % MANY); /* each from 1 to MANY once */
   }
-  for (uint64_t i = 0; i < MANY; i += 2) watchers_remove(s.watchers, &all[i]);
+  for (uint64_t i = 0; i < MANY; i += 2) watchers_cancel_wait(s.watchers, &all[i]);
   for (uint64_t now_ms = 1; now_ms <= MANY; now_ms++) {
     while (watchers_wakeup_ms(s.watchers) < now_ms) fail_msg("one is late");
     look(&s, now_ms);
@@ -171,7 +172,7 @@ static void each_has_a_time(void **state) {
     assert_null(watchers_next_woken(s.watchers));
   }
   assert_true(watchers_wakeup_ms(s.watchers) == UINT64_MAX);
-  assert_false(watchers_are_due(s.watchers, s.replica, LATER_MS));
+  assert_false(watchers_need_poll(s.watchers, s.replica, LATER_MS));
   for (int i = 0; i < MANY; i++) leave(&s, &all[i]);
   close_scene(&s);
 }
