@@ -88,8 +88,7 @@ static void print(struct slice text, FILE *out) {
   }
 }
 
-static void print_members(const struct inspection *inspection,
-                          const struct coracle_raft_configuration *configuration, FILE *out) {
+static void print_members(const struct coracle_raft_configuration *configuration, FILE *out) {
   struct bytes name = {0};
   for (uint32_t i = 0; i < configuration->members_n; i++) {
     const struct coracle_raft_member *member = &configuration->members[i];
@@ -154,8 +153,7 @@ static void print_segment(const struct scanned_segment *segment, FILE *out) {
     fputs("; clean\n", out);
 }
 
-static void print_snapshot(const struct inspection *inspection, const struct scanned_snapshot *at,
-                           FILE *out) {
+static void print_snapshot(const struct scanned_snapshot *at, FILE *out) {
   fprintf(out, "  %s  %" PRIu64 " bytes", at->name, at->file_bytes);
   if (at->header_good)
     fprintf(out, ", index %" PRIu64 ", term %" PRIu64 ", %" PRIu64 " bytes of data, tag %016" PRIx64,
@@ -176,7 +174,7 @@ static void print_snapshot(const struct inspection *inspection, const struct sca
   if (at->expiring > 0) fprintf(out, "    %" PRIu64 " of the documents expire\n", at->expiring);
   if (!at->header_good) return;
   fprintf(out, "    members as of entry %" PRIu64 ":", at->snapshot.configuration_index);
-  print_members(inspection, &at->snapshot.configuration, out);
+  print_members(&at->snapshot.configuration, out);
   if (at->snapshot.configuration.members_n == 0)
     fputs(" the list of members is lost; the node will get it from the other nodes when it starts", out);
   fputs("\n", out);
@@ -192,7 +190,7 @@ static void inspect_text(const struct inspection *inspection, FILE *out) {
   fputs(report->segments_n > 0 ? "\nlog\n" : "\nlog: none yet\n", out);
   for (size_t i = 0; i < report->segments_n; i++) print_segment(&report->segments[i], out);
   fputs(report->snapshots_n > 0 ? "\nsnapshots\n" : "\nsnapshots: none yet\n", out);
-  for (size_t i = 0; i < report->snapshots_n; i++) print_snapshot(inspection, &report->snapshots[i], out);
+  for (size_t i = 0; i < report->snapshots_n; i++) print_snapshot(&report->snapshots[i], out);
   if (report->others_n > 0) fputs("\nother files\n", out);
   for (size_t i = 0; i < report->others_n; i++) {
     fputs("  ", out);
@@ -271,7 +269,7 @@ static void print_command(const struct log_record *record, FILE *out) {
   for (size_t i = 0; i < sizeof once.key; i++) fprintf(out, "%02x", once.key[i]);
 }
 
-static void print_record(const struct inspection *inspection, const struct log_record *record, FILE *out) {
+static void print_record(const struct log_record *record, FILE *out) {
   struct coracle_raft_configuration configuration;
   if (record->type == LOG_TRUNCATE) {
     fprintf(out, "%" PRIu64 "  and all later entries: truncated\n", record->index);
@@ -290,7 +288,7 @@ static void print_record(const struct inspection *inspection, const struct log_r
   case CORACLE_RAFT_CONFIGURATION:
     fputs("configuration", out);
     if (coracle_raft_configuration_decode(record->data.at, record->data.n, &configuration) == 0)
-      print_members(inspection, &configuration, out);
+      print_members(&configuration, out);
     else
       fprintf(out, " of %zu bytes, unknown to this version", record->data.n);
     break;
@@ -387,8 +385,7 @@ static json_t *segment_object(const struct scanned_segment *segment) {
   return object;
 }
 
-static json_t *members(const struct inspection *inspection,
-                       const struct coracle_raft_configuration *configuration) {
+static json_t *members(const struct coracle_raft_configuration *configuration) {
   json_t *array = json_array();
   for (uint32_t i = 0; i < configuration->members_n; i++) {
     const struct coracle_raft_member *member = &configuration->members[i];
@@ -403,7 +400,7 @@ static json_t *members(const struct inspection *inspection,
   return array;
 }
 
-static json_t *snapshot_object(const struct inspection *inspection, const struct scanned_snapshot *at) {
+static json_t *snapshot_object(const struct scanned_snapshot *at) {
   const bool has_header = at->header_good, has_image = at->image_good;
   const bool has_members = has_header && at->snapshot.configuration.members_n > 0;
   json_t *object = json_object();
@@ -424,7 +421,7 @@ static json_t *snapshot_object(const struct inspection *inspection, const struct
       has_image ? json_sprintf("%016" PRIx64 "%016" PRIx64, at->state_hash.high, at->state_hash.low)
                 : json_null());
   set(object, "configuration_index", number_or_null(has_header, at->snapshot.configuration_index));
-  set(object, "members", has_members ? members(inspection, &at->snapshot.configuration) : json_null());
+  set(object, "members", has_members ? members(&at->snapshot.configuration) : json_null());
   set(object, "left_over", json_boolean(at->left_over));
   set(object, "damaged", json_boolean(at->damaged));
   return object;
@@ -475,8 +472,7 @@ static void inspect_json(const struct inspection *inspection, FILE *out) {
     append(metas, about);
   }
   for (size_t i = 0; i < report->segments_n; i++) append(segments, segment_object(&report->segments[i]));
-  for (size_t i = 0; i < report->snapshots_n; i++)
-    append(snapshots, snapshot_object(inspection, &report->snapshots[i]));
+  for (size_t i = 0; i < report->snapshots_n; i++) append(snapshots, snapshot_object(&report->snapshots[i]));
   for (size_t i = 0; i < report->others_n; i++) {
     json_t *other = json_object();
     set(other, "file", string(report->others[i].name));
@@ -545,7 +541,7 @@ static void set_command(json_t *object, const struct log_record *record) {
   }
 }
 
-static void dump_record(const struct inspection *inspection, const struct log_record *record, FILE *out) {
+static void dump_record(const struct log_record *record, FILE *out) {
   struct coracle_raft_configuration configuration;
   json_t *object = json_object();
   set(object, "index", number(record->index));
@@ -562,7 +558,7 @@ static void dump_record(const struct inspection *inspection, const struct log_re
   } else if (record->entry_type == CORACLE_RAFT_CONFIGURATION) {
     set(object, "type", string("configuration"));
     if (coracle_raft_configuration_decode(record->data.at, record->data.n, &configuration) == 0)
-      set(object, "members", members(inspection, &configuration));
+      set(object, "members", members(&configuration));
     else
       set(object, "unknown_bytes", number(record->data.n));
   } else {
@@ -585,9 +581,9 @@ static int visit_record(void *argument, const struct log_record *record, uint64_
   (void)offset;
   if (record->index < options->from || record->index > options->to) return 0;
   if (options->json)
-    dump_record(log_printer->inspection, record, log_printer->out);
+    dump_record(record, log_printer->out);
   else
-    print_record(log_printer->inspection, record, log_printer->out);
+    print_record(record, log_printer->out);
   return 0;
 }
 

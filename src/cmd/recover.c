@@ -69,9 +69,9 @@ static void free_loaded_data(struct loaded_data *loaded_data) {
 
 /* Builds the documents at the requested revision. Then replays the rest of the log, to find the changes that
  * the recovery will undo. */
-static int replay_log_for_recovery(const struct disk_found *found, const struct recovery_request *request,
-                                   const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
-                                   struct loaded_data *loaded_data, struct disk_fault *fault) {
+static int replay_log_for_recovery(const struct disk_found *found, const uint8_t key[STORE_HASH_KEY_BYTES],
+                                   struct recovery *recovery, struct loaded_data *loaded_data,
+                                   struct disk_fault *fault) {
   int error = state_build(found, recovery->until, key, &loaded_data->store, fault);
   if (error != 0) return error;
   loaded_data->view = store_view_take(loaded_data->store);
@@ -117,7 +117,7 @@ static int try_load_data(const struct files *files, const struct recovery_reques
       break;
   }
   error = check_recoverable(&found, request, &recovery->configuration, fault);
-  if (error == 0) error = replay_log_for_recovery(&found, request, key, recovery, loaded_data, fault);
+  if (error == 0) error = replay_log_for_recovery(&found, key, recovery, loaded_data, fault);
   disk_found_close(&found);
   if (error != 0) free_loaded_data(loaded_data);
   return error;
