@@ -472,7 +472,7 @@ static void note_versions(const struct survey *survey, struct health *health) {
     nodes[n++] = node;
   }
   if (differ)
-    bytes_printf(&health->notes, "versions differ: %s; upgrade the older ones\n", bytes_text(&text));
+    bytes_printf(&health->notes, "versions differ: %s; upgrade the older nodes\n", bytes_text(&text));
   bytes_close(&text);
 }
 

@@ -225,8 +225,8 @@ static void explain_choice(const struct search *search, const struct folder *tak
     home->is_warning = wish->keeps_data && tell_unused(search, NULL, &unused);
     if (home->is_warning)
       bytes_printf(&home->told,
-                   " is new; these existing data directories next to it are not used: %s. To use one, pass "
-                   "--data-dir",
+                   " is new; these existing data directories next to it are not used: %s. To use one of "
+                   "them, pass --data-dir",
                    bytes_text(&unused));
     bytes_close(&unused);
     return;
@@ -277,8 +277,8 @@ static int open_chosen(struct search *search, struct home *home, char *why, size
     struct bytes unused = {0};
     (void)!tell_unused(search, NULL, &unused);
     snprintf(why, why_bytes,
-             "%s holds data directories of several clusters, and %s is not one of them: pass --data-dir with "
-             "one of %s, or pass --name to start without data",
+             "%s holds data directories of several clusters, and none is named %s. To use existing data, "
+             "pass --data-dir with one of %s. To start a new, empty node, pass --name",
              search->place, wish.name, bytes_text(&unused));
     bytes_close(&unused);
     return CORACLE_ENOTFOUND;
