@@ -46,7 +46,7 @@ def test_all_have_lost_their_members(make_cluster):
     assert follower.stop() == 0
     lose_members(follower)
     follower.start()
-    follower.wait_logged("has lost the list of members, .*\\. The list of members is requested")
+    follower.wait_logged("has lost the list of members .*\\. The list of members is requested")
     cluster.wait_formed()
     assert wait_same(cluster.nodes) == kept
 

@@ -77,6 +77,11 @@ CONSTANTS = {
     "Bytes of a string that count in a sort": ("ORDER_STRING_BYTES_MAX", 1),
     "Words of a search": ("QUERY_WORDS_MAX", 1),
     "Bytes at the start of a document in which an index finds a field": ("LOOKED_AT_BYTES", 1),
+    "Fields of an index": ("INDEX_FIELDS_MAX", 1),
+    "Elements of an array that an index holds": ("INDEX_ELEMENTS_MAX", 1),
+    "Bytes of a value that an index tells apart": ("VALUE_KEY_BYTES_MAX", 1, 2),  # a key adds two bytes to its value
+    "Values that a list looks up in one index": ("KEY_RANGES_MAX", 2),  # a value may be a string or a number
+    "Bytes of a document in the index of words": ("WORD_DOCUMENT_BYTES_MAX", 1),
     "Indexes of a collection": ("STORE_INDEXES_OF_ONE_MAX", 1),
     "Bytes of a transaction's documents, after its patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
     "Idempotency keys remembered": ("STORE_KEYS_MAX", 1),
@@ -106,8 +111,8 @@ def number_of(text):
 
 
 def constant(name):
-    (value,) = {match[1] for source in SOURCES if (match := re.search(rf"\b{name} = \{{?([\d *]+)", source))}
-    return eval(value)  # a product of numbers
+    (value,) = {match[1] for source in SOURCES if (match := re.search(rf"\b{name} = \{{?([\d *-]+)", source))}
+    return eval(value)  # arithmetic with numbers only
 
 
 def help_of(option):
@@ -125,8 +130,8 @@ def test_limit(shared_trio, what, limit, beyond):
         known = "three quarters of the memory" in text if limit.startswith("3/4") else number_of(limit) in numbers
         assert known and (option[2] is None or number_of(option[2]) in numbers), text
     if what in CONSTANTS:
-        name, unit = CONSTANTS[what]
-        known = constant(name) == number_of(limit) * unit
+        name, unit, *added = CONSTANTS[what]
+        known = constant(name) == number_of(limit) * unit + sum(added)
         assert known, (name, constant(name))
     if what in TRIED:
         status, code = re.match(r"(\d+) `(\w+)`", beyond).groups()
