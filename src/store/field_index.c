@@ -273,9 +273,13 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
       discard_index_for_memory(m, &indexes[i]);
       continue;
     }
+    const uint64_t bytes_before = contents_bytes(&indexes[i].contents);
     m->work += contents_update_document(&indexes[i].contents, fields[i], &before, &after);
     if (old == NULL) indexes[i].documents++;
     if (record == NULL) indexes[i].documents--;
+    /* A replacement can add entries too, for the elements of an array. */
+    if (record != NULL && m->budget.is_used_up && contents_bytes(&indexes[i].contents) > bytes_before)
+      discard_index_for_memory(m, &indexes[i]);
   }
 }
 
@@ -355,9 +359,24 @@ size_t store_take_index_work_count(struct store *store) {
 
 /* ---- Memory ---- */
 
+/* A leader that is low on memory rejects writes, so no write would make it give up an index. Memory is often
+ * low only until the next snapshot, so indexes stay unless they are larger than the documents. */
+static void discard_oversized_index(struct store *store) {
+  enum { NEGLIGIBLE_BYTES = 1024 * 1024 };
+  struct declared_indexes *m = &store->indexes;
+  struct declared_index *largest = m->all;
+  uint64_t total_bytes = 0;
+  for (size_t i = 0; i < m->n; i++) {
+    total_bytes += contents_bytes(&m->all[i].contents);
+    if (contents_bytes(&m->all[i].contents) > contents_bytes(&largest->contents)) largest = &m->all[i];
+  }
+  if (total_bytes > store_bytes(store) + NEGLIGIBLE_BYTES) discard_index_for_memory(m, largest);
+}
+
 void store_set_index_memory_budget(struct store *store, struct index_budget budget) {
   struct declared_indexes *m = &store->indexes;
   m->budget = budget;
+  if (budget.bytes == 0 && m->removed_n == 0) discard_oversized_index(store);
   for (size_t i = 0; i < m->n; i++)
     if (m->all[i].lacks_memory)
       m->all[i].lacks_memory = estimate_unbuilt_bytes(&m->all[i], &store->index) > budget.bytes;

@@ -140,7 +140,7 @@ def test_what_is_no_good_changes_nothing(make_cluster, authority, context):
         assert ask(connect(node, context), "GET", "/livez")[0] == 200
     os.chmod(key, 0o644)
     renew(*good)
-    node.wait_logged("the old one stays in use: .* mode 644, so others may have read it: 'chmod 640' it")
+    node.wait_logged("the old one stays in use: .* mode 644, so others may have read it: .* 'chmod 640'")
     os.chmod(key, 0o600)
     renew(*good)
     node.wait_logged("certificate .* is unchanged")

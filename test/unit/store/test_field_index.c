@@ -462,13 +462,51 @@ static void an_index_does_not_grow_into_the_last_memory(void **state) {
   declare(store, "items", "a");
   build_all(store);
   store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
-  put(store, MANY + 2, "items", "1", "{}");
+  put(store, MANY + 2, "items", "1", "{\"a\":\"a text of some thirty characters\",\"b\":1}");
   assert_index(store, true, MANY);
   put(store, MANY + 3, "items", "new", "{}");
   assert_index(store, false, 0);
   const struct command drop = drop_command("items");
   outcome(store, MANY + 4, &drop);
   assert_index(store, true, 0);
+  store_free(store);
+}
+
+/* Replaces the documents by small ones whose arrays have many different elements. */
+static void put_arrays(struct store *store, uint64_t *revision, int documents) {
+  for (int i = 0; i < documents; i++) {
+    char id[16];
+    struct bytes body = {0};
+    snprintf(id, sizeof id, "%d", i);
+    for (int k = 0; k < INDEX_ELEMENTS_MAX; k++) bytes_printf(&body, "%s%d", k == 0 ? "{\"a\":[" : ",", k);
+    bytes_append_string(&body, "]}");
+    put(store, ++*revision, "items", id, bytes_text(&body));
+    bytes_close(&body);
+  }
+}
+
+static void replacements_do_not_grow_an_index_into_the_last_memory(void **state) {
+  (void)state;
+  struct store *store = store_of_many();
+  uint64_t revision = MANY + 1;
+  declare(store, "items", "a");
+  build_all(store);
+  store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
+  put_arrays(store, &revision, 100);
+  assert_index(store, false, 0);
+  store_free(store);
+}
+
+static void an_index_larger_than_the_documents_gives_way_without_a_write(void **state) {
+  (void)state;
+  enum { DOCUMENTS = 10000 };
+  struct store *store = store_of_many();
+  uint64_t revision = MANY + 1;
+  declare(store, "items", "a");
+  build_all(store);
+  put_arrays(store, &revision, DOCUMENTS);
+  limit_and_build(store, 0);
+  assert_index(store, false, 0);
   store_free(store);
 }
 
@@ -486,6 +524,8 @@ UNIT(field_index) {
       cmocka_unit_test(a_build_waits_for_memory),
       cmocka_unit_test(a_build_that_runs_short_frees_itself),
       cmocka_unit_test(an_index_does_not_grow_into_the_last_memory),
+      cmocka_unit_test(replacements_do_not_grow_an_index_into_the_last_memory),
+      cmocka_unit_test(an_index_larger_than_the_documents_gives_way_without_a_write),
       cmocka_unit_test(a_text_that_is_cut_off_has_an_end),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
