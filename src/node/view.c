@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 static const char *const drop_reasons[] = {
-#define X(name, text) text,
+#define X(name, label, text) label,
     DATAGRAM_FAULTS(X)
 #undef X
 };

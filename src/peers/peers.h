@@ -92,24 +92,24 @@ void raft_message_close(struct coracle_raft_message *);
 
 /* ---- Datagrams ---- */
 
-/* The reasons to drop a datagram; each has a counter. */
+/* The reasons to drop a datagram, each with the label of its counter in /metrics and its text in the log. */
 #define DATAGRAM_FAULTS(X)                                                                                   \
-  X(NONE, "none")                                                                                            \
-  X(SHORT, "it is too short")                                                                                \
-  X(LONG, "it is too long")                                                                                  \
-  X(MAGIC, "the datagram is not a Coracle message")                                                          \
-  X(VERSION, "the datagram's protocol version is unknown")                                                   \
-  X(SEAL, "the datagram cannot be decrypted, so the sender may have a different secret")                     \
-  X(RESERVED, "a reserved field is not zero")                                                                \
-  X(SENDER, "the datagram's sender id is invalid")                                                           \
-  X(TYPE, "the datagram's message type is unknown")                                                          \
-  X(CLUSTER, "the datagram belongs to a different cluster")                                                  \
-  X(RECEIVER, "the datagram is addressed to a different node")                                               \
-  X(REPLAY, "the datagram is a duplicate or is outdated")                                                    \
-  X(BODY, "its body is malformed")
+  X(NONE, "none", "none")                                                                                    \
+  X(SHORT, "short", "it is too short")                                                                       \
+  X(LONG, "long", "it is too long")                                                                          \
+  X(MAGIC, "magic", "the datagram is not a Coracle message")                                                 \
+  X(VERSION, "version", "the datagram's protocol version is unknown")                                        \
+  X(SEAL, "seal", "the datagram cannot be decrypted, so the sender may have a different secret")             \
+  X(RESERVED, "reserved", "a reserved field is not zero")                                                    \
+  X(SENDER, "sender", "the datagram's sender id is invalid")                                                 \
+  X(TYPE, "type", "the datagram's message type is unknown")                                                  \
+  X(CLUSTER, "cluster", "the datagram belongs to a different cluster")                                       \
+  X(RECEIVER, "receiver", "the datagram is addressed to a different node")                                   \
+  X(REPLAY, "replay", "the datagram is a duplicate or is outdated")                                          \
+  X(BODY, "body", "its body is malformed")
 
 enum datagram_fault {
-#define X(name, text) DATAGRAM_##name,
+#define X(name, label, text) DATAGRAM_##name,
   DATAGRAM_FAULTS(X)
 #undef X
       DATAGRAM_FAULTS_N

@@ -35,7 +35,7 @@ static const uint8_t magic[4] = {'C', 'R', 'C', 'L'};
 
 const char *datagram_fault_text(enum datagram_fault fault) {
   static const char *const texts[] = {
-#define X(name, text) [DATAGRAM_##name] = (text),
+#define X(name, label, text) [DATAGRAM_##name] = (text),
       DATAGRAM_FAULTS(X)
 #undef X
   };

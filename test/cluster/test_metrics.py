@@ -2,6 +2,7 @@
 dashboard and the alert rules speak of metrics that there are, and of all."""
 
 import json
+import re
 
 from certificates import Authority
 from client import wait_until
@@ -66,6 +67,8 @@ def test_what_is_said_of_metrics_is_true(make_cluster, tmp_path):
     assert 3000 < value(leader, "coracle_certificate_expires_in_seconds") <= 3600
     types, _ = scrape(leader)
     assert documented() == set(types), "docs/metrics.md and GET /metrics differ"
+    reasons = re.findall(r'dropped_total\{reason="(.*)"', leader.get("/metrics").body.decode())
+    assert " ".join(reasons) == "short long magic version seal reserved sender type cluster receiver replay body"
     known = series(types)
     for where, query in queries().items():
         assert set(NAME.findall(query)) <= known, f"the dashboard's {where}"
