@@ -713,7 +713,7 @@ static bool find_operations(struct exchange *x, struct slice text, struct slice 
 }
 
 enum api_action transaction_post(struct exchange *x) {
-  struct slice operations;
+  struct slice operations = {0};
   if (!preconditions_require_none(x,
                                   "A transaction takes no If-Match or If-None-Match header; use if_match and "
                                   "if_none_match in its operations.") ||
