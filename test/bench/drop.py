@@ -4,8 +4,8 @@
     python3 test/bench/drop.py BUILD/coracle [--documents 1000000]
 
 Three nodes run on this machine. One client writes small documents at the leader, one after the other. It does so for
-some seconds before the drop, which shows the machine's own delays, and then from the drop on. The second period is
-long enough for the nodes to free the documents and to take the snapshot that follows."""
+some seconds before the drop, which shows the machine's own delays, and then from the drop on. Each period is ten
+seconds long. Freeing many millions of documents can take longer than that."""
 
 import argparse
 import os
