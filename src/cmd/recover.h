@@ -20,7 +20,7 @@ struct recover_options {
   bool yes;         /* do not ask for confirmation */
 };
 
-/* What a recovery would keep and lose, to be shown before the user confirms. */
+/* This summary lists the data that a recovery would keep and lose. The user sees it before confirming. */
 struct recovery {
   uint64_t id;
   uint8_t cluster[CLUSTER_ID_BYTES];

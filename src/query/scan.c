@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 
-/* What fetching a candidate costs, in units of the work budget. Evaluating the filters on it costs extra. */
+/* Fetching a candidate costs this many units of the work budget. Evaluating its filters costs extra. */
 enum {
   WALK_UNITS = 24,    /* for a step to the next document of the collection */
   ENTRY_UNITS = 64,   /* for a step to the next entry of an index */
