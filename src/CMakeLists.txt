@@ -23,6 +23,7 @@ if(NOT CORACLE_PROGRAM)
   return()
 endif()
 
+add_subdirectory(index)
 add_subdirectory(store)
 add_subdirectory(json)
 add_subdirectory(outbox)

@@ -9,10 +9,10 @@
 #ifndef CORACLE_QUERY_SCAN_H
 #define CORACLE_QUERY_SCAN_H
 
+#include "index/word_index.h"
 #include "query/plan.h"
 #include "query/reader.h"
 #include "query/selection.h"
-#include "store/word_index.h"
 
 enum scan_stage {
   SCAN_COUNTS, /* counting: checks those candidates of plan.count that may not match */

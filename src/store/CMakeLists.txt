@@ -1,2 +1,4 @@
 coracle_module(store)
-target_link_libraries(coracle_store PUBLIC Coracle::base Coracle::json PRIVATE PkgConfig::libsodium PkgConfig::libxxhash)
+target_link_libraries(coracle_store
+  PUBLIC Coracle::base Coracle::index Coracle::json
+  PRIVATE PkgConfig::libsodium PkgConfig::libxxhash)

@@ -9,7 +9,6 @@
 #include "store/internal.h"
 
 #include "base/memory.h"
-#include "store/field_index.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -18,7 +18,7 @@ _Static_assert((int)IMAGE_KEY_BYTES == (int)KEY_BYTES, "keys are kept as they st
 enum { RECORDS_AHEAD = 8 }; /* of the position, a record is fetched into the cache */
 
 /* The beginning of a record in the image. */
-struct place {
+struct record_place {
   uint64_t offset;                   /* of its head */
   const struct store_record *before; /* the record in front of it; NULL: it is the first */
 };
@@ -34,14 +34,14 @@ struct image_encoder {
   struct bytes rest;    /* the clock and the indexes; owned */
   uint64_t bytes, tag;
   /* Ascending, at least IMAGE_CHECKPOINT_BYTES apart; the first is the first record. Owned. */
-  struct place *checkpoints;
+  struct record_place *checkpoints;
   size_t checkpoints_n, checkpoints_max;
-  struct place at;                     /* of the next record */
+  struct record_place at;              /* of the next record */
   struct store_record *const *records; /* that record, and those that follow it in its node of the tree */
   size_t records_n;
 };
 
-static void go_to(struct image_encoder *e, struct place place) {
+static void go_to(struct image_encoder *e, struct record_place place) {
   struct index_key key = {0}; /* before all of them */
   e->at = place;
   if (place.before != NULL)
@@ -84,7 +84,7 @@ struct image_encoder *image_encoder_new(const struct store_view *view) {
 
   e->checkpoints_max = 16;
   e->checkpoints = memory_alloc(e->checkpoints_max * sizeof *e->checkpoints);
-  e->checkpoints[e->checkpoints_n++] = (struct place){.offset = IMAGE_HEADER_BYTES};
+  e->checkpoints[e->checkpoints_n++] = (struct record_place){.offset = IMAGE_HEADER_BYTES};
   go_to(e, e->checkpoints[0]);
   return e;
 }
@@ -111,7 +111,7 @@ static uint64_t end_of_record(const struct image_encoder *e) {
 
 /* Moves the position to the next record. */
 static void advance(struct image_encoder *e) {
-  e->at = (struct place){.offset = end_of_record(e), .before = e->records[0]};
+  e->at = (struct record_place){.offset = end_of_record(e), .before = e->records[0]};
   e->records++;
   if (--e->records_n == 0) go_to(e, e->at);
   /* Records that follow each other lie anywhere in memory, unless they were written in this order. */

@@ -8,20 +8,15 @@
  *   table.c         the hash table that finds a record
  *   index.c         the tree in which records lie in order
  *   field_index.c   indexes on fields: declarations, builds and memory
- *   field_entries.c the entries of a document in such an index
- *   field_key.c     their keys
- *   field_tree.c    the tree in which they lie
- *   word_index.c    the contents of the index of words
  *   expiring.c      the clock, and such a tree in the order of time
  *   view.c          the whole store as of one revision
  *   image.c         the whole store as bytes, and back */
 #ifndef CORACLE_STORE_INTERNAL_H
 #define CORACLE_STORE_INTERNAL_H
 
-#include "store/field_entries.h"
+#include "store/field_index.h"
 #include "store/store.h"
 #include "store/view.h"
-#include "store/word_index.h"
 #include "json/paths.h"
 
 /* ---- Records (store.c) ---- */

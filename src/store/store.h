@@ -14,31 +14,13 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "index/record.h"
 #include "store/command.h"
 
 struct store;
 
-/* ---- Documents ---- */
+/* ---- Documents (index/record.h has the type) ---- */
 
-struct store_record {
-  uint64_t revision;   /* log index of the entry that last changed the document */
-  uint32_t references; /* changed only by store_record_ref() and store_record_unref() */
-  uint32_t body_bytes; /* length of the document */
-  uint8_t collection_bytes;
-  bool expires; /* the time when it expires follows the body */
-  uint16_t id_bytes;
-  char data[]; /* collection, id, body: use the accessors */
-};
-
-static inline struct slice store_record_collection(const struct store_record *r) {
-  return (struct slice){r->data, r->collection_bytes};
-}
-static inline struct slice store_record_id(const struct store_record *r) {
-  return (struct slice){r->data + r->collection_bytes, r->id_bytes};
-}
-static inline struct slice store_record_body(const struct store_record *r) {
-  return (struct slice){r->data + r->collection_bytes + r->id_bytes, r->body_bytes};
-}
 /* When the document may be deleted, by the count of milliseconds that the log carries; 0: it does not expire.
  */
 uint64_t store_record_expires_ms(const struct store_record *);
@@ -181,7 +163,6 @@ struct state_hash store_tokens_hash(const struct store *);
 /* The declared indexes are part of the replicated state, and stay when the collection is dropped. Each node
  * builds their contents for itself. Lists use them through a view: store/field_index.h. */
 enum { STORE_INDEXES_MAX = 64, STORE_INDEXES_OF_ONE_MAX = 8 }; /* of one collection */
-enum { INDEX_FIELDS_MAX = 4 };
 
 struct store_index {
   struct slice collection, member; /* borrowed until the next store_apply() */

@@ -2,7 +2,7 @@
  * written; a view keeps its own; and its memory follows the documents. */
 #include <stdio.h>
 
-#include "store/word_index.h"
+#include "store/field_index.h"
 #include "store_images.h"
 #include "unit.h"
 

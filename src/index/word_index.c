@@ -1,5 +1,5 @@
 /* The blocks of the word index: how store views share them, writes change them, and searches read them. */
-#include "store/word_index.h"
+#include "index/word_index.h"
 
 #include "base/memory.h"
 

@@ -1,6 +1,6 @@
-/* The keys of field indexes. Each part is an encoded value followed by PART_END. PART_END and ESCAPE are
+/* Each part of a key is an encoded value followed by PART_END. PART_END and ESCAPE are
  * escaped inside a part, so a value sorts before any longer value that starts with it, whatever follows. */
-#include "store/field_index.h"
+#include "index/field_key.h"
 
 enum { PART_END = 0, ESCAPE = 1 }; /* inside a part, such a byte b is written as ESCAPE, b + 1 */
 

@@ -10,10 +10,11 @@
  * number of unique words, such as ids. A signature's size is known in advance: at most 3/8 of its document.
  *
  * The index borrows its records from the document tree of the same store or store view. */
-#ifndef CORACLE_STORE_WORD_INDEX_H
-#define CORACLE_STORE_WORD_INDEX_H
+#ifndef CORACLE_INDEX_WORD_INDEX_H
+#define CORACLE_INDEX_WORD_INDEX_H
 
-#include "store/view.h"
+#include "base/error.h"
+#include "index/record.h"
 #include "json/signature.h"
 
 enum {
@@ -44,9 +45,6 @@ struct word_index word_index_share(const struct word_index *);
 /* Frees part of the index, working about as long as freeing `records` records. Returns true when done. */
 MUST_CHECK bool word_index_free_some(struct word_index *, size_t records);
 
-/* Returns the collection's word index, or NULL if none is completely built. It lives as long as the view. */
-const struct word_index *store_view_word_index(const struct store_view *, struct slice collection);
-
 /* ---- Searching ---- */
 
 /* Yields each candidate of a search once, in no particular order. It need not be closed. */
@@ -54,10 +52,10 @@ struct word_reader {
   const struct word_index *index; /* not owned */
   uint32_t grams[SIGNATURE_GRAMS_MAX];
   size_t grams_n;
-  size_t class;                       /* the current size class; WORD_CLASSES at the end */
-  uint32_t rows[SIGNATURE_GRAMS_MAX]; /* the row of each gram in the current size class */
-  uint32_t next;                      /* the first slot of the next block */
-  const struct word_slot *slots;      /* the slots of the current block */
+  size_t class;                             /* the current size class; WORD_CLASSES at the end */
+  uint32_t rows[SIGNATURE_GRAMS_MAX];       /* the row of each gram in the current size class */
+  uint32_t next;                            /* the first slot of the next block */
+  const struct word_slot *slots;            /* the slots of the current block */
   uint64_t candidates[WORD_SLOTS_MAX / 64]; /* bit mask of the block's candidates not yet returned */
   size_t words_n;                           /* length of `candidates` without trailing zeros */
 };

@@ -1,8 +1,6 @@
 /* Scans a document for its indexed values, and builds its index entries from them. Entries are later looked
  * up by key, so a key must depend only on the document and the index, not on what else the scan looks for. */
-#include "store/field_entries.h"
-
-#include "store/field_index.h"
+#include "index/field_entries.h"
 
 /* ---- Values ---- */
 

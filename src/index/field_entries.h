@@ -1,9 +1,11 @@
-/* Computes and updates a document's entries in a field index. field_index.h describes the entries. */
-#ifndef CORACLE_STORE_FIELD_ENTRIES_H
-#define CORACLE_STORE_FIELD_ENTRIES_H
+/* Computes and updates a document's entries in a field index. store/field_index.h describes the entries. */
+#ifndef CORACLE_INDEX_FIELD_ENTRIES_H
+#define CORACLE_INDEX_FIELD_ENTRIES_H
 
-#include "store/field_tree.h"
+#include "index/field_tree.h"
 #include "json/paths.h"
+
+enum { INDEX_ELEMENTS_MAX = 32 }; /* most elements of one array that are indexed individually */
 
 /* The two trees of a field index. An all-zero struct is empty. */
 struct field_entries {

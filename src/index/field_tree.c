@@ -5,11 +5,10 @@
  * compare ids, when it must find a position among entries with the same key.
  *
  * Inner nodes hold copies of keys and ids as separators, so replacing a document does not change them. Nodes
- * are split and merged as in index.c. */
-#include "store/field_tree.h"
+ * are split and merged as in store/index.c. */
+#include "index/field_tree.h"
 
 #include "base/slab.h"
-#include "store/field_index.h"
 
 #include <assert.h>
 
@@ -266,7 +265,7 @@ static size_t separator_bytes(const struct separator *s) {
   return sizeof *s + s->key_bytes + s->id_bytes;
 }
 
-/* Nodes are allocated from the same slabs as documents, like the nodes in index.c. */
+/* Nodes are allocated from the same slabs as documents, like the nodes in store/index.c. */
 static void *allocate_for_tree(struct field_tree *tree, size_t bytes) {
   tree->bytes += bytes;
   return slab_alloc(SLAB_DOCUMENTS, bytes);

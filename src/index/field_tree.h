@@ -1,0 +1,61 @@
+/* The tree of a field index. An entry is a key and a document. Entries are sorted by (key, id), and are
+ * addressed by their rank in that order, starting at 0.
+ *
+ * It is a B+-tree with subtree counts, shared copy-on-write with store views like the document tree
+ * (store/internal.h). Leaves hold keys and uncounted document pointers; the store or view that has the tree
+ * keeps the documents alive. So every write must give the tree the new record, even if the key is unchanged.
+ */
+#ifndef CORACLE_INDEX_FIELD_TREE_H
+#define CORACLE_INDEX_FIELD_TREE_H
+
+#include "base/error.h"
+#include "index/field_key.h"
+#include "index/record.h"
+
+/* An all-zero struct is an empty tree. */
+struct field_tree {
+  struct field_node *root; /* reference-counted; NULL if the tree is empty */
+  uint64_t entries;
+  uint64_t bytes; /* memory in use, excluding old nodes that only store views still hold */
+};
+
+/* ---- Changing ---- */
+
+/* Replaces `old`, which is stored under `key`, with `record`, which has the same id. If `old` is NULL, the
+ * entry is added; if `record` is NULL, it is removed. */
+void field_tree_change(struct field_tree *, struct slice key, const struct store_record *old,
+                       const struct store_record *record);
+/* Estimates the bytes that an entry takes if it shares no part of its key with its neighbours. */
+uint64_t field_tree_entry_bytes(struct slice key);
+/* Returns a copy-on-write copy of the tree, in constant time. The caller must free it. */
+struct field_tree field_tree_share(const struct field_tree *);
+/* Frees the tree in steps, like index_free_some(). It reads no documents, so they may already be freed. */
+MUST_CHECK bool field_tree_free_some(struct field_tree *, size_t records);
+
+/* ---- Reading ---- */
+
+uint64_t field_tree_entry_count(const struct field_tree *);
+/* The entries whose keys begin with `prefix` have the ranks in [field_tree_prefix_begin(),
+ * field_tree_prefix_end()). If there are none, both functions return the rank that such an entry would have.
+ */
+uint64_t field_tree_prefix_begin(const struct field_tree *, struct slice prefix);
+uint64_t field_tree_prefix_end(const struct field_tree *, struct slice prefix);
+/* Returns the number of entries at or before (key, id). `key` must be a complete key, not a prefix. */
+uint64_t field_tree_rank(const struct field_tree *, struct slice key, struct slice id);
+/* Returns the number of entries with the key KEY_UNKNOWN. They sort before all others. */
+uint64_t field_tree_unknown_key_count(const struct field_tree *);
+
+/* Reads entries by rank, in any order. It caches the last leaf, so reading nearby ranks needs no search. To
+ * initialise it, set `tree` and zero the rest. It need not be closed. */
+struct field_cursor {
+  const struct field_tree *tree;
+  struct field_leaf *leaf;
+  uint64_t first;                              /* rank of the leaf's first entry */
+  size_t n;                                    /* entries in the leaf */
+  const struct store_record *const *documents; /* the documents of the leaf's entries, for prefetching */
+};
+/* `rank` must be below the number of entries. The document stays valid as long as the store view does. */
+const struct store_record *field_cursor_document(struct field_cursor *, uint64_t rank);
+void field_cursor_key(struct field_cursor *, uint64_t rank, struct field_key *);
+
+#endif

@@ -1,0 +1,28 @@
+/* A record is one version of a document. The store makes, counts and frees records (store/store.h). Indexes
+ * only point to them and read them. */
+#ifndef CORACLE_INDEX_RECORD_H
+#define CORACLE_INDEX_RECORD_H
+
+#include "base/bytes.h"
+
+struct store_record {
+  uint64_t revision;   /* log index of the entry that last changed the document */
+  uint32_t references; /* changed only by store_record_ref() and store_record_unref() */
+  uint32_t body_bytes; /* length of the document */
+  uint8_t collection_bytes;
+  bool expires; /* the time when it expires follows the body */
+  uint16_t id_bytes;
+  char data[]; /* collection, id, body: use the accessors */
+};
+
+static inline struct slice store_record_collection(const struct store_record *r) {
+  return (struct slice){r->data, r->collection_bytes};
+}
+static inline struct slice store_record_id(const struct store_record *r) {
+  return (struct slice){r->data + r->collection_bytes, r->id_bytes};
+}
+static inline struct slice store_record_body(const struct store_record *r) {
+  return (struct slice){r->data + r->collection_bytes + r->id_bytes, r->body_bytes};
+}
+
+#endif
