@@ -11,7 +11,7 @@ MODULE = $(ROOM)
 TORTURES = processes once locks power sim
 PYTHON_BENCHES = absence abuse backup drop export failover lists restart rolling streams tls tokens
 C_BENCHES = snapshot turns units
-BENCHES = $(sort compare page $(PYTHON_BENCHES) $(C_BENCHES))
+BENCHES = $(sort busy compare page $(PYTHON_BENCHES) $(C_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -226,9 +226,10 @@ BENCH_PYTHON = PYTHONPATH=test/harness $(or $(wildcard /usr/bin/python3),python3
 bench:
 	@$(MAKE) --no-print-directory -j1 $(addprefix bench-,$(call chosen,$(BENCHES),compare))
 
-bench-compare: $(BUILD)/release/CTestTestfile.cmake | setup-all
+bench-busy: PARTS = --only writes,patches,changes --without ceiling --seconds 0.5
+bench-busy bench-compare: $(BUILD)/release/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/release --target coracle coracle-ceiling
-	$(BENCH_PYTHON) test/bench/compare.py $(CORACLE) $(BUILD)/release/coracle-ceiling $(ARGS)
+	$(BENCH_PYTHON) test/bench/compare.py $(CORACLE) $(BUILD)/release/coracle-ceiling $(PARTS) $(ARGS)
 
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)

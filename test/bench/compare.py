@@ -124,6 +124,22 @@ class Run:
     def lists(self) -> None:
         self.requests(["list"], [CONNECTIONS])
 
+    def patches(self) -> None:
+        """All rows take turns within a round, since each is compared with a row of PUTs."""
+        seconds, contestants = self.options.seconds, self.contestants("counter")
+        for coracle in (each for each in contestants if isinstance(each, Coracle)):
+            coracle.options = ["--follower-writes", "forward"]
+        turns = [(*row, each) for each in contestants for row in report.PATCH_ROWS if row[0] in each.abilities]
+        with self.started(contestants):
+            for contestant in contestants:
+                contestant.fill(self.options.few_documents)
+            for kind, connections, contestant in turns if seconds > WARM_UP_S else []:
+                contestant.load(kind, connections, WARM_UP_S)
+                contestant.settle()
+            for kind, connections, contestant in in_turns(turns, self.options.rounds):
+                row = report.request_row(kind, connections)
+                self.measure(row, contestant, kind, lambda: contestant.load(kind, connections, seconds))
+
     def changes(self) -> None:
         """One write at a time goes to the leader. The next one follows when a follower's stream has told of it."""
 
@@ -260,6 +276,7 @@ PARTS = {
     "way": Run.way,
     "reads": Run.reads,
     "lists": Run.lists,
+    "patches": Run.patches,
     "changes": Run.changes,
     "import": Run.imports,
     "overwrite": Run.overwrite,
@@ -267,7 +284,7 @@ PARTS = {
     "failover": Run.failover,
     "kills": Run.kills,
 }
-PARTS_WITH_WRK = ("writes", "way", "reads", "lists", "overwrite")
+PARTS_WITH_WRK = ("writes", "way", "reads", "lists", "patches", "overwrite")
 OTHERS = ("ceiling", "redis", "etcd")
 
 
@@ -308,7 +325,7 @@ def read_options() -> argparse.Namespace:
     add("--rounds", type=count, default=5, help=f"(5); at most {LONG_ROUNDS_MAX} of import and snapshot")
     add("--seconds", type=duration, default=1.0, help="of load for each contestant in a round (1)")
     add("--documents", type=count, default=MILLION, help="of import, snapshot and kills (1000000)")
-    add("--few-documents", type=count, default=10_000, help="of writes, reads, lists and overwrite (10000)")
+    add("--few-documents", type=count, default=10_000, help="of writes, reads, lists, patches, overwrite (10000)")
     add("--overwrite-seconds", type=duration, default=60.0, help="(60)")
     add("--kills", type=count, default=50, help="rounds of the part kills (50)")
     add("--write", nargs="?", type=Path, const=report.PAGE, metavar="FILE",

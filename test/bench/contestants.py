@@ -6,6 +6,7 @@ A contestant is a context manager. Its processes run inside the `with`, and noth
 import base64
 import http.client
 import json
+import math
 import shutil
 import socket
 import subprocess
@@ -40,6 +41,20 @@ REQUESTS = {
     "linearizable": '"GET", "/v1/collections/b/"..n',
     "list": f'"GET", "/v1/collections/b?limit={PAGE}&after=1"',
 }
+PATCH_HEADER = '{["Content-Type"]="application/json-patch+json"}'
+TAKE_ONE = '[{"op":"increment","path":"/left","value":-1}]'
+SALE = (
+    f'{{"operations":[{{"method":"patch","path":"b/0","body":{TAKE_ONE}}},'
+    '{"method":"post","path":"sales","body":{"item":"0"}}]}'
+)
+# The requests of the part "patches". Each is compared with the PUT that goes to the same node.
+PATCHES = {
+    "put": REQUESTS["write"],
+    "patch": f'"PATCH", "/v1/collections/b/"..n, {PATCH_HEADER}, \'{TAKE_ONE}\'',
+    "counter": f'"PATCH", "/v1/collections/b/0", {PATCH_HEADER}, \'{TAKE_ONE}\'',
+    "sale": f'"POST", "/v1/transactions", {JSON_HEADER}, \'{SALE}\'',
+}
+FORWARDED = {f"forwarded {kind}": PATCHES[kind] for kind in ("put", "patch", "counter")}
 
 # Writes the document with this number, and returns a marker that its event has.
 Change = Callable[[int], bytes]
@@ -96,14 +111,16 @@ class Contestant:
         self.documents = documents
 
     def load(self, kind: str, connections: int, seconds: float) -> Load:
-        return wrk(self.folder, self.roles(kind)[0].port, REQUESTS[kind], self.documents, connections, seconds)
+        leader, followers = self.roles(kind)
+        node, request = followers[0] if kind in FORWARDED else leader, (REQUESTS | PATCHES | FORWARDED)[kind]
+        return wrk(self.folder, node.port, request, self.documents, connections, seconds)
 
     def settle(self) -> None:
         """Returns when the followers have everything, so that their work falls into no other measurement."""
 
 
 class Coracle(Contestant):
-    abilities = frozenset({*REQUESTS, "changes", "import", "failover", "coracle"})
+    abilities = frozenset({*REQUESTS, *PATCHES, *FORWARDED, "changes", "import", "failover", "coracle"})
 
     def __init__(self, name: str, binary: str) -> None:
         super().__init__(name)
@@ -223,7 +240,7 @@ def redis_command(*words: str) -> bytes:
 class Redis(Contestant):
     """A primary and two replicas, each with `appendfsync always`. The primary does not wait for the replicas."""
 
-    abilities = frozenset({"write", "stale", "changes", "import"})
+    abilities = frozenset({"write", "stale", "counter", "changes", "import"})
     programs = ("redis-server", "redis-benchmark")
     packages = "redis-server redis-tools"
     PIPELINE = 1000  # commands of an import in one piece; two pieces are under way
@@ -295,7 +312,11 @@ class Redis(Contestant):
 
     def load(self, kind: str, connections: int, seconds: float) -> Load:
         """redis-benchmark takes a count and no duration. The count comes from the last rate."""
-        command = ["SET", "b:__rand_int__", DOCUMENT] if kind == "write" else ["GET", "b:__rand_int__"]
+        command = {
+            "write": ["SET", "b:__rand_int__", DOCUMENT],
+            "stale": ["GET", "b:__rand_int__"],
+            "counter": ["INCR", "counter"],
+        }[kind]
         requests = int(self.rates.get((kind, connections), 0) * seconds)
         load = redis_benchmark(
             self.nodes[0].port, command, self.documents, connections, max(requests, 200 + 20 * connections)
@@ -334,7 +355,7 @@ def etcd_put(key: str, value: str) -> dict[str, str]:
 class Etcd(Contestant):
     """Three members with default options, asked through their JSON gateway, which is slower than gRPC."""
 
-    abilities = frozenset({*REQUESTS, "changes", "import", "failover"})
+    abilities = frozenset({*REQUESTS, "counter", "changes", "import", "failover"})
     programs = ("etcd",)
     packages = "etcd-server"
     import_share = 0.1  # all of them would take minutes
@@ -410,7 +431,33 @@ class Etcd(Contestant):
         super().fill(documents)
         self.prepare_transactions([{"key": self.KEY % n, "value": base64_of(DOCUMENT)} for n in range(documents)])()
 
+    def count(self, connections: int, seconds: float) -> Load:
+        """etcd has no increment. A client writes on condition of the newest version that any client has seen, and
+        reads the key in the same transaction. Only the writes that succeed are counted."""
+        leader, key = self.roles("counter")[0], self.KEY % 0
+        read = {"request_range": {"key": key}}
+        body = {
+            "compare": [{"key": key, "target": "VERSION", "version": "%d"}],
+            "success": [{"request_put": {"key": key, "value": base64_of(DOCUMENT)}}, read],
+            "failure": [read],
+        }
+
+        def version() -> int:
+            with http_to(leader) as connection:
+                found = ask(connection, "POST", "/v3/kv/range", json.dumps({"key": key}), "application/json")
+            return int(json.loads(found)["kvs"][0]["version"])
+
+        before = version()
+        setup = f"""
+            local seen = {before}
+            response = function(_, _, body) seen = math.max(seen, tonumber(body:match('"version":"(%d+)"') or 0)) end"""
+        request = f"\"POST\", \"/v3/kv/txn\", {JSON_HEADER}, string.format('{json.dumps(body)}', seen)"
+        load = wrk(self.folder, leader.port, request, 1, connections, seconds, setup)
+        return Load(version() - before, load.seconds, math.nan)
+
     def load(self, kind: str, connections: int, seconds: float) -> Load:
+        if kind == "counter":
+            return self.count(connections, seconds)
         path, body = {
             "write": ("put", {"key": self.KEY, "value": base64_of(DOCUMENT)}),
             "stale": ("range", {"key": self.KEY, "serializable": True}),

@@ -26,6 +26,7 @@ LOOK_S = 0.005  # between two calls of is_done() in write_until()
 # wrk calls request() for each request and done() at the end. `n` cycles through the documents.
 SCRIPT = """
 local n = 0
+%(setup)s
 request = function()
   n = (n + 1) %% %(documents)d
   return wrk.format(%(request)s)
@@ -50,14 +51,17 @@ def catches_interrupt(process: subprocess.Popen) -> bool:
     return bool(caught >> (signal.SIGINT - 1) & 1)
 
 
-def wrk(folder: Path, port: int, request: str, documents: int, connections: int, seconds: float) -> Load:
-    """`request` is Lua: the arguments of wrk.format()."""
+def wrk(
+    folder: Path, port: int, request: str, documents: int, connections: int, seconds: float,
+    setup: str = "", host: str = "127.0.0.1",
+) -> Load:  # fmt: skip
+    """`request` is Lua: the arguments of wrk.format(). `setup` is Lua too, and runs once."""
     script = folder / "load.lua"
-    script.write_text(SCRIPT % {"documents": documents, "request": request})
+    script.write_text(SCRIPT % {"documents": documents, "request": request, "setup": setup})
     # wrk takes whole seconds only, but it reports at SIGINT too. So its own limit is just a deadline.
     arguments = [
         "wrk", "-t1", f"-c{connections}", f"-d{int(seconds + DEADLINE_S)}s", f"--timeout={ANSWER_S_MAX}s",
-        "-s", str(script), f"http://127.0.0.1:{port}/",
+        "-s", str(script), f"http://{host}:{port}/",
     ]  # fmt: skip
     with subprocess.Popen(
         arguments, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent

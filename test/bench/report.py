@@ -23,7 +23,31 @@ UNMEASURED = "not measured"
 
 # ---- rows
 
-KINDS = {"write": "write", "stale": "stale read", "linearizable": "linearizable read", "list": "list of 100"}
+KINDS = {
+    "write": "write",
+    "stale": "stale read",
+    "linearizable": "linearizable read",
+    "list": "list of 100",
+    "put": "PUT",
+    "patch": "PATCH of different documents",
+    "counter": "one counter",
+    "sale": "transaction on one stock",
+    "forwarded put": "PUT through a follower",
+    "forwarded patch": "PATCH through a follower",
+    "forwarded counter": "one counter through a follower",
+}
+# The kinds of the part "patches" with their connections, and the share of the PUT's rate that each should reach.
+PATCH_ROWS = {
+    ("put", 1): None,
+    ("patch", 1): 0.95,
+    ("put", CONNECTIONS): None,
+    ("patch", CONNECTIONS): 0.9,
+    ("counter", CONNECTIONS): 0.7,
+    ("sale", CONNECTIONS): 0.5,
+    ("forwarded put", CONNECTIONS): None,
+    ("forwarded patch", CONNECTIONS): 0.85,
+    ("forwarded counter", CONNECTIONS): 0.7,
+}
 CHANGES = "change, to a follower's stream"
 IMPORT = "import, documents"
 WAY = "the way of a write"
@@ -151,6 +175,10 @@ def targets(figures: Figures, options: argparse.Namespace, name: str) -> list[tu
     def ratio(kind: str, connections: int, other: str, quantity: str) -> list[float]:
         return figures.ratios(request_row(kind, connections), name, other, quantity)
 
+    def of_put(kind: str, connections: int) -> tuple[str, list[float]]:
+        row, put = (request_row(k, connections) for k in (kind, "forwarded put" if "forwarded" in kind else "put"))
+        return f"{row}, of PUT", divided(figures.rounds(row, name, "rate"), figures.rounds(put, name, "rate"))
+
     memory, overwrite, kills = memory_row(options.documents), overwrite_row(options), kills_row(options)
     peak_mb = [mib * 2**20 / 1e6 for mib in figures.rounds(overwrite, name, "peak_mib")]
     kills_ms = figures.rounds(kills, name, "failover_ms")
@@ -160,6 +188,13 @@ def targets(figures: Figures, options: argparse.Namespace, name: str) -> list[tu
         ("writes at 256 connections, of the ceiling", ratio("write", 256, "ceiling", "rate"), "at least", 0.96),
         ("writes at 64 connections, of the ceiling", ratio("write", 64, "ceiling", "rate"), "at least", 0.92),
         ("writes at 256 connections, of Redis", ratio("write", 256, "Redis", "rate"), "at least", 1),
+        *(
+            (f"writes at {n}, of {other}", ratio("write", n, other, "rate") if name != other else [], "at least", 0.97)
+            for other in list(options.coracles)[1:]
+            for n in options.connections
+        ),
+        *((*of_put(*row), "at least", share) for row, share in PATCH_ROWS.items() if share),
+        (f"{CHANGES}, of etcd's time", figures.ratios(CHANGES, name, "etcd", "median_ms"), "at most", 0.7),
         (time_of("write"), ratio("write", 64, "ceiling", "leader_us"), "at most", 1.1),
         (time_of("stale read"), ratio("stale", 64, "ceiling", "leader_us"), "at most", 1.25),
         (time_of("linearizable read"), ratio("linearizable", 64, "ceiling", "leader_us"), "at most", 1.35),
@@ -184,8 +219,9 @@ def targets_section(figures: Figures, options: argparse.Namespace) -> list[str]:
     lines = []
     for of_each in zip(*(targets(figures, options, name) for name in options.coracles)):
         subject, _, relation, bound = of_each[0]
-        lines.append([subject, *(verdict(*target[1:]) for target in of_each), f"{relation} {bound:,g}"])
-    return ["### Targets", table(["what", *options.coracles, "wanted"], lines)]
+        if any(known(values) for _, values, _, _ in of_each):
+            lines.append([subject, *(verdict(*target[1:]) for target in of_each), f"{relation} {bound:,g}"])
+    return ["### Targets", table(["what", *options.coracles, "wanted"], lines)] if lines else []
 
 
 # ---- the whole text
@@ -215,6 +251,8 @@ def text(figures: Figures, options: argparse.Namespace, versions: list[str], fol
         notes.append("Redis answers a write after its own sync, and does not wait for its replicas.")
     if "etcd" in names:
         notes.append("etcd is asked through its JSON gateway, which is slower than gRPC.")
+    if figures.rounds(request_row("counter", CONNECTIONS), "etcd", "rate"):
+        notes.append("etcd has no increment, so its counter is a conditional write; only successes are counted.")
     rates = {"rate": "per second", "median_ms": "median ms", "leader_us": "leader µs", "follower_us": "follower µs"}
     rate_ratios = {"rate": "rate: Coracle ÷ server", "leader_us": "leader µs: Coracle ÷ server"}
     memory = {"leader_mib": "leader MiB", "follower_mib": "follower MiB", "peak_mib": "peak MiB of any node"}
