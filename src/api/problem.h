@@ -7,6 +7,7 @@
 #define CORACLE_API_PROBLEM_H
 
 #include "base/bytes.h"
+#include "store/command.h"
 
 struct api;
 struct store_record;
@@ -59,6 +60,8 @@ struct store_record;
   X(CANNOT_LEAD, 409, "cannot_lead", "The chosen node cannot become the leader now")                         \
   X(MEMBER_NEEDED, 409, "member_needed", "The member cannot be removed now")                                 \
   X(TOO_MANY_INDEXES, 409, "too_many_indexes", "The maximum number of indexes is reached")                   \
+  X(NOT_UNIQUE, 409, "not_unique", "Two documents have the same value in a unique index")                    \
+  X(TOO_MANY_VALUES, 409, "too_many_values", "A document has too many values for a unique index")            \
   X(CLUSTER_TOO_OLD, 409, "cluster_too_old", "A node in the cluster runs an older version")                  \
   X(IDEMPOTENCY_KEY_IN_FLIGHT, 409, "idempotency_key_in_flight",                                             \
     "A request with this idempotency key is in progress")                                                    \
@@ -120,12 +123,16 @@ struct error {
   bool has_operation;                        /* `operation` is set */
   size_t operation; /* the index of the failed operation in a JSON patch or transaction */
   bool is_many;     /* the body should be one document, but seems to hold several */
+  char index[MEMBER_BYTES_MAX + 1];         /* the unique index that rejects the write, or empty */
+  char other_id[DOCUMENT_ID_BYTES_MAX + 1]; /* the document that has the value already, or empty */
 };
 
 /* Fills in the error. Always returns false, so that a failing function can return the result. */
 __attribute__((format(printf, 3, 4))) bool error_set(struct error *, enum problem, const char *detail, ...);
 /* Like error_set(), for a document that exceeds --max-document-bytes. */
 bool error_set_too_large(struct error *, const struct api *);
+/* Appends the fields "index" and "other_id", if the error has them. */
+void error_append_violation(const struct error *, struct bytes *out);
 /* Appends the error as a JSON object without its closing brace. */
 void error_append_json(const struct error *, struct bytes *out);
 

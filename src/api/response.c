@@ -331,6 +331,11 @@ bool error_set_too_large(struct error *error, const struct api *api) {
   return false;
 }
 
+void error_append_violation(const struct error *error, struct bytes *out) {
+  if (error->index[0] != '\0') field_text(out, "index", error->index);
+  if (error->other_id[0] != '\0') field_text(out, "other_id", error->other_id);
+}
+
 void error_append_json(const struct error *error, struct bytes *out) {
   problem_begin_body(out, error->problem, "%s", error->detail);
   if (error->has_offset) field_u64(out, "offset", error->offset);
@@ -340,6 +345,7 @@ void error_append_json(const struct error *error, struct bytes *out) {
     bytes_append_slice(out, error->current ? store_record_body(error->current) : slice_of("null"));
   }
   if (error->has_operation) field_u64(out, "operation", error->operation);
+  error_append_violation(error, out);
 }
 
 enum api_action respond_error(const struct response *r, const struct error *error) {

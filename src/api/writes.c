@@ -170,7 +170,14 @@ static const struct {
     [STORE_FULL] = {.problem = PROBLEM_TOO_MANY_INDEXES,
                     .detail = "A collection can have at most 8 indexes, and the cluster at most 64. Delete "
                               "an index that you do not need; GET /v1/indexes lists them."},
+    [STORE_NOT_UNIQUE] = {.problem = PROBLEM_NOT_UNIQUE,
+                          .detail = "Another document has the same value in a unique index, so this one was "
+                                    "not stored. Use another value, or change the other document first."},
+    [STORE_TOO_MANY_VALUES] = {.problem = PROBLEM_TOO_MANY_VALUES,
+                               .detail = "A document can have at most 128 values in a unique index, so this "
+                                         "one was not stored. Spread the values over several documents."},
 };
+_Static_assert(UNIQUE_VALUES_MAX == 128, "the message states this limit");
 _Static_assert(STORE_INDEXES_OF_ONE_MAX == 8 && STORE_INDEXES_MAX == 64, "the message states these limits");
 
 int outcome_http_status(enum store_outcome outcome) {
@@ -191,6 +198,12 @@ bool outcome_to_error(enum store_outcome outcome, const struct store_record *cur
           : outcomes[outcome].detail);
   error->has_current = outcomes[outcome].shows_current;
   error->current = error->has_current ? current : NULL;
+  if (outcome_is_violation(outcome) && current != NULL) {
+    /* The right to write a collection includes the right to read it, so the id reveals nothing. */
+    const struct unique_violation violation = store_record_violation(current);
+    memcpy(error->index, violation.index.at, violation.index.n);
+    memcpy(error->other_id, violation.other_id.at, violation.other_id.n);
+  }
   return false;
 }
 

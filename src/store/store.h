@@ -55,20 +55,40 @@ enum store_outcome {
   STORE_DROPPED = 7, /* the collection has no documents any more */
   STORE_DONE = 8,    /* a transaction took effect; or a batch, in which single operations may have failed */
   STORE_REFUSED = 9, /* operation `failed` of a transaction failed, so nothing was changed */
-  STORE_KEY_REUSED = 10, /* another request had the same idempotency key */
-  STORE_FULL = 11,       /* the limit on the number of indexes is reached */
+  STORE_KEY_REUSED = 10,      /* another request had the same idempotency key */
+  STORE_FULL = 11,            /* the limit on the number of indexes is reached */
+  STORE_NOT_UNIQUE = 12,      /* another document has the same value in a unique index */
+  STORE_TOO_MANY_VALUES = 13, /* the document has more than UNIQUE_VALUES_MAX values in a unique index */
 };
+
+enum { UNIQUE_VALUES_MAX = 128 };
+
+static inline bool outcome_is_violation(enum store_outcome outcome) {
+  return outcome == STORE_NOT_UNIQUE || outcome == STORE_TOO_MANY_VALUES;
+}
+/* The record of such an outcome is no document. It has the collection and id of the rejected document, and
+ * these details as its body. */
+struct unique_violation {
+  struct slice index;    /* the name of the unique index */
+  struct slice other_id; /* STORE_NOT_UNIQUE: the document that has the value */
+};
+static inline struct unique_violation store_record_violation(const struct store_record *record) {
+  const struct slice body = store_record_body(record);
+  const size_t n = (uint8_t)body.at[0];
+  return (struct unique_violation){{body.at + 1, n}, {body.at + 1 + n, body.n - 1 - n}};
+}
 
 /* The result of one operation of a transaction or batch. */
 struct store_operation {
-  enum store_outcome outcome;  /* up to BASE_MOVED */
+  enum store_outcome outcome;  /* up to BASE_MOVED, or a violation */
   struct store_record *record; /* as in struct store_result */
 };
 
 struct store_result {
   enum store_outcome outcome;
   /* CREATED, REPLACED: the new record. EXISTS, PRECONDITION_FAILED: the current one, NULL if there is none.
-   * Otherwise, and for commands to indexes: NULL. The result owns a reference. */
+   * A violation: see store_record_violation(). Otherwise, and for commands to indexes: NULL. The result owns
+   * a reference. */
   struct store_record *record;
   uint64_t revision; /* log index of the command; of the first one, if this is a replay */
   /* Nothing was done: the outcome is that of the first command with the same key and request. A replay has no
