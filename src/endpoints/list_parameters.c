@@ -100,6 +100,16 @@ static bool read_explain(struct exchange *x, struct slice name, struct slice val
   return true;
 }
 
+/* Reads ?search=. Like ?explain=, it filters on a field in a json-server request. */
+static bool read_search(struct exchange *x, struct slice fields) {
+  struct bytes message = {0};
+  if (!parameter_is_given(x, "q"))
+    return reject_parameter(x, "The parameter search names the fields that q searches, as in "
+                               "q=printer&search=subject,body. Put the words to find into q.");
+  return reject_unless_valid(
+      x, query_set_searched(&ensure_list_parameters(x)->selection.query, fields, &message), &message);
+}
+
 /* Reads a parameter that no parameter table names. It is a filter if it has an operator, as in price:lt=5, or
  * is "id". In a request with json-server's paging or sorting parameters, any field name is a filter. */
 static bool read_filter(struct exchange *x, struct slice name, struct slice value) {
@@ -113,12 +123,13 @@ static bool read_filter(struct exchange *x, struct slice name, struct slice valu
     return reject_unless_valid(
         x, query_add_plain(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
   if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
+  if (slice_is(name, "search")) return read_search(x, value);
   if (slice_is(name, "where"))
     return reject_parameter(x, "The parameter where takes one filter, as in where=price:lt=5.");
   if (x->collection.at == NULL)
-    return parameter_reject_unknown(
-        x, name,
-        "The valid parameters are since, collection, wait_ms, fields, q, and filters such as price:lt=5.");
+    return parameter_reject_unknown(x, name,
+                                    "The valid parameters are since, collection, wait_ms, fields, q, search, "
+                                    "and filters such as price:lt=5.");
   bytes_printf(&message, "To filter by a field of that name, write %.*s:eq=VALUE.", (int)name.n, name.at);
   parameter_reject_unknown(x, name, bytes_text(&message));
   bytes_close(&message);
@@ -223,11 +234,12 @@ static size_t list_parameters_memory_bytes(const struct list_parameters *listing
   size_t bytes = sizeof *listing + sizeof(struct judge) + (listing->link.n + s->after.n) * BYTES_PER_URL_BYTE;
   for (size_t i = 0; i < s->query.conditions_n; i++)
     bytes += s->query.conditions[i].operands_n * OPERAND_BYTES;
+  for (size_t i = 0; i < s->query.others_n; i++) bytes += s->query.others[i].operands_n * OPERAND_BYTES;
   return bytes;
 }
 
 bool list_parse_parameters(struct exchange *x) {
-  if (!body_is_blank(x))
+  if (x->route->method == HTTP_GET_ && !body_is_blank(x))
     return reject_request(x, PROBLEM_MALFORMED_REQUEST,
                           "A GET request cannot have a body. Put filters and options into the URL, such as "
                           "?name:eq=Ada, and leave the body out.");

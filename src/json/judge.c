@@ -229,6 +229,19 @@ void search_close(struct search *s) {
 
 /* ---- Comparing a value with an operand ---- */
 
+/* Compares the first `bytes` of a string's meaning with a text, and decodes no more than that. */
+static int compare_beginning(struct slice string, size_t bytes, struct slice text) {
+  struct slice inner = {string.at + 1, string.n - 2};
+  const size_t n = inner.n < bytes ? inner.n : bytes;
+  if (memchr(inner.at, '\\', n) == NULL) return slice_compare((struct slice){inner.at, n}, text);
+  struct bytes decoded = {0};
+  json_decode_some(&inner, bytes, &decoded);
+  if (decoded.n > bytes) decoded.n = bytes;
+  const int difference = slice_compare(slice_of_bytes(&decoded), text);
+  bytes_close(&decoded);
+  return difference;
+}
+
 /* Sets *difference to <0, 0, >0 as the value is less or greater. False: they have different types, or a type
  * without an order: true, false, null, arrays and objects. */
 static bool compare(const struct operand *o, struct slice value, int *difference) {
@@ -238,18 +251,7 @@ static bool compare(const struct operand *o, struct slice value, int *difference
     return true;
   }
   if (type != JSON_STRING) return false;
-  /* No more of the string is decoded than the text is long. */
-  const struct slice text = slice_of_bytes(&o->text);
-  struct slice inner = {value.at + 1, value.n - 2};
-  const size_t n = inner.n <= text.n ? inner.n : text.n + 1;
-  if (memchr(inner.at, '\\', n) == NULL) {
-    *difference = slice_compare((struct slice){inner.at, n}, text);
-    return true;
-  }
-  struct bytes decoded = {0};
-  json_decode_some(&inner, text.n + 1, &decoded);
-  *difference = slice_compare(slice_of_bytes(&decoded), text);
-  bytes_close(&decoded);
+  *difference = compare_beginning(value, o->text.n + 1, slice_of_bytes(&o->text));
   return true;
 }
 
@@ -267,16 +269,29 @@ static bool has_operand(const struct condition *c, struct slice value) {
 
 enum { CONDITION_UNITS = 8, BYTES_PER_UNIT = 4 };
 
-static bool searches(const struct condition *c) {
-  return c->op == OPERATOR_CONTAINS || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH;
+static bool looks_inside(const struct condition *c) {
+  return c->op == OPERATOR_CONTAINS || c->op == OPERATOR_NOT_CONTAINS;
 }
 
-/* Returns true if a value meets a condition that does not search. */
+static bool searches(const struct condition *c) {
+  return looks_inside(c) || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH;
+}
+
+/* A negation holds if no value of the field meets its positive form: ne is the opposite of eq. So it also
+ * holds if the field is missing. */
+static bool is_negation(const struct condition *c) {
+  return c->op == OPERATOR_NE || c->op == OPERATOR_NOT_CONTAINS || (c->op == OPERATOR_EXISTS && !c->exists);
+}
+
+/* Returns true if a value meets the positive form of a condition that does not search. */
 static bool meets(const struct condition *c, struct slice value, size_t *budget) {
   budget_spend(budget, CONDITION_UNITS * c->operands_n);
-  if (c->op == OPERATOR_EXISTS) return c->exists;
-  if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN) return has_operand(c, value);
-  if (c->op == OPERATOR_NE) return !has_operand(c, value);
+  if (c->op == OPERATOR_EXISTS) return true;
+  if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN || c->op == OPERATOR_NE) return has_operand(c, value);
+  if (c->op == OPERATOR_PREFIX) {
+    const struct slice prefix = slice_of_bytes(&c->operands[0].text);
+    return json_type(value) == JSON_STRING && compare_beginning(value, prefix.n, prefix) == 0;
+  }
   int difference;
   if (!compare(&c->operands[0], value, &difference)) return false;
   switch (c->op) {
@@ -289,10 +304,6 @@ static bool meets(const struct condition *c, struct slice value, size_t *budget)
   default:
     return difference >= 0;
   }
-}
-
-static bool holds_without_value(const struct condition *c) {
-  return c->op == OPERATOR_NE || (c->op == OPERATOR_EXISTS && !c->exists);
 }
 
 /* ---- Sifting ----
@@ -334,7 +345,7 @@ static bool lacks_value(struct slice document, const struct json_path *path, con
                         size_t *budget) {
   if (document.n > SIFTED_FIELD_BYTES_MAX || path->n == 0 || c->operands_n > SIFTED_TESTS_MAX) return false;
   const struct slice name = path->steps[path->n - 1].name;
-  if (holds_without_value(c) || !can_sift(document, name) || !begins_plainly(name)) return false;
+  if (!can_sift(document, name) || !begins_plainly(name)) return false;
   budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
   if (!sieve_needs_no_decoding(document, false)) return false;
   const char *end = document.at + document.n;
@@ -354,21 +365,33 @@ static bool lacks_value(struct slice document, const struct json_path *path, con
 
 /* Returns true if every match has the text of the first operand. A number does not count: 10 equals 1e1. */
 static bool needs_text(const struct condition *c) {
-  if (c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH) return true;
+  if (c->op == OPERATOR_PREFIX || c->op == OPERATOR_STARTS_WITH || c->op == OPERATOR_ENDS_WITH) return true;
   return (c->op == OPERATOR_EQ || c->op == OPERATOR_IN || c->op == OPERATOR_CONTAINS) && c->operands_n == 1 &&
          c->operands[0].type == JSON_STRING;
+}
+
+static bool condition_fails_by_bytes(const struct query *q, const struct condition *c, struct slice document,
+                                     size_t *budget) {
+  if (is_negation(c)) return false;
+  if (needs_text(c) && lacks_text(document, slice_of_bytes(&c->operands[0].folded), budget)) return true;
+  return !searches(c) &&
+         lacks_value(document, c->rest.n > 0 ? &c->rest : &q->paths.paths[c->path], c, budget);
 }
 
 static bool fails_by_bytes(const struct query *q, struct slice document, size_t *budget) {
   if (document.n > SIFTED_BYTES_MAX) return false;
   for (size_t i = 0; i < q->words_n && i < SIFTED_TESTS_MAX; i++)
     if (lacks_text(document, q->words[i], budget)) return true;
-  for (size_t i = 0; i < q->conditions_n && i < SIFTED_TESTS_MAX; i++) {
-    const struct condition *c = &q->conditions[i];
-    if (needs_text(c) && lacks_text(document, slice_of_bytes(&c->operands[0].folded), budget)) return true;
-    if (!searches(c) && lacks_value(document, &q->paths.paths[c->path], c, budget)) return true;
+  for (size_t i = 0; i < q->conditions_n && i < SIFTED_TESTS_MAX; i++)
+    if (condition_fails_by_bytes(q, &q->conditions[i], document, budget)) return true;
+  if (q->others_n > SIFTED_TESTS_MAX) return false;
+  bool all_alternatives_fail = q->has_alternatives;
+  for (size_t i = 0; i < q->others_n; i++) {
+    const bool fails = condition_fails_by_bytes(q, &q->others[i], document, budget);
+    if (fails && !q->others[i].is_alternative) return true;
+    if (!fails && q->others[i].is_alternative) all_alternatives_fail = false;
   }
-  return false;
+  return all_alternatives_fail;
 }
 
 /* Returns false if the document fails. Sifting is wasted on documents that pass, so it pauses after some. */
@@ -390,18 +413,21 @@ static enum judgement judgement_of(bool holds) {
 
 static enum judgement judge_string(struct judge *j, const struct condition *c, struct slice value,
                                    size_t *budget) {
-  if (!j->is_within) {
-    const enum search_place place = c->op == OPERATOR_STARTS_WITH ? SEARCH_BEGINNING
-                                    : c->op == OPERATOR_ENDS_WITH ? SEARCH_END
-                                                                  : SEARCH_ANYWHERE;
-    search_begin(&j->search, place, slice_of_bytes(&c->operands[0].folded), value);
+  const enum search_place place = c->op == OPERATOR_STARTS_WITH ? SEARCH_BEGINNING
+                                  : c->op == OPERATOR_ENDS_WITH ? SEARCH_END
+                                                                : SEARCH_ANYWHERE;
+  if (!j->is_within) j->operand = 0;
+  for (; j->operand < c->operands_n; j->operand++) {
+    if (!j->is_within)
+      search_begin(&j->search, place, slice_of_bytes(&c->operands[j->operand].folded), value);
+    const enum searched searched = search_go_on(&j->search, budget);
+    j->is_within = searched == SEARCHED_MORE;
+    if (searched != SEARCHED_NOT_FOUND) return j->is_within ? JUDGEMENT_MORE : JUDGEMENT_HOLDS;
   }
-  const enum searched searched = search_go_on(&j->search, budget);
-  j->is_within = searched == SEARCHED_MORE;
-  return j->is_within ? JUDGEMENT_MORE : judgement_of(searched == SEARCHED_FOUND);
+  return JUDGEMENT_FAILS;
 }
 
-/* An array contains the operand if one of its elements equals it. */
+/* An array contains an operand if one of its elements equals it. */
 static enum judgement judge_array(struct judge *j, const struct condition *c, struct slice value,
                                   size_t *budget) {
   struct slice element;
@@ -409,24 +435,58 @@ static enum judgement judge_array(struct judge *j, const struct condition *c, st
   j->is_within = false;
   while (json_next_element(&j->elements, &element)) {
     if (has_operand(c, element)) return JUDGEMENT_HOLDS;
-    budget_spend(budget, CONDITION_UNITS + element.n / BYTES_PER_UNIT);
+    budget_spend(budget, (CONDITION_UNITS + element.n / BYTES_PER_UNIT) * c->operands_n);
     j->is_within = *budget == 0;
     if (j->is_within) return JUDGEMENT_MORE;
   }
   return JUDGEMENT_FAILS;
 }
 
-static enum judgement judge_condition(struct judge *j, const struct condition *c, size_t *budget) {
-  const struct slice value = j->finder.found[c->path];
-  if (value.at == NULL) return judgement_of(holds_without_value(c));
+/* Tests one value against the positive form of a condition. */
+static enum judgement judge_value(struct judge *j, const struct condition *c, struct slice value,
+                                  size_t *budget) {
+  if (value.at == NULL) return JUDGEMENT_FAILS;
   if (!searches(c)) return judgement_of(meets(c, value, budget));
   const enum json_type type = json_type(value);
   if (type == JSON_STRING) return judge_string(j, c, value, budget);
-  if (type == JSON_ARRAY && c->op == OPERATOR_CONTAINS) return judge_array(j, c, value, budget);
+  if (type == JSON_ARRAY && looks_inside(c)) return judge_array(j, c, value, budget);
   return JUDGEMENT_FAILS;
 }
 
-/* Is the current word of the query in a string of the document? */
+/* Tests the values of a field with * in its path, until one meets the positive form of the condition. */
+static enum judgement judge_any_value(struct judge *j, const struct condition *c, size_t *budget) {
+  enum judgement judgement = JUDGEMENT_FAILS;
+  if (!j->has_values) json_values_begin(&j->values, c->rest, j->finder.found[c->path], false);
+  while (judgement == JUDGEMENT_FAILS) {
+    const enum json_values_result next =
+        j->is_within ? JSON_VALUES_NEXT : json_values_next(&j->values, budget);
+    if (next == JSON_VALUES_END) break;
+    judgement = next == JSON_VALUES_MORE ? JUDGEMENT_MORE : judge_value(j, c, j->values.value, budget);
+  }
+  j->has_values = judgement == JUDGEMENT_MORE;
+  return judgement;
+}
+
+static enum judgement judge_condition(struct judge *j, const struct condition *c, size_t *budget) {
+  const enum judgement positive =
+      c->rest.n > 0 ? judge_any_value(j, c, budget) : judge_value(j, c, j->finder.found[c->path], budget);
+  if (positive == JUDGEMENT_MORE) return positive;
+  return judgement_of((positive == JUDGEMENT_HOLDS) != is_negation(c));
+}
+
+/* Moves j->rest on to the next value of the fields that the search is limited to. */
+static enum json_values_result next_searched_value(struct judge *j, size_t *budget) {
+  for (;;) {
+    const enum json_values_result next =
+        j->searched > 0 ? json_values_next(&j->values, budget) : JSON_VALUES_END;
+    j->rest = next == JSON_VALUES_NEXT ? j->values.value : (struct slice){0};
+    if (next != JSON_VALUES_END || j->searched == j->query->searched_n) return next;
+    const struct query_field *field = &j->query->searched[j->searched++];
+    json_values_begin(&j->values, field->rest, j->finder.found[field->path], false);
+  }
+}
+
+/* Is the current word of the query in a string of the document, or of the searched fields? */
 static enum judgement judge_word(struct judge *j, size_t *budget) {
   const struct slice word = j->query->words[j->word];
   if (!j->is_likely) {
@@ -436,7 +496,8 @@ static enum judgement judge_word(struct judge *j, size_t *budget) {
     const enum searched searched = search_go_on(&j->search, budget);
     j->is_within = searched == SEARCHED_MORE;
     j->is_likely = searched == SEARCHED_FOUND;
-    j->rest = j->document;
+    j->rest = j->query->searched_n == 0 ? j->document : (struct slice){0};
+    j->searched = 0;
     if (!j->is_likely) return j->is_within ? JUDGEMENT_MORE : JUDGEMENT_FAILS;
   }
   for (;;) {
@@ -450,7 +511,10 @@ static enum judgement judge_word(struct judge *j, size_t *budget) {
     const size_t before = j->rest.n;
     struct slice string;
     bool is_name;
-    if (!json_next_string(&j->rest, &string, &is_name)) return JUDGEMENT_FAILS;
+    if (!json_next_string(&j->rest, &string, &is_name)) {
+      if (next_searched_value(j, budget) == JSON_VALUES_END) return JUDGEMENT_FAILS;
+      continue;
+    }
     budget_spend(budget, (before - j->rest.n) / BYTES_PER_UNIT);
     if (!is_name) search_begin(&j->search, SEARCH_ANYWHERE, word, string);
     j->is_within = !is_name;
@@ -463,6 +527,8 @@ void judge_begin(struct judge *j, struct slice document) {
   j->is_within = false;
   j->is_likely = false;
   j->is_sifted = false;
+  j->has_values = false;
+  j->alternative = NULL;
 }
 
 enum judgement judge_go_on(struct judge *j, size_t *budget) {
@@ -473,10 +539,15 @@ enum judgement judge_go_on(struct judge *j, size_t *budget) {
     json_finder_begin(&j->finder, &q->paths, j->document, NULL);
   }
   if (!json_finder_go_on(&j->finder, budget)) return JUDGEMENT_MORE;
-  for (; j->next < q->conditions_n; j->next++) {
-    const enum judgement judgement = judge_condition(j, &q->conditions[j->next], budget);
-    if (judgement != JUDGEMENT_HOLDS) return judgement;
+  for (; j->next < q->conditions_n + q->others_n; j->next++) {
+    const struct condition *c =
+        j->next < q->conditions_n ? &q->conditions[j->next] : &q->others[j->next - q->conditions_n];
+    if (c->is_alternative && j->alternative != NULL) continue;
+    const enum judgement judgement = judge_condition(j, c, budget);
+    if (judgement == JUDGEMENT_MORE || (judgement == JUDGEMENT_FAILS && !c->is_alternative)) return judgement;
+    if (judgement == JUDGEMENT_HOLDS && c->is_alternative) j->alternative = c;
   }
+  if (q->has_alternatives && j->alternative == NULL) return JUDGEMENT_FAILS;
   for (; j->word < q->words_n; j->word++) {
     const enum judgement judgement = judge_word(j, budget);
     if (judgement != JUDGEMENT_HOLDS) return judgement;
@@ -487,4 +558,5 @@ enum judgement judge_go_on(struct judge *j, size_t *budget) {
 
 void judge_close(struct judge *j) {
   search_close(&j->search);
+  json_values_close(&j->values);
 }

@@ -33,16 +33,19 @@ static int rank_of(struct slice value) {
   return type == JSON_OBJECT ? JSON_ARRAY : (int)type;
 }
 
+int order_compare_values(struct slice a, struct slice b, bool descends) {
+  if (a.at == NULL || b.at == NULL) return (a.at == NULL) - (b.at == NULL);
+  const int rank = rank_of(a);
+  int difference = rank - rank_of(b);
+  if (difference == 0 && rank == JSON_NUMBER) difference = json_numbers_compare(a, b);
+  if (difference == 0 && rank == JSON_STRING) difference = compare_strings(a, b);
+  return descends ? -difference : difference;
+}
+
 int order_compare(const struct query *q, const struct place *a, const struct place *b) {
   for (size_t i = 0; i < q->keys_n; i++) {
-    const struct slice x = a->values[i], y = b->values[i];
-    if (x.at == NULL && y.at == NULL) continue;
-    if (x.at == NULL || y.at == NULL) return x.at == NULL ? 1 : -1;
-    const int rank = rank_of(x);
-    int difference = rank - rank_of(y);
-    if (difference == 0 && rank == JSON_NUMBER) difference = json_numbers_compare(x, y);
-    if (difference == 0 && rank == JSON_STRING) difference = compare_strings(x, y);
-    if (difference != 0) return q->keys[i].descends ? -difference : difference;
+    const int difference = order_compare_values(a->values[i], b->values[i], q->keys[i].descends);
+    if (difference != 0) return difference;
   }
   return slice_compare(a->id, b->id);
 }
@@ -230,6 +233,7 @@ size_t ranges_of_condition(const struct condition *c) {
   case OPERATOR_STARTS_WITH:
     beginning_of_condition(c, &letters);
     return (size_t)1 << letters;
+  case OPERATOR_PREFIX:
   case OPERATOR_EXISTS:
     return 1;
   default:
@@ -249,6 +253,12 @@ void range_of_condition(const struct condition *c, size_t i, struct key_range *r
   if (c->op == OPERATOR_EXISTS) {
     value_key_first(from, c->exists ? KEY_NULL : KEY_MISSING);
     value_key_first(to, c->exists ? KEY_CONTAINER : KEY_MISSING);
+    return;
+  }
+  if (c->op == OPERATOR_PREFIX) {
+    key_of_operand(&c->operands[0], true, from);
+    *to = *from;
+    go_to_end(to);
     return;
   }
   if (c->op == OPERATOR_STARTS_WITH) { /* a bit of `i` for each letter: it is a capital */

@@ -17,7 +17,8 @@ struct place {
       values[QUERY_KEYS_MAX]; /* of the query's keys, as in the text; .at is NULL: the document has none */
 };
 
-/* Returns <0, 0 or >0. */
+/* Both return <0, 0 or >0. A missing value has .at == NULL. */
+int order_compare_values(struct slice a, struct slice b, bool descends);
 int order_compare(const struct query *, const struct place *, const struct place *);
 /* Sets the values of the document that the judge has found to hold. The caller sets the id. */
 void judge_place(const struct judge *, struct place *);

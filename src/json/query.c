@@ -10,8 +10,8 @@
 static const uint8_t no_seed[JSON_SEED_BYTES]; /* a scalar has no names that a client could choose */
 
 void query_close(struct query *q) {
-  for (size_t i = 0; i < q->conditions_n; i++) {
-    struct condition *c = &q->conditions[i];
+  for (size_t i = 0; i < q->conditions_n + q->others_n; i++) {
+    struct condition *c = i < q->conditions_n ? &q->conditions[i] : &q->others[i - q->conditions_n];
     for (size_t j = 0; j < c->operands_n; j++) {
       bytes_close(&c->operands[j].text);
       bytes_close(&c->operands[j].folded);
@@ -21,7 +21,8 @@ void query_close(struct query *q) {
   json_paths_close(&q->paths);
   json_paths_close(&q->fields);
   bytes_close(&q->search);
-  q->conditions_n = q->keys_n = 0;
+  q->conditions_n = q->others_n = q->keys_n = q->searched_n = 0;
+  q->has_alternatives = false;
 }
 
 static bool add_path(struct json_paths *paths, const char *parameter, struct slice member,
@@ -37,8 +38,7 @@ static bool add_path(struct json_paths *paths, const char *parameter, struct sli
 
 /* ---- Lists with commas ---- */
 
-/* Takes the next item off the front of a list; false at its end. An item in quotes may have commas. */
-static bool next_item(struct slice *list, struct slice *item) {
+bool query_next_item(struct slice *list, struct slice *item) {
   if (list->at == NULL) return false;
   size_t quoted = 0;
   if (list->n > 0 && list->at[0] == '"') {
@@ -103,48 +103,90 @@ static bool add_operand(struct condition *c, struct slice name, struct slice tex
   }
   bytes_append_slice(&o->folded, text);
   search_lower(o->folded.data, o->folded.n);
-  if (c->op == OPERATOR_CONTAINS) search_fold(&o->folded, 0);
+  if (c->op == OPERATOR_CONTAINS || c->op == OPERATOR_NOT_CONTAINS) search_fold(&o->folded, 0);
   return true;
 }
 
 static struct condition *new_condition(struct query *q, enum query_operator op, struct slice member,
-                                       struct bytes *fault) {
+                                       bool is_alternative, struct bytes *fault) {
   if (!add_path(&q->paths, "Filter", member, fault)) return NULL;
-  struct condition *condition = &q->conditions[q->conditions_n++];
-  *condition = (struct condition){.op = op, .path = q->paths.n - 1};
+  const size_t path = q->paths.n - 1;
+  const struct json_path rest = json_path_split(&q->paths.paths[path]);
+  struct condition *condition =
+      is_alternative || rest.n > 0 ? &q->others[q->others_n++] : &q->conditions[q->conditions_n++];
+  *condition = (struct condition){.op = op, .path = path, .rest = rest, .is_alternative = is_alternative};
+  if (is_alternative) q->has_alternatives = true;
   return condition;
 }
 
+static const struct operator_name {
+  const char *name;
+  enum query_operator op;
+  bool takes_list;
+  const char *elsewhere; /* what other systems call it; only for the error message */
+} operator_names[] = {
+    {"eq", OPERATOR_EQ, false, "equals,is"},
+    {"ne", OPERATOR_NE, false, "neq,not"},
+    {"lt", OPERATOR_LT, false, "before"},
+    {"lte", OPERATOR_LTE, false, "le"},
+    {"gt", OPERATOR_GT, false, "after"},
+    {"gte", OPERATOR_GTE, false, "ge"},
+    {"in", OPERATOR_IN, true, "oneOf"},
+    {"notIn", OPERATOR_NE, true, "nin,not_in,not-in,not.in"},
+    {"contains", OPERATOR_CONTAINS, false, "like,ilike,has,includes,array-contains"},
+    {"containsAny", OPERATOR_CONTAINS, true, "any,hasSome,overlaps,contains_any,array-contains-any"},
+    {"notContains", OPERATOR_NOT_CONTAINS, false, "ncontains,not_contains,notLike,excludes"},
+    {"prefix", OPERATOR_PREFIX, false, "beginsWith,begins_with"},
+    {"startsWith", OPERATOR_STARTS_WITH, false, "starts_with"},
+    {"endsWith", OPERATOR_ENDS_WITH, false, "ends_with,suffix"},
+    {"exists", OPERATOR_EXISTS, false, "exist"},
+};
+enum { OPERATOR_NAMES_N = sizeof operator_names / sizeof *operator_names };
+
+static void explain_unknown_operator(struct slice name, struct slice given, struct bytes *fault) {
+  bytes_printf(fault, "The filter %.*s has an unknown operator after its last colon. ", (int)name.n, name.at);
+  if (given.n > 0 && given.at[0] == '$') given = (struct slice){given.at + 1, given.n - 1};
+  for (size_t i = 0; i < OPERATOR_NAMES_N; i++) {
+    bool is_meant = slice_is_caseless(given, operator_names[i].name);
+    for (struct slice list = slice_of(operator_names[i].elsewhere), item; query_next_item(&list, &item);)
+      if (slice_equal_caseless(given, item)) is_meant = true;
+    if (is_meant) bytes_printf(fault, "Did you mean %s? ", operator_names[i].name);
+  }
+  bytes_append_string(fault, "The operators are ");
+  for (size_t i = 0; i < OPERATOR_NAMES_N; i++) bytes_printf(fault, "%s, ", operator_names[i].name);
+  bytes_append_string(fault, "as in price:lt=5. For alternatives, add :or, as in a:eq:or=1&b:eq:or=2.");
+}
+
+/* Takes the last colon and the text after it off the name, and returns that text. */
+static struct slice take_suffix(struct slice *name) {
+  const char *colon = memrchr(name->at, ':', name->n), *end = name->at + name->n;
+  name->n = (size_t)(colon - name->at);
+  return (struct slice){colon + 1, (size_t)(end - colon - 1)};
+}
+
 bool query_add_condition(struct query *q, struct slice name, struct slice value, struct bytes *fault) {
-  static const char *const operators[] = {
-#define X(symbol, name) name,
-      QUERY_OPERATORS(X)
-#undef X
-  };
-  const char *colon = memrchr(name.at, ':', name.n);
-  const struct slice member = {name.at, (size_t)(colon - name.at)};
-  const struct slice operator_name = {colon + 1, name.n - member.n - 1};
-  size_t op = 0;
-  while (op < OPERATORS_N && !slice_is(operator_name, operators[op])) op++;
-  if (op == OPERATORS_N) {
-    bytes_printf(fault,
-                 "The filter %.*s has an unknown operator after its last colon. The operators are eq, ne, "
-                 "lt, lte, gt, gte, in, contains, startsWith, endsWith and exists, as in price:lt=5.",
-                 (int)name.n, name.at);
+  struct slice member = name, suffix = take_suffix(&member);
+  const bool is_alternative = slice_is(suffix, "or") && memchr(member.at, ':', member.n) != NULL;
+  if (is_alternative) suffix = take_suffix(&member);
+  const struct operator_name *known = NULL;
+  for (size_t i = 0; i < OPERATOR_NAMES_N; i++)
+    if (slice_is(suffix, operator_names[i].name)) known = &operator_names[i];
+  if (known == NULL) {
+    explain_unknown_operator(name, suffix, fault);
     return false;
   }
-  struct condition *c = new_condition(q, (enum query_operator)op, member, fault);
+  struct condition *c = new_condition(q, known->op, member, is_alternative, fault);
   if (c == NULL) return false;
-  if (op == OPERATOR_EXISTS) {
+  if (c->op == OPERATOR_EXISTS) {
     c->exists = slice_is(value, "true");
     if (c->exists || slice_is(value, "false")) return true;
     bytes_printf(fault, "%.*s is \"%.*s\"; it must be true or false.", (int)name.n, name.at, (int)value.n,
                  value.at);
     return false;
   }
-  if (op != OPERATOR_IN) return add_operand(c, name, value, false, fault);
+  if (!known->takes_list) return add_operand(c, name, value, false, fault);
   if (value.at == NULL) value = slice_of("");
-  for (struct slice item; next_item(&value, &item);)
+  for (struct slice item; query_next_item(&value, &item);)
     if (!add_operand(c, name, item, false, fault)) return false;
   return true;
 }
@@ -172,7 +214,7 @@ bool query_add_plain(struct query *q, struct slice name, struct slice value, str
   struct condition *condition = NULL;
   for (size_t i = 0; i < q->conditions_n && op == OPERATOR_IN; i++)
     if (q->conditions[i].is_plain && is_about(q, &q->conditions[i], member)) condition = &q->conditions[i];
-  if (condition == NULL) condition = new_condition(q, op, member, fault);
+  if (condition == NULL) condition = new_condition(q, op, member, false, fault);
   if (condition == NULL) return false;
   condition->is_plain = op == OPERATOR_IN;
   return add_operand(condition, name, value, true, fault);
@@ -213,6 +255,20 @@ static bool read_member(struct slice item, const char *parameter, struct bytes *
   return false;
 }
 
+bool query_read_field(struct json_paths *paths, const char *parameter, struct slice item,
+                      struct query_field *field, struct bytes *name, struct bytes *fault) {
+  struct slice member;
+  struct bytes decoded = {0};
+  const bool is_right =
+      read_member(item, parameter, &decoded, &member, fault) && add_path(paths, parameter, member, fault);
+  if (is_right) {
+    *field = (struct query_field){paths->n - 1, json_path_split(&paths->paths[paths->n - 1])};
+    bytes_append_slice(name, member);
+  }
+  bytes_close(&decoded);
+  return is_right;
+}
+
 static bool add_key(struct query *q, const char *parameter, struct slice member, bool descends,
                     struct bytes *fault) {
   if (q->keys_n == QUERY_KEYS_MAX) {
@@ -242,7 +298,7 @@ bool query_set_order(struct query *q, struct slice members, struct bytes *fault)
   struct slice item, member;
   struct bytes decoded = {0};
   bool is_right = true;
-  while (is_right && next_item(&members, &item)) {
+  while (is_right && query_next_item(&members, &item)) {
     const bool descends = item.n > 0 && item.at[0] == '-';
     if (item.n > 0 && (item.at[0] == ' ' || item.at[0] == '+')) {
       bytes_printf(fault,
@@ -275,8 +331,8 @@ bool query_set_order(struct query *q, struct slice members, struct bytes *fault)
 bool query_set_plain_order(struct query *q, struct slice members, struct slice directions,
                            struct bytes *fault) {
   struct slice member, direction;
-  while (next_item(&members, &member)) {
-    const bool is_given = next_item(&directions, &direction);
+  while (query_next_item(&members, &member)) {
+    const bool is_given = query_next_item(&directions, &direction);
     const bool descends = is_given && slice_is_caseless(direction, "desc");
     if (is_given && !descends && !slice_is_caseless(direction, "asc")) {
       bytes_printf(fault, "_order is \"%.*s\"; it must be asc or desc.", (int)direction.n, direction.at);
@@ -291,7 +347,7 @@ bool query_set_fields(struct query *q, struct slice members, struct bytes *fault
   struct slice item, member;
   struct bytes decoded = {0};
   bool is_right = true;
-  while (is_right && next_item(&members, &item))
+  while (is_right && query_next_item(&members, &item))
     is_right = read_member(item, "fields", &decoded, &member, fault) &&
                add_path(&q->fields, "fields", member, fault);
   bytes_close(&decoded);
@@ -318,4 +374,21 @@ bool query_set_search(struct query *q, struct slice text, struct bytes *fault) {
     rest = end != NULL ? (struct slice){end + 1, rest.n - n - is_quoted - 1} : (struct slice){0};
   }
   return true;
+}
+
+bool query_set_searched(struct query *q, struct slice fields, struct bytes *fault) {
+  struct bytes names = {0};
+  bool is_right = true;
+  for (struct slice item; is_right && query_next_item(&fields, &item);) {
+    if (q->searched_n == QUERY_SEARCHED_MAX) {
+      bytes_printf(fault, "The parameter search has more than %d fields; give fewer fields.",
+                   QUERY_SEARCHED_MAX);
+      is_right = false;
+    } else {
+      is_right = query_read_field(&q->paths, "search", item, &q->searched[q->searched_n], &names, fault);
+      q->searched_n += is_right;
+    }
+  }
+  bytes_close(&names);
+  return is_right;
 }

@@ -12,7 +12,7 @@
 #ifndef CORACLE_JSON_QUERY_H
 #define CORACLE_JSON_QUERY_H
 
-#include "json/paths.h"
+#include "json/values.h"
 
 /* ---- Conditions ---- */
 
@@ -26,35 +26,32 @@ struct operand {
   enum json_type type; /* of `scalar`: NUMBER, NULL, TRUE or FALSE; STRING: it is none of these */
 };
 
-/*  symbol, as it is written */
-#define QUERY_OPERATORS(X)                                                                                   \
-  X(EQ, "eq")                                                                                                \
-  X(NE, "ne")                                                                                                \
-  X(LT, "lt")                                                                                                \
-  X(LTE, "lte")                                                                                              \
-  X(GT, "gt")                                                                                                \
-  X(GTE, "gte")                                                                                              \
-  X(IN, "in")                                                                                                \
-  X(CONTAINS, "contains")                                                                                    \
-  X(STARTS_WITH, "startsWith")                                                                               \
-  X(ENDS_WITH, "endsWith")                                                                                   \
-  X(EXISTS, "exists")
-
 enum query_operator {
-#define X(symbol, name) OPERATOR_##symbol,
-  QUERY_OPERATORS(X)
-#undef X
-      OPERATORS_N
+  OPERATOR_EQ,
+  OPERATOR_NE, /* also notIn */
+  OPERATOR_LT,
+  OPERATOR_LTE,
+  OPERATOR_GT,
+  OPERATOR_GTE,
+  OPERATOR_IN,
+  OPERATOR_CONTAINS, /* also containsAny */
+  OPERATOR_NOT_CONTAINS,
+  OPERATOR_PREFIX,
+  OPERATOR_STARTS_WITH,
+  OPERATOR_ENDS_WITH,
+  OPERATOR_EXISTS,
 };
 
-/* MEMBER:OPERATOR=VALUE. docs/lists.md says what each operator means for each type. */
+/* FIELD:OPERATOR=VALUE. docs/lists.md says what each operator means for each type. */
 struct condition {
   enum query_operator op;
-  size_t path;              /* number of the member's path in query->paths */
-  struct operand *operands; /* owned; IN may have several, EXISTS has none, all others have one */
+  size_t path;              /* number of the field's path in query->paths */
+  struct json_path rest;    /* the steps of the field from its first * on; `path` ends before them */
+  struct operand *operands; /* owned; IN, NE and CONTAINS may have several, EXISTS has none, others one */
   size_t operands_n;
-  bool exists;   /* of EXISTS: the member has to exist */
-  bool is_plain; /* of IN: it comes from MEMBER=VALUE, and the same parameter adds more operands */
+  bool exists;         /* of EXISTS: the member has to exist */
+  bool is_plain;       /* of IN: it comes from MEMBER=VALUE, and the same parameter adds more operands */
+  bool is_alternative; /* it ends in :or */
 };
 
 /* ---- Queries ---- */
@@ -62,6 +59,7 @@ struct condition {
 enum {
   QUERY_KEYS_MAX = 4, /* members that documents are sorted by */
   QUERY_WORDS_MAX = 16,
+  QUERY_SEARCHED_MAX = 16, /* fields that a search is limited to */
 };
 
 struct query_key {
@@ -69,26 +67,39 @@ struct query_key {
   bool descends;
 };
 
+/* A field that may have * in its path. */
+struct query_field {
+  size_t path;           /* number of the path up to the first * */
+  struct json_path rest; /* see json_path_split() */
+};
+
 /* All zero: all documents, whole, in the order of their ids. */
 struct query {
   struct json_paths paths; /* of the members in conditions and keys */
+  /* Every match meets each of these with the one value at its path, so an index on the path can answer it. */
   struct condition conditions[JSON_PATHS_MAX];
   size_t conditions_n;
+  /* The conditions with * in their path, and the alternatives, of which one must hold. */
+  struct condition others[JSON_PATHS_MAX];
+  size_t others_n;
+  bool has_alternatives;
   struct query_key keys[QUERY_KEYS_MAX];
   size_t keys_n;
   struct bytes search;                 /* folded */
   struct slice words[QUERY_WORDS_MAX]; /* in `search`; each has to be in some string of the document */
   size_t words_n;
+  struct query_field searched[QUERY_SEARCHED_MAX]; /* the words must be in these fields; none: in any */
+  size_t searched_n;
   struct json_paths fields; /* the members that are wanted of a document; none: all of it */
 };
 void query_close(struct query *);
 
 /* True if the query may leave out documents. */
 static inline bool query_selects(const struct query *query) {
-  return query->conditions_n > 0 || query->words_n > 0;
+  return query->conditions_n > 0 || query->others_n > 0 || query->words_n > 0;
 }
 
-/* Adds a condition; `name` is MEMBER:OPERATOR. */
+/* Adds a condition; `name` is FIELD:OPERATOR, or FIELD:OPERATOR:or. */
 bool query_add_condition(struct query *, struct slice name, struct slice value, struct bytes *fault);
 /* Adds MEMBER=VALUE: the member equals one of the values that are given for it. MEMBER may end with _gte,
  * _lte, _ne or _like. */
@@ -103,6 +114,14 @@ bool query_set_plain_order(struct query *, struct slice members, struct slice di
 bool query_set_fields(struct query *, struct slice members, struct bytes *fault);
 /* `text` has words with spaces between them. Words in quotes belong together. */
 bool query_set_search(struct query *, struct slice text, struct bytes *fault);
+/* Limits the search to a list of fields, and to all that is nested in them. */
+bool query_set_searched(struct query *, struct slice fields, struct bytes *fault);
+
+/* Takes the next item off the front of a list; false at its end. An item in quotes may have commas. */
+bool query_next_item(struct slice *list, struct slice *item);
+/* Adds the field that such an item names to `paths`, and appends its text without quotes to `name`. */
+bool query_read_field(struct json_paths *paths, const char *parameter, struct slice item,
+                      struct query_field *, struct bytes *name, struct bytes *fault);
 
 /* Returns a condition that names the ids of all documents that can meet it; NULL: there is none, and any
  * document may meet the conditions. */
@@ -152,6 +171,11 @@ struct judge {
   bool is_within;            /* the judge is in the middle of a string (search) or of an array (elements) */
   struct search search;
   struct json_cursor elements;
+  size_t operand;                      /* that is searched for */
+  struct json_values values;           /* of a field with *, or of a searched field */
+  bool has_values;                     /* `values` is under way for the current condition */
+  size_t searched;                     /* number of the next field in which to look for the word */
+  const struct condition *alternative; /* the first that holds, or NULL */
   size_t word;       /* the current word of the query */
   bool is_likely;    /* the word is somewhere in the document, ... */
   struct slice rest; /* ... and a string from here on may have it */

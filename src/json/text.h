@@ -127,6 +127,13 @@ bool json_is_integer(struct slice value);
 int json_numbers_compare(struct slice a, struct slice b);
 /* The same number, however spelled, as 1, 1.0 and 10e-1 are. */
 bool json_numbers_equal(struct slice a, struct slice b);
+/* The value of a number, however it is spelled: 0.DIGITS * 10^integers. */
+struct json_number {
+  bool is_negative;
+  struct slice digits; /* no 0 at either end, so 0 has none; the decimal point may be among them */
+  int64_t integers;    /* not exact beyond 10^16 in either direction */
+};
+struct json_number json_number_parts(struct slice value);
 /* Appends the exact sum as people would write it, in the manner of `number`: 1.50 and 0.5 are 2.00, 1 and 0.5
  * are 1.5. It has an exponent only if `number` has one and the exponent saves more than six zeros. It is
  * never -0. False: one of the three, written without an exponent, has more than JSON_SUM_DIGITS_MAX digits.

@@ -24,8 +24,9 @@ static double cost_per_candidate(const struct source *source) {
 static double estimate_source_cost(const struct source *source, const struct query *query,
                                    const struct scan_goal *goal, double share) {
   const uint64_t kept = goal->first < source->candidates ? goal->first : source->candidates;
-  const uint64_t passes =
-      query->keys_n > 0 || source_needs_no_sorting(source, query) ? 1 : 1 + kept / PLAN_PASS_MAX;
+  const uint64_t passes = query->keys_n > 0 || goal->is_unordered || source_needs_no_sorting(source, query)
+                              ? 1
+                              : 1 + kept / PLAN_PASS_MAX;
   const double each_pass = cost_per_candidate(source) * (double)(source->candidates - source->ordered) +
                            RANGE_WEIGHT * (double)source->ranges_n;
   return (double)passes * each_pass + cost_per_candidate(source) * share * (double)source->ordered;
@@ -63,6 +64,9 @@ void plan_open(struct plan *plan, const struct store_view *view, struct slice co
     const size_t n = store_view_field_indexes(view, collection, indexes);
     source_open_collection(append_source(plan), view, collection, query);
     for (size_t i = 0; i < n; i++) add_index_sources(plan, &indexes[i], query);
+    struct source joined;
+    if (query->has_alternatives && source_open_alternatives(&joined, indexes, n, query))
+      *append_source(plan) = joined;
     if (with_words != UINT64_MAX)
       *append_source(plan) =
           (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = with_words};
@@ -98,7 +102,8 @@ void plan_open(struct plan *plan, const struct store_view *view, struct slice co
   }
   plan->patience = (uint64_t)(whole_cost / cost_per_candidate(plan->page));
   /* Drop the fallback if, at the point of switching, finishing the first choice would cost no more. */
-  if (plan->page == plan->fallback || estimate_source_cost(plan->page, query, goal, 1) <= 2 * whole_cost)
+  if (plan->page == plan->fallback || goal->is_unordered ||
+      estimate_source_cost(plan->page, query, goal, 1) <= 2 * whole_cost)
     plan->fallback = NULL;
 }
 

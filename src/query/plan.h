@@ -21,6 +21,7 @@ struct scan_goal {
   uint64_t first;     /* only this many matches after the cursor are needed; at least 1, or UINT64_MAX */
   bool counts;        /* the total number of matches is needed, including those before the cursor */
   struct slice after; /* if not empty, start after this id instead of the cursor; unsorted lists only */
+  bool is_unordered;  /* the matches may come in any order; only without sort keys and a cursor */
 };
 
 struct plan {

@@ -47,7 +47,7 @@ static void begin_pass(struct scan *scan, enum scan_stage stage, const struct so
   scan->stage = stage;
   scan->source = source;
   scan->is_counting = counts;
-  scan->streams = source_needs_no_sorting(source, query);
+  scan->streams = scan->is_unordered || source_needs_no_sorting(source, query);
   scan->next = 0;
   scan->is_reading = false;
   if (source->type == SOURCE_WORDS) open_word_reader(scan);
@@ -64,6 +64,7 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
                         .view = store_view_take_documents(store),
                         .place = selection->after_place,
                         .first = goal->first,
+                        .is_unordered = goal->is_unordered,
                         .judge = {.query = query},
                         .best = {.query = query}};
   if (goal->after.n > 0) scan->place.id = goal->after;
@@ -132,7 +133,7 @@ static void end_pass(struct scan *scan) {
 static enum scan_result return_match(struct scan *scan, const struct ranked *match) {
   scan->record = match->document;
   scan->place = match->place;
-  scan->has_place = true;
+  scan->has_place = !scan->is_unordered;
   scan->given++;
   return SCAN_MATCH;
 }
@@ -146,9 +147,7 @@ static bool found_all_matches(const struct scan *scan, uint64_t matches) {
 static enum scan_result handle_match(struct scan *scan, size_t *budget) {
   const struct query *query = &scan->selection->query;
   struct best *best = &scan->best;
-  if (scan->is_reading && scan->reader.range->yields_to != NULL &&
-      range_repeats_document(scan->reader.range, &scan->judge))
-    return SCAN_MORE;
+  if (scan->is_reading && range_repeats_document(scan->reader.range, &scan->judge)) return SCAN_MORE;
   if (scan->is_counting) scan->total++;
   if (scan->stage == SCAN_COUNTS || scan->given == scan->first) return SCAN_MORE;
   struct ranked match = {.place.id = store_record_id(scan->record), .document = scan->record};

@@ -46,6 +46,7 @@ struct scan {
   size_t next;       /* position of the next item in source->ranges or in `listed` */
   bool is_reading;   /* `reader` is open */
   uint64_t first;    /* number of matches that the caller needs (goal->first) */
+  bool is_unordered; /* goal->is_unordered */
   uint64_t patience; /* candidates left to read before switching to plan.fallback */
   size_t units;      /* planning work that is not yet charged to the budget */
   struct range_reader reader;

@@ -11,6 +11,7 @@
 enum {
   KEY_RANGES_MAX = 512, /* most key ranges to look up in one index */
   SPELLINGS_MAX = 128,  /* most upper/lower case spellings of an id prefix to look up */
+  CONTAINED_MAX = 32,   /* most operands of containsAny to look up */
 };
 
 /* ---- Sets of ranks ---- */
@@ -98,7 +99,8 @@ void source_close(struct source *source) {
 
 /* Returns true if nothing is left to check. `answered` has a bit for each filter that the tree covers. */
 static bool covers_all_filters(const struct query *query, uint64_t answered) {
-  return query->words_n == 0 && (size_t)__builtin_popcountll(answered) == query->conditions_n;
+  return query->words_n == 0 && query->others_n == 0 &&
+         (size_t)__builtin_popcountll(answered) == query->conditions_n;
 }
 
 static bool is_comparison(const struct condition *c) {
@@ -165,12 +167,16 @@ static void spans_of_id_comparison(struct id_search *s, const struct condition *
   }
 }
 
+/* A numeric id never matches a prefix filter, so an id that begins like this must be checked. */
+static bool may_begin_number(struct slice prefix) {
+  for (size_t i = 0; i < prefix.n; i++)
+    if (prefix.at[i] != '-' && (prefix.at[i] < '0' || prefix.at[i] > '9')) return false;
+  return true;
+}
+
 /* Each spelling of the prefix, in upper and lower case, has its own span. */
 static void spans_of_id_prefix(struct id_search *s, struct slice prefix, struct spans *spans) {
   struct bytes target = {0};
-  bool may_be_number = true; /* a numeric id never matches a prefix filter */
-  for (size_t i = 0; i < prefix.n; i++)
-    if (prefix.at[i] != '-' && (prefix.at[i] < '0' || prefix.at[i] > '9')) may_be_number = false;
   uint64_t at = s->whole.at;
   for (size_t i = 0; at < s->whole.end && id_prefix_next_candidate(prefix, id_at(s, at), &target); i++) {
     if (i == SPELLINGS_MAX) { /* one unsure span covers the rest, up to the lower case spelling */
@@ -180,7 +186,7 @@ static void spans_of_id_prefix(struct id_search *s, struct slice prefix, struct 
     const struct slice spelling = {(const char *)target.data, prefix.n};
     const uint64_t begin = rank_of_id(s, spelling);
     at = rank_after_prefix(s, spelling);
-    spans_add(spans, begin, at, !may_be_number);
+    spans_add(spans, begin, at, !may_begin_number(prefix));
   }
   bytes_close(&target);
 }
@@ -199,8 +205,11 @@ void source_open_collection(struct source *source, const struct store_view *view
     const struct condition *c = &query->conditions[i];
     struct spans own = {0};
     if (!query_is_about_id(query, c->path)) continue;
+    const struct slice text = c->operands_n > 0 ? slice_of_bytes(&c->operands[0].text) : (struct slice){0};
     if (is_comparison(c))
       spans_of_id_comparison(&s, c, &own);
+    else if (c->op == OPERATOR_PREFIX && text.n > 0)
+      spans_add(&own, rank_of_id(&s, text), rank_after_prefix(&s, text), !may_begin_number(text));
     else if (c->op == OPERATOR_STARTS_WITH && c->operands[0].folded.n > 0)
       spans_of_id_prefix(&s, slice_of_bytes(&c->operands[0].folded), &own);
     else
@@ -227,6 +236,7 @@ struct index_search {
   struct field_cursor cursor;        /* a cursor in the tree being searched */
   size_t key_ranges_left;            /* how many more key ranges may be looked up */
   const struct condition *yields_to; /* copied into each range that is added */
+  size_t earlier_keys;               /* likewise */
 };
 
 /* Returns the position of the query's path number `path` among the index's fields, or fields_n if absent. */
@@ -290,6 +300,7 @@ static void add_span_with_order(struct index_search *s, struct span span, size_t
                         .end = span.end,
                         .is_sure = span.is_sure && covers_all_filters(query, answered),
                         .yields_to = s->yields_to,
+                        .earlier_keys = s->earlier_keys,
                         .fixed = (uint8_t)fixed};
   for (; range.keys_n < query->keys_n; range.keys_n++) {
     const size_t field = index_field_of_path(s, query->keys[range.keys_n].path);
@@ -305,7 +316,10 @@ static void add_span_with_order(struct index_search *s, struct span span, size_t
 /* Adds a span whose documents must all be checked against the filters and then sorted. */
 static void add_unsure_range(struct index_search *s, const struct field_tree *tree, uint64_t at,
                              uint64_t end) {
-  add_range(s->source, (struct range){.tree = tree, .at = at, .end = end, .yields_to = s->yields_to});
+  add_range(
+      s->source,
+      (struct range){
+          .tree = tree, .at = at, .end = end, .yields_to = s->yields_to, .earlier_keys = s->earlier_keys});
 }
 
 /* Sets *key to the first `parts` fields of the span's keys. Returns false if they vary or are truncated. */
@@ -354,16 +368,22 @@ static void add_ranges_for_contains(struct index_search *s, const struct field_k
   struct operand no_text = {.type = JSON_STRING};
   equals.op = OPERATOR_EQ;
   any_string.operands = &no_text;
+  if (contains->operands_n > CONTAINED_MAX) {
+    add_unsure_range(s, s->index->values, 0, field_tree_entry_count(s->index->values));
+    return;
+  }
   const struct span strings = span_of_key_range(s, empty, &any_string, 0);
   add_unsure_range(s, s->index->values, strings.at, strings.end);
 
   s->cursor = (struct field_cursor){.tree = s->index->elements};
   add_unsure_range(s, s->cursor.tree, 0, field_tree_unknown_key_count(s->cursor.tree));
-  for (size_t i = 0; i < (contains->operands[0].type == JSON_STRING ? 1U : 2U); i++) {
+  for (size_t i = 0; i < ranges_of_condition(&equals); i++) {
+    if (i % 2 == 1 && contains->operands[i / 2].type == JSON_STRING) continue;
     struct span span = span_of_key_range(s, empty, &equals, i);
     struct field_key key;
     if (span.at == span.end) continue;
     if (s->yields_to != NULL) span.is_sure = false;
+    s->earlier_keys = i;
     if (find_common_key_prefix(s, span, 1, &key))
       add_ranges_from_field(s, &key, 1, span, UINT64_C(1) << (contains - s->query->conditions));
     else
@@ -392,17 +412,63 @@ void source_open_index(struct source *source, const struct field_index *index, c
   add_unsure_range(&s, index->values, 0, unknown);
 }
 
+/* Opens the smallest source that an index has for the query's last condition. False: none has its field. */
+static bool open_smallest_source(struct source *smallest, const struct field_index *indexes, size_t indexes_n,
+                                 const struct query *query, size_t *searches) {
+  const struct condition *c = &query->conditions[query->conditions_n - 1];
+  *smallest = (struct source){0};
+  for (size_t i = 0; i < indexes_n && *searches < KEY_RANGES_MAX; i++) {
+    struct source source;
+    if (c->rest.n > 0 || !json_path_equal(&indexes[i].fields[0], &query->paths.paths[c->path])) continue;
+    source_open_index(&source, &indexes[i], query, c->op == OPERATOR_CONTAINS ? c : NULL);
+    *searches += source.searches;
+    const bool is_smaller = smallest->type != SOURCE_INDEX || source.candidates < smallest->candidates;
+    source_close(is_smaller ? smallest : &source);
+    if (is_smaller) *smallest = source;
+  }
+  return smallest->type == SOURCE_INDEX;
+}
+
+bool source_open_alternatives(struct source *source, const struct field_index *indexes, size_t indexes_n,
+                              const struct query *query) {
+  struct query narrowed = *query; /* borrows the query's memory, and requires one alternative at a time */
+  narrowed.conditions_n++;
+  *source = (struct source){.type = SOURCE_INDEX};
+  for (const struct condition *c = query->others; c < query->others + query->others_n; c++) {
+    struct source part;
+    if (!c->is_alternative) continue;
+    narrowed.conditions[query->conditions_n] = *c;
+    if (!open_smallest_source(&part, indexes, indexes_n, &narrowed, &source->searches)) {
+      source_close(source);
+      return false;
+    }
+    if (source->index.n == 0) source->index = part.index;
+    for (size_t i = 0; i < part.ranges_n; i++) {
+      part.ranges[i].alternative = c;
+      if (part.ranges[i].yields_to != NULL) part.ranges[i].yields_to = c;
+      add_range(source, part.ranges[i]);
+    }
+    source_close(&part);
+  }
+  return true;
+}
+
 bool range_repeats_document(const struct range *range, const struct judge *judge) {
+  if (range->alternative != NULL && range->alternative != judge->alternative) return true;
+  if (range->yields_to == NULL) return false;
   struct condition equals = *range->yields_to;
-  struct key_range text;
   struct slice element;
   equals.op = OPERATOR_EQ;
-  range_of_condition(&equals, 0, &text);
   struct json_cursor elements = json_open(judge->finder.found[equals.path]);
   while (json_next_element(&elements, &element)) { /* long arrays are not indexed, so this is quick */
     struct value_key key;
+    struct key_range earlier;
     value_key_of(&key, element);
-    if (slice_equal(value_key_slice(&key), value_key_slice(&text.from))) return true;
+    /* Even keys are those of strings, and odd keys those of other values. */
+    for (size_t i = key.bytes[0] != KEY_STRING; i < range->earlier_keys; i += 2) {
+      range_of_condition(&equals, i, &earlier);
+      if (slice_equal(value_key_slice(&key), value_key_slice(&earlier.from))) return true;
+    }
   }
   return false;
 }

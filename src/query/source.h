@@ -13,10 +13,13 @@ struct range {
   const struct field_tree *tree; /* NULL for the tree of documents */
   uint64_t at, end;
   bool is_sure; /* every document in the range is known to match the query */
-  /* Usually NULL. A `contains` operand such as 7 matches both "7" and 7. The range for the non-string value
-   * points to the filter here, and omits arrays that also hold the string, since an earlier range has
-   * them. */
+  /* Usually NULL. An array can be in several ranges of a `contains` filter: 7 matches both "7" and 7, and
+   * containsAny has several operands. Later ranges point to the filter, and omit arrays that also have an
+   * element with one of its first `earlier_keys` keys. */
   const struct condition *yields_to;
+  size_t earlier_keys;
+  /* Usually NULL. The range serves this :or filter, and omits documents that meet an earlier one. */
+  const struct condition *alternative;
 
   /* How the order of the entries relates to the query's sort order. All zero if they are unrelated. */
   uint8_t fixed;                  /* number of leading index fields that are constant in the range */
@@ -41,7 +44,7 @@ enum source_type {
 struct source {
   enum source_type type;
   struct slice index;   /* the index's name, or empty; owned by the store view */
-  struct range *ranges; /* owned; no document appears twice, once `yields_to` is applied */
+  struct range *ranges; /* owned; no document appears twice, after range_repeats_document() */
   size_t ranges_n;
   uint64_t candidates; /* number of candidates; an estimate for SOURCE_WORDS */
   uint64_t sure;       /* number of candidates that are known to match */
@@ -57,8 +60,12 @@ void source_open_collection(struct source *, const struct store_view *, struct s
  * filter on the index's first field; then the index's entries for array elements are used. */
 void source_open_index(struct source *, const struct field_index *, const struct query *,
                        const struct condition *contains);
+/* Joins the ranges that the indexes have for each :or filter. Returns false if one of the filters has no
+ * index; the source is then closed. */
+bool source_open_alternatives(struct source *, const struct field_index *indexes, size_t indexes_n,
+                              const struct query *);
 
-/* Returns true if the document that just matched belongs to an earlier range; see `yields_to`. */
+/* Returns true if the document that just matched belongs to an earlier range. */
 bool range_repeats_document(const struct range *, const struct judge *);
 /* Truncates a key to its first `parts` parts. */
 void field_key_keep_parts(struct field_key *, size_t parts);

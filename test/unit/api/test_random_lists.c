@@ -1,6 +1,8 @@
 /* Goal: an index never changes an answer. Method: two nodes get the same random documents and writes, and one
  * has random indexes. Both answer the same random lists, page by page, while writes go on between the pages
- * and between the slices of a page. Ranges of ids need no index, so they are compared with a twin field.
+ * and between the slices of a page. Ranges of ids need no index, so they are compared with a twin field. Both
+ * nodes reject documents by their bytes (json/sieve.c), so lists are also compared with a twin collection,
+ * whose documents have an escape and are therefore always read in full.
  *
  * CORACLE_TEST_SEEDS=N runs the seeds from 1 to N, and CORACLE_TEST_SEED=N runs one seed. */
 #include <inttypes.h>
@@ -11,11 +13,13 @@
 #include "unit.h"
 
 #define LINES "Accept: application/x-ndjson\r\n"
+#define TWINS "/v1/collections/twins"
 #define PICK(w, from) (from)[below(w, sizeof(from) / sizeof *(from))]
 
 enum {
   SEEDS = 8,
-  LISTS = 250, /* of each seed */
+  LISTS = 250,     /* of each seed */
+  TWIN_LISTS = 60, /* likewise */
   PAGES_MAX = 4,
   DECLARED = 6, /* indexes at a time, beside the index of words */
 };
@@ -199,9 +203,9 @@ static void change_index(struct world *w, const char *method, const char *name) 
 }
 
 static void replace_index(struct world *w, size_t slot) {
-  static const char *const names[] = {"a",     "b",      "tags",   "c.x",      "n",           "n",
-                                      "old",   "id",     "tags.0", "a,b",      "b,a",         "old,n",
-                                      "a,b,n", "tags,n", "tags,a", "c.x,tags", "old,a,b,c.x", "b,id"};
+  static const char *const names[] = {"a",      "b",      "tags",     "c.x",         "n",   "n",     "old",
+                                      "id",     "tags.0", "tags.*",   "a,b",         "b,a", "old,n", "a,b,n",
+                                      "tags,n", "tags,a", "c.x,tags", "old,a,b,c.x", "b,id"};
   if (w->declared[slot] != NULL) change_index(w, "DELETE", w->declared[slot]);
   w->declared[slot] = PICK(w, names);
   change_index(w, "PUT", w->declared[slot]);
@@ -209,7 +213,8 @@ static void replace_index(struct world *w, size_t slot) {
 
 /* ---- Lists ---- */
 
-static const char *const fields[] = {"a", "a", "b", "b", "tags", "c.x", "n", "n", "old", "id", "tags.0"};
+static const char *const fields[] = {"a", "a",   "b",  "b",      "tags", "c.x",    "n",
+                                     "n", "old", "id", "tags.0", "tags", "tags.*", "tags.*.x"};
 
 /* Moves the text into the target, percent-encoded. */
 static void move_encoded(struct bytes *target, struct bytes *text) {
@@ -236,21 +241,29 @@ static void add_operand(struct world *w, struct bytes *out, const char *field) {
   bytes_append_string(out, quote);
 }
 
-static void add_filter(struct world *w, struct bytes *target, const char *field) {
-  static const char *const operators[] = {"eq",  "eq", "eq",  "in",       "in",         "ne",       "lt",
-                                          "lte", "gt", "gte", "contains", "startsWith", "endsWith", "exists"};
-  const char *op = strcmp(field, "tags") == 0 && !one_in(w, 4) ? "contains" : PICK(w, operators);
+static void add_filter_with(struct world *w, struct bytes *target, const char *field, const char *suffix) {
+  static const char *const operators[] = {
+      "eq", "eq",  "eq",       "in",          "in",          "ne",     "notIn",      "lt",       "lte",
+      "gt", "gte", "contains", "containsAny", "notContains", "prefix", "startsWith", "endsWith", "exists"};
+  static const char *const for_arrays[] = {"contains", "containsAny"};
+  const char *op = strcmp(field, "tags") == 0 && !one_in(w, 4) ? PICK(w, for_arrays) : PICK(w, operators);
+  const bool takes_list = strcmp(op, "in") == 0 || strcmp(op, "notIn") == 0 || strcmp(op, "containsAny") == 0;
   struct bytes value = {0};
-  bytes_printf(target, "&%s:%s=", field, op);
+  if (target->n > 4000) return; /* the URL would get too long */
+  bytes_printf(target, "&%s:%s%s=", field, op, suffix);
   if (strcmp(op, "exists") == 0)
     bytes_append_string(&value, one_in(w, 2) ? "true" : "false");
   else
     add_operand(w, &value, field);
-  for (size_t n = strcmp(op, "in") == 0 ? below(w, 3) : 0; n > 0 && value.n < 500; n--) {
+  for (size_t n = takes_list ? below(w, 4) : 0; n > 0 && value.n < 500; n--) {
     bytes_append_string(&value, ",");
     add_operand(w, &value, field);
   }
   move_encoded(target, &value);
+}
+
+static void add_filter(struct world *w, struct bytes *target, const char *field) {
+  add_filter_with(w, target, field, "");
 }
 
 static void add_search(struct world *w, struct bytes *target) {
@@ -261,10 +274,14 @@ static void add_search(struct world *w, struct bytes *target) {
     bytes_printf(&text, "%s ", one_in(w, 3) ? PICK(w, parts) : PICK(w, words)[0]);
   bytes_append_string(target, "&q=");
   move_encoded(target, &text);
+  if (one_in(w, 3)) bytes_printf(target, "&search=%s,%s", PICK(w, fields), PICK(w, fields));
 }
 
 static void add_filters(struct world *w, struct bytes *target) {
-  for (size_t n = one_in(w, 2) ? 1 : below(w, 4); n > 0; n--) add_filter(w, target, PICK(w, fields));
+  const size_t alternatives = one_in(w, 4) ? 1 + below(w, 3) : 0;
+  for (size_t n = alternatives; n > 0; n--) add_filter_with(w, target, PICK(w, fields), ":or");
+  for (size_t n = one_in(w, 2) ? alternatives == 0 : below(w, 4); n > 0; n--)
+    add_filter(w, target, PICK(w, fields));
   if (one_in(w, 5)) add_search(w, target);
 }
 
@@ -406,6 +423,32 @@ static void compare_id_with_twin(struct world *w, struct bytes *target) {
   assert_same_documents(w, text_of(target));
 }
 
+/* Copies the documents to the twin collection, each with an escape that changes no answer. */
+static void make_twins(struct world *w) {
+  struct client *c = &w->readers[PLAIN];
+  struct bytes lines = {0};
+  ask(c, "GET", ITEMS, LINES, NULL);
+  for (const char *at = c->body, *end; (end = strchr(at, '\n')) != NULL; at = end + 1)
+    bytes_printf(&lines, "%.*s,\"\\/\":0}\n", (int)(end - at - 1), at);
+  ask(c, "POST", TWINS, "Content-Type: application/x-ndjson\r\n", text_of(&lines));
+  assert_int_equal(c->status, 200);
+  bytes_close(&lines);
+}
+
+static void compare_with_twins(struct world *w) {
+  struct bytes filters = {0};
+  add_filters(w, &filters);
+  for (size_t i = 0; i < NODES; i++) {
+    struct bytes target = {0};
+    bytes_printf(&target, "%s?limit=1000&fields=id%s", i == PLAIN ? TWINS : ITEMS, text_of(&filters));
+    w->readers[i].budget = 0;
+    ask(&w->readers[i], "GET", text_of(&target), NULL, NULL);
+    bytes_close(&target);
+  }
+  assert_same_documents(w, text_of(&filters));
+  bytes_close(&filters);
+}
+
 /* ---- A run ---- */
 
 static struct world *open_world(uint64_t seed) {
@@ -460,6 +503,8 @@ static void run_seed(uint64_t seed) {
       compare_pages(w, &target);
     bytes_close(&target);
   }
+  make_twins(w); /* last, because the nodes now count different revisions */
+  for (size_t i = 0; i < TWIN_LISTS; i++) compare_with_twins(w);
   if (w->pages_by_index * 20 < w->pages)
     fail_msg("seed %" PRIu64 ": only %zu of %zu pages used an index", seed, w->pages_by_index, w->pages);
   close_world(w);

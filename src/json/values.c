@@ -1,0 +1,69 @@
+#include "json/values.h"
+
+#include <stdlib.h>
+
+#include "base/memory.h"
+#include "json/internal.h"
+
+struct values_level {
+  struct walker walker;
+  size_t index; /* of the next element */
+};
+
+struct json_path json_path_split(struct json_path *path) {
+  size_t n = 1; /* a document is an object, so the first step is always a name */
+  while (n < path->n && !slice_is(path->steps[n].name, "*")) n++;
+  const struct json_path rest = {path->steps + n, path->n - n};
+  path->n = n;
+  return rest;
+}
+
+void json_values_begin(struct json_values *v, struct json_path path, struct slice from, bool opens_arrays) {
+  v->value = from;
+  v->path = path;
+  v->opens_arrays = opens_arrays;
+  v->has_arrived = from.at != NULL;
+  v->depth = 0;
+}
+
+static void enter_value(struct json_values *v) {
+  if (v->capacity <= v->path.n) {
+    v->capacity = v->path.n + 1;
+    v->levels = memory_realloc(v->levels, v->capacity * sizeof *v->levels);
+  }
+  v->levels[v->depth++] = (struct values_level){.walker = walker_of(v->value)};
+}
+
+enum json_values_result json_values_next(struct json_values *v, size_t *budget) {
+  for (;;) {
+    if (v->has_arrived) {
+      const bool is_array = *v->value.at == '[';
+      v->has_arrived = false;
+      if (v->depth >= v->path.n && !(v->depth == v->path.n && is_array && v->opens_arrays))
+        return JSON_VALUES_NEXT;
+      if (is_array || *v->value.at == '{') enter_value(v);
+    }
+    if (v->depth == 0) return JSON_VALUES_END;
+    struct values_level *level = &v->levels[v->depth - 1];
+    const enum walked walked = walker_next(&level->walker, budget);
+    if (walked == WALKED_MORE) return JSON_VALUES_MORE;
+    if (walked == WALKED_ALL) {
+      v->depth--;
+      continue;
+    }
+    const struct json_step *step = &v->path.steps[v->depth - 1];
+    v->value = level->walker.item.value;
+    if (!level->walker.is_object && (v->depth > v->path.n || slice_is(step->name, "*"))) {
+      v->has_arrived = true;
+    } else if (level->walker.is_object ? name_is(level->walker.item.name, step->name)
+                                       : level->index++ == step->index) {
+      v->has_arrived = true;
+      level->walker.at = level->walker.end; /* no other item has this name or index */
+    }
+  }
+}
+
+void json_values_close(struct json_values *v) {
+  free(v->levels);
+  *v = (struct json_values){0};
+}
