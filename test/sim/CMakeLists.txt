@@ -55,6 +55,7 @@ set_target_properties(coracle-linearize PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PR
 # The simulator itself.
 add_executable(coracle-sim
   coracle_sim.c
+  crowd.c crowd_check.c crowd_request.c
   faults.c faults_copy.c faults_network.c faults_room.c faults_store.c strangers.c
   lists.c
   locks.c

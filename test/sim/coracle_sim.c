@@ -5,6 +5,7 @@
  *     coracle-sim --seeds 1..500 --jobs 2  many, in processes side by side
  *     coracle-sim --first 500              the same as --seeds 1..500
  *     coracle-sim --minutes 40             as many as there is time for, of a range not tried before
+ *     --workload stock                     this workload (sim.h) in place of each seed's own
  *     --keep-going                         after a failure too, to see which others fail
  *
  * A failure is told on the standard error: the end of the trace, what was wrong, what the seed drew. Exit
@@ -28,6 +29,7 @@ struct arguments {
   uint64_t first, last; /* seeds */
   bool one, hash_only, datagrams, keep_going;
   unsigned jobs, minutes;
+  enum workload workload; /* WORKLOADS_N: each seed has its own */
 };
 
 /* What a process that runs seeds tells the one that gives them out. */
@@ -54,7 +56,8 @@ void world_failed(struct world *w) {
   struct bytes text = {0};
   (void)w;
   plan_print(sim_current_plan(), &text);
-  bytes_printf(&text, "  again: coracle-sim --seed %" PRIu64 "\n", sim_current_plan()->seed);
+  bytes_printf(&text, "  again: coracle-sim --seed %" PRIu64 " --workload %s\n", sim_current_plan()->seed,
+               workload_name(sim_current_plan()->workload));
   fprintf(stderr, "%.*s", (int)text.n, (const char *)text.data);
   fflush(stderr);
   _exit(EXIT_FOUND);
@@ -74,7 +77,7 @@ static void aborted(int number) {
 __attribute__((noreturn)) static void usage(void) {
   fprintf(stderr,
           "usage: coracle-sim --seed N [--hash | --datagrams] | --seeds A..B | --first N | --minutes M\n"
-          "                   [--jobs N] [--keep-going]\n");
+          "                   [--jobs N] [--keep-going] [--workload mixed|stock]\n");
   exit(EXIT_USAGE);
 }
 
@@ -89,8 +92,14 @@ static uint64_t number(const char *text, const char **end) {
   return value;
 }
 
+static enum workload read_workload(const char *name) {
+  for (enum workload workload = 0; workload < WORKLOADS_N; workload++)
+    if (strcmp(name, workload_name(workload)) == 0) return workload;
+  usage();
+}
+
 static struct arguments read_arguments(char **at) {
-  struct arguments a = {.jobs = 1};
+  struct arguments a = {.jobs = 1, .workload = WORKLOADS_N};
   const char *end;
   while (*++at != NULL) {
     const char *name = *at;
@@ -116,6 +125,8 @@ static struct arguments read_arguments(char **at) {
       a.minutes = (unsigned)number(*++at, NULL);
       a.first = (uint64_t)time(NULL) * 1000;
       a.last = UINT64_MAX / 2;
+    } else if (strcmp(name, "--workload") == 0) {
+      a.workload = read_workload(*++at);
     } else if (strcmp(name, "--jobs") == 0) {
       a.jobs = (unsigned)number(*++at, NULL);
     } else {
@@ -144,13 +155,20 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
          counts[COUNT_OUTLASTED]);
   printf("tokens: %" PRIu64 " changes; of their guests' requests %" PRIu64 " admitted, %" PRIu64 " refused\n",
          counts[COUNT_TOKENS_CHANGED], counts[COUNT_ADMITTED], counts[COUNT_REFUSED]);
+  printf("crowd: %" PRIu64 " writes, %" PRIu64 " of them patches committed with their base; %" PRIu64
+         " rejections\n",
+         counts[COUNT_CROWD_WRITES], counts[COUNT_CHAINED], counts[COUNT_CROWD_REJECTIONS]);
+}
+
+static void run_seed(const struct arguments *a, uint64_t seed, struct sim_result *result) {
+  sim_run(seed, a->workload != WORKLOADS_N ? a->workload : workload_of_seed(seed), result);
 }
 
 static int run_one(const struct arguments *a) {
   struct sim_result result;
   struct bytes text = {0};
   if (!a->hash_only) setenv("WORLD_TRACE", a->datagrams ? "2" : "1", 1);
-  sim_run(a->first, &result);
+  run_seed(a, a->first, &result);
   plan_print(sim_current_plan(), &text);
   if (!a->hash_only)
     printf("%.*s  %" PRIu64 " events in %" PRIu64 " ms\n", (int)text.n, (const char *)text.data,
@@ -167,18 +185,19 @@ static void tell(int results, const struct report *report) {
   if (write(results, report, sizeof *report) != (ssize_t)sizeof *report) _exit(EXIT_USAGE);
 }
 
-__attribute__((noreturn)) static void run_seeds(const struct job *job, int results, uint64_t last) {
-  for (uint64_t seed = job->next; seed <= last; seed += job->step) {
+__attribute__((noreturn)) static void run_seeds(const struct job *job, int results,
+                                                const struct arguments *a) {
+  for (uint64_t seed = job->next; seed <= a->last; seed += job->step) {
     struct report report = {.seed = seed};
     tell(results, &report);
-    sim_run(seed, &report.result);
+    run_seed(a, seed, &report.result);
     report.done = true;
     tell(results, &report);
   }
   _exit(EXIT_NOTHING_FOUND);
 }
 
-static void start_job(struct job *job, uint64_t last) {
+static void start_job(struct job *job, const struct arguments *a) {
   int ends[2];
   if (pipe(ends) != 0) abort();
   fflush(NULL);
@@ -186,7 +205,7 @@ static void start_job(struct job *job, uint64_t last) {
   if (job->pid < 0) abort();
   if (job->pid == 0) {
     close(ends[0]);
-    run_seeds(job, ends[1], last);
+    run_seeds(job, ends[1], a);
   }
   close(ends[1]);
   job->results = ends[0];
@@ -276,13 +295,13 @@ static int run_many(const struct arguments *a) {
   for (unsigned i = 0; i < a->jobs; i++) {
     jobs[i].next = a->first + i;
     jobs[i].step = a->jobs;
-    start_job(&jobs[i], a->last);
+    start_job(&jobs[i], a);
   }
   while (running > 0 && !is_time_over(a, &t) && (t.failed == 0 || a->keep_going)) {
     struct job *job = wait_for_one(jobs, a->jobs);
     if (job == NULL || hear(job, &t)) continue;
     if (job_ended(job, a, &t))
-      start_job(job, a->last);
+      start_job(job, a);
     else
       running--;
   }

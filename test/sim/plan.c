@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+enum { TAMED = 100 }; /* divides the drift of clocks where documents expire */
+
 static bool one_in(struct random *random, unsigned n) {
   return random_below(random, n) == 0;
 }
@@ -118,7 +120,6 @@ static void draw_tokens(struct plan *plan) {
 
 /* Likewise. That nothing expires early holds for clocks that go wrong by a thousandth at most. */
 static void draw_expiry(struct plan *plan) {
-  enum { TAMED = 100 };
   static const unsigned expiring[] = {0, 0, 0, 20, 60};
   struct random random = {.state = plan->seed * 0x589965cc75374cc3u + 1};
   plan->expiring_percent = expiring[random_below(&random, sizeof expiring / sizeof expiring[0])];
@@ -180,11 +181,40 @@ static void draw_store(struct plan *plan) {
   if (plan->nodes > 2 && plan->compact_bytes > 0) plan->every_ms[FAULT_SENDER] = between(&random, 5, 50);
 }
 
-void plan_draw(struct plan *plan, uint64_t seed) {
+/* The crowd gets the events that the other clients would use. Its checks need a model that hears of every
+ * entry, and clocks that are good enough for expiry. */
+static void draw_crowd(struct plan *plan, struct random *random) {
+  plan->rush_ms = between(random, 100, 1500);
+  plan->busy_documents = (int)between(random, 1, 2);
+  plan->keyed_percent = between(random, 0, 100);
+  plan->clients = 1;
+  plan->think_ms = 1000;
+  plan->readers = plan->lockers = 0;
+  plan->expiring_percent = 0;
+  plan->tokens = plan->limited = false;
+  if (!plan->durable) plan->compact_bytes = plan->every_ms[FAULT_SENDER] = 0;
+  if (one_in(random, 2)) plan->follower_writes = API_FORWARD_WRITES;
+  for (int i = 0; i < plan->nodes; i++) plan->drift_ppm[i] /= TAMED;
+}
+
+/* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd. */
+enum workload workload_of_seed(uint64_t seed) {
+  enum { CROWD_SEED_MIN = 1000000 };
+  struct random random = {.state = seed * 0xff51afd7ed558ccdu + 1};
+  if (seed < CROWD_SEED_MIN || one_in(&random, 2)) return WORKLOAD_MIXED;
+  return (enum workload)between(&random, WORKLOAD_MIXED + 1, WORKLOADS_N - 1);
+}
+
+const char *workload_name(enum workload workload) {
+  static const char *const names[WORKLOADS_N] = {[WORKLOAD_MIXED] = "mixed", [WORKLOAD_STOCK] = "stock"};
+  return names[workload];
+}
+
+void plan_draw(struct plan *plan, uint64_t seed, enum workload workload) {
   static const int sizes[] = {1, 2, 3, 3, 3, 3, 5, 5, 5, 7};
   static const unsigned disks_us[] = {100, 300, 300, 1000, 5000, 20000};
   struct random random = {.state = seed * 0x9e3779b97f4a7c15u + 1};
-  *plan = (struct plan){.seed = seed};
+  *plan = (struct plan){.seed = seed, .workload = workload};
   plan->nodes = sizes[random_below(&random, sizeof sizes / sizeof sizes[0])];
   plan->durable = !one_in(&random, 6);
   plan->peers = one_in(&random, 2);
@@ -214,6 +244,7 @@ void plan_draw(struct plan *plan, uint64_t seed) {
   draw_room(plan);
   draw_eviction(plan);
   draw_store(plan);
+  if (workload != WORKLOAD_MIXED) draw_crowd(plan, &random);
 }
 
 const char *fault_text(enum fault fault) {
@@ -272,6 +303,8 @@ void plan_print(const struct plan *plan, struct bytes *out) {
                plan->clients, plan->keys, plan->think_ms, plan->readers);
   bytes_printf(out, "  of the writes %u %% have a key; %u %% transactions, %u %% patches, %u %% drops\n",
                plan->keyed_percent, plan->transactions_percent, plan->patches_percent, plan->drops_percent);
+  if (plan->workload != WORKLOAD_MIXED)
+    bytes_printf(out, "  workload %s: a rush every %u ms\n", workload_name(plan->workload), plan->rush_ms);
   if (plan->readers > 0 && plan->deletions_max > 0)
     bytes_printf(out, "  %u deletions are remembered\n", plan->deletions_max);
   if (plan->expiring_percent > 0 || plan->lockers > 0)

@@ -38,9 +38,9 @@ uint64_t sim_wait_ms(struct sim *s, uint64_t mean_ms) {
   return 1 + mean_ms * drawn * drawn * 3 / 1000000;
 }
 
-static void begin(struct sim *s, uint64_t seed) {
+static void begin(struct sim *s, uint64_t seed, enum workload workload) {
   *s = (struct sim){.random.state = seed ^ 0x5bd1e9955bd1e995u};
-  plan_draw(&s->plan, seed);
+  plan_draw(&s->plan, seed, workload);
   current = s->plan;
   s->world =
       world_new(&(struct world_options){.seed = seed,
@@ -72,6 +72,7 @@ static void begin(struct sim *s, uint64_t seed) {
   readers_begin(s);
   locks_begin(s);
   tokens_begin(s);
+  crowd_begin(s);
 }
 
 static void run_until(struct sim *s, uint64_t ms) {
@@ -86,12 +87,14 @@ static void storm_phase(struct sim *s) {
     if (readers_next_ms(s) < next_ms) next_ms = readers_next_ms(s);
     if (locks_next_ms(s) < next_ms) next_ms = locks_next_ms(s);
     if (tokens_next_ms(s) < next_ms) next_ms = tokens_next_ms(s);
+    if (crowd_next_ms(s) < next_ms) next_ms = crowd_next_ms(s);
     run_until(s, next_ms < SIM_MS ? next_ms : SIM_MS);
     faults_due(s);
     workload_due(s);
     readers_due(s);
     locks_due(s);
     tokens_due(s);
+    crowd_due(s);
   }
 }
 
@@ -104,6 +107,7 @@ void sim_pass(struct sim *s, uint64_t ms) {
   readers_due(s);
   locks_due(s);
   tokens_due(s);
+  crowd_due(s);
 }
 
 /* As many as are to vote do, or all that there are; but a sole voter waits for all of them. */
@@ -330,15 +334,16 @@ static void end(struct sim *s, struct sim_result *result) {
       .hash = world_trace_hash(s->world), .events = s->world->happened, .ms = world_now_ms(s->world)};
   memcpy(result->counts, s->counts, sizeof result->counts);
   memcpy(result->faults_n, s->faults_n, sizeof result->faults_n);
+  crowd_free(s);
   client_history_free(s->history);
   current_world = NULL;
   world_free(s->world);
   free(s);
 }
 
-void sim_run(uint64_t seed, struct sim_result *result) {
+void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
   struct sim *s = memory_alloc(sizeof *s);
-  begin(s, seed);
+  begin(s, seed, workload);
   storm_phase(s);
   faults_end(s);
   converge(s);
@@ -346,6 +351,7 @@ void sim_run(uint64_t seed, struct sim_result *result) {
   read_everywhere(s);
   forward_everywhere(s);
   answer_all(s);
+  crowd_end(s);
   converge(s);
   if (sim_dice(s, 2) == 0) serve_with_the_rest(s);
   converge(s);

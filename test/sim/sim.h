@@ -11,11 +11,10 @@
  *                are answered (workload_answer.c)
  *   readers.c    clients that follow changes; what they are told (readers_answer.c), and what they must hold
  *                then (readers_copy.c)
- *   locks.c      clients that take a lock in turn
- *   tokens.c     clients that change the tokens, and others that come with one or without
- *   restarts.c   a lock that is to expire in time while nodes are restarted
- *   run.c        the two phases
- *   coracle_sim.c   the program */
+ *   crowd.c      clients that all write the same few documents at once, in seeds with such a workload
+ * (crowd.h) locks.c      clients that take a lock in turn tokens.c     clients that change the tokens, and
+ * others that come with one or without restarts.c   a lock that is to expire in time while nodes are
+ * restarted run.c        the two phases coracle_sim.c   the program */
 #ifndef CORACLE_SIM_SIM_H
 #define CORACLE_SIM_SIM_H
 
@@ -67,8 +66,18 @@ enum fault {
   FAULTS_N,
 };
 
+/* What the clients of a seed do. Each workload but the first is run by the crowd. */
+enum workload {
+  WORKLOAD_MIXED, /* reads and writes of every kind, readers of changes, locks and tokens */
+  WORKLOAD_STOCK, /* patches and transactions on one or two documents */
+  WORKLOADS_N,
+};
+
 struct plan {
   uint64_t seed;
+  enum workload workload;
+  unsigned rush_ms;   /* between two rushes of the crowd, on average */
+  int busy_documents; /* WORKLOAD_STOCK: one or two */
   int nodes;
   bool durable, peers, names;
   unsigned older;  /* a bit for each node that begins as one of the release before ... */
@@ -97,7 +106,10 @@ struct plan {
   unsigned segment_bytes;                  /* of logs on disks */
 };
 
-void plan_draw(struct plan *, uint64_t seed);
+/* Returns the workload that a seed has unless another is asked for. */
+enum workload workload_of_seed(uint64_t seed);
+const char *workload_name(enum workload);
+void plan_draw(struct plan *, uint64_t seed, enum workload);
 const char *fault_text(enum fault);
 void plan_print(const struct plan *, struct bytes *out);
 
@@ -151,6 +163,10 @@ enum count {
   COUNT_TOKENS_CHANGED,
   COUNT_ADMITTED, /* requests of guests */
   COUNT_REFUSED,
+  /* Of the crowd. */
+  COUNT_CROWD_WRITES,
+  COUNT_CHAINED, /* patches that were committed together with their base */
+  COUNT_CROWD_REJECTIONS,
   COUNTS_N,
 };
 
@@ -162,6 +178,7 @@ struct sim {
   struct worker workers[CLIENTS_MAX];
   struct change_readers *readers;
   struct lockers *lockers;
+  struct crowd *crowd;          /* NULL: the workload has none */
   struct token_clients *tokens; /* NULL: the plan has none */
   uint64_t values;              /* written so far: each is another */
   uint64_t revisions[KEYS_MAX]; /* as last seen of each document, by anybody */
@@ -243,6 +260,14 @@ uint64_t readers_next_ms(const struct sim *);
 /* Nothing is written any more: all come to the last revision. */
 void readers_end(struct sim *);
 
+/* crowd.c */
+void crowd_begin(struct sim *);
+void crowd_due(struct sim *);
+uint64_t crowd_next_ms(const struct sim *);
+/* Runs a last rush in a cluster that has converged. */
+void crowd_end(struct sim *);
+void crowd_free(struct sim *);
+
 /* locks.c */
 void locks_begin(struct sim *);
 void locks_due(struct sim *);
@@ -274,7 +299,7 @@ struct sim_result {
   unsigned faults_n[FAULTS_N];
 };
 /* A failure is reported by world_failed(). */
-void sim_run(uint64_t seed, struct sim_result *);
+void sim_run(uint64_t seed, enum workload, struct sim_result *);
 /* Of the seed that runs now, for the report. */
 const struct plan *sim_current_plan(void);
 struct world *sim_current_world(void); /* NULL: none is at work */

@@ -62,8 +62,9 @@ void client_ask_if(struct client *client, const char *method, const char *target
 
   bytes_printf(&text, "%s %s HTTP/1.1\r\nHost: x\r\n%s", method, target, headers);
   if (w->options.token != NULL && !client->is_guest) bytes_printf(&text, BRINGS_TOKEN, w->options.token);
-  if (body != NULL)
-    bytes_printf(&text, "Content-Type: application/json\r\nContent-Length: %zu\r\n", strlen(body));
+  if (body != NULL && strstr(headers, "Content-Type:") == NULL)
+    bytes_append_string(&text, "Content-Type: application/json\r\n");
+  if (body != NULL) bytes_printf(&text, "Content-Length: %zu\r\n", strlen(body));
   bytes_append_string(&text, "\r\n");
   if (body != NULL) bytes_append_string(&text, body);
   wire_send(w, client->wire, text.data, text.n);
@@ -112,6 +113,7 @@ static void check(struct client *client, const struct asked *asked, const struct
   if (strncmp(target, "/v1/collections/", 16) != 0)
     return;                                        /* a transaction names none, or one several times */
   if (strstr(target, "/indexes/") != NULL) return; /* nor has an index a revision */
+  if (strstr(target, "existing=") != NULL) return; /* an import has many */
   WORLD_CHECK(w, tag != NULL && tag[0] == '"');
   check_acknowledged(w, asked->cluster, strtoull(tag + 1, NULL, 10));
   if (answer_header(answer, "Idempotency-Replayed") != NULL) return; /* it says what, and no more */

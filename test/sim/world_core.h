@@ -220,6 +220,8 @@ struct process {
   struct address resolved[WORLD_NODES_MAX]; /* where the others' names led when it last looked */
 };
 
+struct model_change;
+
 struct world {
   struct world_options options;
   struct random random;
@@ -247,6 +249,9 @@ struct world {
   struct ledger votes;      /* of id and term: who has got the vote */
   struct ledger asked;      /* of a value: when a client first asked for it to be written, in microseconds */
   struct ledger reads;      /* of cluster, revision and target: the answer */
+  /* Is called for each committed change of a document, in the order of the log; may be NULL. */
+  void (*observe)(void *observer, const struct model_change *);
+  void *observer;
   struct bytes trace;
   uint64_t trace_hash;
   bool trace_at_once, spells;

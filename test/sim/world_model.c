@@ -103,7 +103,7 @@ uint64_t model_body_hash(struct slice body) {
 }
 
 /* The command at that index has changed it. */
-static void touch(struct model *m, size_t at, uint64_t index) {
+static void touch(struct world *w, struct model *m, size_t at, uint64_t index) {
   struct model_document *document = queue_at(&m->documents, at);
   const struct slice body = slice_of_bytes(&document->body);
   struct version *version = queue_push(&document->versions);
@@ -114,6 +114,9 @@ static void touch(struct model *m, size_t at, uint64_t index) {
   if (collection_is_tokens(slice_of_bytes(&document->collection))) bytes_append_slice(&version->token, body);
   *(size_t *)queue_push(&m->touched) = at;
   *ledger_put(&m->effects, index) = 1;
+  if (w->observe != NULL)
+    w->observe(w->observer, &(struct model_change){index, slice_of_bytes(&document->collection),
+                                                   slice_of_bytes(&document->id), body, document->expires});
 }
 
 static bool exists(const struct model_document *document) {
@@ -225,7 +228,7 @@ static void carry_out(struct world *w, struct model *m, uint64_t index, const st
     document->revision = 0;
     m->documents_n--;
   }
-  touch(m, at, index);
+  touch(w, m, at, index);
 }
 
 /* ---- Commands ---- */
@@ -265,7 +268,8 @@ static enum store_outcome apply_transaction(struct world *w, struct model *m, ui
   return moved ? STORE_BASE_MOVED : apply_batch(w, m, index, c);
 }
 
-static enum store_outcome apply_drop(struct model *m, uint64_t index, const struct command *c) {
+static enum store_outcome apply_drop(struct world *w, struct model *m, uint64_t index,
+                                     const struct command *c) {
   struct model_document *document;
   for (size_t i = 0; (document = queue_at(&m->documents, i)) != NULL; i++) {
     if (!exists(document) || !slice_equal(slice_of_bytes(&document->collection), c->collection)) continue;
@@ -273,7 +277,7 @@ static enum store_outcome apply_drop(struct model *m, uint64_t index, const stru
     document->revision = 0;
     document->body.n = 0;
     m->documents_n--;
-    touch(m, i, index);
+    touch(w, m, i, index);
   }
   return STORE_DROPPED;
 }
@@ -289,7 +293,7 @@ static enum store_outcome apply(struct world *w, struct model *m, uint64_t index
   case COMMAND_BATCH:
     return apply_batch(w, m, index, c);
   case COMMAND_DROP:
-    return apply_drop(m, index, c);
+    return apply_drop(w, m, index, c);
   default:
     return STORE_DONE; /* the others change no document */
   }

@@ -16,6 +16,14 @@ struct model_expiring {
   uint64_t revision;
 };
 
+/* A committed entry has written or deleted a document. The slices are the model's. */
+struct model_change {
+  uint64_t index;
+  struct slice collection, id;
+  struct slice body; /* empty: it was deleted */
+  bool expires;
+};
+
 /* All zero but for the queues: of a cluster in which nothing was committed. */
 struct model {
   uint64_t applied;         /* index of the last entry that it has */

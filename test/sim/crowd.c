@@ -1,0 +1,175 @@
+/* When the crowd's clients send their requests, and to which node. They come in rushes, so that writes
+ * overlap and the seed's events still last for many faults. Some rushes bring a fault forward into their
+ * middle. */
+#include "crowd.h"
+
+#include "base/memory.h"
+#include "faults.h"
+
+#include <stdlib.h>
+
+enum { RUSH_REQUESTS_MAX = 6, RETRY_MS = 50, PATIENCE_MS = 3000 };
+
+void crowd_begin(struct sim *s) {
+  if (s->plan.workload == WORKLOAD_MIXED) return;
+  s->crowd = memory_zalloc(sizeof *s->crowd);
+  s->crowd->requests = QUEUE_OF(struct crowd_request *);
+  for (int i = 0; i < CROWD_DOCUMENTS; i++) s->crowd->states[i] = QUEUE_OF(struct crowd_state);
+  s->world->observe = crowd_check_change;
+  s->world->observer = s;
+}
+
+void crowd_free(struct sim *s) {
+  struct crowd *crowd = s->crowd;
+  if (crowd == NULL) return;
+  for (struct crowd_request **r; (r = queue_at(&crowd->requests, 0)) != NULL; queue_pop(&crowd->requests))
+    free(*r);
+  queue_close(&crowd->requests);
+  ledger_close(&crowd->writes);
+  for (int i = 0; i < CROWD_DOCUMENTS; i++) queue_close(&crowd->states[i]);
+  free(crowd);
+  s->world->observe = NULL;
+}
+
+/* ---- One client ---- */
+
+static void disconnect(struct crowd_client *c) {
+  if (c->is_open) client_close(&c->client);
+  c->is_open = c->is_waiting = false;
+}
+
+/* A paused node gets requests too. It reads them when it wakes, perhaps as a deposed leader. */
+static bool may_send_to(struct sim *s, int node) {
+  return world_is_running(s->world, node) && sim_in_main(s, node);
+}
+
+static struct crowd_request *new_request(struct sim *s) {
+  struct crowd *crowd = s->crowd;
+  struct crowd_request *r = memory_zalloc(sizeof *r);
+  *(struct crowd_request **)queue_push(&crowd->requests) = r;
+  r->first_index = crowd_commit_index(s);
+  crowd_draw(s, r);
+  for (const struct crowd_write *write = r->writes; write < r->writes + r->writes_n; write++) {
+    *ledger_put(&crowd->writes, write->value) = crowd->requests.n;
+    crowd->sent_values[write->document] = write->value;
+    world_note_asked(s->world, write->value);
+  }
+  return r;
+}
+
+static void send_request(struct sim *s, struct crowd_client *c) {
+  const uint64_t now_ms = world_now_ms(s->world);
+  if (c->is_open && (c->client.wire->ended || !may_send_to(s, c->client.node))) disconnect(c);
+  if (!c->is_open) {
+    const int leader = world_leader(s->world);
+    const int node = leader >= 0 && happens(s, 50) ? leader : (int)sim_dice(s, (uint64_t)s->plan.nodes);
+    c->next_ms = now_ms + RETRY_MS;
+    if (!may_send_to(s, node)) return;
+    workload_connect(s, &c->client, node);
+    c->is_open = true;
+  }
+  if (c->request == NULL) c->request = new_request(s);
+  c->request->last_index = crowd_commit_index(s);
+  crowd_send(&c->client, c->request);
+  c->is_waiting = true;
+  c->sent_ms = now_ms;
+  c->next_ms = now_ms + 1;
+  c->sent_writes = s->counts[COUNT_CROWD_WRITES];
+  /* An impatient client's retry meets its first try. */
+  c->patience_ms = !s->ending && happens(s, 10) ? sim_dice(s, RETRY_MS) : PATIENCE_MS;
+}
+
+/* A request with a key is sent until it is decided. */
+static void finish_try(struct sim *s, struct crowd_client *c, enum crowd_verdict verdict) {
+  c->is_waiting = false;
+  c->request->is_in_doubt |= verdict == CROWD_UNKNOWN;
+  c->next_ms = world_now_ms(s->world) + (verdict == CROWD_DECIDED ? sim_dice(s, 2) : sim_dice(s, RETRY_MS));
+  if (verdict != CROWD_DECIDED && c->request->is_in_doubt && c->request->has_key && !s->crowd->is_calm)
+    return;
+  c->request = NULL;
+  if (c->requests_left > 0 && (verdict == CROWD_DECIDED || !s->crowd->is_calm)) c->requests_left--;
+}
+
+static void poll_response(struct sim *s, struct crowd_client *c) {
+  struct client *client = &c->client;
+  const uint64_t waited_ms = world_now_ms(s->world) - c->sent_ms;
+  c->next_ms = world_now_ms(s->world) + 1 + waited_ms / 8;
+  if (client_answers(client) == client->asked.n) {
+    const enum crowd_verdict verdict =
+        crowd_check_response(s, c->request, queue_at(&client->answers, client->answers.n - 1));
+    finish_try(s, c, verdict);
+    if (verdict != CROWD_DECIDED || happens(s, 10)) disconnect(c);
+  } else if (client->wire->ended || waited_ms >= c->patience_ms) {
+    finish_try(s, c, CROWD_UNKNOWN);
+    disconnect(c);
+  }
+}
+
+/* ---- Rushes ---- */
+
+static void begin_rush(struct sim *s) {
+  static const enum fault faults[] = {FAULT_KILL, FAULT_PAUSE, FAULT_PARTITION, FAULT_TRANSFER, FAULT_CUT};
+  const uint64_t now_ms = world_now_ms(s->world);
+  s->crowd->rush_ms = now_ms + sim_wait_ms(s, s->plan.rush_ms);
+  for (int i = 0; i < CROWD_CLIENTS; i++)
+    s->crowd->clients[i].requests_left = 1 + (unsigned)sim_dice(s, RUSH_REQUESTS_MAX);
+  const enum fault fault = faults[sim_dice(s, sizeof faults / sizeof *faults)];
+  if (s->plan.every_ms[fault] > 0 && happens(s, 30))
+    s->fault_ms[fault] = now_ms + 1 + sim_dice(s, 5 + 5 * s->plan.disk_us / 1000);
+}
+
+static bool has_work(const struct crowd *crowd, const struct crowd_client *c) {
+  return c->request != NULL || c->requests_left > 0 || crowd->is_calm;
+}
+
+void crowd_due(struct sim *s) {
+  if (s->crowd == NULL) return;
+  if (!s->ending && world_now_ms(s->world) >= s->crowd->rush_ms) begin_rush(s);
+  for (struct crowd_client *c = s->crowd->clients; c < s->crowd->clients + CROWD_CLIENTS; c++) {
+    if (!has_work(s->crowd, c) || world_now_ms(s->world) < c->next_ms) continue;
+    if (c->is_waiting)
+      poll_response(s, c);
+    else
+      send_request(s, c);
+  }
+}
+
+uint64_t crowd_next_ms(const struct sim *s) {
+  if (s->crowd == NULL) return UINT64_MAX;
+  uint64_t next_ms = s->crowd->rush_ms;
+  for (const struct crowd_client *c = s->crowd->clients; c < s->crowd->clients + CROWD_CLIENTS; c++)
+    if (has_work(s->crowd, c)) next_ms = smaller_of(next_ms, c->next_ms);
+  return next_ms;
+}
+
+static void dismiss_clients(struct crowd *crowd) {
+  for (int i = 0; i < CROWD_CLIENTS; i++) {
+    disconnect(&crowd->clients[i]);
+    crowd->clients[i] = (struct crowd_client){0};
+  }
+}
+
+/* All clients keep sending until the slowest has had its responses. No request may starve meanwhile. */
+void crowd_end(struct sim *s) {
+  enum { CALM_REQUESTS = 10, CALM_MS = 20000, OVERTAKEN_MAX = 25 * CROWD_CLIENTS };
+  struct crowd *crowd = s->crowd;
+  const uint64_t end_ms = world_now_ms(s->world) + CALM_MS;
+  if (crowd == NULL) return;
+  dismiss_clients(crowd);
+  crowd->is_calm = true;
+  for (int i = 0; i < CROWD_CLIENTS; i++) crowd->clients[i].requests_left = CALM_REQUESTS;
+  for (bool is_done = false; !is_done;) {
+    sim_pass(s, 1);
+    is_done = true;
+    for (const struct crowd_client *c = crowd->clients; c < crowd->clients + CROWD_CLIENTS; c++) {
+      is_done = is_done && c->requests_left == 0;
+      if (c->is_waiting && s->counts[COUNT_CROWD_WRITES] - c->sent_writes > OVERTAKEN_MAX)
+        world_fail(s->world, "a request to %c starves: %d other writes have passed it", 'a' + c->client.node,
+                   OVERTAKEN_MAX);
+    }
+    if (world_now_ms(s->world) >= end_ms)
+      world_fail(s->world, "%d ms after all was healed the crowd still lacks responses", CALM_MS);
+  }
+  crowd->is_calm = false;
+  dismiss_clients(crowd);
+}

@@ -1,0 +1,226 @@
+/* The rules for the crowd's requests.
+ *
+ *   - A committed document is what its request makes of the committed document before it, and the request's
+ *     conditions hold there. So no increment is lost, and no patch builds on a proposal that failed. The
+ * model (world_model.c) checks that no value is written twice.
+ *   - A success names the entry in which the write took effect, and shows the document of that entry.
+ *   - A rejection is true of a committed state between the request and the response. The write then never
+ *     takes effect.
+ *   - Contention alone is no reason for a rejection. */
+#include "crowd.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Returns the number behind the first `before` in the text, or 0. */
+static int64_t number_in(struct slice text, const char *before) {
+  const char *at = text.n > 0 ? memmem(text.at, text.n, before, strlen(before)) : NULL;
+  return at != NULL ? strtoll(at + strlen(before), NULL, 10)
+                    : 0; /* JSON has a character behind each number */
+}
+
+static bool has_code(struct slice text, const char *code) {
+  struct bytes field = {0};
+  bytes_printf(&field, "\"code\":\"%s\"", code);
+  const bool has = text.n > 0 && memmem(text.at, text.n, field.data, field.n) != NULL;
+  bytes_close(&field);
+  return has;
+}
+
+/* ---- Committed states ---- */
+
+uint64_t crowd_commit_index(struct sim *s) {
+  uint8_t cluster[CLUSTER_ID_BYTES];
+  if (!sim_main(s, cluster)) return 0;
+  const struct cluster_record *record = record_of(s->world, cluster);
+  WORLD_CHECK(s->world, record->model.applied == record->committed.n); /* plan.c sees to that */
+  return record->committed.n;
+}
+
+struct crowd_state crowd_state_at(const struct crowd *crowd, int document, uint64_t index) {
+  for (size_t n = crowd->states[document].n; n > 0; n--) {
+    const struct crowd_state *state = queue_at(&crowd->states[document], n - 1);
+    if (state->index <= index) return *state;
+  }
+  return (struct crowd_state){0};
+}
+
+static bool is_patch(const struct crowd_write *write) {
+  return write->method == CROWD_MERGE || write->method == CROWD_INCREMENT;
+}
+
+/* Returns the problem code that the write must get in this state, or NULL. */
+static const char *expected_problem(const struct crowd_write *write, struct crowd_state state) {
+  if (!state.exists && (write->method == CROWD_DELETE || (is_patch(write) && !write->creates)))
+    return "document_not_found";
+  if (state.exists && write->method == CROWD_POST) return "document_exists";
+  if (write->if_match != 0 && (!state.exists || state.index != write->if_match)) return "precondition_failed";
+  if (write->tested != 0 && state.value != write->tested) return "patch_test_failed";
+  if (write->method == CROWD_INCREMENT && state.left + write->amount < 0) return "increment_out_of_range";
+  return NULL;
+}
+
+static struct crowd_state expected_state(const struct crowd_write *write, struct crowd_state before) {
+  struct crowd_state after = is_patch(write) ? before : (struct crowd_state){0};
+  after.expires |= write->expires_in != 0;
+  after.left += write->amount;
+  if (write->method != CROWD_MERGE) after.sum += write->value;
+  return after;
+}
+
+void crowd_check_change(void *sim, const struct model_change *change) {
+  struct sim *s = sim;
+  struct crowd *crowd = s->crowd;
+  if (!slice_is(change->collection, CROWD_COLLECTION)) return;
+  const int document = change->id.at[1] - '0';
+  const struct crowd_state before = crowd_state_at(crowd, document, change->index),
+                           after = {.index = change->index,
+                                    .exists = change->body.n > 0,
+                                    .expires = change->expires,
+                                    .value = (uint64_t)number_in(change->body, "\"v\":"),
+                                    .sum = (uint64_t)number_in(change->body, "\"sum\":"),
+                                    .left = number_in(change->body, "\"left\":")};
+  const bool is_with_base = crowd->applied_us[document] == s->world->now_us;
+  *(struct crowd_state *)queue_push(&crowd->states[document]) = after;
+  crowd->applied_us[document] = s->world->now_us;
+  if (!after.exists) return;
+
+  const uint64_t *position = ledger_get(&crowd->writes, after.value);
+  WORLD_CHECK(s->world, position != NULL);
+  struct crowd_request *r = *(struct crowd_request **)queue_at(&crowd->requests, (size_t)*position - 1);
+  struct crowd_write *write = &r->writes[after.value - r->writes[0].value];
+  const struct crowd_state expected = expected_state(write, before);
+  const char *wrong = expected_problem(write, before);
+  if (write->is_rejected) wrong = "its client was told that it failed";
+  if (wrong == NULL && (after.sum != expected.sum || after.left != expected.left))
+    wrong = "it was computed from another document";
+  if (wrong == NULL && after.expires != expected.expires) wrong = "its expiry is wrong";
+  if (wrong != NULL)
+    world_fail(s->world, "v %" PRIu64 " must not follow v %" PRIu64 " at %" PRIu64 ": %s: %.*s", after.value,
+               before.value, change->index, wrong, (int)change->body.n, change->body.at);
+  WORLD_CHECK(s->world, write->document == document);
+  write->index = change->index;
+  s->counts[COUNT_CROWD_WRITES]++;
+  /* A patch that is committed together with its base was computed from a proposal. */
+  s->counts[COUNT_CHAINED] += is_patch(write) && is_with_base;
+}
+
+/* ---- Responses ---- */
+
+/* What a response, or a part of it, says about one write. */
+struct outcome {
+  struct slice text;
+  uint64_t revision;    /* of a success */
+  uint64_t from, until; /* it must be true of the state after one of these entries */
+};
+
+static void check_success(struct sim *s, const struct crowd_write *write, const struct outcome *outcome) {
+  s->written = true;
+  if (write->method != CROWD_DELETE) {
+    if (write->index == 0 || write->index != outcome->revision)
+      world_fail(s->world, "v %" PRIu64 " is acknowledged at %" PRIu64 ", but took effect at %" PRIu64,
+                 write->value, outcome->revision, write->index);
+    return;
+  }
+  for (uint64_t index = outcome->from + 1; index <= outcome->until; index++)
+    if (crowd_state_at(s->crowd, write->document, index - 1).exists &&
+        !crowd_state_at(s->crowd, write->document, index).exists)
+      return;
+  world_fail(s->world, "the deletion of d%d is acknowledged, but did not happen", write->document);
+}
+
+/* The text may contain the document. If it does, it must be the document of this state. */
+static bool shows_state(struct slice text, struct crowd_state state) {
+  const uint64_t value = (uint64_t)number_in(text, "\"v\":");
+  return value == 0 || (value == state.value && (uint64_t)number_in(text, "\"sum\":") == state.sum &&
+                        number_in(text, "\"left\":") == state.left);
+}
+
+static void check_rejection(struct sim *s, const struct crowd_write *write, const struct outcome *outcome) {
+  /* Once an earlier try has taken effect, the response must be its replay. */
+  const uint64_t until = write->index != 0 ? smaller_of(outcome->until, write->index - 1) : outcome->until;
+  s->counts[COUNT_CROWD_REJECTIONS]++;
+  for (uint64_t index = outcome->from; index <= until; index++) {
+    const struct crowd_state state = crowd_state_at(s->crowd, write->document, index);
+    const char *code = expected_problem(write, state);
+    if (code != NULL && has_code(outcome->text, code) && shows_state(outcome->text, state)) return;
+  }
+  world_fail(s->world,
+             "no committed state from %" PRIu64 " to %" PRIu64 " explains the rejection of v %" PRIu64
+             ": %.*s",
+             outcome->from, until, write->value, (int)outcome->text.n, outcome->text.at);
+}
+
+/* An earlier try whose outcome is unknown may still arrive, since not every rejection is remembered. */
+static void expect_no_effect(struct sim *s, const struct crowd_request *r, struct crowd_write *write) {
+  if (r->is_in_doubt) return;
+  if (write->index != 0)
+    world_fail(s->world, "v %" PRIu64 " is rejected, but took effect at %" PRIu64, write->value,
+               write->index);
+  write->is_rejected = true;
+}
+
+/* Each line succeeds or fails alone. The lines of a merge may be answered out of order. */
+static void check_import(struct sim *s, struct crowd_request *r, struct outcome outcome) {
+  for (const char *at = outcome.text.at, *end; (end = strchr(at, '\n')) != NULL; at = end + 1) {
+    outcome.text = (struct slice){at, (size_t)(end - at)};
+    outcome.revision = (uint64_t)number_in(outcome.text, "\"revision\":");
+    const int64_t line = number_in(outcome.text, "\"line\":"),
+                  status = number_in(outcome.text, "\"status\":");
+    WORLD_CHECK(s->world, line <= (int64_t)r->writes_n);
+    if (line == 0 || status == 504) continue;
+    if (status < 300)
+      check_success(s, &r->writes[line - 1], &outcome);
+    else
+      expect_no_effect(s, r, &r->writes[line - 1]);
+  }
+}
+
+static uint64_t header_number(const struct answer_seen *answer, const char *name) {
+  const char *value = answer_header(answer, name);
+  return value != NULL ? strtoull(value + (*value == '"'), NULL, 10) : 0;
+}
+
+enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
+                                        const struct answer_seen *answer) {
+  const int status = answer->status;
+  const bool is_replay = answer_header(answer, "Idempotency-Replayed") != NULL;
+  /* The response names the node's applied index, which leaves out proposals that were committed later. An
+   * import sends its head before it is done. */
+  const struct outcome outcome = {
+      .text = slice_of_bytes(&answer->body),
+      .revision = header_number(answer, "ETag"),
+      .from = is_replay ? r->first_index : r->last_index,
+      .until = r->form == CROWD_IMPORT ? crowd_commit_index(s) : header_number(answer, "Coracle-Revision")};
+  if (status == 504 || answer_is(answer, "idempotency_key_in_flight")) return CROWD_UNKNOWN;
+  if (answer_is(answer, "write_conflict"))
+    world_fail(s->world, "v %" PRIu64 " gets write_conflict under mere contention", r->writes[0].value);
+  for (size_t i = 0; status >= 300 && i < r->writes_n; i++) expect_no_effect(s, r, &r->writes[i]);
+  if (status == 307 || status == 403 || status == 503 || status == 507 ||
+      answer_is(answer, "cluster_too_old"))
+    return CROWD_UNAVAILABLE;
+  WORLD_CHECK(s->world, outcome.until <= crowd_commit_index(s) && (r->has_key || !is_replay));
+
+  if (r->form == CROWD_DROP) {
+    WORLD_CHECK(s->world, status == 204);
+  } else if (r->form == CROWD_IMPORT) {
+    WORLD_CHECK(s->world, status == 200);
+    check_import(s, r, outcome);
+  } else if (status >= 300) {
+    const size_t failed =
+        r->form == CROWD_TRANSACTION ? (size_t)number_in(outcome.text, "\"operation\":") : 0;
+    WORLD_CHECK(s->world, failed < r->writes_n);
+    check_rejection(s, &r->writes[failed], &outcome);
+  } else {
+    const char *result = outcome.text.at;
+    for (const struct crowd_write *write = r->writes; write < r->writes + r->writes_n; write++) {
+      check_success(s, write, &outcome);
+      if (write->method == CROWD_DELETE || is_replay) continue;
+      if (r->form == CROWD_TRANSACTION) result = strstr(result + 1, "\"body\":");
+      WORLD_CHECK(s->world, result != NULL);
+      const struct slice document = {result, strcspn(result, "}")};
+      WORLD_CHECK(s->world, shows_state(document, crowd_state_at(s->crowd, write->document, write->index)));
+    }
+  }
+  return CROWD_DECIDED;
+}

@@ -1,0 +1,152 @@
+/* Draws the requests of the crowd's workloads, and writes them as HTTP. */
+#include "crowd.h"
+#include "faults.h"
+
+#include <inttypes.h>
+
+/* ---- Drawing ---- */
+
+static struct crowd_write *add_write(struct sim *s, struct crowd_request *r, enum crowd_method method,
+                                     int document) {
+  struct crowd_write *write = &r->writes[r->writes_n++];
+  *write = (struct crowd_write){.method = method, .document = document, .value = ++s->values};
+  if (method == CROWD_PUT || method == CROWD_POST) write->amount = (int)sim_dice(s, 4);
+  return write;
+}
+
+/* Most writes sell an item. The stock stays near 0, so that a stale or uncommitted state gives another
+ * response. Conditions name the committed state, or guess at one that is only proposed. */
+static void draw_stock_write(struct sim *s, struct crowd_request *r, int document) {
+  static const enum crowd_method others[] = {CROWD_PUT, CROWD_PUT, CROWD_POST, CROWD_DELETE, CROWD_MERGE};
+  const struct crowd_state state = crowd_state_at(s->crowd, document, r->first_index);
+  const enum crowd_method method = happens(s, state.exists ? 75 : 40)
+                                       ? CROWD_INCREMENT
+                                       : others[sim_dice(s, sizeof others / sizeof *others)];
+  struct crowd_write *write = add_write(s, r, method, document);
+  if (method == CROWD_DELETE) return;
+  if (happens(s, 5)) write->expires_in = 1 + (unsigned)sim_dice(s, EXPIRES_IN_MAX);
+  if (method == CROWD_POST) return;
+  if (happens(s, 15)) write->if_match = happens(s, 50) ? state.index : r->first_index + 1 + sim_dice(s, 4);
+  if (method == CROWD_PUT) return;
+  write->creates = r->form == CROWD_SINGLE && happens(s, 15);
+  if (method == CROWD_MERGE) return;
+  write->amount = happens(s, 70) ? -1 : 2;
+  if (!write->creates && happens(s, 15))
+    write->tested = happens(s, 50) ? state.value : s->crowd->sent_values[document];
+}
+
+/* The two lines may have the same id. */
+static void draw_import(struct sim *s, struct crowd_request *r, int documents) {
+  const enum crowd_method method = happens(s, 70) ? CROWD_PUT : CROWD_MERGE;
+  r->form = CROWD_IMPORT;
+  while (r->writes_n < CROWD_WRITES_MAX)
+    add_write(s, r, method, (int)sim_dice(s, (uint64_t)documents))->creates = method == CROWD_MERGE;
+}
+
+static void draw_stock(struct sim *s, struct crowd_request *r) {
+  const int document = (int)sim_dice(s, (uint64_t)s->plan.busy_documents);
+  if (happens(s, 2)) {
+    r->form = CROWD_DROP;
+  } else if (happens(s, 5)) {
+    draw_import(s, r, s->plan.busy_documents);
+  } else if (happens(s, 25)) {
+    r->form = CROWD_TRANSACTION;
+    draw_stock_write(s, r, document);
+    draw_stock_write(s, r, 1 - document);
+  } else {
+    draw_stock_write(s, r, document);
+  }
+}
+
+void crowd_draw(struct sim *s, struct crowd_request *r) {
+  draw_stock(s, r);
+  r->has_key = (r->form == CROWD_SINGLE || r->form == CROWD_TRANSACTION) && happens(s, s->plan.keyed_percent);
+}
+
+/* ---- HTTP ---- */
+
+static void append_body(struct bytes *out, const struct crowd_write *write) {
+  if (write->method == CROWD_DELETE) return;
+  if (write->method != CROWD_INCREMENT) {
+    bytes_printf(out, "{\"v\":%" PRIu64 ",\"id\":\"d%d\"", write->value, write->document);
+    if (write->method != CROWD_MERGE)
+      bytes_printf(out, ",\"sum\":%" PRIu64 ",\"left\":%d", write->value, write->amount);
+    bytes_append_string(out, "}");
+    return;
+  }
+  bytes_append_string(out, "[");
+  if (write->tested != 0)
+    bytes_printf(out, "{\"op\":\"test\",\"path\":\"/v\",\"value\":%" PRIu64 "},", write->tested);
+  bytes_printf(out,
+               "{\"op\":\"increment\",\"path\":\"/left\",\"value\":%d,\"from\":0,\"min\":0},"
+               "{\"op\":\"increment\",\"path\":\"/sum\",\"value\":%" PRIu64 ",\"from\":0},"
+               "{\"op\":\"add\",\"path\":\"/v\",\"value\":%" PRIu64 "}]",
+               write->amount, write->value, write->value);
+}
+
+static void append_path(struct bytes *out, const struct crowd_write *write) {
+  bytes_append_string(out, CROWD_COLLECTION);
+  if (write->method != CROWD_POST) bytes_printf(out, "/d%d", write->document);
+}
+
+static const char *const methods[] = {[CROWD_PUT] = "PUT",
+                                      [CROWD_POST] = "POST",
+                                      [CROWD_DELETE] = "DELETE",
+                                      [CROWD_MERGE] = "PATCH",
+                                      [CROWD_INCREMENT] = "PATCH"};
+
+static void append_operation(struct bytes *out, const struct crowd_write *write) {
+  bytes_printf(out, "{\"method\":\"%s\",\"path\":\"", methods[write->method]);
+  append_path(out, write);
+  bytes_append_string(out, "\"");
+  if (write->if_match != 0) bytes_printf(out, ",\"if_match\":\"%" PRIu64 "\"", write->if_match);
+  if (write->expires_in != 0) bytes_printf(out, ",\"expires_in\":%u", write->expires_in);
+  if (write->method != CROWD_DELETE) bytes_append_string(out, ",\"body\":");
+  append_body(out, write);
+  bytes_append_string(out, "}");
+}
+
+void crowd_send(struct client *client, const struct crowd_request *r) {
+  const struct crowd_write *first = &r->writes[0];
+  const char *method = "POST";
+  struct bytes target = {0}, headers = {0}, body = {0};
+  bytes_append_string(&target, r->form == CROWD_TRANSACTION ? "/v1/transactions" : "/v1/collections/");
+  switch (r->form) {
+  case CROWD_SINGLE:
+    method = methods[first->method];
+    append_path(&target, first);
+    if (first->creates) bytes_append_string(&target, "?create=true");
+    if (first->expires_in != 0)
+      bytes_printf(&target, "%cexpires_in=%u", first->creates ? '&' : '?', first->expires_in);
+    if (first->if_match != 0) bytes_printf(&headers, "If-Match: \"%" PRIu64 "\"\r\n", first->if_match);
+    append_body(&body, first);
+    break;
+  case CROWD_TRANSACTION:
+    for (size_t i = 0; i < r->writes_n; i++) {
+      bytes_append_string(&body, i == 0 ? "{\"operations\":[" : ",");
+      append_operation(&body, &r->writes[i]);
+    }
+    bytes_append_string(&body, "]}");
+    break;
+  case CROWD_IMPORT:
+    bytes_printf(&target, CROWD_COLLECTION "?existing=%s", first->method == CROWD_PUT ? "replace" : "merge");
+    bytes_append_string(&headers, "Content-Type: application/x-ndjson\r\n");
+    for (size_t i = 0; i < r->writes_n; i++) {
+      append_body(&body, &r->writes[i]);
+      bytes_append_string(&body, "\n");
+    }
+    break;
+  case CROWD_DROP:
+    method = "DELETE";
+    bytes_append_string(&target, CROWD_COLLECTION);
+    break;
+  }
+  if (r->has_key) bytes_printf(&headers, "Idempotency-Key: \"crowd-%" PRIu64 "\"\r\n", first->value);
+  world_trace(client->world, client->node, "is sent %s %s, v %" PRIu64, method, bytes_text(&target),
+              first->value);
+  client_ask_if(client, method, bytes_text(&target), body.n > 0 ? bytes_text(&body) : NULL,
+                bytes_text(&headers));
+  bytes_close(&target);
+  bytes_close(&headers);
+  bytes_close(&body);
+}
