@@ -157,6 +157,15 @@ bool require_leader(struct exchange *x, enum api_action *action) {
   return false;
 }
 
+bool require_leader_version(const struct exchange *x, uint64_t version, const char *feature) {
+  const struct api_member *leader = x->view->leader;
+  return leader == NULL || leader->level == 0 || leader->level >= version ||
+         reject_request(
+             x, PROBLEM_CLUSTER_TOO_OLD,
+             "The leader, %s, runs an older version, which does not support %s. Upgrade that node.",
+             leader->name, feature);
+}
+
 /* ---- Forwarding a request ---- */
 
 static bool is_header_in_list(struct slice name, const char *const *names) {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "api/content.h"
+#include "api/writes.h"
 
 const struct parameter staleness_parameters[] = {
     {"consistency", PARAMETER_CHOICE, .choices = "stale,linearizable",
@@ -20,8 +21,26 @@ const struct parameter wait_parameters[] = {
     {"wait_ms", PARAMETER_NUMBER, 0, 60000, .allowed = "a number of milliseconds from 0 to 60000"},
     {0},
 };
+
+static bool read_expires_in(struct exchange *x, struct slice name, struct slice value) {
+  uint64_t ttl_ms;
+  if (slice_is(value, "keep")) return require_leader_version(x, PROTOCOL_RAISE, "expires_in=keep");
+  return parse_ttl_seconds(value, &ttl_ms) ||
+         parameter_reject_value(x, name, value, EXPIRES_IN_ALLOWED ", or keep");
+}
+
+static bool read_renew(struct exchange *x, struct slice name, struct slice value) {
+  (void)name, (void)value;
+  if (parameter_is_given(x, "expires_in") && !parameter_equals(x, "expires_in", "keep"))
+    return require_leader_version(x, PROTOCOL_RAISE, "the parameter renew");
+  return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "The parameter renew requires expires_in=SECONDS. To leave a document's expiry as it "
+                        "is, send only expires_in=keep.");
+}
+
 const struct parameter expiry_parameters[] = {
-    {"expires_in", PARAMETER_NUMBER, 1, EXPIRES_IN_MAX_S, .allowed = EXPIRES_IN_ALLOWED},
+    {"expires_in", .read = read_expires_in},
+    {"renew", PARAMETER_BOOLEAN, .read = read_renew},
     {0},
 };
 
@@ -36,7 +55,9 @@ uint64_t parameter_number(const struct exchange *x, const char *name, uint64_t f
 }
 
 uint64_t parameter_ttl_ms(const struct exchange *x) {
-  return parameter_number(x, "expires_in", 0) * MS_PER_S;
+  if (parameter_equals(x, "expires_in", "keep")) return COMMAND_LASTS_KEEP;
+  const uint64_t ttl_ms = parameter_number(x, "expires_in", 0) * MS_PER_S;
+  return parameter_equals(x, "renew", "false") ? ttl_ms | COMMAND_LASTS_IF_NEW : ttl_ms;
 }
 
 bool parse_ttl_seconds(struct slice seconds, uint64_t *ttl_ms) {
@@ -44,6 +65,17 @@ bool parse_ttl_seconds(struct slice seconds, uint64_t *ttl_ms) {
   if (!slice_to_u64(seconds, &number) || number < 1 || number > EXPIRES_IN_MAX_S) return false;
   *ttl_ms = number * MS_PER_S;
   return true;
+}
+
+const char *parse_expiry_fields(struct slice expires_in, struct slice renew, uint64_t *lasts_ms) {
+  const bool keeps = slice_is(expires_in, "\"keep\"");
+  *lasts_ms = keeps ? COMMAND_LASTS_KEEP : 0;
+  if (expires_in.at != NULL && !keeps && !parse_ttl_seconds(expires_in, lasts_ms))
+    return "expires_in must be " EXPIRES_IN_ALLOWED ", or \"keep\".";
+  if (renew.at == NULL) return NULL;
+  if (expires_in.at == NULL || keeps) return "renew requires a number of seconds in expires_in.";
+  if (slice_is(renew, "false")) *lasts_ms |= COMMAND_LASTS_IF_NEW;
+  return slice_is(renew, "false") || slice_is(renew, "true") ? NULL : "renew must be true or false.";
 }
 
 /* ---- Errors ---- */

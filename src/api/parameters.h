@@ -28,10 +28,13 @@ static inline bool parameter_equals(const struct exchange *x, const char *name, 
 }
 /* Returns the value of a numeric parameter, or `fallback` if the request does not have it. */
 uint64_t parameter_number(const struct exchange *, const char *name, uint64_t fallback);
-/* Returns the time to live from ?expires_in= in milliseconds, or 0 if the request does not have it. */
+/* Returns a command's `lasts_ms` for ?expires_in= and ?renew=, or 0 if the request has neither. */
 uint64_t parameter_ttl_ms(const struct exchange *);
 /* Parses a time to live in seconds from a request body or a backup. Returns false if it is out of range. */
 bool parse_ttl_seconds(struct slice seconds, uint64_t *ttl_ms);
+/* Like parameter_ttl_ms(), for the JSON values of a transaction's fields; a missing one has .at == NULL.
+ * Returns NULL, or an error message. */
+const char *parse_expiry_fields(struct slice expires_in, struct slice renew, uint64_t *lasts_ms);
 
 /* Rejects the request because a parameter has an invalid value. `allowed` describes the valid values. */
 bool parameter_reject_value(const struct exchange *, struct slice name, struct slice value,

@@ -152,7 +152,7 @@ static const struct {
              "A document with this id already exists. To replace it, send PUT to its URL; or use another id.",
          .shows_current = true},
     [STORE_NOT_FOUND] = {.problem = PROBLEM_DOCUMENT_NOT_FOUND,
-                         .detail = "There is no document with this id, so nothing was deleted."},
+                         .detail = "There is no document with this id, so nothing was changed."},
     [STORE_PRECONDITION_FAILED] = {.problem = PROBLEM_PRECONDITION_FAILED,
                                    .detail =
                                        "The If-Match or If-None-Match precondition failed. The document is "

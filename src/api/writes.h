@@ -11,6 +11,10 @@
 bool leader_can_write(const struct api_view *, struct error *);
 /* Returns true on the leader. Otherwise it sets *action to wait or to forward, or it responds itself. */
 bool require_leader(struct exchange *, enum api_action *action);
+/* Rejects the request with 409 if the leader is known to be older than `version`. Call this before the
+ * request is forwarded or redirected: an older leader does not know `feature`, and would give misleading
+ * advice. */
+bool require_leader_version(const struct exchange *, uint64_t version, const char *feature);
 /* Returns the deadline for this request's wait for a leader, or 0 if it must not wait. Once the cluster has
  * had no leader for WAIT_DEFAULT_MS, the deadline has passed for all requests without ?wait_ms=. */
 uint64_t leader_wait_deadline_ms(const struct exchange *);

@@ -291,7 +291,7 @@ static void end_merging(struct import *i) {
 /* Continues with the line that is merged, until its result is in the batch. */
 static void merge(struct exchange *x, struct import *i, size_t *budget) {
   const struct slice collection = slice_of_bytes(&i->collection), id = slice_of_bytes(&i->id);
-  struct new_document document = {.id = id, .lasts_ms = i->lasts_ms};
+  struct new_document document = {.id = id};
   struct error error;
   if (i->is_over) {
     fail_not_led(x, i);
@@ -311,8 +311,7 @@ static void merge(struct exchange *x, struct import *i, size_t *budget) {
   bool is_put =
       progress == JSON_PATCH_DONE && patcher_copy_result(&i->patcher, id, &document.storage, &error);
   document.text = slice_of_bytes(&document.storage);
-  if (i->lasts_ms == 0 && i->base != NULL && store_record_expires_ms(i->base) > 0)
-    document.lasts_ms = COMMAND_LASTS_AS_BEFORE;
+  document.lasts_ms = patched_document_ttl(i->lasts_ms, i->base != NULL, i->base != NULL && i->base->expires);
   is_put = is_put && import_batch_add_document(x, &i->batch, i->number, collection, &document, &error);
   if (is_put) {
     struct import_line *line = &i->batch.lines[i->batch.lines_n - 1];
@@ -562,7 +561,8 @@ const struct parameter import_parameters[] = {
 enum api_action collection_import(struct exchange *x) {
   static const struct job_type type = {step, result, release};
   struct error error;
-  if (parameter_ttl_ms(x) > 0 && !require_protocol_version(x, PROTOCOL_EXPIRY, &error))
+  const struct command put = {.type = COMMAND_PUT, .lasts_ms = parameter_ttl_ms(x)};
+  if (!require_protocol_version(x, command_protocol(&put), &error))
     return respond_error(&x->response, &error);
   const bool is_table = content_type_is_one_of(x->request, API_TABLE_TYPE);
   struct import_table *table = is_table ? import_table_new(x) : NULL;

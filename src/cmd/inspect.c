@@ -230,8 +230,11 @@ static void print_target(const struct command *command, FILE *out) {
   if (command->type == COMMAND_PUT) fprintf(out, ", %zu bytes", command->body.n);
   if (command->lasts_ms == COMMAND_LASTS_AS_BEFORE)
     fputs(", expires as before", out);
+  else if (command->lasts_ms == COMMAND_LASTS_KEEP)
+    fputs(", must exist and keeps its expiry", out);
   else if (command->lasts_ms != 0)
-    fprintf(out, ", expires in %" PRIu64 " ms", command->lasts_ms);
+    fprintf(out, ", expires in %" PRIu64 " ms%s", command->lasts_ms & ~COMMAND_LASTS_IF_NEW,
+            command->lasts_ms & COMMAND_LASTS_IF_NEW ? " if it is new" : "");
 }
 
 static void print_command(const struct log_record *record, FILE *out) {
@@ -506,8 +509,11 @@ static void set_operation(json_t *object, const struct command *command) {
   if (command->type == COMMAND_PUT) set(object, "body_bytes", number(command->body.n));
   if (command->lasts_ms == COMMAND_LASTS_AS_BEFORE)
     set(object, "expires_in_ms", string("as-before"));
+  else if (command->lasts_ms == COMMAND_LASTS_KEEP)
+    set(object, "expires_in_ms", string("keep"));
   else if (command->lasts_ms != 0)
-    set(object, "expires_in_ms", number(command->lasts_ms));
+    set(object, command->lasts_ms & COMMAND_LASTS_IF_NEW ? "expires_in_ms_if_new" : "expires_in_ms",
+        number(command->lasts_ms & ~COMMAND_LASTS_IF_NEW));
 }
 
 static void set_command(json_t *object, const struct log_record *record) {

@@ -80,6 +80,11 @@ enum api_action document_put(struct exchange *x) {
 }
 
 bool document_post_validate(struct exchange *x) {
+  if (parameter_equals(x, "expires_in", "keep") && !parameter_equals(x, "existing", "replace"))
+    return reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "A new document has no expiry to keep. Use expires_in=keep with PUT, or in an import "
+        "with existing=replace.");
   return !content_type_is_one_of(x->request, API_TABLE_TYPE) || csv_import_validate_request(x);
 }
 

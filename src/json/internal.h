@@ -180,9 +180,9 @@ enum increment_field { INCREMENT_MIN, INCREMENT_MAX, INCREMENT_FROM, INCREMENT_F
 enum increment_field mistake_find_field(struct slice name, struct slice value, size_t *budget);
 void mistake_explain_field(struct slice name, enum increment_field meant, struct bytes *advice);
 
-/* Explains a remove operation whose value differs from the value at its decoded `path`. `index` is the
- * position of that value in the array at the path, or NULL if it is not an element. */
-void mistake_explain_remove(struct slice path, struct slice value, const size_t *index, struct bytes *advice);
+/* Explains a remove operation whose value differs from the value at its decoded `path`. `is_element`
+ * says that the array at the path contains the value. */
+void mistake_explain_remove(struct slice path, struct slice value, bool is_element, struct bytes *advice);
 
 /* Returns "a" for a decoded name such as "a.b" or "a[0]", or an empty slice if the name is not a path. */
 struct slice mistake_first_step(struct slice name);

@@ -66,23 +66,16 @@ static void append_operation(struct bytes *out, const char *op, struct slice pat
   bytes_append_string(out, "}");
 }
 
-void mistake_explain_remove(struct slice path, struct slice value, const size_t *index,
-                            struct bytes *advice) {
+void mistake_explain_remove(struct slice path, struct slice value, bool is_element, struct bytes *advice) {
   bytes_append_string(advice,
                       "The remove operation ignores \"value\", and would remove everything at its path. ");
-  if (index == NULL) {
+  if (!is_element) {
     bytes_append_string(advice, "The given value was not found at the path. To remove one element or field, "
                                 "end the path with its index or name");
   } else {
-    struct bytes element = {0};
-    bytes_append_slice(&element, path);
-    bytes_printf(&element, "/%zu", *index);
-    bytes_append_string(advice, "To remove only the array element with this value, send [");
-    append_operation(advice, "test", slice_of_bytes(&element), value);
-    bytes_append_string(advice, ",");
-    append_operation(advice, "remove", slice_of_bytes(&element), (struct slice){0});
+    bytes_append_string(advice, "To remove only the array elements with this value, send [");
+    append_operation(advice, "exclude", path, value);
     bytes_append_string(advice, "]");
-    bytes_close(&element);
   }
   bytes_append_string(advice, ". To remove everything at the path, leave \"value\" out.");
 }

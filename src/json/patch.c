@@ -17,6 +17,8 @@ enum operation_type {
   OPERATION_COPY,
   OPERATION_TEST,
   OPERATION_INCREMENT, /* not in the RFC: adds to the number there, or to "from", within limits */
+  OPERATION_INCLUDE,   /* not in the RFC: appends the value to an array, unless an element equals it */
+  OPERATION_EXCLUDE,   /* not in the RFC: removes all elements of an array that equal the value */
 };
 
 static const struct {
@@ -30,6 +32,8 @@ static const struct {
     [OPERATION_COPY] = {"copy", false, true},
     [OPERATION_TEST] = {"test", true, false},
     [OPERATION_INCREMENT] = {"increment", true, false},
+    [OPERATION_INCLUDE] = {"include", true, false},
+    [OPERATION_EXCLUDE] = {"exclude", true, false},
 };
 enum { OPERATION_TYPES = sizeof operation_types / sizeof operation_types[0] };
 
@@ -44,7 +48,7 @@ enum phase {
   PHASE_MEASURE,     /* see how deep the new value is, then put it there */
   PHASE_TAKE_TESTED, /* make the value there text */
   PHASE_TEST,        /* compare it */
-  PHASE_SEEK,        /* look for the "value" of a remove among the elements of the array there */
+  PHASE_SEEK,        /* look for the "value" among the elements of the array there */
 };
 
 /* The state of a JSON Patch. */
@@ -72,9 +76,10 @@ struct operations {
   const char *measured;    /* the end of the part that was skipped */
   struct locator locator;
   struct comparer comparer;
-  size_t elements;        /* that PHASE_SEEK has found to be different */
+  bool has_element;       /* PHASE_SEEK has found the value */
   bool is_comparing;      /* PHASE_SEEK is in the middle of an element */
-  struct bytes name, sum; /* owned */
+  struct bytes name;      /* owned */
+  struct bytes computed;  /* the text of a sum, or of the array that an include or exclude builds; owned */
 };
 
 /* The state of a merge patch. */
@@ -107,7 +112,7 @@ static enum json_patch_progress fail(struct json_patch *p, enum json_patch_fault
                                      const char *detail) {
   const struct operations *o = &p->operations;
   p->fault = (struct json_patch_fault){.kind = kind, .operation = o->index, .detail = detail};
-  if (o->type == OPERATION_INCREMENT && kind != JSON_PATCH_INVALID) p->fault.path = o->members.path;
+  if (o->type >= OPERATION_INCREMENT && kind != JSON_PATCH_INVALID) p->fault.path = o->members.path;
   return JSON_PATCH_FAILED;
 }
 
@@ -207,7 +212,7 @@ static enum json_patch_progress begin_operation(struct json_patch *p) {
   while (type < OPERATION_TYPES && !name_is(o->members.op, slice_of(operation_types[type].name))) type++;
   if (type == OPERATION_TYPES)
     return fail(p, JSON_PATCH_INVALID,
-                "\"op\" has to be add, remove, replace, move, copy, test or increment.");
+                "\"op\" has to be add, remove, replace, move, copy, test, increment, include or exclude.");
   o->type = (enum operation_type)type;
   if (!read_pointer(o->members.path, &o->path))
     return fail(
@@ -340,6 +345,14 @@ static enum json_patch_progress put(struct json_patch *p, size_t *budget) {
   return next_operation(p);
 }
 
+/* Makes the computed text the new value. The tree keeps pointing to it, so it moves into the arena. */
+static void use_computed_value(struct json_patch *p) {
+  struct operations *o = &p->operations;
+  char *text = arena_alloc(&p->tree.arena, o->computed.n);
+  memcpy(text, o->computed.data, o->computed.n);
+  o->value = (struct slice){text, o->computed.n};
+}
+
 /* `exists`: there is a value at the path; else there is a place for it. */
 static enum json_patch_progress increment(struct json_patch *p, bool exists, size_t *budget) {
   static const char *const no_numbers[] = {
@@ -369,12 +382,12 @@ static enum json_patch_progress increment(struct json_patch *p, bool exists, siz
   }
 
   _Static_assert(JSON_SUM_DIGITS_MAX == 1000, "the sentence says so");
-  o->sum.n = 0;
-  if (!json_numbers_add(number, o->value, &o->sum))
+  o->computed.n = 0;
+  if (!json_numbers_add(number, o->value, &o->computed))
     return fail(p, JSON_PATCH_NO_NUMBER,
                 "Cannot increment: each number and the sum must have at most 1000 digits when written "
                 "without an exponent.");
-  const struct slice sum = slice_of_bytes(&o->sum);
+  const struct slice sum = slice_of_bytes(&o->computed);
   budget_spend(budget, number.n + o->value.n + sum.n + min.n + max.n);
   const bool is_below = min.at != NULL && json_numbers_compare(sum, min) < 0;
   if (is_below || (max.at != NULL && json_numbers_compare(sum, max) > 0)) {
@@ -385,10 +398,35 @@ static enum json_patch_progress increment(struct json_patch *p, bool exists, siz
     p->fault.limit = is_below ? min : max;
     return JSON_PATCH_FAILED;
   }
-  char *text = arena_alloc(&p->tree.arena, sum.n);
-  memcpy(text, sum.at, sum.n);
-  o->value = (struct slice){text, sum.n};
+  use_computed_value(p);
   return put(p, budget);
+}
+
+/* Continues the operation as an add or a replace at o->path. */
+static enum json_patch_progress continue_as(struct json_patch *p, enum operation_type type) {
+  struct operations *o = &p->operations;
+  o->type = type;
+  locator_begin(&o->locator, &p->tree, slice_of_bytes(&o->path));
+  return go_to(p, PHASE_FIND_PATH);
+}
+
+/* Begins an include or exclude. A missing field counts as an empty array, and so does null, which typed
+ * clients store for one. */
+static enum json_patch_progress begin_set_operation(struct json_patch *p, bool exists) {
+  struct operations *o = &p->operations;
+  const struct locator *l = &o->locator;
+  if (exists && value_type(l->value) == JSON_ARRAY) return go_to(p, PHASE_TAKE_TESTED);
+  if (exists ? value_type(l->value) != JSON_NULL : !l->path.values[l->path.depth - 1]->parts->is_object)
+    return fail(p, JSON_PATCH_NO_TARGET,
+                "The path of an include or exclude must name an array, such as \"/tags\".");
+  if (o->type == OPERATION_EXCLUDE) return next_operation(p);
+  o->computed.n = 0;
+  bytes_append_string(&o->computed, "[");
+  bytes_append_slice(&o->computed, o->value);
+  bytes_append_string(&o->computed, "]");
+  use_computed_value(p);
+  o->levels_max++;
+  return continue_as(p, exists ? OPERATION_REPLACE : OPERATION_ADD);
 }
 
 /* True if the "value" of a remove may be meant to choose what is removed. Programs that compare documents put
@@ -406,6 +444,8 @@ static enum json_patch_progress find_path(struct json_patch *p, size_t *budget) 
   if (found == FOUND_MORE) return JSON_PATCH_MORE;
   if (found == FOUND_NOWHERE) return fail(p, JSON_PATCH_NO_TARGET, o->locator.detail);
   if (o->type == OPERATION_INCREMENT) return increment(p, found == FOUND_VALUE, budget);
+  if (o->type == OPERATION_INCLUDE || o->type == OPERATION_EXCLUDE)
+    return begin_set_operation(p, found == FOUND_VALUE);
   if (found == FOUND_FREE && o->type != OPERATION_ADD && !operation_types[o->type].has_from)
     return fail(p, JSON_PATCH_NO_TARGET,
                 "The document has no value at the location that the operation's \"path\" names.");
@@ -436,9 +476,19 @@ static enum json_patch_progress measure(struct json_patch *p, size_t *budget) {
   return put(p, budget);
 }
 
+static enum json_patch_progress begin_seek(struct json_patch *p) {
+  struct operations *o = &p->operations;
+  o->walker = walker_of(o->locator.value->text);
+  o->has_element = false;
+  o->computed.n = 0;
+  bytes_append_string(&o->computed, "[");
+  return go_to(p, PHASE_SEEK);
+}
+
 static enum json_patch_progress take_tested(struct json_patch *p, size_t *budget) {
   struct operations *o = &p->operations;
   if (!writer_go_on(&p->writer, o->locator.value, &p->tree.arena, budget)) return JSON_PATCH_MORE;
+  if (o->type == OPERATION_INCLUDE || o->type == OPERATION_EXCLUDE) return begin_seek(p);
   comparer_begin(&o->comparer, o->locator.value->text, o->value);
   return go_to(p, PHASE_TEST);
 }
@@ -451,25 +501,46 @@ static enum json_patch_progress remove_other(struct json_patch *p) {
     remove_found(&o->locator);
     return next_operation(p);
   }
-  mistake_explain_remove(slice_of_bytes(&o->path), o->value, NULL, &p->advice);
+  mistake_explain_remove(slice_of_bytes(&o->path), o->value, false, &p->advice);
   return fail_with_advice(p);
+}
+
+static enum json_patch_progress end_seek(struct json_patch *p) {
+  struct operations *o = &p->operations;
+  if (o->type == OPERATION_REMOVE) {
+    if (!o->has_element) return remove_other(p);
+    mistake_explain_remove(slice_of_bytes(&o->path), o->value, true, &p->advice);
+    return fail_with_advice(p);
+  }
+  if (o->has_element == (o->type == OPERATION_INCLUDE)) return next_operation(p); /* nothing to change */
+  if (o->type == OPERATION_INCLUDE) {
+    bytes_append_string(&o->path, "/-");
+    return continue_as(p, OPERATION_ADD);
+  }
+  bytes_append_string(&o->computed, "]");
+  use_computed_value(p);
+  o->levels_max = 0; /* the array has only lost elements, so it is not too deep */
+  return continue_as(p, OPERATION_REPLACE);
 }
 
 static enum json_patch_progress seek(struct json_patch *p, size_t *budget) {
   struct operations *o = &p->operations;
   if (!o->is_comparing) {
     const enum walked walked = walker_next(&o->walker, budget);
-    if (walked != WALKED_ITEM) return walked == WALKED_ALL ? remove_other(p) : JSON_PATCH_MORE;
+    if (walked != WALKED_ITEM) return walked == WALKED_ALL ? end_seek(p) : JSON_PATCH_MORE;
     /* The second text is opened in the arena, so it must not be the one that is compared again and again. */
     comparer_begin(&o->comparer, o->value, o->walker.item.value);
     budget_spend(budget, o->value.n / 4);
   }
   const enum compared compared = comparer_go_on(&o->comparer, &p->tree, budget);
   o->is_comparing = compared == COMPARED_MORE;
-  if (compared == COMPARED_DIFFERENT) o->elements++;
-  if (compared != COMPARED_EQUAL) return JSON_PATCH_MORE;
-  mistake_explain_remove(slice_of_bytes(&o->path), o->value, &o->elements, &p->advice);
-  return fail_with_advice(p);
+  if (compared == COMPARED_EQUAL) o->has_element = true;
+  if (o->type != OPERATION_EXCLUDE) return o->has_element ? end_seek(p) : JSON_PATCH_MORE;
+  if (compared == COMPARED_DIFFERENT) {
+    if (o->computed.n > 1) bytes_append_string(&o->computed, ",");
+    bytes_append_slice(&o->computed, o->walker.item.value);
+  }
+  return JSON_PATCH_MORE;
 }
 
 static enum json_patch_progress test(struct json_patch *p, size_t *budget) {
@@ -486,10 +557,7 @@ static enum json_patch_progress test(struct json_patch *p, size_t *budget) {
   if (o->type == OPERATION_TEST)
     return fail(p, JSON_PATCH_TEST_FAILED,
                 "The document's value differs from the value in the test operation.");
-  if (value_type(o->locator.value) != JSON_ARRAY) return remove_other(p);
-  o->walker = walker_of(o->locator.value->text);
-  o->elements = 0;
-  return go_to(p, PHASE_SEEK);
+  return value_type(o->locator.value) == JSON_ARRAY ? begin_seek(p) : remove_other(p);
 }
 
 static enum json_patch_progress operate(struct json_patch *p, size_t *budget) {
@@ -650,7 +718,7 @@ struct json_patch *json_patch_new(enum json_patch_kind kind, struct slice docume
 void json_patch_free(struct json_patch *p) {
   if (p == NULL) return;
   struct operations *o = &p->operations;
-  struct bytes *const buffers[] = {&o->path,          &o->from,          &o->name,        &o->sum,
+  struct bytes *const buffers[] = {&o->path,          &o->from,          &o->name,        &o->computed,
                                    &o->locator.token, &o->comparer.name, &p->merger.name, &p->advice};
   for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++) bytes_close(buffers[i]);
   arena_close(&o->fresh);

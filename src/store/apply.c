@@ -34,12 +34,24 @@ bool store_condition_holds(const struct command *c, const struct store_record *c
   abort(); /* command_decode() rejects all other conditions */
 }
 
+/* Returns true if the PUT takes over the deadline of the stored document. The newer forms do not take over a
+ * deadline that has passed. The leader deletes an expired document on condition of its revision, so a stream
+ * of such writes would otherwise keep it alive forever. */
+static bool keeps_deadline(const struct store *store, const struct step *step) {
+  const uint64_t lasts_ms = step->command.lasts_ms;
+  if (!(lasts_ms & COMMAND_LASTS_IF_NEW) || step->current == NULL) return false;
+  return lasts_ms == COMMAND_LASTS_AS_BEFORE || !step->current->expires ||
+         store_record_expires_ms(step->current) >= store_clock_ms(store);
+}
+
 /* Looks the document up and evaluates the command's condition, without changing the store. */
 static void evaluate(const struct store *store, struct step *step) {
   const struct command *c = &step->command;
   step->hash = table_hash(&store->table, c->collection, c->id);
   step->current = store_find(store, step->hash, c->collection, c->id);
-  if (store_condition_holds(c, step->current)) {
+  if (c->lasts_ms == COMMAND_LASTS_KEEP && !keeps_deadline(store, step)) {
+    step->outcome = STORE_NOT_FOUND;
+  } else if (store_condition_holds(c, step->current)) {
     if (c->type == COMMAND_PUT)
       step->outcome = step->current != NULL ? STORE_REPLACED : STORE_CREATED;
     else
@@ -71,10 +83,10 @@ static struct store_record *execute(struct store *store, const struct step *step
   }
 
   uint64_t expires_ms = 0; /* 0 means that the document never expires */
-  if (c->lasts_ms == COMMAND_LASTS_AS_BEFORE)
-    expires_ms = step->current != NULL ? store_record_expires_ms(step->current) : 0;
-  else if (c->lasts_ms != 0)
-    expires_ms = expiring_time(store_clock_ms(store), c->lasts_ms);
+  if (keeps_deadline(store, step))
+    expires_ms = store_record_expires_ms(step->current);
+  else if (c->lasts_ms != 0 && c->lasts_ms != COMMAND_LASTS_AS_BEFORE)
+    expires_ms = expiring_time(store_clock_ms(store), c->lasts_ms & ~COMMAND_LASTS_IF_NEW);
 
   struct store_record *r = record_new(c->collection.n, c->id.n, c->body.n, expires_ms != 0);
   r->revision = revision;

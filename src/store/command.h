@@ -44,7 +44,7 @@
  * The other types are prefixes. COMMAND_LASTING gives a document a time to live:
  *
  *   0       1      enum command_type
- *   1       8      milliseconds that it lasts, at least 1; all bits set: as long as the one that it replaces
+ *   1       8      milliseconds that it lasts, at least 1; or one of the COMMAND_LASTS_ values below
  *   9       rest   a PUT as above
  *
  * A LASTING may stand in place of a PUT. The whole command is then inside of one that carries the count of
@@ -117,6 +117,12 @@ enum command_condition {
   COMMAND_IF_BASE = 5,
 };
 
+/* With this bit in its time to live, a PUT keeps the deadline of the document that it replaces. The other
+ * bits are the milliseconds for a new document. If they are all clear, a missing document is not created
+ * (KEEP). If they are all set, it never expires (AS_BEFORE). Only that last form is older than
+ * PROTOCOL_RAISE. */
+#define COMMAND_LASTS_IF_NEW (UINT64_C(1) << 63)
+#define COMMAND_LASTS_KEEP COMMAND_LASTS_IF_NEW
 #define COMMAND_LASTS_AS_BEFORE UINT64_MAX
 
 /* A client gives its request a key, so that it takes effect once, however often it is sent. The fields are
@@ -134,8 +140,7 @@ struct command {
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
   struct slice id;                  /* not owned; PUT, DELETE; DECLARE_INDEX, REMOVE_INDEX: the member */
   struct slice body;                /* not owned; PUT */
-  /* PUT: the document expires after so many milliseconds; 0: it does not; COMMAND_LASTS_AS_BEFORE: it expires
-   * when the one that it replaces would have. */
+  /* PUT: the document expires after so many milliseconds; 0: it does not. See also COMMAND_LASTS_IF_NEW. */
   uint64_t lasts_ms;
   /* To encode: the count of milliseconds (replica_clock_ms()) when it is proposed, at least 1. It is written
    * if a document of the command expires, and by CLOCK. Decoded: 0 if there is none, and in operations. */

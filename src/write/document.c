@@ -99,3 +99,9 @@ void new_document_close(struct new_document *d) {
   bytes_close(&d->own_id);
   bytes_close(&d->storage);
 }
+
+uint64_t patched_document_ttl(uint64_t lasts_ms, bool exists, bool expires) {
+  const bool renews = lasts_ms != 0 && !(lasts_ms & COMMAND_LASTS_IF_NEW);
+  if (renews || !exists) return lasts_ms & ~COMMAND_LASTS_IF_NEW;
+  return expires ? COMMAND_LASTS_AS_BEFORE : 0;
+}

@@ -24,6 +24,12 @@ bool new_document_prepare(struct exchange *, struct slice value, struct slice ra
                           struct slice id, struct new_document *, struct error *);
 void new_document_close(struct new_document *);
 
+/* Returns the `lasts_ms` with which to store a patched document. `lasts_ms` is what the request asks for;
+ * `exists` and `expires` describe the version that was patched. A patch keeps the expiry by default. The
+ * write is conditional on that version, so the result needs no newer protocol version than the document
+ * itself. */
+uint64_t patched_document_ttl(uint64_t lasts_ms, bool exists, bool expires);
+
 /* Generates the id for a new document in the collection. Only the leader may call this. */
 void new_id_generate(struct exchange *, struct slice collection, char text[ULID_CHARACTERS]);
 

@@ -68,6 +68,64 @@ static void the_last_write_counts(void **state) {
   client_close(&c);
 }
 
+static void a_put_can_keep_the_expiry(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  for (int i = 0; i < 2; i++) /* the replay has the same status */
+    send_to(&c, "PUT", A "?expires_in=keep", JSON "Idempotency-Key: k\r\n", "{}", 404);
+  send_to(&c, "PUT", A, JSON "Idempotency-Key: k\r\n", "{}", 422);
+  send_to(&c, "PUT", A, JSON, "{}", 201);
+  send_to(&c, "PUT", A "?expires_in=keep", JSON, "{}", 200);
+  assert_header(&c, LEFT, NULL);
+  send_to(&c, "PUT", A "?expires_in=30", JSON, "{}", 200);
+  c.view.now_ms += 10500;
+  send_to(&c, "PUT", A "?expires_in=keep", JSON, "{\"n\":1}", 200);
+  assert_header(&c, LEFT, "20");
+  send_to(&c, "PUT", A "?expires_in=keep", JSON "If-Match: \"1\"\r\n", "{}", 412);
+  c.view.now_ms += 20000; /* the document is overdue, but not deleted yet */
+  send_to(&c, "PUT", A "?expires_in=keep", JSON, "{}", 404);
+  send_to(&c, "POST", ITEMS "?expires_in=keep", JSON, "{}", 400);
+  client_close(&c);
+}
+
+static void without_renewal_only_a_new_document_gets_the_time(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  send_to(&c, "PUT", A "?expires_in=30&renew=false", JSON, "{}", 201);
+  assert_header(&c, LEFT, "30");
+  c.view.now_ms += 10500;
+  send_to(&c, "PUT", A "?expires_in=30&renew=false", JSON, "{}", 200);
+  assert_header(&c, LEFT, "20");
+  c.view.now_ms += 20000; /* an overdue document counts as new */
+  send_to(&c, "PUT", A "?expires_in=40&renew=false", JSON, "{}", 200);
+  assert_header(&c, LEFT, "40");
+  send_to(&c, "PUT", A "?expires_in=50&renew=true", JSON, "{}", 200);
+  assert_header(&c, LEFT, "50");
+  send_to(&c, "PUT", A "?renew=false", JSON, "{}", 400);
+  send_to(&c, "PUT", A "?renew=false&expires_in=keep", JSON, "{}", 400);
+  client_close(&c);
+}
+
+static void kept_expiry_needs_version_10_everywhere(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  fake_replica_downgrade(c.replica);
+  for (size_t i = 0; i < 3; i++) c.members[i].level = i == 1 ? PROTOCOL_HTTPS : PROTOCOL_VERSION;
+  send_to(&c, "PUT", A "?expires_in=30", JSON, "{}", 201);
+  send_to(&c, "PATCH", A, MERGE, "{}", 200);
+  send_to(&c, "PUT", A "?expires_in=keep", JSON, "{}", 409);
+  send_to(&c, "PUT", A "?expires_in=30&renew=false", JSON, "{}", 409);
+  client_close(&c);
+  client_open(&c, FOLLOWER, API_REDIRECT);
+  c.members[1].level = PROTOCOL_HTTPS;
+  send_to(&c, "PUT", A "?expires_in=keep", JSON, "{}", 409);
+  assert_non_null(strstr(c.body, "The leader, b,"));
+  client_close(&c);
+}
+
 static void operations_have_their_own(void **state) {
   (void)state;
   struct client c;
@@ -249,10 +307,17 @@ static void a_backup_has_what_is_left(void **state) {
 
 UNIT(expiry) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_time_left_is_told),      cmocka_unit_test(the_last_write_counts),
-      cmocka_unit_test(operations_have_their_own),  cmocka_unit_test(all_documents_of_an_import_do),
-      cmocka_unit_test(so_does_a_large_document),   cmocka_unit_test(a_key_is_for_one_time),
-      cmocka_unit_test(what_is_no_time_is_refused), cmocka_unit_test(older_nodes_are_not_given_any),
+      cmocka_unit_test(the_time_left_is_told),
+      cmocka_unit_test(the_last_write_counts),
+      cmocka_unit_test(a_put_can_keep_the_expiry),
+      cmocka_unit_test(without_renewal_only_a_new_document_gets_the_time),
+      cmocka_unit_test(kept_expiry_needs_version_10_everywhere),
+      cmocka_unit_test(operations_have_their_own),
+      cmocka_unit_test(all_documents_of_an_import_do),
+      cmocka_unit_test(so_does_a_large_document),
+      cmocka_unit_test(a_key_is_for_one_time),
+      cmocka_unit_test(what_is_no_time_is_refused),
+      cmocka_unit_test(older_nodes_are_not_given_any),
       cmocka_unit_test(a_backup_has_what_is_left),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

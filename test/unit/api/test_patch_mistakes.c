@@ -83,10 +83,8 @@ static void mistakes_in_plain_json_get_advice(void **state) {
     const char *patch, *advice;
     const char *advised; /* is in the document after the advice, if that is a patch */
   } rows[] = {
-      {REMOVE("/tags", "'new'"),
-       "[{'op':'test','path':'/tags/1','value':'new'},{'op':'remove','path':'/tags/1'}]", "['old',{"},
-      {REMOVE("/tags", "{'k':[1.0]}"),
-       "[{'op':'test','path':'/tags/2','value':{'k':[1.0]}},{'op':'remove','path':'/tags/2'}]", "'new','']"},
+      {REMOVE("/tags", "'new'"), "[{'op':'exclude','path':'/tags','value':'new'}]", "['old',{"},
+      {REMOVE("/tags", "{'k':[1.0]}"), "[{'op':'exclude','path':'/tags','value':{'k':[1.0]}}]", "'new','']"},
       {REMOVE("/tags", "''"), "'/tags/3'", NULL},
       {REMOVE("/tags", "'gone'"), "The given value was not found at the path.", NULL},
       {REMOVE("/tags", "['new']"), "The given value was not found at the path.", NULL},

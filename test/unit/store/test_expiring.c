@@ -45,9 +45,9 @@ static void the_time_is_two_thousandths_later(void **state) {
   put_lasting(store, "a", 30000, 40); /* the clock does not go back */
   assert_int_equal(time_of(store, "a"), 50 + 30060);
   assert_int_equal(store_clock_ms(store), 50);
-  put_lasting(store, "a", UINT64_MAX - 1, 60);
+  put_lasting(store, "a", COMMAND_LASTS_IF_NEW - 1, COMMAND_LASTS_IF_NEW);
   assert_true(time_of(store, "a") == UINT64_MAX);
-  assert_int_equal(store_clock_ms(store), 60);
+  assert_true(store_clock_ms(store) == COMMAND_LASTS_IF_NEW);
   store_free(store);
 }
 
