@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 /* ---- The lines of a backup ---- */
@@ -169,7 +170,8 @@ static bool open_file(struct client *client, struct file *file, const char *name
 
 /* Renames the file unless the new name exists. Not every file system can do that in one step. */
 static bool rename_to_free(const char *from, const char *to) {
-  if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) return true;
+  enum { NO_REPLACE = 1 }; /* RENAME_NOREPLACE; musl has neither that name nor renameat2() */
+  if (syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, NO_REPLACE) == 0) return true;
   if (errno != EINVAL && errno != ENOSYS) return false;
   if (access(to, F_OK) == 0) {
     errno = EEXIST;

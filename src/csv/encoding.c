@@ -159,9 +159,10 @@ static void begin_decoding(struct csv *csv, const char *encoding) {
   if (check->has_converter)
     check->stage = CSV_DECODING;
   else
-    csv_ask(csv, 0,
-            "this system does not support the encoding %s; `iconv --list` shows the supported encodings",
-            csv_show(slice_of(encoding)).text);
+    csv_ask(
+        csv, 0,
+        "this program does not support the encoding %s. Check the name, or convert the file to UTF-8 first",
+        csv_show(slice_of(encoding)).text);
 }
 
 void csv_scan(struct csv *csv, size_t *budget) {

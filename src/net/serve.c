@@ -251,6 +251,11 @@ static int run(struct start *start, int listener) {
   }
   start->connections_max = descriptors_provide(&shell->log, settings->connections_max);
   log_start(shell, start);
+  if (access("/proc/self/statm", R_OK) != 0)
+    log_printf(
+        &shell->log, NODE_LOG_WARN,
+        "/proc is not mounted, so this node cannot see how much memory is left, and may be killed when "
+        "memory runs out. Mount /proc, or set --max-data-bytes");
   if (start->options->tls_cert != NULL) {
     find_host(start);
     error = certificate_open(shell, start->options->tls_cert, start->options->tls_key,

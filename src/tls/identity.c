@@ -255,6 +255,24 @@ bool tls_identity_is_for(const struct tls_identity *identity, const char *host) 
 
 /* ---- A client's ---- */
 
+/* Trusts the system's root certificates, or those that SSL_CERT_FILE and SSL_CERT_DIR name. */
+static int trust_system(SSL_CTX *context) {
+#ifdef CORACLE_STATIC
+  /* A system's own OpenSSL knows where they are. The linked one knows only /etc/ssl/cert.pem and
+   * /etc/ssl/certs/. */
+  static const char *const bundles[] = {
+      "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Alpine, Arch */
+      "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora, RHEL */
+      "/etc/pki/tls/certs/ca-bundle.crt",                  /* their older releases, Amazon Linux */
+      "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+  };
+  for (size_t i = 0; i < sizeof bundles / sizeof *bundles && getenv("SSL_CERT_FILE") == NULL; i++)
+    if (openssl->SSL_CTX_load_verify_file(context, bundles[i]) == 1) break;
+  openssl->ERR_clear_error();
+#endif
+  return openssl->SSL_CTX_set_default_verify_paths(context);
+}
+
 struct tls_authorities *tls_authorities_new(const char *file, char why[TLS_WHY_BYTES]) {
   if (!openssl_load(why)) return NULL;
   if (file != NULL && access(file, R_OK) != 0) { /* of this the library says "system lib" */
@@ -265,8 +283,7 @@ struct tls_authorities *tls_authorities_new(const char *file, char why[TLS_WHY_B
   if (context == NULL) return NULL;
   openssl->ERR_clear_error();
   openssl->SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
-  if (file != NULL ? openssl->SSL_CTX_load_verify_file(context, file) != 1
-                   : openssl->SSL_CTX_set_default_verify_paths(context) != 1) {
+  if ((file != NULL ? openssl->SSL_CTX_load_verify_file(context, file) : trust_system(context)) != 1) {
     snprintf(why, TLS_WHY_BYTES, "cannot read CA certificates in %s: %s",
              file != NULL ? file : "the system's trust store", openssl_reason());
     openssl->SSL_CTX_free(context);

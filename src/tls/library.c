@@ -1,20 +1,33 @@
-/* Loads OpenSSL at run time. Linked, it would take memory in every process, of which most speak no TLS. */
+/* Loads OpenSSL at run time. Linked, it would take memory in every process, of which most speak no TLS.
+ * Only the static program has it linked, since that program can load nothing. */
 #include "tls/internal.h"
 
 #include <dlfcn.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 const struct openssl *openssl;
+
+static struct openssl functions;
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+static char failure[TLS_WHY_BYTES];
+
+#ifdef CORACLE_STATIC
+
+static bool find_functions(void) {
+#define X(name) functions.name = name;
+  OPENSSL_FUNCTIONS(X)
+#undef X
+  return true;
+}
+
+#else
 
 /* The version whose headers the program was built with. It brings libcrypto along, in which dlsym() looks
  * too. */
 #define VERSION OPENSSL_MSTR(OPENSSL_SHLIB_VERSION)
 static const char library[] = "libssl.so." VERSION;
-
-static struct openssl functions;
-static pthread_once_t once = PTHREAD_ONCE_INIT;
-static char failure[TLS_WHY_BYTES];
 
 static bool find(void *handle, const char *name, void *function) {
   void *found = dlsym(handle, name);
@@ -26,21 +39,30 @@ static bool find(void *handle, const char *name, void *function) {
   return found != NULL;
 }
 
-static void load(void) {
+static bool find_functions(void) {
   void *handle = dlopen(library, RTLD_NOW | RTLD_LOCAL);
   if (handle == NULL) {
     snprintf(failure, sizeof failure,
              "TLS needs OpenSSL " VERSION
              ", which is not installed here (%s): install Debian's libssl" VERSION,
              library);
-    return;
+    return false;
   }
 #define X(name)                                                                                              \
-  if (!find(handle, #name, &functions.name)) return;
+  if (!find(handle, #name, &functions.name)) return false;
   OPENSSL_FUNCTIONS(X)
 #undef X
-  /* Threads may be busy with it when the process ends, so nothing is released then. */
-  if (functions.OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, NULL) == 1)
+  return true;
+}
+
+#endif
+
+static void load(void) {
+  if (!find_functions()) return;
+  /* Threads may be busy with it when the process ends, so nothing is released then. The static program's
+   * OpenSSL reads a configuration only on request, since the host's is written for the host's own version. */
+  const uint64_t configures = getenv("OPENSSL_CONF") != NULL ? OPENSSL_INIT_LOAD_CONFIG : 0;
+  if (functions.OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT | configures, NULL) == 1)
     functions.method = functions.BIO_meth_new(BIO_TYPE_SOURCE_SINK, "coracle");
   if (functions.method == NULL) {
     snprintf(failure, sizeof failure, "cannot initialize OpenSSL: see its configuration file, openssl.cnf");

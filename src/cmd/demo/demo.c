@@ -215,7 +215,7 @@ static bool open_cluster(struct demo_cluster *cluster, size_t nodes_n, struct na
 
   const ssize_t program_n = readlink("/proc/self/exe", cluster->program, sizeof cluster->program - 1);
   if (program_n < 0 || (size_t)program_n == sizeof cluster->program - 1)
-    return cannot(cluster, "find the path of this program");
+    return cannot(cluster, "find the path of this program in /proc, which must be mounted");
 
   uint16_t election, ports[DEMO_NODES_MAX];
   if (free_ports_pick(FREE_PORT_UDP, &election, 1) != 0 ||

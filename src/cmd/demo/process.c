@@ -12,6 +12,7 @@
 #include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -21,6 +22,10 @@ enum {
   PORT_HIGHEST = 32767,
   ATTEMPTS_MAX = 1000, /* random ports tried before giving up */
 };
+
+#ifndef __GLIBC__
+#define strerrordesc_np strerror /* musl's takes no lock, so a child may call it */
+#endif
 
 /* ---- Processes ---- */
 
@@ -37,7 +42,7 @@ static _Noreturn void child_main(const char *const argv[], char *const environme
     _exit(EXIT_CANNOT_RUN);
   /* Closes sockets of libraries, and descriptors that the parent itself inherited. A kernel before 5.9
    * cannot, and leaks them. */
-  close_range(STDERR_FILENO + 1, ~0u, 0);
+  syscall(SYS_close_range, STDERR_FILENO + 1, ~0u, 0);
 
   for (int number = 1; number < NSIG; number++) signal(number, SIG_DFL); /* fails for SIGKILL and SIGSTOP */
   sigemptyset(&none);

@@ -333,6 +333,14 @@ static bool check_address(struct examination *e, const char *check, const struct
   return false;
 }
 
+/* False when the kernel's tables of ports cannot be read, and that is reported. */
+static bool can_see_ports(struct examination *e, const char *check, const struct place *place) {
+  if (access("/proc/net/tcp", R_OK) == 0) return true;
+  findings_add(&e->findings, VERDICT_LOOK, check, "Mount /proc, and run this command again.",
+               "cannot tell whether %s is free, because /proc/net cannot be read", place->text);
+  return false;
+}
+
 /* A node with --peers and a name for itself binds all addresses of its host, IPv4 alone where there is no
  * IPv6. To be closed with freeaddrinfo(bound->found). */
 static void read_bound(const struct place *election, struct place *bound) {
@@ -353,7 +361,8 @@ void check_election_port(struct examination *e) {
   char text[128];
   const bool binds_all = e->peers_n > 0 && is_name(e->election);
   if (binds_all) read_bound(e->election, &bound);
-  const bool is_possible = check_address(e, "election port", &bound);
+  const bool is_possible =
+      check_address(e, "election port", &bound) && can_see_ports(e, "election port", &bound);
   if (is_possible) find_holder(UDP, &bound, &holder);
   if (binds_all && bound.found != NULL) freeaddrinfo(bound.found);
   if (!is_possible) return;
@@ -412,7 +421,7 @@ void check_http_port(struct examination *e) {
   struct holder holder;
   struct survey_address addresses[2];
   size_t n = 1;
-  if (!check_address(e, "HTTP port", http)) return;
+  if (!check_address(e, "HTTP port", http) || !can_see_ports(e, "HTTP port", http)) return;
   find_holder(TCP, http, &holder);
   if (strcmp(http->port, "0") == 0 || !holder.is_taken) {
     findings_add(&e->findings, VERDICT_OK, "HTTP port", NULL, "TCP %s is free", http->text);
