@@ -45,9 +45,11 @@ static inline const char *scan_unescaped(const char *at, const char *end) {
   uint64_t eight;
   while ((size_t)(end - at) >= sizeof eight) {
     memcpy(&eight, at, sizeof eight);
+    eight = le64toh(eight);
     const uint64_t quotes = eight ^ SCAN_ONES * '"', backslashes = eight ^ SCAN_ONES * '\\';
-    if (((((quotes - SCAN_ONES) & ~quotes) | ((backslashes - SCAN_ONES) & ~backslashes)) & SCAN_HIGHS) != 0)
-      break;
+    const uint64_t found =
+        (((quotes - SCAN_ONES) & ~quotes) | ((backslashes - SCAN_ONES) & ~backslashes)) & SCAN_HIGHS;
+    if (found != 0) return at + __builtin_ctzll(found) / 8;
     at += sizeof eight;
   }
   while (at < end && *at != '"' && *at != '\\') at++;

@@ -62,7 +62,23 @@ static ptrdiff_t exponent_digit(const struct number *number, size_t i) {
   return number->exponent_negative ? -digit : digit;
 }
 
+/* Of the characters of a number, only digits have the bit 0x10. */
+static bool is_natural(struct slice number) {
+  static const uint32_t DIGIT_BITS = 0x10101010;
+  uint32_t all = DIGIT_BITS, four;
+  size_t i = 0;
+  for (; i + sizeof four <= number.n; i += sizeof four) {
+    memcpy(&four, number.at + i, sizeof four);
+    all &= four;
+  }
+  for (; i < number.n; i++) all &= (uint8_t)number.at[i] | ~UINT32_C(0xff);
+  return all == DIGIT_BITS;
+}
+
 int json_numbers_compare(struct slice a, struct slice b) {
+  /* Most numbers are natural numbers. JSON allows no leading zeros, so the longer one is greater. */
+  if (is_natural(a) && is_natural(b)) return a.n != b.n ? (a.n > b.n) - (a.n < b.n) : memcmp(a.at, b.at, a.n);
+
   const struct number x = take_apart(a), y = take_apart(b);
   const int sign = sign_of(&x);
   if (sign != sign_of(&y) || sign == 0) return sign - sign_of(&y);

@@ -112,6 +112,31 @@ static void enter(struct json_finder *f) {
   if (f->copy != NULL) copy_bracket(f, false);
 }
 
+/* Chooses the paths that lead to the level's next item. `name` has its quotes; an array ignores it. */
+static inline void choose_paths(struct json_finder *f, struct finder_level *level, struct slice name,
+                                bool is_escaped) {
+  uint64_t ends = 0, deeper = 0;
+  for (uint64_t left = level->live & f->missing; left != 0; left &= left - 1) {
+    const struct json_path *path = &f->paths->paths[__builtin_ctzll(left)];
+    const struct json_step *step = &path->steps[f->depth - 1];
+    const size_t wanted_n = step->name.n + 2; /* with quotes; a name with escapes is longer */
+    bool leads_on;
+    if (!level->is_object)
+      leads_on = step->index == level->index;
+    else if (is_escaped)
+      leads_on = name.n > wanted_n && name_is(name, step->name);
+    else
+      leads_on = name.n == wanted_n && memcmp(name.at + 1, step->name.at, step->name.n) == 0;
+    if (!leads_on) continue;
+    if (path->n == f->depth)
+      ends |= left & -left;
+    else
+      deeper |= left & -left;
+  }
+  f->ends = ends;
+  f->deeper = deeper;
+}
+
 /* Passes a comma, leaves the object or array at its bracket, or chooses the paths that lead to the next item.
  */
 static void begin_item(struct json_finder *f) {
@@ -138,20 +163,7 @@ static void begin_item(struct json_finder *f) {
     name.n = (size_t)(quote + 1 - f->at);
   }
   f->item = f->at;
-  f->ends = f->deeper = 0;
-  for (uint64_t left = level->live & f->missing; left != 0; left &= left - 1) {
-    const struct json_path *path = &f->paths->paths[__builtin_ctzll(left)];
-    const struct json_step *step = &path->steps[f->depth - 1];
-    const size_t wanted_n = step->name.n + 2; /* with quotes; a name with escapes is longer */
-    bool leads_on;
-    if (!level->is_object)
-      leads_on = step->index == level->index;
-    else if (is_escaped)
-      leads_on = name.n > wanted_n && name_is(name, step->name);
-    else
-      leads_on = name.n == wanted_n && memcmp(name.at + 1, step->name.at, step->name.n) == 0;
-    if (leads_on) *(path->n == f->depth ? &f->ends : &f->deeper) |= left & -left;
-  }
+  choose_paths(f, level, name, is_escaped);
   f->at += name.n;
   level->index++;
   f->place = level->is_object ? FINDER_COLON : FINDER_VALUE;
@@ -180,6 +192,36 @@ static void begin_value(struct json_finder *f) {
   f->place = FINDER_SKIP;
 }
 
+/* Most fields have a name without escapes, and a value that is no object or array. This passes a run of such
+ * fields much faster than the steps of walk(). It stops before any other, and before one that reaches `stop`.
+ */
+static void pass_simple_fields(struct json_finder *f, const char *stop) {
+  struct finder_level *level = &f->levels[f->depth - 1];
+  uint64_t lengths = 0; /* bit n % 64: a path wants a name of n bytes */
+  for (uint64_t left = level->live & f->missing; left != 0; left &= left - 1)
+    lengths |= UINT64_C(1) << f->paths->paths[__builtin_ctzll(left)].steps[f->depth - 1].name.n % 64;
+  for (const char *at = f->at; f->missing != 0;) {
+    const char *name = scan_white(at + (*at == ','), stop);
+    if (name == stop || *name != '"') return;
+    const char *quote = scan_unescaped(name + 1, stop);
+    if (stop - quote < 2 || quote[0] != '"' || quote[1] != ':') return;
+    const char *value = scan_white(quote + 2, stop);
+    if (value == stop || *value == '{' || *value == '[') return;
+    if (*value == '"') {
+      at = scan_unescaped(value + 1, stop);
+      if (at == stop || *at++ != '"') return;
+    } else {
+      for (at = value + 1; at<stop && * at> ',' && *at != '}';) at++;
+    }
+    if (at == stop || *at == '+') return; /* the sign of an exponent has ended that loop too early */
+    f->at = at;
+    if ((lengths >> (size_t)(quote - name - 1) % 64 & 1) == 0) continue;
+    choose_paths(f, level, (struct slice){name, (size_t)(quote + 1 - name)}, false);
+    f->missing &= ~f->deeper;
+    found(f, f->ends, value);
+  }
+}
+
 /* Walks to `stop`, or a little further. */
 static void walk(struct json_finder *f, const char *stop) {
   while (f->missing != 0 && f->depth > 0 && f->at < stop) {
@@ -189,6 +231,10 @@ static void walk(struct json_finder *f, const char *stop) {
       found(f, f->ends, f->value);
       f->place = FINDER_ITEM;
       continue;
+    }
+    if (f->place == FINDER_ITEM && f->copy == NULL && f->levels[f->depth - 1].is_object) {
+      pass_simple_fields(f, stop);
+      if (f->missing == 0) return;
     }
     f->at = scan_white(f->at, stop);
     if (f->at == stop) return;
