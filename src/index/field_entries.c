@@ -163,8 +163,8 @@ struct entry_set {
 
 /* Replaces the entries `old` with `now`, and returns the number of changes. An entry whose key is unchanged
  * is just pointed to the new record, which costs far less than removing it and adding it again. */
-static size_t replace_tree_entries(struct field_tree *tree, struct entry_set old, struct entry_set now) {
-  struct field_key key;
+static size_t replace_tree_entries(struct field_tree *tree, struct entry_set old, struct entry_set now,
+                                   struct field_batch *batch) {
   bool is_rest_equal = old.parts->fields_n == now.parts->fields_n;
   for (size_t i = 1; is_rest_equal && i < old.parts->fields_n; i++)
     is_rest_equal = parts_equal(&old.parts->fields[i], &now.parts->fields[i]);
@@ -173,31 +173,32 @@ static size_t replace_tree_entries(struct field_tree *tree, struct entry_set old
   for (size_t i = 0; i < old.n; i++) {
     const size_t same = is_rest_equal ? find_key_part(now.firsts, now.n, &old.firsts[i]) : now.n;
     kept |= UINT64_C(1) << same;
-    field_tree_change(tree, make_key(&old.firsts[i], old.parts, &key), old.record,
-                      same < now.n ? now.record : NULL);
+    make_key(&old.firsts[i], old.parts,
+             field_batch_add(batch, tree, old.record, same < now.n ? now.record : NULL));
   }
   for (size_t i = 0; i < now.n; i++) {
     if (kept >> i & 1) continue;
-    field_tree_change(tree, make_key(&now.firsts[i], now.parts, &key), NULL, now.record);
+    make_key(&now.firsts[i], now.parts, field_batch_add(batch, tree, NULL, now.record));
     changes++;
   }
   return changes;
 }
 
 size_t field_entries_update(struct field_entries *entries, struct field_span fields,
-                            const struct field_values *before, const struct field_values *after) {
+                            const struct field_values *before, const struct field_values *after,
+                            struct field_batch *batch) {
   struct key_parts other, now;
   const struct key_parts *old = have_same_keys(before, after, fields) ? &now : &other;
   encode_key_parts(&now, fields, after);
   if (old == &other) encode_key_parts(&other, fields, before);
   const size_t changes = replace_tree_entries(
       &entries->values, (struct entry_set){before->record, old, old->fields, before->record != NULL},
-      (struct entry_set){after->record, &now, now.fields, after->record != NULL});
+      (struct entry_set){after->record, &now, now.fields, after->record != NULL}, batch);
   if (old->elements_n == 0 && now.elements_n == 0) return changes;
   return changes +
          replace_tree_entries(&entries->elements,
                               (struct entry_set){before->record, old, old->elements, old->elements_n},
-                              (struct entry_set){after->record, &now, now.elements, now.elements_n});
+                              (struct entry_set){after->record, &now, now.elements, now.elements_n}, batch);
 }
 
 uint64_t field_entries_estimate_bytes(struct field_span fields, const struct field_values *values) {

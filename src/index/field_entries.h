@@ -26,9 +26,10 @@ struct field_span {
 
 /* Finds the paths' values in `record`, which may be NULL. Returns the cost, counted in store operations. */
 size_t field_values_find(struct field_values *, const struct json_paths *, const struct store_record *record);
-/* Replaces a document's entries with those of its new version. Returns the cost in store operations. */
+/* Adds the changes to `batch` that replace a document's entries with those of its new version. Returns the
+ * cost in store operations. */
 size_t field_entries_update(struct field_entries *, struct field_span, const struct field_values *before,
-                            const struct field_values *after);
+                            const struct field_values *after, struct field_batch *batch);
 /* Estimates the bytes that a document's entries take, assuming that no other entry shares their keys. */
 uint64_t field_entries_estimate_bytes(struct field_span, const struct field_values *);
 

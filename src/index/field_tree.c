@@ -19,6 +19,7 @@ enum {
   LEAF_STEP_BYTES = 128,       /* leaves grow and shrink in steps of this size */
   BRANCHES_MAX = 63,           /* chosen so that an inner node just fills a slab allocation */
   CACHE_LINE_BYTES = 64,
+  GUESSED_HEIGHTS = 8, /* higher nodes share the guesses of lower ones */
 };
 
 struct field_node {
@@ -70,6 +71,9 @@ struct probe {
   struct slice key, id; /* with an empty id, the position is before all keys that begin with `key` */
   bool is_past;         /* the position is after all keys that begin with `key` instead */
   struct head head;
+  /* The branch or entry that a search tries first, by the height of the node. A wrong guess only costs time.
+   * Without better knowledge it is the last, since keys and ids often ascend. */
+  uint8_t guesses[GUESSED_HEIGHTS];
 };
 
 static struct field_leaf *as_leaf(struct field_node *node) {
@@ -94,8 +98,12 @@ static struct probe probe_of(struct slice key, struct slice id, bool is_past) {
   memset(bytes, is_past ? UINT8_MAX : 0, sizeof bytes);
   if (key_n > 0) memcpy(bytes, key.at, key_n);
   if (id_n > 0) memcpy(bytes + key_n, id.at, id_n);
-  return (struct probe){
-      key, id, is_past, {read_big_endian_u64(bytes), read_big_endian_u64(bytes + sizeof(uint64_t))}};
+  struct probe probe = {.key = key,
+                        .id = id,
+                        .is_past = is_past,
+                        .head = {read_big_endian_u64(bytes), read_big_endian_u64(bytes + sizeof(uint64_t))}};
+  memset(probe.guesses, UINT8_MAX, sizeof probe.guesses);
+  return probe;
 }
 
 /* Keys are short and mostly differ early, so a loop is faster than memcmp(). */
@@ -120,23 +128,35 @@ static bool separator_is_after(const struct separator *s, const struct probe *pr
 }
 
 static inline bool branch_is_after(const struct branch *branch, const struct probe *probe) {
-  if (branch->head.high != probe->head.high) return branch->head.high > probe->head.high;
-  if (branch->head.low != probe->head.low) return branch->head.low > probe->head.low;
-  return separator_is_after(branch->separator, probe);
+  const struct head a = branch->head, b = probe->head;
+  if (((a.high ^ b.high) | (a.low ^ b.low)) == 0) return separator_is_after(branch->separator, probe);
+  return (a.high > b.high) |
+         ((a.high == b.high) & (a.low > b.low)); /* no jump, which could not be predicted */
+}
+
+static bool document_is_after(const struct store_record *document, const struct probe *probe) {
+  return slice_compare(store_record_id(document), probe->id) > 0;
+}
+
+static size_t guess_between(const struct probe *probe, size_t height, size_t least, size_t most) {
+  const size_t guess = probe->guesses[height % GUESSED_HEIGHTS];
+  return guess < least ? least : guess > most ? most : guess;
 }
 
 /* A leaf is seldom cached, and loading its cache lines together is faster than missing once per search step.
- * Reading the leaf's size would itself be a miss, so this prefetches the minimum size for its entry count. */
-static void prefetch_leaf(const struct branch *branch) {
-  const char *at = (const char *)branch->node;
-  for (const char *end = at + branch->entries * sizeof(struct store_record *); at < end;
-       at += CACHE_LINE_BYTES)
-    __builtin_prefetch(at);
+ */
+static void prefetch_leaf(const struct field_leaf *leaf) {
+  for (size_t at = CACHE_LINE_BYTES; at < leaf->bytes; at += CACHE_LINE_BYTES)
+    __builtin_prefetch((const char *)leaf + at);
 }
 
 /* Returns the number of the branch whose subtree covers the probe's position. */
 static size_t find_branch(const struct inner *inner, const struct probe *probe) {
   size_t low = 1, high = inner->node.n;
+  const size_t guess = guess_between(probe, inner->node.height, 0, high - 1);
+  if ((guess == 0 || !branch_is_after(&inner->branches[guess], probe)) &&
+      (guess + 1 == high || branch_is_after(&inner->branches[guess + 1], probe)))
+    return guess;
   while (low < high) {
     const size_t middle = (low + high) / 2;
     if (branch_is_after(&inner->branches[middle], probe))
@@ -144,7 +164,7 @@ static size_t find_branch(const struct inner *inner, const struct probe *probe) 
     else
       low = middle + 1;
   }
-  if (inner->node.height == 1) prefetch_leaf(&inner->branches[low - 1]);
+  if (inner->node.height == 1) prefetch_leaf(as_leaf(inner->branches[low - 1].node));
   return low - 1;
 }
 
@@ -214,8 +234,6 @@ struct leaf_search_result {
 
 static struct leaf_search_result find_group(struct field_leaf *leaf, const struct probe *probe) {
   const struct slice prefix = {prefix_of(leaf), leaf->prefix_bytes};
-  for (size_t at = leaf->node.n * sizeof(struct store_record *); at < leaf->bytes; at += CACHE_LINE_BYTES)
-    __builtin_prefetch((const char *)leaf + at); /* the part that prefetch_leaf() did not load */
   if (common_prefix_bytes(prefix, probe->key) < prefix.n)
     return (struct leaf_search_result){
         .group = compare_key(prefix, probe->key, probe->is_past) > 0 ? 0 : leaf->groups_n};
@@ -240,14 +258,16 @@ static size_t count_entries_up_to_probe(struct field_leaf *leaf, struct leaf_sea
   size_t low = group_begin(leaf, spot.group).entries_end;
   if (!spot.is_equal || probe->id.n == 0) return low;
   size_t high = leaf->groups[spot.group].entries_end;
-  /* Try the last entry first: new ids often ascend, and an index build always adds them in order. */
-  if (slice_compare(store_record_id(documents[--high]), probe->id) <= 0) return high + 1;
+  const size_t guess = guess_between(probe, 0, low, high);
+  if ((guess == low || !document_is_after(documents[guess - 1], probe)) &&
+      (guess == high || document_is_after(documents[guess], probe)))
+    return guess;
   for (size_t step = 0; low < high; step++) {
     const size_t middle = low + (high - low) / 2;
     /* Documents are seldom cached, so prefetch all seven that the next three steps might read. */
     for (size_t eighth = 1; step % 3 == 0 && eighth < 8; eighth++)
       __builtin_prefetch(documents[low + (high - low) * eighth / 8]->data);
-    if (slice_compare(store_record_id(documents[middle]), probe->id) > 0)
+    if (document_is_after(documents[middle], probe))
       high = middle;
     else
       low = middle + 1;
@@ -620,9 +640,12 @@ static void subtree_replace_or_remove(struct field_tree *tree, struct field_node
   struct inner *inner = make_inner_writable(tree, reference);
   const size_t i = find_branch(inner, probe);
   struct branch *branch = &inner->branches[i];
+  const size_t n_before = branch->node->n;
   subtree_replace_or_remove(tree, &branch->node, probe, old, record);
   if (record != NULL) return;
-  if (--branch->entries == 0) {
+  branch->entries--;
+  if (branch->node->n == n_before) return; /* only a node that has shrunk needs a look at its neighbours */
+  if (branch->entries == 0) {
     drop_node(tree, branch->node);
     drop_separator(tree, branch->separator);
     remove_branch(inner, i);
@@ -635,14 +658,9 @@ static void subtree_replace_or_remove(struct field_tree *tree, struct field_node
   if (i > 0) merge_branches_if_small(tree, inner, i - 1);
 }
 
-void field_tree_change(struct field_tree *tree, struct slice key, const struct store_record *old,
-                       const struct store_record *record) {
-  const struct probe probe = probe_of(key, store_record_id(old != NULL ? old : record), false);
-  if (old == NULL) {
-    insert_entry(tree, &probe, record);
-    return;
-  }
-  subtree_replace_or_remove(tree, &tree->root, &probe, old, record);
+static void replace_or_remove_entry(struct field_tree *tree, const struct probe *probe,
+                                    const struct store_record *old, const struct store_record *record) {
+  subtree_replace_or_remove(tree, &tree->root, probe, old, record);
   if (record != NULL) return;
   if (--tree->entries == 0) {
     drop_node(tree, tree->root);
@@ -654,6 +672,120 @@ void field_tree_change(struct field_tree *tree, struct slice key, const struct s
     tree->root = root->branches[0].node;
     drop_node(tree, &root->node);
   }
+}
+
+/* ---- Batches ----
+ *
+ * In a large tree, nearly every step of a search waits for memory. So the searches of a batch first run side
+ * by side: each takes one step, and prefetches what it needs for its next step while the others take theirs.
+ * They leave their results in the probes as guesses, because an earlier change may move a later one's place.
+ */
+
+struct descent {
+  struct probe *probe;
+  struct field_node *node;
+  size_t low, high; /* the part of the node that is still to be searched; high is 0 before the first step */
+};
+
+/* Returns false once the descent has reached a leaf. */
+static bool step_towards_leaf(struct descent *d) {
+  const struct inner *inner = as_inner(d->node);
+  if (d->high == 0) {
+    d->low = 1;
+    d->high = inner->node.n;
+  } else {
+    const size_t middle = (d->low + d->high) / 2;
+    const size_t after =
+        -(size_t)branch_is_after(&inner->branches[middle], d->probe); /* a mask of all bits */
+    d->high = (middle & after) | (d->high & ~after);
+    d->low = (d->low & after) | ((middle + 1) & ~after);
+  }
+  if (d->low < d->high) {
+    __builtin_prefetch(&inner->branches[(d->low + d->high) / 2].head.high);
+    __builtin_prefetch(&inner->branches[(d->low + d->high) / 2].head.low);
+    return true;
+  }
+  d->probe->guesses[inner->node.height % GUESSED_HEIGHTS] = (uint8_t)(d->low - 1);
+  d->node = inner->branches[d->low - 1].node;
+  d->high = 0;
+  __builtin_prefetch(d->node);
+  return inner->node.height > 1;
+}
+
+/* Searches among a leaf's entries with the probe's key. Returns false once it has found the position. */
+static bool step_towards_entry(struct descent *d) {
+  enum { USUAL_NAMES_BYTES = 24 }; /* of a collection and an id */
+  struct field_leaf *leaf = as_leaf(d->node);
+  const struct store_record **documents = documents_of(leaf);
+  if (d->high == 0) {
+    const struct leaf_search_result spot = find_group(leaf, d->probe);
+    if (!spot.is_equal) return false;
+    d->low = group_begin(leaf, spot.group).entries_end;
+    d->high = leaf->groups[spot.group].entries_end;
+  } else if (document_is_after(documents[(d->low + d->high) / 2], d->probe)) {
+    d->high = (d->low + d->high) / 2;
+  } else {
+    d->low = (d->low + d->high) / 2 + 1;
+  }
+  d->probe->guesses[0] = (uint8_t)d->low;
+  if (d->low == d->high) return false;
+  const struct store_record *next = documents[(d->low + d->high) / 2];
+  __builtin_prefetch(&next->collection_bytes);
+  __builtin_prefetch(next->data + USUAL_NAMES_BYTES);
+  return true;
+}
+
+static inline void step_side_by_side(struct descent **descents, size_t n, bool (*step)(struct descent *)) {
+  while (n > 0) {
+    size_t left = 0;
+    for (size_t i = 0; i < n; i++)
+      if (step(descents[i])) descents[left++] = descents[i];
+    n = left;
+  }
+}
+
+static void guess_positions(const struct field_batch *batch, struct probe *probes) {
+  struct descent descents[FIELD_BATCH_MAX], *all[FIELD_BATCH_MAX], *insertions[FIELD_BATCH_MAX];
+  size_t n = 0, insertions_n = 0;
+  for (size_t i = 0; i < batch->n; i++) {
+    struct field_node *root = batch->changes[i].tree->root;
+    if (root == NULL || root->height == 0) continue;
+    descents[n] = (struct descent){.probe = &probes[i], .node = root};
+    all[n] = &descents[n];
+    if (batch->changes[i].old == NULL) insertions[insertions_n++] = all[n];
+    n++;
+  }
+  step_side_by_side(all, n, step_towards_leaf);
+  for (size_t i = 0; i < n; i++) prefetch_leaf(as_leaf(descents[i].node));
+  step_side_by_side(insertions, insertions_n, step_towards_entry);
+}
+
+void field_batch_apply(struct field_batch *batch) {
+  struct probe probes[FIELD_BATCH_MAX];
+  for (size_t i = 0; i < batch->n; i++) {
+    const struct field_change *c = &batch->changes[i];
+    probes[i] =
+        probe_of(field_key_slice(&c->key), store_record_id(c->old != NULL ? c->old : c->record), false);
+  }
+  if (batch->n > 1) guess_positions(batch, probes);
+  for (size_t i = 0; i < batch->n; i++) {
+    const struct field_change *c = &batch->changes[i];
+    if (c->old == NULL)
+      insert_entry(c->tree, &probes[i], c->record);
+    else
+      replace_or_remove_entry(c->tree, &probes[i], c->old, c->record);
+  }
+  batch->n = 0;
+}
+
+struct field_key *field_batch_add(struct field_batch *batch, struct field_tree *tree,
+                                  const struct store_record *old, const struct store_record *record) {
+  if (batch->n == FIELD_BATCH_MAX) field_batch_apply(batch);
+  struct field_change *c = &batch->changes[batch->n++];
+  c->tree = tree;
+  c->old = old;
+  c->record = record;
+  return &c->key;
 }
 
 /* ---- Ranks ---- */

@@ -21,10 +21,27 @@ struct field_tree {
 
 /* ---- Changing ---- */
 
-/* Replaces `old`, which is stored under `key`, with `record`, which has the same id. If `old` is NULL, the
- * entry is added; if `record` is NULL, it is removed. */
-void field_tree_change(struct field_tree *, struct slice key, const struct store_record *old,
-                       const struct store_record *record);
+enum { FIELD_BATCH_MAX = 16 };
+
+/* Changes to one or more trees. Making them together is faster, because their cache misses overlap. To
+ * initialise a batch, set `n` to 0. Its trees and records must stay in place until it is applied. */
+struct field_batch {
+  size_t n;
+  struct field_change {
+    struct field_tree *tree;
+    const struct store_record *old, *record;
+    struct field_key key;
+  } changes[FIELD_BATCH_MAX];
+};
+
+/* Adds a change, and returns its key for the caller to fill in. The change replaces `old`, which is stored
+ * under that key, with `record`, which has the same id. If `old` is NULL, the entry is added; if `record` is
+ * NULL, it is removed. A full batch is applied first. */
+struct field_key *field_batch_add(struct field_batch *, struct field_tree *, const struct store_record *old,
+                                  const struct store_record *record);
+/* Makes the changes in order, and empties the batch. */
+void field_batch_apply(struct field_batch *);
+
 /* Estimates the bytes that an entry takes if it shares no part of its key with its neighbours. */
 uint64_t field_tree_entry_bytes(struct slice key);
 /* Returns a copy-on-write copy of the tree, in constant time. The caller must free it. */

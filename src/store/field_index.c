@@ -24,11 +24,13 @@ static struct field_span add_index_fields_to_paths(struct json_paths *paths, con
   return fields;
 }
 
-/* Updates an index for a changed document. Returns the cost, counted in store operations. */
+/* Updates an index for a changed document, at the latest when `batch` is applied. Returns the cost, counted
+ * in store operations. */
 static size_t contents_update_document(struct index_contents *c, struct field_span fields,
-                                       const struct field_values *before, const struct field_values *after) {
+                                       const struct field_values *before, const struct field_values *after,
+                                       struct field_batch *batch) {
   if (fields.n == 0) return word_index_change(&c->words, before->record, after->record);
-  return field_entries_update(&c->entries, fields, before, after);
+  return field_entries_update(&c->entries, fields, before, after, batch);
 }
 
 static uint64_t estimate_bytes_for_document(struct field_span fields, const struct field_values *values) {
@@ -262,7 +264,8 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   struct json_paths paths;
   struct field_span fields[STORE_INDEXES_OF_ONE_MAX];
   struct field_values before, after;
-  paths.n = 0;
+  struct field_batch batch;
+  paths.n = batch.n = 0;
   for (size_t i = 0; i < n; i++) fields[i] = add_index_fields_to_paths(&paths, indexes[i].declaration);
   m->work += field_values_find(&before, &paths, old);
   m->work += field_values_find(&after, &paths, record);
@@ -273,13 +276,15 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
       continue;
     }
     const uint64_t bytes_before = contents_bytes(&indexes[i].contents);
-    m->work += contents_update_document(&indexes[i].contents, fields[i], &before, &after);
+    m->work += contents_update_document(&indexes[i].contents, fields[i], &before, &after, &batch);
     if (old == NULL) indexes[i].documents++;
     if (record == NULL) indexes[i].documents--;
+    if (record == NULL || !m->budget.is_used_up) continue;
     /* A replacement can add entries too, for the elements of an array. */
-    if (record != NULL && m->budget.is_used_up && contents_bytes(&indexes[i].contents) > bytes_before)
-      discard_index_for_memory(m, &indexes[i]);
+    field_batch_apply(&batch);
+    if (contents_bytes(&indexes[i].contents) > bytes_before) discard_index_for_memory(m, &indexes[i]);
   }
+  field_batch_apply(&batch);
 }
 
 /* ---- Building ---- */
@@ -295,6 +300,8 @@ static void continue_index_build(struct declared_indexes *m, struct declared_ind
     return;
   }
   static const struct field_values no_document;
+  struct field_batch batch;
+  batch.n = 0;
   struct json_paths paths = {0};
   const struct field_span fields = add_index_fields_to_paths(&paths, index->declaration);
   while (m->work < until) {
@@ -311,7 +318,8 @@ static void continue_index_build(struct declared_indexes *m, struct declared_ind
         return;
       }
       m->budget.bytes -= bytes;
-      const size_t work = contents_update_document(&index->contents, fields, &no_document, &values);
+      const size_t work = contents_update_document(&index->contents, fields, &no_document, &values, &batch);
+      field_batch_apply(&batch);
       m->work += work > 0 ? work : 1;
       index->documents++;
     }

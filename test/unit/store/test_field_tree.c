@@ -23,6 +23,7 @@ struct fixture {
   struct store_record *records[IDS][2]; /* two versions of each document */
   size_t ids_n;                         /* in use */
   struct model now, shared;
+  struct field_batch batch; /* the changes that `now.tree` still lacks */
 };
 
 /* Keys have two parts, and six in a row share the first. The parts have up to `padding` more bytes. */
@@ -53,7 +54,7 @@ static void change(struct fixture *f, size_t slot, bool removes) {
   struct store_record *const *versions = f->records[slot % IDS];
   const struct store_record *old = f->now.slots[slot],
                             *record = removes ? NULL : versions[old == versions[0]];
-  if (old != record) field_tree_change(&f->now.tree, field_key_slice(&f->keys[slot / IDS]), old, record);
+  if (old != record) *field_batch_add(&f->batch, &f->now.tree, old, record) = f->keys[slot / IDS];
   f->now.slots[slot] = record;
 }
 
@@ -82,6 +83,7 @@ static void check(const struct fixture *f, const struct model *m) {
 }
 
 static void check_and_share(struct fixture *f) {
+  field_batch_apply(&f->batch);
   check(f, &f->now);
   check(f, &f->shared);
   while (!field_tree_free_some(&f->shared.tree, 10)) continue;
