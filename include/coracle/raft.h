@@ -455,6 +455,16 @@ void coracle_raft_want_voters(struct coracle_raft *, uint32_t voters);
  * waits as long as others. Not logged, and cannot fail. */
 void coracle_raft_hold_back(struct coracle_raft *, bool holds_back);
 
+/* Says that clients of that follower wait for commits. The leader then sends it each new commit index at
+ * once. Otherwise the index waits up to 2 ms for an APPEND to carry it, which saves a message and its reply.
+ * It holds from the next step until the stream to the follower ends. An unknown peer is ignored. */
+void coracle_raft_announce_at_once(struct coracle_raft *, uint64_t peer, bool at_once);
+
+/* Lets a leader widen each peer's window by up to so many bytes, as far as the link's rate and round trip
+ * need it. The base is options.inflight_bytes_max for entries, and four chunks for an image. 0, as at first:
+ * windows are fixed. The limit may be changed at any time. */
+void coracle_raft_widen_window(struct coracle_raft *, uint64_t extra_bytes_max);
+
 /* Lets applied entries leave the memory, for an application that can read them back from its disk. They stay
  * part of the log; a leader asks for those that a peer needs. Entries up to `applied` are evicted as
  * far as they are committed and durable here, but for the newest `kept_bytes` of them, and configurations.

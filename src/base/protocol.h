@@ -38,6 +38,7 @@ enum {
   PROTOCOL_SCOPED_KEYS = 10, /* a token that is limited to some collections has its own idempotency keys */
   PROTOCOL_CSV_IMPORT = 10,  /* a node accepts an import in CSV */
   PROTOCOL_UNIQUE = 10,      /* commands and snapshots hold unique indexes */
+  PROTOCOL_WAITING_REPORTS = 10,      /* a follower reports whether its clients wait for commits */
   PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader accepts larger headers in forwarded requests */
 
   PROTOCOL_VERSION = 10, /* the protocol version of this build */

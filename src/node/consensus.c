@@ -12,11 +12,14 @@
 #include <unistd.h>
 
 /* Making and sealing a mebibyte takes some milliseconds, and a turn should not take longer. So at most one
- * append of the log goes out beyond those under way, and four chunks of an image. */
+ * append of the log goes out beyond those under way, and four chunks of an image. Only a long link gets more.
+ */
 enum {
   APPEND_BYTES_MAX = 256 * 1024,
   INFLIGHT_BYTES_MAX = 2 * APPEND_BYTES_MAX,
   CHUNK_BYTES_MAX = 128 * 1024,
+  WINDOW_BYTES_MAX = 8 * 1024 * 1024, /* twice what Linux lets a TCP connection have in flight by default */
+  WINDOW_MEMORY_PART = 64,            /* of the free memory, by which a window may grow at most */
 };
 
 /* Tells the other modules which replica there is, and whether its core was started. */
@@ -43,7 +46,14 @@ void consensus_start(struct node *node) {
   memcpy(replica.store_key, options->store_key, sizeof replica.store_key);
   node->replica = replica_new(&replica);
   node->raft_wakeup_ms = UINT64_MAX;
+  consensus_limit_windows(node, UINT64_MAX);
   tell_rooms(node);
+}
+
+/* Bytes in flight that the socket has not taken yet are a copy in this process, for each follower. */
+void consensus_limit_windows(struct node *node, uint64_t free_bytes) {
+  coracle_raft_widen_window(replica_raft(node->replica), smaller_of(WINDOW_BYTES_MAX - INFLIGHT_BYTES_MAX,
+                                                                    free_bytes / WINDOW_MEMORY_PART));
 }
 
 /* ---- Data directories that were replaced by an older copy ---- */
@@ -384,6 +394,8 @@ static void tell_link_up(struct node *node, uint64_t peer) {
   struct coracle_raft_event up = {.type = is_asked ? CORACLE_RAFT_LINK_UP_CHECKED : CORACLE_RAFT_LINK_UP,
                                   .peer = peer};
   consensus_step(node, &up);
+  /* The follower may have reported this before the core knew it as a member. */
+  coracle_raft_announce_at_once(replica_raft(node->replica), peer, peers_is_waiting(node->peers, peer));
   consensus_changed(node);
 }
 
@@ -571,6 +583,7 @@ bool consensus_settle(struct node *node) {
     any = clients_work(node->clients, node_view(node)) || any;
     consensus_take_upgraded(node);
   }
+  peers_tell_waiting(node->peers, api_next_watcher_poll_ms(node->api) != UINT64_MAX);
   while (join_next_action(node->join, &action)) {
     any = true;
     carry_out_join(node, &action);

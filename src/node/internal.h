@@ -220,6 +220,8 @@ bool node_is_spare(struct node *);
 
 /* consensus.c */
 void consensus_start(struct node *);
+/* Limits the replication windows by the memory that is free. */
+void consensus_limit_windows(struct node *, uint64_t free_bytes);
 /* Makes the node a member from the start, with its durable state. */
 void consensus_restore(struct node *, const struct node_restored *);
 /* Gives the core an event and carries out its effects. False: the core refused it. */

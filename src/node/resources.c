@@ -61,6 +61,7 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   const uint64_t free_at_restart = free_bytes - smaller_of(free_bytes, replica_shrunk_bytes(node->replica));
   replica_limit_memory(node->replica, log_memory_budget_bytes(max_bytes, free_at_restart),
                        memory == STORAGE_MEMORY_OUT ? 0 : left_bytes);
+  consensus_limit_windows(node, free_bytes);
   /* Building an index must not use so much memory that the node starts to reject writes. */
   const uint64_t reserved_bytes =
       max_bytes / MEMORY_PARTS * memory_thresholds[STORAGE_MEMORY_SHORT].ends_from;

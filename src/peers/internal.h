@@ -208,6 +208,7 @@ enum frame_type {
   FRAME_ACKNOWLEDGED = 12,  /* leader to follower */
   FRAME_REACHED = 13,       /* follower to leader */
   FRAME_DATA = 14,          /* either way, over a stream for writes */
+  FRAME_WAITING = 15,       /* follower to leader */
 };
 
 struct frame {
@@ -301,9 +302,10 @@ MUST_CHECK int hello_decode(const struct frame *, struct hello *); /* *hello is 
 void storage_report_encode(enum storage_condition, struct bytes *out);
 MUST_CHECK int storage_report_decode(const struct frame *, enum storage_condition *);
 
-/* REACHED: u8, 0 or 1: the follower reaches the leader's HTTP port. */
-void reach_report_encode(bool reached, struct bytes *out);
-MUST_CHECK int reach_report_decode(const struct frame *, bool *reached);
+/* REACHED and WAITING: u8, 0 or 1. The follower reaches the leader's HTTP port; its clients wait for commits.
+ */
+void flag_report_encode(enum frame_type, bool flag, struct bytes *out);
+MUST_CHECK int flag_report_decode(const struct frame *, bool *flag);
 
 /* STATE: u64 index, u64 and u64 the two halves of the state hash (store/store.h), low first. */
 struct state_report {
@@ -353,6 +355,8 @@ struct link {
   enum storage_condition storage_told; /* ... namely this one */
   enum storage_condition storage;      /* to a follower: its own report; UNKNOWN: none has come */
   enum reach reach;                    /* to a follower: its report of this node's HTTP port */
+  bool is_waiting;                     /* the follower's last report: its clients wait for commits */
+  uint64_t waited_ms;                  /* from a leader: when a client of this node last waited for commits */
   uint64_t writes_failed_ms; /* to a follower: when a stream for writes last could not be opened; 0: never */
   /* Of a stream for writes: */
   struct bytes sealed_in; /* received, and not opened yet */

@@ -304,8 +304,12 @@ static enum frame_verdict receive_frame(struct peers *p, struct link *link, cons
     peers_note_storage(p, link, condition);
     return VERDICT_TAKEN;
   case FRAME_REACHED:
-    if (reach_report_decode(frame, &reached) != 0) return VERDICT_REFUSED;
+    if (flag_report_decode(frame, &reached) != 0) return VERDICT_REFUSED;
     link->reach = reached ? REACH_OPEN : REACH_CLOSED;
+    return VERDICT_TAKEN;
+  case FRAME_WAITING:
+    if (flag_report_decode(frame, &link->is_waiting) != 0) return VERDICT_REFUSED;
+    coracle_raft_announce_at_once(replica_raft(p->replica), link->peer, link->is_waiting);
     return VERDICT_TAKEN;
   case FRAME_STATE:
     if (state_report_decode(frame, &state) != 0) return VERDICT_REFUSED;

@@ -243,6 +243,20 @@ bool peers_tell_storage(struct peers *p, enum storage_condition condition) {
   return true;
 }
 
+void peers_tell_waiting(struct peers *p, bool is_waiting) {
+  enum { LINGER_MS = 1000 }; /* a client that polls is soon back */
+  struct link *leader = p->leader;
+  struct bytes frame = {0};
+  if (leader == NULL || leader->stream->closing) return;
+  if (leader->stream->peer_level < PROTOCOL_WAITING_REPORTS) return;
+  if (is_waiting) leader->waited_ms = p->outbox->now_ms;
+  if (is_waiting == leader->is_waiting) return;
+  if (!is_waiting && p->outbox->now_ms - leader->waited_ms < LINGER_MS) return;
+  leader->is_waiting = is_waiting;
+  flag_report_encode(FRAME_WAITING, is_waiting, &frame);
+  messages_send_frame(p, leader, &frame);
+}
+
 void peers_say_farewell(struct peers *p) {
   struct bytes frame = {0};
   if (p->leader == NULL || p->leader->stream->closing) return;

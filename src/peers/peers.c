@@ -255,7 +255,7 @@ void peers_check_reach(struct peers *p) {
   if (p->reach.found != p->reach.told) {
     struct bytes frame = {0};
     p->reach.told = p->reach.found;
-    reach_report_encode(p->reach.found == REACH_OPEN, &frame);
+    flag_report_encode(FRAME_REACHED, p->reach.found == REACH_OPEN, &frame);
     messages_send_frame(p, leader, &frame);
   }
   if (p->reach.stream != NULL || now_ms < p->reach.next_ms) return;
@@ -341,6 +341,11 @@ bool peers_may_go(struct peers *p) {
 bool peers_is_leaving(struct peers *p, uint64_t follower) {
   const struct link *link = link_find(p, follower, STREAM_FOLLOWER);
   return link != NULL && link->said_farewell;
+}
+
+bool peers_is_waiting(struct peers *p, uint64_t follower) {
+  const struct link *link = link_find(p, follower, STREAM_FOLLOWER);
+  return link != NULL && link->is_waiting;
 }
 
 enum reach peers_reach_of(struct peers *p, uint64_t follower) {

@@ -200,6 +200,11 @@ enum reach peers_reach_of(struct peers *, uint64_t follower);
 bool peers_may_go(struct peers *);
 /* That follower has said that it is being stopped. */
 bool peers_is_leaving(struct peers *, uint64_t follower);
+/* Tells the leader whether clients of this node wait for commits, when that changes; to be called in every
+ * turn. The leader then announces each commit at once. */
+void peers_tell_waiting(struct peers *, bool is_waiting);
+/* That follower has said that its clients wait for commits. */
+bool peers_is_waiting(struct peers *, uint64_t follower);
 /* Tells the leader that this node is being stopped. */
 void peers_say_farewell(struct peers *);
 /* Tells a follower (0: all connected ones) the hashes of this leader's states after that index. */

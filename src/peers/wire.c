@@ -224,7 +224,7 @@ int frame_next(const void *data, size_t n, size_t *consumed, size_t *needed, str
   const uint8_t *tag = get_raw(&r, SEAL_TAG_BYTES);
   uint8_t type = get_u8(&r);
   if (payload_bytes > FRAME_BYTES_MAX) return CORACLE_ELIMIT;
-  if (type < FRAME_HELLO || type > FRAME_DATA || memcmp(tag, zeros, SEAL_TAG_BYTES) != 0)
+  if (type < FRAME_HELLO || type > FRAME_WAITING || memcmp(tag, zeros, SEAL_TAG_BYTES) != 0)
     return CORACLE_EMALFORMED;
   if (reader_left(&r) < payload_bytes) {
     *needed = FRAME_HEADER_BYTES + payload_bytes;
@@ -484,17 +484,17 @@ int storage_report_decode(const struct frame *frame, enum storage_condition *con
   return 0;
 }
 
-void reach_report_encode(bool reached, struct bytes *out) {
-  const size_t frame_offset = frame_begin(out, FRAME_REACHED);
-  put_bool(out, reached);
+void flag_report_encode(enum frame_type type, bool flag, struct bytes *out) {
+  const size_t frame_offset = frame_begin(out, type);
+  put_bool(out, flag);
   frame_end(out, frame_offset);
 }
 
-int reach_report_decode(const struct frame *frame, bool *reached) {
+int flag_report_decode(const struct frame *frame, bool *flag) {
   struct reader r = reader_of(frame->payload.at, frame->payload.n);
   const bool value = get_bool(&r);
   if (!reader_done(&r)) return CORACLE_EMALFORMED;
-  *reached = value;
+  *flag = value;
   return 0;
 }
 

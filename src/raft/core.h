@@ -7,6 +7,7 @@
  *   fresh.c          how old its state may be
  *   read.c           reads without the log: ReadIndex (section 6.4)
  *   replication.c    AppendEntries, both sides, and the commit index (sections 3.5, 3.6); evicted entries
+ *   window.c         how much may be in flight to a peer, by the link's rate and round trip
  *   lost.c           a follower whose log lacks what it had acknowledged
  *   snapshot.c       compaction; sending and installing snapshots (chapter 5)
  *   stall.c          a leader that gets nothing done steps down, and rests
@@ -69,6 +70,18 @@ struct raft_receiving {
   uint64_t sequence;              /* with which they are durable */
 };
 
+/* Leader only: what was measured of the link to a peer. */
+struct raft_window {
+  uint64_t extra_bytes;        /* that the link needs beyond the base window */
+  uint64_t acknowledged_bytes; /* since counted_since_ms */
+  uint64_t counted_since_ms;
+  uint64_t round_trip_ms; /* without the stream's own queues */
+  bool has_round_trip;
+  uint64_t timed_round; /* of the heartbeat that was sent at timed_since_ms; 0: none is being timed */
+  uint64_t timed_since_ms;
+  bool was_quiet; /* little was in flight then */
+};
+
 /* A member of the latest configuration; for this server itself too, so that quorums are counted over one
  * array. */
 struct raft_peer {
@@ -81,12 +94,15 @@ struct raft_peer {
   uint64_t match;              /* leader only: known to be in its log. 0 <= match < next */
   uint64_t next;               /* leader only: what to send next */
   uint64_t commit_sent;        /* leader only: the commit index it was last told over the stream */
+  bool awaits_commits;         /* leader only: it is told each commit index at once */
+  uint64_t read_index;         /* leader only: its reads wait until it knows this commit index */
   uint32_t appends_in_step;    /* leader only: sent to it in the current step, at most APPENDS_PER_STEP_MAX */
   uint64_t requested_index;    /* the application was asked for this evicted entry; 0: for none */
   bool checked;                /* leader only: it was asked for what it had acknowledged */
   /* Leader only: the last entry that it has acknowledged. `match` may be lower: then it has lost that. */
   struct coracle_raft_position acknowledged;
   struct raft_sending sending;
+  struct raft_window window;
   uint64_t round_answered;  /* leader only: the newest round of heartbeats that it answered */
   uint64_t last_contact_ms; /* when a valid message last came; 0: never */
 };
@@ -170,6 +186,7 @@ struct coracle_raft {
 
   /* The leader's. */
   uint64_t offer_round; /* of the last snapshot offered to any peer */
+  uint64_t extra_window_bytes_max;
   uint64_t leader_since_ms;
   uint64_t leader_first_round; /* replies to older rounds are stale */
   uint64_t term_start_index;   /* the first entry of its own term */
@@ -310,6 +327,8 @@ void raft_receive_timeout_now(struct coracle_raft *, const struct coracle_raft_m
 /* replication.c */
 void raft_replicate(struct coracle_raft *, struct raft_peer *);
 void raft_replicate_to_all(struct coracle_raft *);
+/* Leader, at the end of every step: sends the commit index to the peers that wait for it. */
+void raft_announce_commit(struct coracle_raft *);
 CORACLE_RAFT_MUST_CHECK int raft_loaded(struct coracle_raft *, const struct coracle_raft_event *);
 /* The highest index that a majority of voters has durably (Figure 3.1, last rule for leaders). */
 uint64_t raft_majority_match(const struct coracle_raft *);
@@ -321,6 +340,16 @@ void raft_receive_append(struct coracle_raft *, const struct coracle_raft_messag
 void raft_receive_append_reply(struct coracle_raft *, const struct coracle_raft_message *);
 /* The follower refuses what the leader has sent: where to try next. */
 void raft_back_up(struct coracle_raft *, struct raft_peer *, const struct coracle_raft_message *reply);
+
+/* window.c */
+uint64_t raft_window_bytes(const struct coracle_raft *, const struct raft_peer *, uint64_t base_bytes);
+uint64_t raft_bytes_in_flight(const struct coracle_raft *, const struct raft_peer *);
+/* A new stream begins with the base window. The round trip stays known. */
+void raft_window_restart(struct coracle_raft *, struct raft_peer *);
+void raft_window_heartbeat_sent(struct coracle_raft *, struct raft_peer *);
+void raft_window_heartbeat_answered(struct coracle_raft *, struct raft_peer *, uint64_t round);
+/* The peer has acknowledged so many more bytes of entries or of an image. */
+void raft_window_acknowledged(struct coracle_raft *, struct raft_peer *, uint64_t bytes);
 
 /* lost.c */
 /* `a` is as new as `b`, or newer. */

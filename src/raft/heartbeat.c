@@ -6,8 +6,9 @@ void raft_broadcast_heartbeat(struct coracle_raft *raft) {
   raft->round++;
   raft_reads_join_round(raft);
   for (size_t i = 0; i < raft->peers_n; i++) {
-    const struct raft_peer *peer = &raft->peers[i];
+    struct raft_peer *peer = &raft->peers[i];
     if (peer->id == raft->options.id) continue;
+    raft_window_heartbeat_sent(raft, peer);
     struct coracle_raft_message *heartbeat = raft_message(raft, CORACLE_RAFT_HEARTBEAT, peer->id);
     heartbeat->after_sequence = raft->vote_sequence;
     /* Never beyond what that log is known to share with this one: an index alone says nothing about a
@@ -156,5 +157,6 @@ void raft_receive_heartbeat_reply(struct coracle_raft *raft, const struct coracl
     return;
   }
   peer->last_contact_ms = raft->now_ms;
+  raft_window_heartbeat_answered(raft, peer, reply->round);
   if (reply->round > peer->round_answered) peer->round_answered = reply->round;
 }

@@ -375,6 +375,7 @@ int coracle_raft_step(struct coracle_raft *raft, const struct coracle_raft_event
   raft->effects.role_changed = role != raft->role || term != raft->term || leader != raft->leader;
   if (raft->effects.role_changed) raft_fail_reads(raft);
   raft_advance_reads(raft);
+  raft_announce_commit(raft);
 
   assert(raft->commit_index <= raft_log_last_index(&raft->log));
   if (raft->appended_from != 0) {

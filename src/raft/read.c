@@ -77,6 +77,7 @@ static void answer_read(struct coracle_raft *raft, const struct raft_read *read)
   reply->after_sequence = raft->vote_sequence;
   reply->read_reply.request = read->number;
   reply->read_reply.index = read->index;
+  raft_peer_find(raft, read->from)->read_index = read->index;
 }
 
 static void answer_confirmed(struct coracle_raft *raft) {

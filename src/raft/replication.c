@@ -47,7 +47,11 @@ static size_t entries_that_fit(const struct coracle_raft *raft, struct coracle_r
 }
 
 static bool window_is_open(const struct coracle_raft *raft, const struct raft_peer *peer) {
-  return raft_log_bytes_between(&raft->log, peer->match, peer->next - 1) < raft->options.inflight_bytes_max;
+  return raft_bytes_in_flight(raft, peer) < raft_window_bytes(raft, peer, raft->options.inflight_bytes_max);
+}
+
+static bool waits_for_commit(const struct coracle_raft *raft, const struct raft_peer *peer) {
+  return peer->commit_sent < (peer->awaits_commits ? raft->commit_index : peer->read_index);
 }
 
 /* Asks the application for the evicted entry that the peer needs next, once. */
@@ -80,13 +84,25 @@ void raft_replicate(struct coracle_raft *raft, struct raft_peer *peer) {
     struct coracle_raft_entry **entries = raft_log_run(&raft->log, peer->next);
     send_append(raft, peer, entries, entries_that_fit(raft, entries, last + 1 - peer->next));
   }
-  if (peer->commit_sent < raft->commit_index && raft->commit_notice_ms == NEVER &&
+  /* A peer commits only entries that it was sent. So no notices pile up behind a closed window. */
+  const bool is_news = peer->commit_sent < smaller_of(raft->commit_index, peer->next - 1);
+  if (is_news && (raft->commit_notice_ms == NEVER || waits_for_commit(raft, peer)) &&
       peer->appends_in_step < APPENDS_PER_STEP_MAX)
     send_append(raft, peer, NULL, 0);
 }
 
 void raft_replicate_to_all(struct coracle_raft *raft) {
   for (size_t i = 0; i < raft->peers_n; i++) raft_replicate(raft, &raft->peers[i]);
+}
+
+void raft_announce_commit(struct coracle_raft *raft) {
+  for (size_t i = 0; i < raft->peers_n; i++)
+    if (waits_for_commit(raft, &raft->peers[i])) raft_replicate(raft, &raft->peers[i]);
+}
+
+void coracle_raft_announce_at_once(struct coracle_raft *raft, uint64_t id, bool at_once) {
+  struct raft_peer *peer = raft_peer_find(raft, id);
+  if (peer != NULL) peer->awaits_commits = at_once;
 }
 
 void raft_commit_to(struct coracle_raft *raft, uint64_t index) {
@@ -130,6 +146,8 @@ void raft_link_changed(struct coracle_raft *raft, uint64_t id, bool up, bool che
   if (peer == NULL || id == raft->options.id) return;
   peer->link = up;
   if (raft->role != CORACLE_RAFT_LEADER) return;
+  raft_window_restart(raft, peer);
+  peer->awaits_commits = false;
   raft_pause_sending(peer);
   peer->checked = false;
   if (up) {
@@ -183,6 +201,9 @@ void raft_receive_append_reply(struct coracle_raft *raft, const struct coracle_r
       raft->counters.dropped_invalid++;
       return;
     }
+    if (peer->state == REPLICATION_PIPELINE && reply->append_reply.match > peer->match)
+      raft_window_acknowledged(raft, peer,
+                               raft_log_bytes_between(&raft->log, peer->match, reply->append_reply.match));
     peer->checked = false;
     if (reply->append_reply.match > peer->match) peer->match = reply->append_reply.match;
     if (peer->next <= peer->match) peer->next = peer->match + 1;

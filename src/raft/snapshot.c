@@ -11,7 +11,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { WINDOW_CHUNKS = 4 }; /* of full size, sent to one peer and not acknowledged */
+enum { WINDOW_CHUNKS = 4 }; /* of full size: the base window for an image (window.c) */
 
 /* ---- Descriptions, counted by reference ---- */
 
@@ -159,7 +159,8 @@ void raft_send_snapshot(struct coracle_raft *raft, struct raft_peer *peer) {
 static void request_chunk(struct coracle_raft *raft, struct raft_peer *peer) {
   struct raft_sending *sending = &peer->sending;
   const struct coracle_raft_snapshot *snapshot = &sending->snapshot->value;
-  const uint64_t window = (uint64_t)WINDOW_CHUNKS * raft->options.chunk_bytes_max;
+  const uint64_t window =
+      raft_window_bytes(raft, peer, (uint64_t)WINDOW_CHUNKS * raft->options.chunk_bytes_max);
   const uint64_t left = snapshot->bytes - sending->sent;
   if (sending->requested || left == 0 || sending->sent - sending->acknowledged >= window) return;
 
@@ -240,6 +241,7 @@ void raft_receive_snapshot_reply(struct coracle_raft *raft, const struct coracle
     sending->offered = false;
     sending->sent = sending->acknowledged = offset;
   } else if (offset > sending->acknowledged && offset <= sending->sent) {
+    raft_window_acknowledged(raft, peer, offset - sending->acknowledged);
     sending->acknowledged = offset;
   } else { /* it got a chunk that did not fit: ask again what it has */
     offer(raft, peer);

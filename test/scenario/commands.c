@@ -47,6 +47,7 @@ static const struct {
     {"remove", scenario_remove, true},
     {"change", scenario_change, true},
     {"transfer", scenario_transfer, true},
+    {"announce", scenario_announce, false},
     {"snapshot", scenario_snapshot, true},
     {"chunk", scenario_chunk, true},
     {"crash", scenario_crash, false},

@@ -86,6 +86,13 @@ bool scenario_transfer(struct scenario *s, const struct words *words) {
          scenario_tell_error(s, id, cluster_transfer(s->cluster, id, other));
 }
 
+bool scenario_announce(struct scenario *s, const struct words *words) {
+  uint64_t id, other;
+  if (!two_servers(s, words, &id, &other)) return false;
+  coracle_raft_announce_at_once(cluster_server(s->cluster, id)->raft, other, true);
+  return true;
+}
+
 bool scenario_snapshot(struct scenario *s, const struct words *words) {
   uint64_t id;
   return word_running(s, words, 1, &id) && scenario_tell_error(s, id, cluster_snapshot(s->cluster, id));

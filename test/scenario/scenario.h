@@ -41,8 +41,8 @@ typedef bool scenario_handler(struct scenario *, const struct words *);
 scenario_handler scenario_with, scenario_found, scenario_add, scenario_cluster, scenario_given;
 /* events.c */
 scenario_handler scenario_campaign, scenario_timeout, scenario_tick, scenario_propose, scenario_read,
-    scenario_learner, scenario_remove, scenario_change, scenario_transfer, scenario_snapshot, scenario_chunk,
-    scenario_advance, scenario_run, scenario_stabilise, scenario_converge;
+    scenario_learner, scenario_remove, scenario_change, scenario_transfer, scenario_announce,
+    scenario_snapshot, scenario_chunk, scenario_advance, scenario_run, scenario_stabilise, scenario_converge;
 /* disks.c */
 scenario_handler scenario_crash, scenario_restart, scenario_hold, scenario_sync, scenario_release,
     scenario_copy, scenario_put_back;

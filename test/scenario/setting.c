@@ -23,6 +23,7 @@ bool scenario_with(struct scenario *s, const struct words *words) {
   } options[] = {
       {"append-bytes", &s->options.append_bytes_max},
       {"inflight-bytes", &s->options.inflight_bytes_max},
+      {"extra-window-bytes", &s->options.extra_window_bytes_max},
       {"uncommitted-bytes", &s->options.uncommitted_bytes_max},
       {"trailing-bytes", &s->options.trailing_bytes},
       {"chunk-bytes", &s->options.chunk_bytes_max},

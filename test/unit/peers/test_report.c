@@ -37,10 +37,10 @@ static void reached_comes_back(void **state) {
   for (int is = 0; is <= 1; is++) {
     struct bytes out = {0};
     bool read = is == 0;
-    reach_report_encode(is == 1, &out);
+    flag_report_encode(FRAME_REACHED, is == 1, &out);
     const struct frame frame = frame_of(&out);
     assert_int_equal(frame.type, FRAME_REACHED);
-    assert_int_equal(reach_report_decode(&frame, &read), 0);
+    assert_int_equal(flag_report_decode(&frame, &read), 0);
     assert_int_equal(read, is);
     bytes_close(&out);
   }
@@ -70,7 +70,7 @@ static void anything_else_is_refused(void **state) {
     const struct frame reached = {FRAME_REACHED, {zeros, n}};
     bool is;
     if (n != 1) assert_int_equal(storage_report_decode(&frame, &condition), CORACLE_EMALFORMED);
-    if (n != 1) assert_int_equal(reach_report_decode(&reached, &is), CORACLE_EMALFORMED);
+    if (n != 1) assert_int_equal(flag_report_decode(&reached, &is), CORACLE_EMALFORMED);
     /* The index is 0 where the length is right. */
     assert_int_equal(state_report_decode(&frame, &report), CORACLE_EMALFORMED);
   }

@@ -77,6 +77,7 @@ static void new_core(struct cluster *c, struct server *server) {
                                                .trailing_bytes = c->options.trailing_bytes,
                                                .chunk_bytes_max = c->options.chunk_bytes_max};
   assert_int_equal(coracle_raft_new(&options, &server->raft), 0);
+  coracle_raft_widen_window(server->raft, c->options.extra_window_bytes_max);
   machine_restart(server, &server->durable_state);
   server->snapshot_seen = server->durable_snapshot.index;
 }

@@ -117,6 +117,7 @@ struct cluster_options {
   uint32_t append_bytes_max, inflight_bytes_max, uncommitted_bytes_max; /* 0: the core's default */
   uint32_t trailing_bytes, chunk_bytes_max;                             /* 0: the core's default */
   uint32_t image_bytes_max;                                             /* beyond the state itself */
+  uint32_t extra_window_bytes_max;                                      /* 0: windows are fixed */
   uint32_t checked; /* not 0: leaders ask followers what they had acknowledged (LINK_UP_CHECKED) */
 };
 

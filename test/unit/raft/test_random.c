@@ -392,7 +392,8 @@ static void run_seed(uint64_t seed, size_t servers, struct totals *totals) {
                                           .uncommitted_bytes_max = 20000,
                                           .trailing_bytes = seed % 3 == 0 ? 1 : 800,
                                           .chunk_bytes_max = 100,
-                                          .image_bytes_max = 1000};
+                                          .image_bytes_max = 1000,
+                                          .extra_window_bytes_max = seed % 5 == 0 ? 3000 : 0};
   if (seed % 4 != 0) {
     r->c = cluster_with(servers, &options);
   } else { /* they have yet to come together */
