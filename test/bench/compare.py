@@ -8,7 +8,7 @@ and every other round reverses their order, so a machine that changes its speed 
 failed request ends the run with status 1; only a failover may refuse writes. A missed target does not fail the run.
 
 contestants.py has the servers, load_clients.py the clients, and report.py the tables and the picture. This file has the
-parts of a run."""
+parts of a run, except distance.py."""
 
 import argparse
 import bisect
@@ -27,14 +27,16 @@ from measure import (
     DEADLINE_S, DOCUMENT_BYTES, ClusterMaker, Failure, in_turns, parser_of, receive_until, run_benchmark, wait,
 )  # fmt: skip
 
+import hosts
 import report
 from client import NETWORK_ERRORS
 from contestants import Ceiling, Contestant, Coracle, Etcd, Redis
+from distance import measure_distance
 from failover import quantile
 from load_clients import Load, write_until
 from report import CONNECTIONS, MILLION, Figures
 
-LONG_ROUNDS_MAX = 3  # of imports and snapshots, where a round takes many seconds
+LONG_ROUNDS_MAX = 3  # of imports, snapshots and distance, where a round takes many seconds
 WARM_UP_S = 0.1  # of each kind of load, before its rounds
 REST_SECONDS = 2  # times --seconds: before memory is read, and of writes after a snapshot
 AFTERMATH_S = 0.25  # counts as part of a snapshot: the node removes the old log then
@@ -158,6 +160,9 @@ class Run:
             for contestant in in_turns(contestants, self.options.rounds):
                 self.measure(report.CHANGES, contestant, "write", lambda: follow(contestant))
 
+    def distance(self) -> None:
+        measure_distance(self.options, self.figures, self.long_rounds)
+
     # ---- imports and memory
 
     def imports(self) -> None:
@@ -278,13 +283,14 @@ PARTS = {
     "lists": Run.lists,
     "patches": Run.patches,
     "changes": Run.changes,
+    "distance": Run.distance,
     "import": Run.imports,
     "overwrite": Run.overwrite,
     "snapshot": Run.snapshot,
     "failover": Run.failover,
     "kills": Run.kills,
 }
-PARTS_WITH_WRK = ("writes", "way", "reads", "lists", "patches", "overwrite")
+PARTS_WITH_WRK = ("writes", "way", "reads", "lists", "patches", "distance", "overwrite")
 OTHERS = ("ceiling", "redis", "etcd")
 
 
@@ -322,11 +328,13 @@ def read_options() -> argparse.Namespace:
     add("--without", type=names_of(OTHERS), default=[], metavar="NAME,...", help=f"leaves out {', '.join(OTHERS)}")
     add("--beside", action="append", default=[], metavar="NAME=BINARY", help="a further Coracle; may be repeated")
     add("--connections", type=counts, default=[1, 64, 256], metavar="N,...", help="of writes and reads (1,64,256)")
-    add("--rounds", type=count, default=5, help=f"(5); at most {LONG_ROUNDS_MAX} of import and snapshot")
+    add("--rounds", type=count, default=5, help=f"(5); at most {LONG_ROUNDS_MAX} of the long parts")
     add("--seconds", type=duration, default=1.0, help="of load for each contestant in a round (1)")
     add("--documents", type=count, default=MILLION, help="of import, snapshot and kills (1000000)")
     add("--few-documents", type=count, default=10_000, help="of writes, reads, lists, patches, overwrite (10000)")
     add("--overwrite-seconds", type=duration, default=60.0, help="(60)")
+    add("--link-ms", type=count, default=40, help="the round trip in the part distance (40)")
+    add("--link-mbit", type=count, default=200, help="the rate of each link there, in Mbit/s (200)")
     add("--kills", type=count, default=50, help="rounds of the part kills (50)")
     add("--write", nargs="?", type=Path, const=report.PAGE, metavar="FILE",
         help="rewrites the tables in docs/figures.md, or in FILE, and the picture beside it")
@@ -361,6 +369,9 @@ def leave_out_missing(options: argparse.Namespace) -> list[str]:
     if not shutil.which("wrk") and (parts := [part for part in options.only if part in PARTS_WITH_WRK]):
         print(f"Left out without wrk: {', '.join(parts)}. To get it: apt-get install wrk", file=sys.stderr)
         options.only = [part for part in options.only if part not in parts]
+    if "distance" in options.only and (reason := hosts.why_not()):
+        print(f"The part distance is left out: {reason}", file=sys.stderr)
+        options.only.remove("distance")
     return versions
 
 

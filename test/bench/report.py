@@ -50,12 +50,18 @@ PATCH_ROWS = {
 }
 CHANGES = "change, to a follower's stream"
 IMPORT = "import, documents"
+TCP = "plain TCP"
 WAY = "the way of a write"
 DURING_SNAPSHOT, WITHOUT_SNAPSHOT = "during a snapshot", "without a snapshot"
 
 
 def request_row(kind: str, connections: int) -> str:
     return f"{KINDS[kind]}, {connections}"
+
+
+def distance_rows(options: argparse.Namespace) -> list[str]:
+    what = ("documents of 100 KB", "the same through a follower", "a snapshot")
+    return [f"{row}, over {options.link_ms} ms" for row in what]
 
 
 def memory_row(documents: int) -> str:
@@ -195,6 +201,10 @@ def targets(figures: Figures, options: argparse.Namespace, name: str) -> list[tu
         ),
         *((*of_put(*row), "at least", share) for row, share in PATCH_ROWS.items() if share),
         (f"{CHANGES}, of etcd's time", figures.ratios(CHANGES, name, "etcd", "median_ms"), "at most", 0.7),
+        *(
+            (f"{row}, of {TCP}", figures.ratios(row, name, TCP, "mb"), "at least", 0.7)
+            for row in distance_rows(options)
+        ),
         (time_of("write"), ratio("write", 64, "ceiling", "leader_us"), "at most", 1.1),
         (time_of("stale read"), ratio("stale", 64, "ceiling", "leader_us"), "at most", 1.25),
         (time_of("linearizable read"), ratio("linearizable", 64, "ceiling", "leader_us"), "at most", 1.35),
@@ -261,6 +271,7 @@ def text(figures: Figures, options: argparse.Namespace, versions: list[str], fol
         "\n".join(notes),
         *section(figures, "Rates, and processor time for each request", rates, rate_ratios),
         *way_section(figures),
+        *section(figures, f"Links of {options.link_mbit} Mbit/s", {"mb": "MB a second"}, {"mb": "Coracle ÷ server"}),
         *section(figures, "Resident memory", memory, {"leader_mib": "leader MiB: Coracle ÷ server"}),
         *section(figures, f"Writes at {CONNECTIONS} connections to {options.documents:,} documents", tails, {}),
         *failover_section(figures),

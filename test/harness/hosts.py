@@ -179,8 +179,8 @@ class HostNode(Node):
 
     def arguments(self):
         arguments = super().arguments()
-        arguments[arguments.index("--election") + 1] = f"{self.host}:{ELECTION_PORT}"
-        arguments += ["--peers", ",".join(f"{h.address}:{ELECTION_PORT}" for h in self.peers)]
+        arguments[arguments.index("--election") + 1] = f"{self.host}:{self.election_port}"
+        arguments += ["--peers", ",".join(f"{h.address}:{self.election_port}" for h in self.peers)]
         return [*entering(self.place.namespace), *arguments]
 
 
