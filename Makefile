@@ -8,10 +8,10 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once locks power sim
+TORTURES = processes once sale locks power sim
 PYTHON_BENCHES = absence abuse backup drop export failover lists restart rolling streams tls tokens
 C_BENCHES = snapshot turns units
-BENCHES = $(sort busy compare page $(PYTHON_BENCHES) $(C_BENCHES))
+BENCHES = $(sort busy compare distance page $(PYTHON_BENCHES) $(C_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -195,6 +195,7 @@ ROUNDS ?= 300
 KILLS ?= 200
 CLIENTS ?= 50
 CUTS ?= 50
+ITEMS ?= 100000
 SEED ?= $(shell date +%s)
 CLUSTER_TEST = CORACLE_BIN=$(abspath $(CORACLE)) CORACLE_TORTURE_SEED=$(SEED) \
   $$(sed -n 's/^CORACLE_PYTHON:.*=//p' $(BUILD)/release/CMakeCache.txt) -B -m pytest -x -q -rs -p no:cacheprovider
@@ -210,6 +211,11 @@ torture-processes: everything
 
 torture-once: everything
 	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/test_exactly_once.py
+
+torture-sale: KILLS = 50
+torture-sale: CLIENTS = 256
+torture-sale: everything
+	CORACLE_SALE='$(ITEMS) $(CLIENTS) $(KILLS)' $(CLUSTER_TEST) test/cluster/test_sale.py
 
 torture-locks: KILLS = 20
 torture-locks: everything
@@ -227,7 +233,8 @@ bench:
 	@$(MAKE) --no-print-directory -j1 $(addprefix bench-,$(call chosen,$(BENCHES),compare))
 
 bench-busy: PARTS = --only writes,patches,changes --without ceiling --seconds 0.5
-bench-busy bench-compare: $(BUILD)/release/CTestTestfile.cmake | setup-all
+bench-distance: PARTS = --only distance --seconds 0.75
+bench-busy bench-compare bench-distance: $(BUILD)/release/CTestTestfile.cmake | setup-all
 	cmake --build $(BUILD)/release --target coracle coracle-ceiling
 	$(BENCH_PYTHON) test/bench/compare.py $(CORACLE) $(BUILD)/release/coracle-ceiling $(PARTS) $(ARGS)
 
