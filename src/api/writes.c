@@ -170,14 +170,10 @@ static const struct {
     [STORE_FULL] = {.problem = PROBLEM_TOO_MANY_INDEXES,
                     .detail = "A collection can have at most 8 indexes, and the cluster at most 64. Delete "
                               "an index that you do not need; GET /v1/indexes lists them."},
-    [STORE_NOT_UNIQUE] = {.problem = PROBLEM_NOT_UNIQUE,
-                          .detail = "Another document has the same value in a unique index, so this one was "
-                                    "not stored. Use another value, or change the other document first."},
+    [STORE_NOT_UNIQUE] = {.problem = PROBLEM_NOT_UNIQUE, .detail = "A unique index rejects the document."},
     [STORE_TOO_MANY_VALUES] = {.problem = PROBLEM_TOO_MANY_VALUES,
-                               .detail = "A document can have at most 128 values in a unique index, so this "
-                                         "one was not stored. Spread the values over several documents."},
+                               .detail = "A unique index rejects the document."},
 };
-_Static_assert(UNIQUE_VALUES_MAX == 128, "the message states this limit");
 _Static_assert(STORE_INDEXES_OF_ONE_MAX == 8 && STORE_INDEXES_MAX == 64, "the message states these limits");
 
 int outcome_http_status(enum store_outcome outcome) {
@@ -190,7 +186,28 @@ enum problem outcome_to_problem(enum store_outcome outcome) {
   return outcomes[outcome].problem;
 }
 
+/* The right to write a collection includes the right to read it, so the other document's id is no secret. */
+static bool violation_to_error(enum store_outcome outcome, struct unique_violation v, struct error *error) {
+  if (outcome == STORE_NOT_UNIQUE)
+    error_set(
+        error, PROBLEM_NOT_UNIQUE,
+        "The document \"%.*s\" has the same value in the unique index %.*s. Use another value, or change "
+        "that document first.",
+        (int)v.other_id.n, v.other_id.at, (int)v.index.n, v.index.at);
+  else
+    error_set(
+        error, PROBLEM_TOO_MANY_VALUES,
+        "A document can have at most %d values in the unique index %.*s. Spread the values over several "
+        "documents.",
+        UNIQUE_VALUES_MAX, (int)v.index.n, v.index.at);
+  memcpy(error->index, v.index.at, v.index.n);
+  memcpy(error->other_id, v.other_id.at, v.other_id.n);
+  return false;
+}
+
 bool outcome_to_error(enum store_outcome outcome, const struct store_record *current, struct error *error) {
+  if (outcome_is_violation(outcome) && current != NULL)
+    return violation_to_error(outcome, store_record_violation(current), error);
   error_set(
       error, outcome_to_problem(outcome), "%s",
       outcome == STORE_PRECONDITION_FAILED && current == NULL
@@ -198,12 +215,6 @@ bool outcome_to_error(enum store_outcome outcome, const struct store_record *cur
           : outcomes[outcome].detail);
   error->has_current = outcomes[outcome].shows_current;
   error->current = error->has_current ? current : NULL;
-  if (outcome_is_violation(outcome) && current != NULL) {
-    /* The right to write a collection includes the right to read it, so the id reveals nothing. */
-    const struct unique_violation violation = store_record_violation(current);
-    memcpy(error->index, violation.index.at, violation.index.n);
-    memcpy(error->other_id, violation.other_id.at, violation.other_id.n);
-  }
   return false;
 }
 

@@ -6,6 +6,7 @@
  *     {"collection":"items","text":"{\n  \"id\": 17\n}"}
  *     {"collection":"items","expires_in":27,"document":{"id":"b"}}
  *     {"collection":"items","index":"price"}
+ *     {"collection":"users","unique":"caseless","index":"email"}
  *     {"token":"shop","expires_in":7776000,"expires_at_ms":1806000000000,"record":"AQQAAB..."}
  *     {"end":true,"documents":2}
  *
@@ -22,17 +23,20 @@
  * "expires_at_ms", in milliseconds since 1970. Version 0.1.0 neither writes nor reads that field.
  *
  * The number in the first line is the version of the newest kind of line that this backup has. A new kind of
- * line needs a new version, so that older readers refuse such backups before they have stored anything. */
+ * line needs a new version, so that older readers refuse such backups before they have stored anything.
+ * From version 5 on, the first line of a backup with tokens also has "tokens":true. */
 #ifndef CORACLE_BULK_BACKUP_H
 #define CORACLE_BULK_BACKUP_H
 
+#include "store/command.h"
 #include "json/text.h"
 
 enum {
   BACKUP_VERSION_INDEXES = 2,
   BACKUP_VERSION_EXPIRY = 3, /* documents that expire; the other kinds of lines are of version 1 */
   BACKUP_VERSION_TOKENS = 4,
-  BACKUP_VERSION = BACKUP_VERSION_TOKENS,
+  BACKUP_VERSION_UNIQUE = 5,
+  BACKUP_VERSION = BACKUP_VERSION_UNIQUE,
   BACKUP_FRAME_BYTES_MAX = 256, /* of the line of a document, beside the document */
 };
 
@@ -55,6 +59,7 @@ struct backup_line {
   size_t value_at;    /* offset of the value in the text */
   struct slice expires_in; /* DOCUMENT, TEXT, TOKEN; n == 0: it stays */
   uint64_t expires_at_ms;  /* TOKEN; 0: the line does not say it */
+  enum uniqueness unique;  /* INDEX */
   uint64_t version;        /* FIRST */
   uint64_t documents;      /* FIRST, LAST; 0 if a FIRST does not say it */
 };

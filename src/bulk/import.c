@@ -172,6 +172,7 @@ static void append_failure(struct bytes *out, uint64_t number, struct slice id, 
   field_text(out, "code", problem_code(error->problem));
   field_text(out, "detail", error->detail);
   if (error->has_offset) field_u64(out, "offset", error->offset);
+  error_append_violation(error, out);
   bytes_append_string(out, "}\n");
 }
 
@@ -218,7 +219,7 @@ static void append_outcome(struct import *i, const struct import_line *line,
     break;
   default:
     if (operation->outcome == STORE_BASE_MOVED && merge_later(i, line)) return;
-    outcome_to_error(operation->outcome, NULL, &error);
+    outcome_to_error(operation->outcome, operation->record, &error);
   }
   i->failed++;
   append_failure(out, line->number, id, &error);

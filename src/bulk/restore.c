@@ -81,11 +81,13 @@ struct restore {
   unsigned attempts;             /* to propose refused batches again */
   uint64_t created, replaced;    /* documents that were stored */
 
-  /* Indexes are declared when all documents are stored, one after the other. */
+  /* Plain indexes are declared when all documents are stored, one after the other. A unique index is declared
+   * at its line, before the documents, so that they need no check at the end. */
   struct restored_index {
     struct bytes collection, member; /* owned */
   } indexes[STORE_INDEXES_MAX];
   size_t indexes_n, declared_n;
+  struct index_declaration declaration; /* the one that is under way; all zero: none is */
 
   /* Tokens come last, when all else is stored: the client's own rights may end with them. */
   struct restored_token {
@@ -135,9 +137,14 @@ static bool read_document(struct slice text, struct backup_line *line) {
     line->expires_in = json_trim(line->expires_in);
     if (line->expires_in.n == 0) return false;
   }
-  if (take(&rest, "\"document\""))
+  if (take(&rest, "\"unique\"")) {
+    if (!take(&rest, ":")) return false;
+    line->unique = take(&rest, "true") ? UNIQUE_EXACT : UNIQUE_CASELESS;
+    if ((line->unique == UNIQUE_CASELESS && !take(&rest, "\"caseless\"")) || !take(&rest, ",")) return false;
+  }
+  if (line->unique == UNIQUE_NONE && take(&rest, "\"document\""))
     line->kind = BACKUP_DOCUMENT;
-  else if (take(&rest, "\"text\""))
+  else if (line->unique == UNIQUE_NONE && take(&rest, "\"text\""))
     line->kind = BACKUP_TEXT;
   else if (line->expires_in.n == 0 && take(&rest, "\"index\""))
     line->kind = BACKUP_INDEX;
@@ -198,6 +205,7 @@ static enum api_action respond_over(struct exchange *x, const struct restore *r)
   if (r->error_line > 0) field_u64(&body, "line", r->error_line);
   if (error->has_offset) field_u64(&body, "offset", error->offset);
   field_u64(&body, "stored", stored);
+  error_append_violation(error, &body);
   return respond_problem_body(&x->response, error->problem, &body);
 }
 
@@ -286,6 +294,27 @@ static enum api_action propose_tokens(struct exchange *x, struct restore *r) {
   return API_WAITING;
 }
 
+static void begin_declaration(struct restore *r, const struct restored_index *index, enum uniqueness unique) {
+  r->declaration = (struct index_declaration){.collection = slice_of_bytes(&index->collection),
+                                              .name = slice_of_bytes(&index->member),
+                                              .unique = unique};
+}
+
+/* Continues with the index that is being declared. API_WORKING: that is done. `of` is NULL at first. */
+static enum api_action declare(struct exchange *x, struct restore *r, const struct replica_result *of) {
+  struct error error;
+  const enum declaration_progress progress =
+      index_declaration_continue(x, &r->job, &r->declaration, of, &error);
+  if (progress == DECLARATION_FAILED) return stop(x, r, 0, &error);
+  if (progress == DECLARATION_WAITS) {
+    r->awaited = AWAITS_INDEX;
+    return API_WAITING;
+  }
+  r->declared_n += r->declaration.unique == UNIQUE_NONE;
+  r->declaration = (struct index_declaration){0};
+  return API_WORKING;
+}
+
 /* The body has ended, and all documents are stored. */
 static enum api_action finish(struct exchange *x, struct restore *r) {
   struct error error;
@@ -304,16 +333,8 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
     return stop(x, r, 0, &error);
   }
   if (r->declared_n < r->indexes_n) {
-    const struct restored_index *next = &r->indexes[r->declared_n];
-    const struct command command = {.type = COMMAND_DECLARE_INDEX,
-                                    .collection = slice_of_bytes(&next->collection),
-                                    .id = slice_of_bytes(&next->member)};
-    if (!leader_can_write(x->view, &error) ||
-        !index_admit_declaration(x, command.collection, command.id, &error) ||
-        !job_try_propose(x, &r->job, &command, 0, &error))
-      return stop(x, r, 0, &error);
-    r->awaited = AWAITS_INDEX;
-    return API_WAITING;
+    begin_declaration(r, &r->indexes[r->declared_n], UNIQUE_NONE);
+    return declare(x, r, NULL);
   }
   if (r->tokens_n > 0 && r->tokens_done == 0 && !takes_tokens(x, &error)) return stop(x, r, 0, &error);
   const enum api_action action = propose_tokens(x, r);
@@ -357,6 +378,8 @@ static bool take_first_line(const struct exchange *x, struct restore *r, struct 
                      line->version, BACKUP_VERSION);
   if (line->version >= BACKUP_VERSION_EXPIRY && !require_protocol_version(x, PROTOCOL_EXPIRY, error))
     return false;
+  if (line->version >= BACKUP_VERSION_UNIQUE && !require_protocol_version(x, PROTOCOL_UNIQUE, error))
+    return false;
   r->has_begun = true;
   r->promised = line->documents;
   return true;
@@ -391,14 +414,18 @@ static bool add_index(const struct exchange *x, struct restore *r, const struct 
                   json_check(line->value, x->api->secret, &syntax) && json_type(line->value) == JSON_STRING;
   if (is_valid) {
     json_decode(line->value, &index->member);
-    is_valid = index_member_is_valid(slice_of_bytes(&index->member));
+    const struct slice name = slice_of_bytes(&index->member);
+    is_valid =
+        line->unique != UNIQUE_NONE ? unique_index_is_valid(name, line->unique) : index_member_is_valid(name);
   }
   if (!is_valid)
     return reject(
         error,
         "Invalid index in the backup: \"index\" must be the path to a field, such as \"address.city\".");
   bytes_append_slice(&index->collection, line->collection);
-  return index_admit_declaration(x, line->collection, slice_of_bytes(&index->member), error);
+  if (!index_admit_declaration(x, line->collection, slice_of_bytes(&index->member), error)) return false;
+  if (line->unique != UNIQUE_NONE) begin_declaration(r, index, line->unique);
+  return true;
 }
 
 /* Decodes the parts of the line, and tells whether a node can have made them. */
@@ -563,11 +590,11 @@ static enum api_action propose(struct exchange *x, struct restore *r) {
   return API_WORKING;
 }
 
-/* A batch was applied. Returns the number of the first line whose document was there already, and is left as
- * it is; 0: all are stored. */
-static uint64_t take_batch(struct restore *r, const struct store_result *result) {
-  /* If a create has found a document, the record is that one. Two batches that begin with the same document,
-   * as no backup has it, may be taken for each other if they have the same length. */
+/* A batch was applied. Returns the number of the first line whose document was not stored, as *error says;
+ * 0: all are stored. */
+static uint64_t take_batch(struct restore *r, const struct store_result *result, struct error *error) {
+  /* The record has the id of the operation's document, whatever the outcome. Two batches that begin with the
+   * same document, as no backup has it, may be taken for each other if they have the same length. */
   const struct store_record *first = result->operations[0].record;
   uint64_t line = 0;
   size_t at = 0;
@@ -583,7 +610,14 @@ static uint64_t take_batch(struct restore *r, const struct store_result *result)
     const enum store_outcome outcome = result->operations[i].outcome;
     r->created += outcome == STORE_CREATED;
     r->replaced += outcome == STORE_REPLACED;
-    if (outcome == STORE_EXISTS && line == 0) line = r->batches[at].lines[i].number;
+    if (outcome == STORE_CREATED || outcome == STORE_REPLACED || line != 0) continue;
+    line = r->batches[at].lines[i].number;
+    if (outcome == STORE_EXISTS)
+      error_set(error, PROBLEM_DOCUMENT_EXISTS,
+                "A document with this id already exists: another client wrote it during the restore, or the "
+                "backup has it twice.");
+    else
+      outcome_to_error(outcome, result->operations[i].record, error);
   }
   import_batch_clear(&r->batches[at]);
   r->is_proposed[at] = false;
@@ -611,18 +645,14 @@ static enum api_action look(struct exchange *x, struct restore *r, enum replica_
   return stop(x, r, 0, &error);
 }
 
-/* Takes the result of a batch, an index or tokens. False: the restore is over, as *fault says, due to *line
- * if that is not 0. */
+/* Takes the result of a batch or of tokens, or that of an index that was not applied. False: the restore is
+ * over, as *fault says, due to *line if that is not 0. */
 static bool take_result(const struct exchange *x, struct restore *r, enum awaited awaited,
                         const struct replica_result *of, uint64_t *line, struct error *error) {
   *line = 0;
   switch (of->verdict) {
   case REPLICA_APPLIED:
     r->attempts = 0;
-    if (awaited == AWAITS_INDEX) {
-      r->declared_n++;
-      return of->store.outcome != STORE_FULL || outcome_to_error(STORE_FULL, NULL, error);
-    }
     if (awaited == AWAITS_TOKENS) {
       r->tokens_done = r->tokens_proposed;
       for (size_t i = 0; i < of->store.operations_n; i++)
@@ -633,10 +663,8 @@ static bool take_result(const struct exchange *x, struct restore *r, enum awaite
               "A token of the same name was created or changed during the restore, and was not overwritten.");
       return true;
     }
-    *line = take_batch(r, &of->store);
-    return *line == 0 || error_set(error, PROBLEM_DOCUMENT_EXISTS,
-                                   "A document with this id already exists: another client wrote it during "
-                                   "the restore, or the backup has it twice.");
+    *line = take_batch(r, &of->store, error);
+    return *line == 0;
   case REPLICA_UNKNOWN:
     return error_set(error, PROBLEM_OUTCOME_UNKNOWN,
                      "Contact with the leader was lost before it confirmed the last documents; send the "
@@ -663,6 +691,8 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   uint64_t line;
   r->awaited = AWAITS_BATCHES;
   if (awaited == AWAITS_LOOK) return look(x, r, of->verdict);
+  if (awaited == AWAITS_INDEX && (!r->declaration.is_proposed || of->verdict == REPLICA_APPLIED))
+    return declare(x, r, of);
   if (awaited == AWAITS_ROOM) { /* there are no other results to come */
     r->was_rejected = false;
     for (size_t i = 0; i < BATCHES_MAX; i++)
@@ -710,6 +740,7 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
   while (*budget > 0) {
     struct error error;
     bool is_fine;
+    if (r->declaration.name.n > 0) return r->job.proposals_n > 0 ? API_WAITING : declare(x, r, NULL);
     if (r->document.is_open) {
       is_fine = continue_document(x, r, budget, &error);
       if (!is_fine) r->documents--;

@@ -40,6 +40,8 @@ static bool read_first(struct slice line, struct backup_text *text) {
     text->documents = documents > 0 ? (uint64_t)documents : 0;
     text->revision = revision > 0 ? (uint64_t)revision : 0;
     text->version = (uint64_t)json_integer_value(json_object_get(first, "coracle_backup"));
+    text->has_tokens =
+        text->version == BACKUP_TEXT_VERSION_TOKENS || json_is_true(json_object_get(first, "tokens"));
     text->is_partial = json_is_true(json_object_get(first, "partial"));
     text->is_of_token = name != NULL && strcmp(name, "anyone") != 0;
   }
@@ -114,7 +116,7 @@ bool backup_file_has_tokens(const char *name) {
   if (file == NULL) return false;
   if (fgets(line, sizeof line, file) != NULL) read_first(slice_of(line), &text);
   fclose(file);
-  return text.version >= BACKUP_TEXT_VERSION_TOKENS;
+  return text.has_tokens;
 }
 
 /* ---- The file ---- */

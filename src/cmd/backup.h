@@ -17,6 +17,7 @@ struct backup_text {
   uint64_t documents; /* the number of documents that the first line announces, or 0 */
   uint64_t revision;  /* the revision in the first line, or 0 */
   uint64_t version;   /* the format version in the first line, or 0 */
+  bool has_tokens;    /* the backup has access tokens */
   bool is_partial;    /* the backup has only the collections that its creator could read */
   bool is_of_token;   /* the partial backup was made with a token, not anonymously */
   bool is_whole;      /* the last complete line so far is the backup's end marker */

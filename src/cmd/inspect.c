@@ -171,6 +171,7 @@ static void print_snapshot(const struct scanned_snapshot *at, FILE *out) {
   if (at->corrupt > 0)
     fprintf(out, "    %" PRIu64 " documents are corrupt (not valid JSON); the first is %s\n", at->corrupt,
             at->first_corrupt);
+  if (at->unique_indexes > 0) fprintf(out, "    %" PRIu64 " of the indexes are unique\n", at->unique_indexes);
   if (at->expiring > 0) fprintf(out, "    %" PRIu64 " of the documents expire\n", at->expiring);
   if (!at->header_good) return;
   fprintf(out, "    members as of entry %" PRIu64 ":", at->snapshot.configuration_index);
@@ -262,6 +263,7 @@ static void print_command(const struct log_record *record, FILE *out) {
             ", the whole collection ('coracle recover --until %" PRIu64
             "' restores the data as it was before this entry)",
             record->index - 1);
+  if (command.unique == UNIQUE_CASELESS) fputs(", caseless", out);
   if (command.protocol != 0) fprintf(out, "to version %" PRIu64, command.protocol);
   if (command.type == COMMAND_CLOCK)
     fprintf(out, "%" PRIu64 " ms", command.clock_ms);
@@ -417,6 +419,7 @@ static json_t *snapshot_object(const struct scanned_snapshot *at) {
   set(object, "document_bytes", number_or_null(has_image, at->document_bytes));
   set(object, "keys", number_or_null(has_image, at->keys));
   set(object, "indexes", number_or_null(has_image, at->indexes));
+  set(object, "unique_indexes", number_or_null(has_image, at->unique_indexes));
   set(object, "expiring", number_or_null(has_image, at->expiring));
   set(object, "spoilt_documents", number_or_null(has_image, at->corrupt));
   set(object, "revision", number_or_null(has_image, at->revision));
@@ -536,6 +539,7 @@ static void set_command(json_t *object, const struct log_record *record) {
     }
     set(object, "operations", operations);
   }
+  if (command.unique != UNIQUE_NONE) set(object, "caseless", json_boolean(command.unique == UNIQUE_CASELESS));
   if (command.protocol != 0) set(object, "protocol_version", number(command.protocol));
   if (command.clock_ms != 0) set(object, "clock_ms", number(command.clock_ms));
   if (has_once) {

@@ -20,6 +20,7 @@ endpoint collections_get, collection_get;
 
 /* Secondary indexes: indexes.c */
 endpoint index_put, index_get, index_delete, indexes_get;
+extern const struct parameter index_parameters[];
 bool index_path_validate(struct exchange *);
 
 /* The change feed: changes.c */

@@ -6,22 +6,45 @@
 #include "api/access.h"
 #include "api/content.h"
 #include "api/job.h"
+#include "api/parameters.h"
 #include "api/writes.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "store/field_index.h"
+#include "store/unique.h"
 #include "write/index.h"
 #include "json/paths.h"
+
+const struct parameter index_parameters[] = {
+    {"unique", PARAMETER_CHOICE, .choices = "true,caseless",
+     .allowed = "true or caseless. Leave it out for a plain index; to end uniqueness, delete the index"},
+    {0},
+};
+
+static enum uniqueness wanted_uniqueness(const struct exchange *x) {
+  if (!parameter_is_given(x, "unique")) return UNIQUE_NONE;
+  return parameter_equals(x, "unique", "caseless") ? UNIQUE_CASELESS : UNIQUE_EXACT;
+}
+
+static bool validate_declaration(struct exchange *x) {
+  if (!body_is_blank(x))
+    return reject_request(x, PROBLEM_MALFORMED_REQUEST,
+                          "An index takes no body; leave it out. To make values unique, add ?unique=true or "
+                          "?unique=caseless to the URL.");
+  if (wanted_uniqueness(x) == UNIQUE_NONE) return true;
+  if (!unique_index_is_valid(x->id, wanted_uniqueness(x)))
+    return reject_request(
+        x, PROBLEM_INVALID_MEMBER,
+        "A unique index has 1 to %d different fields, separated by commas, such as email or "
+        "team,number. The index of words (*) cannot be unique.",
+        INDEX_FIELDS_MAX);
+  return require_leader_version(x, PROTOCOL_UNIQUE, "unique indexes");
+}
 
 bool index_path_validate(struct exchange *x) {
   struct json_paths paths = {0};
   const struct slice member = x->id;
-  if (index_member_is_valid(member))
-    return x->route->method != HTTP_PUT_ || body_is_blank(x) ||
-           reject_request(x, PROBLEM_MALFORMED_REQUEST,
-                          "An index has no options, and does not make values unique; leave the body out. To "
-                          "keep a value "
-                          "unique, use it as a document's id.");
+  if (index_member_is_valid(member)) return x->route->method != HTTP_PUT_ || validate_declaration(x);
   const char *error = json_paths_add(&paths, member);
   json_paths_close(&paths);
   if (error == NULL) error = member.n > MEMBER_BYTES_MAX ? "is too long" : "has control characters";
@@ -45,7 +68,8 @@ static void append_index_fields(struct bytes *out, struct slice name) {
   bytes_append_string(out, "]");
 }
 
-static void append_index(struct bytes *out, const struct store_index *index) {
+static void append_index(struct bytes *out, const struct store *store, const struct store_index *index) {
+  const struct store_unique unique = store_find_unique(store, index->collection, index->member);
   array_begin_object(out);
   field_string(out, "collection", index->collection);
   field_string(out, "member", index->member);
@@ -53,14 +77,21 @@ static void append_index(struct bytes *out, const struct store_index *index) {
   field_text(out, "state", state);
   field_u64(out, "documents", index->documents);
   append_index_fields(out, index->member);
-  field_u64(out, "memory_bytes", index->memory_bytes);
+  field_u64(out, "memory_bytes", index->memory_bytes + unique.memory_bytes);
+  field_uniqueness(out, unique.enforced);
+  if (unique.checking != UNIQUE_NONE) {
+    field_open_nested(out, "check", "{");
+    field_uniqueness(out, unique.checking);
+    field_u64(out, "documents_left", unique.unchecked);
+    bytes_append_string(out, "}");
+  }
   bytes_append_string(out, "}");
 }
 
 static enum api_action respond_with_index(const struct exchange *x, int status,
                                           const struct store_index *index) {
   struct bytes body = {0};
-  append_index(&body, index);
+  append_index(&body, replica_store(x->replica), index);
   return respond_json(&x->response, status, &body);
 }
 
@@ -82,7 +113,7 @@ enum api_action indexes_get(struct exchange *x) {
   struct bytes body = {0};
   bytes_append_string(&body, "[");
   for (size_t i = 0; store_index_at(store, i, &index); i++)
-    if (access_sees(x, index.collection)) append_index(&body, &index);
+    if (access_sees(x, index.collection)) append_index(&body, store, &index);
   bytes_append_string(&body, "]");
   return respond_json(&x->response, 200, &body);
 }
@@ -92,62 +123,73 @@ enum api_action indexes_get(struct exchange *x) {
  * A request first does a linearizable read. If there is nothing to change, it responds without writing a log
  * entry, because nodes of old versions cannot read entries about indexes. */
 
+/* A follower waits 30 s for the response to a request that it has forwarded. */
+enum { CHECK_WAIT_MS = 20000 };
+
 struct index_change {
   struct job job;
-  struct command command; /* the command to propose; its collection and field point into `names` */
-  struct bytes names;     /* the collection name followed by the field path; owned */
+  struct index_declaration index; /* its collection and name point into `names` */
+  struct bytes names;             /* the collection name followed by the field path; owned */
+  bool has_read;                  /* the linearizable read is over */
+  uint64_t deadline_ms;           /* until which the request waits for the check of a unique index */
 };
 
-/* Checks that the index fits in the leader's memory. A follower that runs low stops building its own copy. */
-static bool index_fits_in_memory(const struct exchange *x, const struct command *command,
-                                 struct error *error) {
-  enum { MIB = 1024 * 1024 };
-  uint64_t bytes;
-  if (x->view->memory_short != NULL) return error_set(error, PROBLEM_STORE_FULL, "%s", x->view->memory_short);
-  return store_index_fits_in_memory(replica_store(x->replica), command->collection, command->id, &bytes) ||
-         error_set(
-             error, PROBLEM_STORE_FULL,
-             "There is not enough memory for this index, which needs about %" PRIu64
-             " MiB; delete another index or documents, or add memory. Queries also work without an index.",
-             bytes / MIB + 1);
+/* Responds with the error, and lists the documents that have made the check fail. */
+static enum api_action respond_check_failed(const struct exchange *x, const struct error *error) {
+  const struct unique_failure *failure = store_unique_failure(replica_store(x->replica));
+  struct bytes body = {0};
+  error_append_json(error, &body);
+  field_open_nested(&body, "documents", "[");
+  for (size_t i = 0; i < failure->n; i++) {
+    const struct slice other_id = store_record_violation(failure->violations[i]).other_id;
+    array_begin_object(&body);
+    field_string(&body, "id", store_record_id(failure->violations[i]));
+    if (other_id.n > 0) field_string(&body, "other_id", other_id);
+    bytes_append_string(&body, "}");
+  }
+  bytes_append_string(&body, "]");
+  return respond_problem_body(&x->response, error->problem, &body);
 }
 
-/* Proposes the change, unless it would have no effect. Called once a linearizable read is allowed. */
-static enum api_action propose(struct exchange *x, struct index_change *c) {
+static enum api_action declaration_result(struct exchange *x, struct job *job, struct replica_result *of) {
+  struct index_change *c = CONTAINER_OF(job, struct index_change, job);
+  struct index_declaration *d = &c->index;
+  const struct store *store = replica_store(x->replica);
+  struct error error;
+  if (!c->has_read && of->verdict == REPLICA_TOO_LATE) return job_respond_read_failed(x, of->verdict);
+  if (c->has_read ? d->is_proposed && of->verdict != REPLICA_APPLIED : of->verdict != REPLICA_READABLE)
+    return respond_write_unconfirmed(&x->response, of->verdict);
+  c->has_read = true;
+
+  const struct store_unique unique = store_find_unique(store, d->collection, d->name);
+  if (d->unique != UNIQUE_NONE && unique.checking != UNIQUE_NONE && x->view->now_ms >= c->deadline_ms)
+    return respond_problem(&x->response, PROBLEM_OUTCOME_UNKNOWN,
+                           "The index is not unique yet: its check continues, with %" PRIu64
+                           " documents left. Repeat the request to wait for the result.",
+                           unique.unchecked);
+  const enum declaration_progress progress = index_declaration_continue(x, job, d, of, &error);
+  if (progress == DECLARATION_WAITS) return API_WAITING;
+  if (progress == DECLARATION_FAILED)
+    return d->has_failed ? respond_check_failed(x, &error) : respond_error(&x->response, &error);
+  struct store_index index;
+  if (!store_find_index(store, d->collection, d->name, &index)) /* a later entry has removed it */
+    index = (struct store_index){.collection = d->collection, .member = d->name};
+  return respond_with_index(x, d->is_created ? 201 : 200, &index);
+}
+
+static enum api_action removal_result(struct exchange *x, struct job *job, struct replica_result *of) {
+  const struct index_declaration *d = &CONTAINER_OF(job, struct index_change, job)->index;
+  const struct command command = {.type = COMMAND_REMOVE_INDEX, .collection = d->collection, .id = d->name};
   struct store_index index;
   struct error error;
-  const struct command *command = &c->command;
-  const bool declares = command->type == COMMAND_DECLARE_INDEX;
-  const bool is_there = store_find_index(replica_store(x->replica), command->collection, command->id, &index);
-  if (declares && is_there) return respond_with_index(x, 200, &index);
-  if (!declares && !is_there) return respond_not_found(x);
-  if (!leader_can_write(x->view, &error) ||
-      (declares && !index_admit_declaration(x, command->collection, command->id, &error)) ||
-      (declares && !index_fits_in_memory(x, command, &error)))
-    return respond_error(&x->response, &error);
-  return job_propose(x, &c->job, command, 0);
-}
-
-static enum api_action result(struct exchange *x, struct job *job, struct replica_result *of) {
-  struct index_change *c = CONTAINER_OF(job, struct index_change, job);
-  struct store_index index = {.collection = c->command.collection, .member = c->command.id};
-  struct error error;
-  if (of->verdict == REPLICA_READABLE) return propose(x, c);
   if (of->verdict == REPLICA_TOO_LATE) return job_respond_read_failed(x, of->verdict);
-  if (of->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, of->verdict);
-  switch (of->store.outcome) {
-  case STORE_CREATED:
-  case STORE_EXISTS:
-    store_find_index(replica_store(x->replica), index.collection, index.member, &index);
-    return respond_with_index(x, of->store.outcome == STORE_CREATED ? 201 : 200, &index);
-  case STORE_DELETED:
-    return respond_empty(&x->response, 204);
-  case STORE_NOT_FOUND:
+  if (of->verdict == REPLICA_APPLIED)
+    return of->store.outcome == STORE_DELETED ? respond_empty(&x->response, 204) : respond_not_found(x);
+  if (of->verdict != REPLICA_READABLE) return respond_write_unconfirmed(&x->response, of->verdict);
+  if (!store_find_index(replica_store(x->replica), d->collection, d->name, &index))
     return respond_not_found(x);
-  default:
-    outcome_to_error(of->store.outcome, NULL, &error);
-    return respond_error(&x->response, &error);
-  }
+  if (!leader_can_write(x->view, &error)) return respond_error(&x->response, &error);
+  return job_propose(x, job, &command, 0);
 }
 
 static void release(struct job *job) {
@@ -156,23 +198,27 @@ static void release(struct job *job) {
   free(c);
 }
 
-static enum api_action begin_index_change(struct exchange *x, enum command_type type) {
-  static const struct job_type job_type = {job_step_await_read, result, release};
+static enum api_action begin_index_change(struct exchange *x, const struct job_type *type) {
   if (!preconditions_require_none(x, "An index has no ETag; leave If-Match and If-None-Match out."))
     return API_RESPONDED;
   struct index_change *c = memory_zalloc(sizeof *c);
   bytes_append_slice(&c->names, x->collection);
   bytes_append_slice(&c->names, x->id);
   const char *names = (const char *)c->names.data;
-  c->command = (struct command){
-      .type = type, .collection = {names, x->collection.n}, .id = {names + x->collection.n, x->id.n}};
-  return job_begin(x, &c->job, &job_type);
+  c->index = (struct index_declaration){.collection = {names, x->collection.n},
+                                        .name = {names + x->collection.n, x->id.n},
+                                        .unique = wanted_uniqueness(x),
+                                        .must_fit = true};
+  c->deadline_ms = x->view->now_ms + CHECK_WAIT_MS;
+  return job_begin(x, &c->job, type);
 }
 
 enum api_action index_put(struct exchange *x) {
-  return begin_index_change(x, COMMAND_DECLARE_INDEX);
+  static const struct job_type type = {job_step_await_read, declaration_result, release};
+  return begin_index_change(x, &type);
 }
 
 enum api_action index_delete(struct exchange *x) {
-  return begin_index_change(x, COMMAND_REMOVE_INDEX);
+  static const struct job_type type = {job_step_await_read, removal_result, release};
+  return begin_index_change(x, &type);
 }

@@ -44,8 +44,8 @@ static const struct route routes[] = {
 
     {PATH_INDEX, HTTP_GET_, BY_READER, NEED_READ, index_get, TAKES(READ_PARAMETERS), .produces = MEDIA_JSON,
      .flags = ROUTE_ANY_ID, .check = index_path_validate},
-    {PATH_INDEX, HTTP_PUT_, BY_WRITER, NEED_WRITE, index_put, TAKES(wait_parameters), .flags = ROUTE_ANY_ID,
-     .check = index_path_validate},
+    {PATH_INDEX, HTTP_PUT_, BY_WRITER, NEED_WRITE, index_put, TAKES(wait_parameters, index_parameters),
+     .flags = ROUTE_ANY_ID, .check = index_path_validate},
     {PATH_INDEX, HTTP_DELETE_, BY_WRITER, NEED_WRITE, index_delete, TAKES(wait_parameters),
      .flags = ROUTE_ANY_ID, .check = index_path_validate},
     {"/v1/indexes", HTTP_GET_, BY_READER, NEED_READ, indexes_get, TAKES(READ_PARAMETERS),

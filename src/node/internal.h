@@ -7,6 +7,7 @@
  *   view.c         the node as the HTTP endpoints see it, with the reasons why it takes no writes
  *   resources.c    shortages of memory, disk space and processor time
  *   integrity.c    stops a node whose data differs from the leader's, or is gone
+ *   unique_steps.c the leader advances the check of a unique index
  *   events.c       the recent cluster events
  *   commit_latency.c  how long log entries take to commit */
 #ifndef CORACLE_NODE_INTERNAL_H
@@ -194,6 +195,10 @@ struct node {
   struct handover handover;
   struct sent_hashes sent_hashes;
   struct events events;
+  struct {
+    uint64_t applied;  /* store_unique_steps() when the last step was due */
+    uint64_t retry_ms; /* when another is due, even if that number is the same */
+  } unique_steps;
   enum storage_condition memory; /* FINE, or one of the shortages of memory */
   uint64_t next_memory_warning_ms; /* earliest time of the next low-memory warning */
   bool directory_is_gone;          /* the data directory was deleted, moved or unmounted */
@@ -310,6 +315,11 @@ void integrity_set_directory_gone(struct node *, bool is_gone);
 bool integrity_blocks_writes(const struct node *);
 void integrity_restart_if_documents_dropped(struct node *);
 void integrity_exit_if_directory_gone(struct node *);
+
+/* unique_steps.c */
+/* Returns when unique_steps_propose() has something to do; UINT64_MAX: never. */
+uint64_t unique_steps_wakeup_ms(const struct node *);
+void unique_steps_propose(struct node *);
 
 /* events.c */
 void events_close(struct events *);

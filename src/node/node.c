@@ -322,6 +322,7 @@ static void tick(struct node *node) {
     else
       replica_expire(node->replica, now_ms, view->writes_stopped == NULL && view->disk_full == NULL);
   }
+  unique_steps_propose(node);
   if (now_ms >= join_wakeup_ms(node->join)) consensus_changed(node);
   check_deadlines(node);
 }
@@ -443,6 +444,7 @@ static void set_wake(struct node *node) {
   at_ms = smaller_of(at_ms, replica_flush_due_ms(node->replica));
   at_ms = smaller_of(at_ms, replica_reads_wakeup_ms(node->replica));
   at_ms = smaller_of(at_ms, replica_expiry_wakeup_ms(node->replica));
+  at_ms = smaller_of(at_ms, unique_steps_wakeup_ms(node));
   at_ms = smaller_of(at_ms, clients_wakeup_ms(node->clients));
   const bool builds_index = !store_index_work_is_done(replica_store(node->replica));
   if (replica_is_behind(node->replica) || replica_is_releasing(node->replica) || builds_index ||

@@ -2,6 +2,7 @@
 #include "offline/offline.h"
 
 #include "base/memory.h"
+#include "store/unique.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -184,7 +185,9 @@ static void scan_snapshot(const struct scanner *scanner, const char *name) {
     snapshot->documents = store_documents(store) - store_count(store, slice_of(TOKENS_COLLECTION));
     snapshot->document_bytes = store_bytes(store);
     snapshot->keys = store_idempotency_key_count(store);
-    for (struct store_index index; store_index_at(store, snapshot->indexes, &index);) snapshot->indexes++;
+    for (struct store_index index; store_index_at(store, snapshot->indexes, &index); snapshot->indexes++)
+      snapshot->unique_indexes +=
+          store_find_unique(store, index.collection, index.member).enforced != UNIQUE_NONE;
     snapshot->expiring = store_expiring(store) - store_expiring_tokens(store);
     snapshot->revision = store_revision(store);
     snapshot->state_hash = store_state_hash(store);

@@ -14,6 +14,7 @@
 #include "replica/internal.h"
 
 #include "base/memory.h"
+#include "store/unique.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -342,8 +343,9 @@ void snapshots_make_room(struct replica *r) {
   struct snapshots *s = &r->snapshots;
   if (r->is_emptied || r->applied < r->committed || s->incoming == NULL) return;
   const uint64_t rest = s->incoming_bytes - s->incoming_received;
-  if (rest + rest / 4 <= s->left_bytes)
-    return;                   /* in memory a document takes a little more than in the image */
+  /* In memory a document takes a little more than in the image. Unique indexes are assumed to stay alike. */
+  const uint64_t unique_percent = 100 * store_unique_memory_bytes(r->store) / (store_bytes(r->store) + 1);
+  if (rest + rest / 4 + rest / 100 * unique_percent <= s->left_bytes) return;
   assert(s->own == OWN_NONE); /* it has made room for the image that comes in */
   while (s->images_n > 0) drop_image(r, 0);
   snapshots_retire_store(r, r->store);

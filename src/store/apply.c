@@ -16,6 +16,7 @@ struct step {
   uint64_t hash;                /* table_hash() of the document's collection and id */
   struct store_record *current; /* the stored document, borrowed; NULL if it does not exist */
   enum store_outcome outcome;   /* the outcome that executing the command now would have */
+  struct store_record *record;  /* the new document or the violation, once it is prepared; owned */
 };
 
 bool store_condition_holds(const struct command *c, const struct store_record *current) {
@@ -47,6 +48,7 @@ static bool keeps_deadline(const struct store *store, const struct step *step) {
 /* Looks the document up and evaluates the command's condition, without changing the store. */
 static void evaluate(const struct store *store, struct step *step) {
   const struct command *c = &step->command;
+  step->record = NULL;
   step->hash = table_hash(&store->table, c->collection, c->id);
   step->current = store_find(store, step->hash, c->collection, c->id);
   if (c->lasts_ms == COMMAND_LASTS_KEEP && !keeps_deadline(store, step)) {
@@ -63,25 +65,10 @@ static void evaluate(const struct store *store, struct step *step) {
   }
 }
 
-/* Executes an evaluated step. Returns a new reference to the record for the result, or NULL. */
-static struct store_record *execute(struct store *store, const struct step *step, uint64_t revision) {
+/* Returns the record that a PUT stores. */
+static struct store_record *make_record(const struct store *store, const struct step *step,
+                                        uint64_t revision) {
   const struct command *c = &step->command;
-  switch (step->outcome) {
-  case STORE_CREATED:
-  case STORE_REPLACED:
-    break;
-  case STORE_DELETED:
-    if (!collection_is_tokens(c->collection))
-      deletions_add(&store->deletions, revision, c->collection, c->id);
-    store_remove(store, step->hash, step->current);
-    return NULL;
-  case STORE_EXISTS:
-  case STORE_PRECONDITION_FAILED:
-    return step->current != NULL ? store_record_ref(step->current) : NULL;
-  default:
-    return NULL;
-  }
-
   uint64_t expires_ms = 0; /* 0 means that the document never expires */
   if (keeps_deadline(store, step))
     expires_ms = store_record_expires_ms(step->current);
@@ -95,18 +82,65 @@ static struct store_record *execute(struct store *store, const struct step *step
   memcpy(r->data + c->collection.n + c->id.n, c->body.at, c->body.n);
   if (expires_ms != 0)
     write_uint((uint8_t *)r->data + record_bytes(r) - EXPIRY_BYTES, expires_ms, EXPIRY_BYTES);
-  store_record_ref(r); /* the store and the result each hold a reference */
-  if (step->current != NULL)
-    store_replace(store, step->hash, step->current, r);
-  else
-    store_insert(store, step->hash, r);
   return r;
+}
+
+/* Makes the records of n steps that take effect together, and enters them into the unique indexes. Their
+ * conditions hold. Returns n, and all steps must then be executed; or the step that a unique index rejects.
+ */
+static size_t prepare(struct store *store, struct step *steps, size_t n, uint64_t revision) {
+  struct unique_change changes[COMMAND_TRANSACTION_MAX];
+  struct store_operation violation;
+  assert(n > 0);
+  for (size_t i = 0; i < n; i++) {
+    if (steps[i].command.type == COMMAND_PUT) steps[i].record = make_record(store, &steps[i], revision);
+    changes[i] = (struct unique_change){steps[i].hash, steps[i].current, steps[i].record};
+  }
+  const size_t rejected = unique_indexes_apply(store, changes, n, &violation);
+  if (rejected == n) return n;
+  for (size_t i = 0; i < n; i++) store_record_unref(steps[i].record);
+  steps[rejected].outcome = violation.outcome;
+  steps[rejected].record = violation.record;
+  return rejected;
+}
+
+/* Executes a step that is prepared or has failed. Returns a reference to the record for the result, or NULL.
+ */
+static struct store_record *execute(struct store *store, const struct step *step, uint64_t revision) {
+  const struct command *c = &step->command;
+  switch (step->outcome) {
+  case STORE_CREATED:
+    store_insert(store, step->hash, store_record_ref(step->record));
+    return step->record;
+  case STORE_REPLACED:
+    store_replace(store, step->hash, step->current, store_record_ref(step->record));
+    return step->record;
+  case STORE_DELETED:
+    if (!collection_is_tokens(c->collection))
+      deletions_add(&store->deletions, revision, c->collection, c->id);
+    store_remove(store, step->hash, step->current);
+    return NULL;
+  case STORE_EXISTS:
+  case STORE_PRECONDITION_FAILED:
+    return step->current != NULL ? store_record_ref(step->current) : NULL;
+  default:
+    return step->record;
+  }
+}
+
+/* Applies a PUT or DELETE that succeeds or fails by itself. */
+static struct store_operation apply_step(struct store *store, struct step *step, uint64_t revision) {
+  evaluate(store, step);
+  if (!outcome_is_failure(step->outcome) && step->outcome != STORE_BASE_MOVED)
+    prepare(store, step, 1, revision);
+  return (struct store_operation){step->outcome, execute(store, step, revision)};
 }
 
 /* ---- All commands ---- */
 
 bool outcome_is_failure(enum store_outcome outcome) {
-  return outcome == STORE_EXISTS || outcome == STORE_NOT_FOUND || outcome == STORE_PRECONDITION_FAILED;
+  return outcome == STORE_EXISTS || outcome == STORE_NOT_FOUND || outcome == STORE_PRECONDITION_FAILED ||
+         outcome_is_violation(outcome);
 }
 
 /* Returns CORACLE_EMALFORMED, and changes nothing, if two operations name the same document. */
@@ -134,6 +168,8 @@ static int apply_transaction(struct store *store, const struct command *transact
     }
     if (steps[i].outcome == STORE_BASE_MOVED && failed == n) failed = i;
   }
+
+  if (failed == n) failed = prepare(store, steps, n, result->revision);
 
   const bool is_done = failed == n;
   result->operations_n = is_done ? n : failed + 1;
@@ -163,21 +199,16 @@ static int apply_command(struct store *store, const struct command *command, str
   case COMMAND_PUT:
   case COMMAND_DELETE:
     step.command = *command;
-    evaluate(store, &step);
+    result->record = apply_step(store, &step, result->revision).record;
     result->outcome = step.outcome;
-    result->record = execute(store, &step, result->revision);
     return 0;
   case COMMAND_TRANSACTION:
     return apply_transaction(store, command, result);
   case COMMAND_BATCH:
     result->outcome = STORE_DONE;
     result->operations = memory_zalloc(command->operations_n * sizeof *result->operations);
-    while (command_next(&left, &step.command)) {
-      struct store_operation *operation = &result->operations[result->operations_n++];
-      evaluate(store, &step);
-      operation->outcome = step.outcome;
-      operation->record = execute(store, &step, result->revision);
-    }
+    while (command_next(&left, &step.command))
+      result->operations[result->operations_n++] = apply_step(store, &step, result->revision);
     return 0;
   case COMMAND_DROP:
     if (store_drop(store, command->collection))
@@ -185,9 +216,17 @@ static int apply_command(struct store *store, const struct command *command, str
     result->outcome = STORE_DROPPED;
     return 0;
   case COMMAND_DECLARE_INDEX:
+    unique_indexes_keep_plain(store, command->collection, command->id);
     result->outcome = store_declare_index(store, command->collection, command->id);
     return 0;
+  case COMMAND_DECLARE_UNIQUE:
+    result->outcome = store_declare_unique(store, command, result->revision);
+    return 0;
+  case COMMAND_CHECK_UNIQUE:
+    result->outcome = store_check_unique(store, command, result->revision);
+    return 0;
   case COMMAND_REMOVE_INDEX:
+    unique_indexes_remove(store, command->collection, command->id);
     result->outcome = store_remove_index(store, command->collection, command->id);
     return 0;
   case COMMAND_RAISE_PROTOCOL:

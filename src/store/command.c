@@ -3,6 +3,7 @@
 
 #include "base/codec.h"
 #include "base/utf8.h"
+#include "store/field_index.h"
 #include "json/paths.h"
 
 #include <assert.h>
@@ -25,6 +26,7 @@ enum layout {
   LAYOUT_OPERATIONS,
   LAYOUT_COLLECTION,
   LAYOUT_INDEX,
+  LAYOUT_UNIQUE,
   LAYOUT_PROTOCOL
 };
 
@@ -77,6 +79,12 @@ static bool document_command_is_valid(const struct command *c) {
          document_id_is_valid(c->id);
 }
 
+static bool index_command_is_valid(const struct command *c) {
+  const bool is_unique = types[c->type].layout == LAYOUT_UNIQUE;
+  return collection_name_is_valid(c->collection) &&
+         (is_unique ? unique_index_is_valid(c->id, c->unique) : index_member_is_valid(c->id));
+}
+
 static bool count_is_valid(const struct command *c) {
   const size_t max = c->type == COMMAND_TRANSACTION ? COMMAND_TRANSACTION_MAX : COMMAND_BATCH_MAX;
   return c->operations_n >= 1 && c->operations_n <= max;
@@ -112,6 +120,8 @@ size_t command_size(const struct command *c) {
     return size + 1 + c->collection.n;
   case LAYOUT_INDEX:
     return 1 + 1 + c->collection.n + c->id.n;
+  case LAYOUT_UNIQUE:
+    return 1 + 1 + 2 + 1 + c->collection.n + c->id.n;
   case LAYOUT_PROTOCOL:
     return 1 + 8;
   case LAYOUT_PREFIX:
@@ -172,8 +182,10 @@ void command_encode(const struct command *c, uint8_t *out) {
     out = write_slice(out, c->collection);
     break;
   case LAYOUT_INDEX:
-    assert(c->once == NULL && collection_name_is_valid(c->collection) && index_member_is_valid(c->id));
+  case LAYOUT_UNIQUE:
+    assert(c->once == NULL && index_command_is_valid(c));
     out = write_uint(out, c->type, 1);
+    if (types[c->type].layout == LAYOUT_UNIQUE) out = write_uint(write_uint(out, c->unique, 1), c->work, 2);
     out = write_uint(out, c->collection.n, 1);
     out = write_slice(out, c->collection);
     out = write_slice(out, c->id);
@@ -277,11 +289,14 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
     c.collection = read_slice(&r, reader_left(&r));
     is_valid = !has_clock && collection_name_is_valid(c.collection);
     break;
+  case LAYOUT_UNIQUE:
+    c.unique = get_u8(&r);
+    c.work = get_u16(&r);
+    /* fallthrough */
   case LAYOUT_INDEX:
     c.collection = get_string8(&r);
     c.id = read_slice(&r, reader_left(&r));
-    is_valid =
-        !is_once && !has_clock && collection_name_is_valid(c.collection) && index_member_is_valid(c.id);
+    is_valid = !is_once && !has_clock && index_command_is_valid(&c);
     break;
   case LAYOUT_PROTOCOL:
     c.protocol = get_u64(&r);
@@ -342,4 +357,12 @@ bool index_member_is_valid(struct slice member) {
   const bool is_path = json_paths_add(&paths, member) == NULL;
   json_paths_close(&paths);
   return is_path;
+}
+
+bool unique_index_is_valid(struct slice member, unsigned kind) {
+  struct slice fields[INDEX_FIELDS_MAX];
+  if ((kind != UNIQUE_EXACT && kind != UNIQUE_CASELESS) || !index_member_is_valid(member)) return false;
+  /* A name with commas that is no valid compound would mean one field, which no document has. */
+  const size_t n = index_name_fields(member, fields);
+  return n > 1 || (n == 1 && memchr(member.at, ',', member.n) == NULL);
 }

@@ -36,6 +36,13 @@
  *   2       n      collection
  *   2+n     rest   the field, 1 to MEMBER_BYTES_MAX bytes
  *
+ * LAYOUT_UNIQUE, for the check of a unique index (store/unique.h):
+ *
+ *   0       1      enum command_type
+ *   1       1      enum uniqueness, not UNIQUE_NONE
+ *   2       2      the work of this step, in documents and values
+ *   4       rest   the collection and the field, as in LAYOUT_INDEX
+ *
  * LAYOUT_PROTOCOL, for the cluster's protocol version:
  *
  *   0       1      enum command_type
@@ -98,7 +105,9 @@ enum {
   X(CLOCK, 9, LAYOUT_PREFIX, PROTOCOL_EXPIRY, "clock")                                                       \
   X(LASTING, 10, LAYOUT_PREFIX, PROTOCOL_EXPIRY, "lasting")                                                  \
   X(RAISE_PROTOCOL, 11, LAYOUT_PROTOCOL, PROTOCOL_RAISE, "raise-protocol")                                   \
-  X(SCOPED_ONCE, 12, LAYOUT_PREFIX, PROTOCOL_SCOPED_KEYS, "scoped-once")
+  X(SCOPED_ONCE, 12, LAYOUT_PREFIX, PROTOCOL_SCOPED_KEYS, "scoped-once")                                     \
+  X(DECLARE_UNIQUE, 13, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "declare-unique")                                    \
+  X(CHECK_UNIQUE, 14, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "check-unique")
 
 enum command_type {
 #define X(type, number, layout, protocol, name) COMMAND_##type = (number),
@@ -116,6 +125,9 @@ enum command_condition {
    * which is no answer to a client; COMMAND_PUT only. */
   COMMAND_IF_BASE = 5,
 };
+
+/* The kinds of unique indexes. The numbers stand in the log and in images. */
+enum uniqueness { UNIQUE_NONE = 0, UNIQUE_EXACT = 1, UNIQUE_CASELESS = 2 };
 
 /* With this bit in its time to live, a PUT keeps the deadline of the document that it replaces. The other
  * bits are the milliseconds for a new document. If they are all clear, a missing document is not created
@@ -138,7 +150,7 @@ struct command {
   enum command_condition condition; /* PUT, DELETE */
   uint64_t revision;                /* COMMAND_IF_REVISION, COMMAND_IF_BASE */
   struct slice collection;          /* not owned; not TRANSACTION, BATCH */
-  struct slice id;                  /* not owned; PUT, DELETE; DECLARE_INDEX, REMOVE_INDEX: the member */
+  struct slice id;                  /* not owned; PUT, DELETE; for an index: its name */
   struct slice body;                /* not owned; PUT */
   /* PUT: the document expires after so many milliseconds; 0: it does not. See also COMMAND_LASTS_IF_NEW. */
   uint64_t lasts_ms;
@@ -155,6 +167,8 @@ struct command {
    * owned. Otherwise NULL. */
   const uint8_t *shared_key;
   uint64_t protocol; /* RAISE_PROTOCOL: the cluster's new protocol version */
+  enum uniqueness unique; /* DECLARE_UNIQUE, CHECK_UNIQUE */
+  uint16_t work;          /* likewise */
 };
 
 /* Returns the name of the command's type, such as "put". */
@@ -191,5 +205,7 @@ bool document_id_is_valid(struct slice);
 /* The member of an index is up to MEMBER_BYTES_MAX bytes without control characters, and a path of
  * json/paths.h. */
 bool index_member_is_valid(struct slice);
+/* Returns true if an index of this name can be unique, and `kind` is a kind of uniqueness. */
+bool unique_index_is_valid(struct slice member, unsigned kind);
 
 #endif

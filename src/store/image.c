@@ -29,8 +29,8 @@ struct record_place {
 struct image_encoder {
   const struct store_view *view; /* borrowed */
   uint8_t header[IMAGE_HEADER_BYTES];
-  uint64_t keys_offset; /* of the first key */
-  uint64_t rest_offset; /* behind the last key */
+  uint64_t keys_offset, keys_end;
+  uint64_t rest_offset; /* behind the header, or behind the last key */
   struct bytes rest;    /* the clock and the indexes; owned */
   uint64_t bytes, tag;
   /* Ascending, at least IMAGE_CHECKPOINT_BYTES apart; the first is the first record. Owned. */
@@ -53,22 +53,27 @@ static void go_to(struct image_encoder *e, struct record_place place) {
 struct image_encoder *image_encoder_new(const struct store_view *view) {
   struct image_encoder *e = memory_zalloc(sizeof *e);
   e->view = view;
-  e->keys_offset = IMAGE_HEADER_BYTES + RECORD_HEAD_BYTES * view->numbers.documents + view->numbers.bytes;
-  e->rest_offset = e->keys_offset + KEY_BYTES * view->keys.n;
   const bool has_tokens = index_count(&view->index, slice_of(TOKENS_COLLECTION)) > 0;
-  const bool has_protocol = view->protocol.version != 0;
+  const bool has_unique = view->unique.n > 0, has_protocol = view->protocol.version != 0 || has_unique;
   if (view->clock_ms != 0 || has_tokens || has_protocol) put_u64(&e->rest, view->clock_ms);
   if (has_protocol) {
     raised_protocol_encode(&view->protocol, bytes_reserve(&e->rest, RAISED_PROTOCOL_BYTES));
     e->rest.n += RAISED_PROTOCOL_BYTES;
   }
+  if (has_unique) put_u8(&e->rest, (uint8_t)view->indexes.n);
   for (size_t i = 0; i < view->indexes.n; i++) declaration_write(view->indexes.all[i].declaration, &e->rest);
-  e->bytes = e->rest_offset + e->rest.n;
+  bytes_append_slice(&e->rest, slice_of_bytes(&view->unique));
+  const uint64_t documents_offset = IMAGE_HEADER_BYTES + (has_unique ? e->rest.n : 0);
+  e->keys_offset = documents_offset + RECORD_HEAD_BYTES * view->numbers.documents + view->numbers.bytes;
+  e->keys_end = e->keys_offset + KEY_BYTES * view->keys.n;
+  e->rest_offset = has_unique ? IMAGE_HEADER_BYTES : e->keys_end;
+  e->bytes = e->keys_end + (has_unique ? 0 : e->rest.n);
 
   uint32_t version = e->rest.n > 0 ? IMAGE_VERSION_INDEXES : IMAGE_VERSION;
   if (view->clock_ms != 0) version = IMAGE_VERSION_EXPIRY;
   if (has_tokens) version = IMAGE_VERSION_TOKENS;
   if (has_protocol) version = IMAGE_VERSION_PROTOCOL;
+  if (has_unique) version = IMAGE_VERSION_UNIQUE;
   memcpy(e->header, "CRCI", 4);
   uint8_t *at = write_uint(e->header + 4, version, 4);
   at = write_uint(at, view->numbers.revision, 8);
@@ -84,7 +89,7 @@ struct image_encoder *image_encoder_new(const struct store_view *view) {
 
   e->checkpoints_max = 16;
   e->checkpoints = memory_alloc(e->checkpoints_max * sizeof *e->checkpoints);
-  e->checkpoints[e->checkpoints_n++] = (struct record_place){.offset = IMAGE_HEADER_BYTES};
+  e->checkpoints[e->checkpoints_n++] = (struct record_place){.offset = documents_offset};
   go_to(e, e->checkpoints[0]);
   return e;
 }
@@ -169,7 +174,7 @@ size_t image_encoder_read(struct image_encoder *e, uint64_t offset, uint8_t *out
     advance(e);
   }
 
-  const uint64_t keys_end = end < e->rest_offset ? end : e->rest_offset;
+  const uint64_t keys_end = end < e->keys_end ? end : e->keys_end;
   uint64_t key = offset > e->keys_offset ? (offset - e->keys_offset) / KEY_BYTES : 0;
   for (uint64_t at; (at = e->keys_offset + key * KEY_BYTES) < keys_end; key++)
     copy_overlap(out, offset, n, keys_view_at(&e->view->keys, key), at, KEY_BYTES);
@@ -190,6 +195,7 @@ struct image_decoder {
   bool has_clock;                   /* the version has documents that expire */
   bool has_tokens;                  /* the version has tokens */
   bool has_protocol;                /* the version has the cluster's protocol version */
+  bool has_unique;                  /* the version has unique indexes, and the rest comes first */
   uint8_t head[IMAGE_HEADER_BYTES]; /* of the image or of a record, or a key, as it comes */
   size_t head_bytes;
   struct store_record *record;     /* owned: the record whose data is coming; NULL: none is */
@@ -232,7 +238,8 @@ static int read_header(struct image_decoder *d) {
   d->state_hash.high = get_u64(&r);
   d->keys = get_u32(&r);
   d->rest_bytes = get_u32(&r);
-  d->has_protocol = version == IMAGE_VERSION_PROTOCOL;
+  d->has_unique = version == IMAGE_VERSION_UNIQUE;
+  d->has_protocol = version == IMAGE_VERSION_PROTOCOL || d->has_unique;
   d->has_tokens = version == IMAGE_VERSION_TOKENS || d->has_protocol;
   d->has_clock = version == IMAGE_VERSION_EXPIRY || d->has_tokens;
   d->has_header = true;
@@ -243,7 +250,8 @@ static int read_header(struct image_decoder *d) {
       (d->has_clock ? EXPIRY_BYTES : 0u) + (d->has_protocol ? RAISED_PROTOCOL_BYTES : 0u);
   if (!d->has_clock && version != (d->rest_bytes > 0 ? IMAGE_VERSION_INDEXES : IMAGE_VERSION))
     return CORACLE_EMALFORMED;
-  if (d->rest_bytes < fixed_bytes || d->rest_bytes > fixed_bytes + INDEXES_BYTES_MAX)
+  const size_t unique_bytes_max = d->has_unique ? 1 + UNIQUE_INDEXES_MAX * UNIQUE_INDEX_BYTES_MAX : 0;
+  if (d->rest_bytes < fixed_bytes || d->rest_bytes > fixed_bytes + unique_bytes_max + INDEXES_BYTES_MAX)
     return CORACLE_EMALFORMED;
   return d->keys <= STORE_KEYS_MAX ? 0 : CORACLE_EMALFORMED;
 }
@@ -280,7 +288,13 @@ static int end_record(struct image_decoder *d) {
     if (order > 0 || (order == 0 && slice_compare(store_record_id(d->last), id) >= 0))
       return CORACLE_EMALFORMED;
   }
-  store_insert(d->store, table_hash(&d->store->table, collection, id), d->record);
+  const struct unique_change change = {table_hash(&d->store->table, collection, id), .record = d->record};
+  struct store_operation violation;
+  if (unique_indexes_apply(d->store, &change, 1, &violation) == 0) {
+    store_record_unref(violation.record);
+    return CORACLE_EMALFORMED;
+  }
+  store_insert(d->store, change.hash, d->record);
   d->last = d->record;
   d->record = NULL;
   return 0;
@@ -297,6 +311,13 @@ static int read_key(struct image_decoder *d) {
   return 0;
 }
 
+bool declaration_read(struct reader *r, struct slice *collection, struct slice *member) {
+  const size_t collection_bytes = get_u8(r), member_bytes = get_u8(r);
+  *collection = (struct slice){(const char *)get_raw(r, collection_bytes), collection_bytes};
+  *member = (struct slice){(const char *)get_raw(r, member_bytes), member_bytes};
+  return reader_ok(r) && collection_name_is_valid(*collection) && index_member_is_valid(*member);
+}
+
 static int read_clock_and_indexes(struct image_decoder *d) {
   struct reader r = reader_of(d->rest.data, d->rest.n);
   if (d->has_clock) {
@@ -305,16 +326,16 @@ static int read_clock_and_indexes(struct image_decoder *d) {
   }
   if (d->has_protocol) {
     const uint64_t version = get_u64(&r), revision = get_u64(&r);
-    if (!protocol_version_is_raise_target(version) || revision == 0 || revision > d->store->revision)
+    const bool is_raised = !d->has_unique || version != 0 || revision != 0;
+    if (is_raised &&
+        (!protocol_version_is_raise_target(version) || revision == 0 || revision > d->store->revision))
       return CORACLE_EMALFORMED;
     store_raise_protocol(d->store, version, revision);
   }
-  while (reader_left(&r) > 0) {
-    const size_t collection_bytes = get_u8(&r), member_bytes = get_u8(&r);
-    const struct slice collection = {(const char *)get_raw(&r, collection_bytes), collection_bytes};
-    const struct slice member = {(const char *)get_raw(&r, member_bytes), member_bytes};
-    if (!reader_ok(&r) || !collection_name_is_valid(collection) || !index_member_is_valid(member))
-      return CORACLE_EMALFORMED;
+  const size_t indexes_n = d->has_unique ? get_u8(&r) : SIZE_MAX;
+  while (reader_left(&r) > 0 && d->store->indexes.n < indexes_n) {
+    struct slice collection, member;
+    if (!declaration_read(&r, &collection, &member)) return CORACLE_EMALFORMED;
     struct store_index last; /* each comes after those that are there */
     if (store_index_at(d->store, d->store->indexes.n - 1, &last)) {
       const int order = slice_compare(last.collection, collection);
@@ -322,7 +343,7 @@ static int read_clock_and_indexes(struct image_decoder *d) {
     }
     if (store_declare_index(d->store, collection, member) != STORE_CREATED) return CORACLE_EMALFORMED;
   }
-  return 0;
+  return !d->has_unique || unique_indexes_read(d->store, &r) ? 0 : CORACLE_EMALFORMED;
 }
 
 /* Moves bytes from the input until `*have` are `want`. Returns whether they are. */
@@ -339,13 +360,14 @@ int image_decoder_feed(struct image_decoder *d, const void *data, size_t n) {
   int error = 0;
   assert(!d->failed && d->store != NULL);
   while (error == 0 && reader_left(&in) > 0) {
+    const bool awaits_rest = d->has_unique && d->rest.n < d->rest_bytes;
     if (!d->has_header) {
       if (gather(&in, d->head, &d->head_bytes, IMAGE_HEADER_BYTES)) error = read_header(d);
     } else if (d->record != NULL) {
       if (gather(&in, d->record->data, &d->data_bytes, record_bytes(d->record))) error = end_record(d);
-    } else if (store_documents(d->store) < d->documents) {
+    } else if (!awaits_rest && store_documents(d->store) < d->documents) {
       if (gather(&in, d->head, &d->head_bytes, IMAGE_RECORD_BYTES)) error = begin_record(d);
-    } else if (store_idempotency_key_count(d->store) < d->keys) {
+    } else if (!awaits_rest && store_idempotency_key_count(d->store) < d->keys) {
       if (gather(&in, d->head, &d->head_bytes, IMAGE_KEY_BYTES)) error = read_key(d);
     } else if (d->rest.n < d->rest_bytes) {
       bytes_reserve(&d->rest, d->rest_bytes - d->rest.n);
@@ -367,6 +389,7 @@ int image_decoder_finish(struct image_decoder *d, struct store **store) {
   if (store_idempotency_key_count(d->store) != d->keys || d->rest.n != d->rest_bytes)
     return CORACLE_EMALFORMED;
   if (!state_hash_equal(store_state_hash(d->store), d->state_hash)) return CORACLE_EMALFORMED;
+  store_take_index_work_count(d->store); /* no turn has to pay for that work */
   store_restart_deletion_history(d->store, store_revision(d->store));
   *store = d->store;
   d->store = NULL;

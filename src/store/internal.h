@@ -8,14 +8,18 @@
  *   table.c         the hash table that finds a record
  *   index.c         the tree in which records lie in order
  *   field_index.c   indexes on fields: declarations, builds and memory
+ *   unique.c        unique indexes: their tables and checks
+ *   unique_values.c the values of a document in a unique index
  *   expiring.c      the clock, and such a tree in the order of time
  *   view.c          the whole store as of one revision
  *   image.c         the whole store as bytes, and back */
 #ifndef CORACLE_STORE_INTERNAL_H
 #define CORACLE_STORE_INTERNAL_H
 
+#include "base/codec.h"
 #include "store/field_index.h"
 #include "store/store.h"
+#include "store/unique.h"
 #include "store/view.h"
 #include "json/paths.h"
 
@@ -53,7 +57,9 @@ struct state_hash state_hash_of(const void *data, size_t n);
  * each million records. The hash is keyed, so clients cannot fill one part, nor one stretch of it.
  *
  * The table borrows its records: the tree of documents, or that of a dropped collection, owns a reference to
- * each. So a record is removed from here first. */
+ * each. So a record is removed from here first.
+ *
+ * Unique indexes keep other items than records in such tables, under hashes of their own. */
 enum { TABLE_PARTS = 1024 };
 
 /* All zero is an empty part. */
@@ -65,13 +71,14 @@ struct table_part {
 
 /* Packed, since padding would take another 6 bytes a record. */
 struct __attribute__((packed)) table_entry {
-  uint16_t hash;               /* its low bits */
-  struct store_record *record; /* NULL: the place is free */
+  uint16_t hash; /* its low bits */
+  void *item;    /* NULL: the place is free */
 };
 
 struct table {
   uint8_t hash_key[STORE_HASH_KEY_BYTES];
   uint64_t records;
+  size_t emptied; /* parts that table_take_any() has emptied */
   struct table_part parts[TABLE_PARTS];
 };
 
@@ -83,13 +90,18 @@ uint64_t table_hash(const struct table *, struct slice collection, struct slice 
 /* NULL when there is none. */
 struct store_record *table_find(const struct table *, uint64_t hash, struct slice collection,
                                 struct slice id);
+/* Returns an item with this hash for which matches() is true, or NULL. */
+void *table_search(const struct table *, uint64_t hash, bool (*matches)(const void *item, const void *wanted),
+                   const void *wanted);
 /* If the record's (collection, id) is in the table already, table_find() may give either. */
-void table_insert(struct table *, uint64_t hash, struct store_record *);
+void table_insert(struct table *, uint64_t hash, void *item);
 /* Puts a record in the place of one with the same (collection, id). */
 void table_replace(struct table *, uint64_t hash, const struct store_record *old,
                    struct store_record *record);
-/* The record must be in the table. */
-void table_remove(struct table *, uint64_t hash, const struct store_record *);
+/* The item must be in the table under this hash. */
+void table_remove(struct table *, uint64_t hash, const void *item);
+/* Takes out one item after the other, and then returns NULL. Only table_close() may follow. */
+void *table_take_any(struct table *);
 
 /* ---- The tree (index.c) ---- */
 
@@ -166,6 +178,8 @@ static inline struct slice declaration_member(const struct declaration *d) {
 }
 /* Appends the declaration as it stands in an image. */
 void declaration_write(const struct declaration *, struct bytes *out);
+/* Reads the names of such a declaration (image.c). Returns false if they are cut off or invalid. */
+bool declaration_read(struct reader *, struct slice *collection, struct slice *member);
 
 /* All zero: empty. */
 struct index_contents {
@@ -206,6 +220,64 @@ void declared_indexes_clear_entries(struct declared_indexes *, struct slice coll
 struct declared_indexes declared_indexes_share(const struct declared_indexes *, bool with_contents);
 /* As index_free_some(). */
 MUST_CHECK bool declared_indexes_free_some(struct declared_indexes *, size_t records);
+
+/* ---- Unique indexes (unique.c, unique_values.c) ---- */
+
+enum {
+  UNIQUE_INDEXES_MAX =
+      2 * STORE_INDEXES_MAX, /* each index may be enforced in one kind, and checked in another */
+  UNIQUE_INDEX_BYTES_MAX = 2 + COLLECTION_BYTES_MAX + MEMBER_BYTES_MAX + 12 + DOCUMENT_ID_BYTES_MAX,
+};
+
+struct digest {
+  uint64_t low, high;
+};
+struct unique_values {
+  struct digest all[UNIQUE_VALUES_MAX]; /* in the order of the document; some may be equal */
+  size_t n;
+};
+/* Returns false if the document has too many values. */
+bool unique_values_find(struct unique_values *, const struct declaration *, enum uniqueness,
+                        const uint8_t key[STORE_HASH_KEY_BYTES], struct slice document);
+
+struct unique_indexes {
+  struct unique_index *all; /* owned; in the order of their declarations */
+  size_t n;
+  struct queue discarded; /* of struct table *: owned, until they are freed */
+  struct bytes journal;   /* scratch space of unique_indexes_apply() */
+  uint64_t steps;         /* see store_unique_steps() */
+  struct unique_failure failure;
+};
+
+/* `record` is about to take the place of `old`. Either may be NULL. */
+struct unique_change {
+  uint64_t hash; /* table_hash() of the collection and id */
+  struct store_record *old, *record;
+};
+/* Updates the tables for n changes that take effect together, and returns n. The caller must then make the
+ * changes. If an index rejects one, this changes nothing, fills in *violation, and returns its position. */
+MUST_CHECK size_t unique_indexes_apply(struct store *, const struct unique_change *, size_t n,
+                                       struct store_operation *violation);
+
+/* STORE_CREATED if a check begins, or else STORE_EXISTS or STORE_FULL. */
+enum store_outcome store_declare_unique(struct store *, const struct command *, uint64_t revision);
+/* STORE_DONE, or STORE_NOT_FOUND if no such check is running. */
+enum store_outcome store_check_unique(struct store *, const struct command *, uint64_t revision);
+/* Notes that the plain index is wanted, even if its check fails. */
+void unique_indexes_keep_plain(struct store *, struct slice collection, struct slice name);
+void unique_indexes_remove(struct store *, struct slice collection, struct slice name);
+/* Empties the tables of a dropped collection. */
+void unique_indexes_clear(struct store *, struct slice collection);
+
+/* Appends the unique indexes as they stand in an image, or nothing if there are none. */
+void unique_indexes_write(const struct store *, struct bytes *out);
+/* Reads them into a store that has its plain indexes, but no documents. Returns false if they are malformed.
+ */
+bool unique_indexes_read(struct store *, struct reader *);
+
+/* Free the discarded tables, or everything, for about so many documents. Return whether all is done. */
+bool unique_indexes_free_tables(struct unique_indexes *, size_t documents);
+MUST_CHECK bool unique_indexes_free_some(struct store *, size_t documents);
 
 /* ---- Documents that expire (expiring.c) ---- */
 
@@ -296,6 +368,7 @@ struct store {
   struct queue dropped;     /* of struct index: the documents of dropped collections, until they are freed */
   struct keys keys;
   struct declared_indexes indexes;
+  struct unique_indexes unique;
   struct expiring expiring;
   struct raised_protocol protocol;
   uint64_t revision;             /* log index of the last command */
@@ -311,6 +384,7 @@ struct store_view {
   struct index index; /* shared with the store and with other views, as far as they still agree */
   struct keys_view keys;
   struct declared_indexes indexes;
+  struct bytes unique; /* the unique indexes, as they stand in an image; owned */
   struct store_numbers numbers;
   uint64_t clock_ms;
   struct raised_protocol protocol;
@@ -319,7 +393,8 @@ struct store_view {
 /* As store_get(). Here and below, `hash` is table_hash() of the collection and id. */
 struct store_record *store_find(const struct store *, uint64_t hash, struct slice collection,
                                 struct slice id);
-/* Adds a record whose (collection, id) is not there yet; takes over the reference. */
+/* Adds a record whose (collection, id) is not there yet; takes over the reference. unique_indexes_apply()
+ * must have accepted this change, as well as those of the next two functions. */
 void store_insert(struct store *, uint64_t hash, struct store_record *);
 /* Puts a record in the place of one with the same (collection, id); takes over the reference. */
 void store_replace(struct store *, uint64_t hash, struct store_record *old, struct store_record *record);

@@ -21,7 +21,8 @@ bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *key) {
   if (key->outcome == STORE_REFUSED)
     return outcome_is_failure(key->failed_outcome) && key->failed < COMMAND_TRANSACTION_MAX;
   if (key->failed != 0 || (int)key->failed_outcome != 0) return false;
-  return key->outcome < STORE_REFUSED && key->outcome != STORE_BASE_MOVED;
+  return outcome_is_violation(key->outcome) ||
+         (key->outcome < STORE_REFUSED && key->outcome != STORE_BASE_MOVED);
 }
 
 /* Keys live in a ring buffer that is never full. A key's position (slot) is its sequence number % SLOTS. */

@@ -15,11 +15,13 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   memcpy(store->keys.hash_key, key, STORE_HASH_KEY_BYTES);
   store->indexes.budget.bytes = UINT64_MAX;
   store->dropped = QUEUE_OF(struct index);
+  store->unique.discarded = QUEUE_OF(struct table *);
   return store;
 }
 
 bool store_free_some(struct store *store, size_t records) {
   if (!keys_free_step(&store->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
+  if (!unique_indexes_free_some(store, records)) return false;
   if (!declared_indexes_free_some(&store->indexes, records)) return false;
   if (!index_free_some(&store->expiring.entries, records)) return false;
   if (!index_free_some(&store->index, records)) return false;
@@ -227,12 +229,13 @@ bool store_drop(struct store *store, struct slice collection) {
   store->expiring.n -= totals.expiring;
   state_hash_subtract(&store->state_hash, totals.hash);
   declared_indexes_clear_entries(&store->indexes, collection);
+  unique_indexes_clear(store, collection);
   index_remove(&store->collections, entry);
   return true;
 }
 
 bool store_is_busy(const struct store *store) {
-  return store->dropped.n > 0;
+  return store->dropped.n > 0 || store->unique.discarded.n > 0;
 }
 
 bool store_go_on(struct store *store, size_t documents) {
@@ -248,7 +251,7 @@ bool store_go_on(struct store *store, size_t documents) {
     index_remove(dropped, record);
     if (dropped->root == NULL) queue_pop(&store->dropped);
   }
-  return true;
+  return unique_indexes_free_tables(&store->unique, documents > done ? documents - done : 0);
 }
 
 /* ---- Reading ---- */
@@ -257,7 +260,7 @@ struct store_record *store_find(const struct store *store, uint64_t hash, struct
                                 struct slice id) {
   struct store_record *record = table_find(&store->table, hash, collection, id);
   /* The table has dropped documents until they are freed. The tree is slower, but has none of them. */
-  return record != NULL && store_is_busy(store) ? index_find(&store->index, collection, id) : record;
+  return record != NULL && store->dropped.n > 0 ? index_find(&store->index, collection, id) : record;
 }
 
 struct store_record *store_get(const struct store *store, struct slice collection, struct slice id) {

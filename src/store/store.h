@@ -125,7 +125,8 @@ bool store_condition_holds(const struct command *, const struct store_record *cu
 
 /* A drop takes one short step, however large the collection is. Only the memory of its documents stays in
  * use: the store is busy until store_go_on() has freed it, about `documents` at a time and at least one. That
- * function returns whether all is done. A busy store can be used like any other. */
+ * function returns whether all is done. The table of a unique index is freed in the same way. A busy store
+ * can be used like any other. */
 bool store_is_busy(const struct store *);
 bool store_go_on(struct store *, size_t documents);
 

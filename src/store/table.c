@@ -64,16 +64,18 @@ static uint32_t steps_between(const struct table_part *part, uint32_t from, uint
   return from <= to ? to - from : part->places - from + to;
 }
 
-/* The place of a record that is in the part; for NULL, the first free place. */
-static uint32_t place_of(const struct table_part *part, uint16_t hash, const struct store_record *record) {
+/* The place of an item that is in the part. It may be there under other hashes too. */
+static uint32_t place_of(const struct table_part *part, uint16_t hash, const void *item) {
   uint32_t at = home_of(part, hash);
-  for (; part->entries[at].record != record; at = next_place(part, at))
-    assert(part->entries[at].record != NULL);
+  for (; part->entries[at].item != item || part->entries[at].hash != hash; at = next_place(part, at))
+    assert(part->entries[at].item != NULL);
   return at;
 }
 
 static void put(struct table_part *part, struct table_entry entry) {
-  part->entries[place_of(part, entry.hash, NULL)] = entry;
+  uint32_t at = home_of(part, entry.hash);
+  while (part->entries[at].item != NULL) at = next_place(part, at);
+  part->entries[at] = entry;
 }
 
 /* Moves the entries to a new array that suits part->records. */
@@ -84,56 +86,80 @@ static void resize(struct table_part *part) {
   part->places = places > PLACES_MIN ? (uint32_t)places : PLACES_MIN;
   part->entries = memory_zalloc(part->places * sizeof *part->entries);
   for (uint32_t at = 0; at < old.places; at++)
-    if (old.entries[at].record != NULL) put(part, old.entries[at]);
+    if (old.entries[at].item != NULL) put(part, old.entries[at]);
   free(old.entries);
 }
 
 /* ---- Records ---- */
 
-struct store_record *table_find(const struct table *t, uint64_t hash, struct slice collection,
-                                struct slice id) {
+static inline void *search(const struct table *t, uint64_t hash, bool (*matches)(const void *, const void *),
+                           const void *wanted) {
   const struct table_part *part = &t->parts[part_of(hash)];
   if (part->records == 0) return NULL;
   for (uint32_t at = home_of(part, (uint16_t)hash);; at = next_place(part, at)) {
-    struct store_record *record = part->entries[at].record;
-    if (record == NULL) return NULL;
-    if (part->entries[at].hash == (uint16_t)hash && slice_equal(store_record_id(record), id) &&
-        slice_equal(store_record_collection(record), collection))
-      return record;
+    void *item = part->entries[at].item;
+    if (item == NULL || (part->entries[at].hash == (uint16_t)hash && matches(item, wanted))) return item;
   }
 }
 
-void table_insert(struct table *t, uint64_t hash, struct store_record *record) {
+void *table_search(const struct table *t, uint64_t hash, bool (*matches)(const void *, const void *),
+                   const void *wanted) {
+  return search(t, hash, matches, wanted);
+}
+
+static bool record_has_key(const void *record, const void *wanted) {
+  const struct index_key *key = wanted;
+  return slice_equal(store_record_id(record), key->id) &&
+         slice_equal(store_record_collection(record), key->collection);
+}
+
+struct store_record *table_find(const struct table *t, uint64_t hash, struct slice collection,
+                                struct slice id) {
+  return search(t, hash, record_has_key, &(struct index_key){.collection = collection, .id = id});
+}
+
+void table_insert(struct table *t, uint64_t hash, void *item) {
   struct table_part *part = &t->parts[part_of(hash)];
   t->records++;
   part->records++;
   if ((uint64_t)part->records * 100 > (uint64_t)part->places * FILLED_PERCENT_MAX) resize(part);
-  put(part, (struct table_entry){(uint16_t)hash, record});
+  put(part, (struct table_entry){(uint16_t)hash, item});
 }
 
 void table_replace(struct table *t, uint64_t hash, const struct store_record *old,
                    struct store_record *record) {
   struct table_part *part = &t->parts[part_of(hash)];
-  part->entries[place_of(part, (uint16_t)hash, old)].record = record;
+  part->entries[place_of(part, (uint16_t)hash, old)].item = record;
 }
 
-void table_remove(struct table *t, uint64_t hash, const struct store_record *record) {
+void table_remove(struct table *t, uint64_t hash, const void *item) {
   struct table_part *part = &t->parts[part_of(hash)];
-  uint32_t gap = place_of(part, (uint16_t)hash, record);
+  uint32_t gap = place_of(part, (uint16_t)hash, item);
 
   /* A search would end at the gap. So each entry that was pushed past it moves into it, and leaves the next
    * gap. */
-  for (uint32_t at = next_place(part, gap); part->entries[at].record != NULL; at = next_place(part, at)) {
+  for (uint32_t at = next_place(part, gap); part->entries[at].item != NULL; at = next_place(part, at)) {
     const uint32_t home = home_of(part, part->entries[at].hash);
     if (steps_between(part, home, at) < steps_between(part, gap, at)) continue;
     part->entries[gap] = part->entries[at];
     gap = at;
   }
-  part->entries[gap].record = NULL;
+  part->entries[gap].item = NULL;
 
   t->records--;
   part->records--;
   if (part->places > PLACES_MIN &&
       (uint64_t)part->records * 100 < (uint64_t)part->places * FILLED_PERCENT_MIN)
     resize(part);
+}
+
+void *table_take_any(struct table *t) {
+  for (; t->emptied < TABLE_PARTS; t->emptied++) {
+    struct table_part *part = &t->parts[t->emptied];
+    while (part->places > 0)
+      if (part->entries[--part->places].item != NULL) return part->entries[part->places].item;
+    free(part->entries);
+    part->entries = NULL;
+  }
+  return NULL;
 }

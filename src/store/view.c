@@ -23,6 +23,7 @@ static struct store_view *take(const struct store *store, bool with_index_conten
 struct store_view *store_view_take(const struct store *store) {
   struct store_view *view = take(store, false);
   view->keys = keys_take_view(&store->keys);
+  unique_indexes_write(store, &view->unique);
   return view;
 }
 
@@ -34,6 +35,7 @@ bool store_view_free_some(struct store_view *view, size_t records) {
   if (!keys_view_free_step(&view->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
   if (!declared_indexes_free_some(&view->indexes, records)) return false;
   if (!index_free_some(&view->index, records)) return false;
+  bytes_close(&view->unique);
   free(view);
   return true;
 }

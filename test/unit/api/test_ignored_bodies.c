@@ -11,9 +11,9 @@ static const struct {
   int status;
   const char *words; /* in the response */
 } rows[] = {
-    {"PUT", INDEX, JSON, "{\"unique\":true}", 400, "does not make values unique"},
-    {"PUT", INDEX, NULL, "unique=true", 400, "does not make values unique"},
-    {"PUT", INDEX, LINES, "{\"unique\":true}\n", 400, "does not make values unique"},
+    {"PUT", INDEX, JSON, "{\"unique\":true}", 400, "add ?unique=true"},
+    {"PUT", INDEX, NULL, "unique=true", 400, "add ?unique=true"},
+    {"PUT", INDEX, LINES, "{\"unique\":true}\n", 400, "add ?unique=true"},
     {"PUT", INDEX, JSON, "", 201, "email"},
     {"PUT", INDEX, JSON, "{}", 201, "email"},
     {"PUT", INDEX, JSON, " {\n}\n", 201, "email"},

@@ -1,0 +1,503 @@
+/* The tables of unique indexes, their checks, and their part of an image. unique.h has the rules. */
+#include "store/internal.h"
+
+#include "base/memory.h"
+#include "base/slab.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* The values of one document in one index. The index's table has an entry for each value. It has one more
+ * under the hash of the document's id, so that a document is not parsed again when it is deleted. */
+struct claim {
+  const struct store_record *document; /* borrowed from the store */
+  uint8_t n, capacity;
+  struct digest values[]; /* all different */
+};
+_Static_assert(UNIQUE_VALUES_MAX <= UINT8_MAX, "a claim counts its values in one byte");
+
+/* One kind of uniqueness of one index. */
+struct unique_index {
+  const struct declaration *declaration; /* borrowed from the plain index of the same name */
+  enum uniqueness kind;
+  struct table *table; /* of claims, which it owns; owned */
+  uint64_t bytes;      /* of the claims and their entries */
+
+  /* The check. All zero once the index is enforced. */
+  uint64_t since;      /* log index of the declaration */
+  struct bytes cursor; /* the id of the last document that it has passed; owned */
+  uint64_t unchecked;  /* documents that are older than the declaration, and behind the cursor */
+  bool is_provisional; /* as in struct store_unique */
+};
+
+enum {
+  TABLE_ENTRY_BYTES = 14,       /* with its share of the table's free places */
+  BYTES_LIKE_ONE_DOCUMENT = 256 /* of JSON, in the cost of a document; the log's meaning depends on it */
+};
+
+static bool is_checking(const struct unique_index *u) {
+  return u->since != 0;
+}
+
+static bool is_on_collection(const struct unique_index *u, struct slice collection) {
+  return slice_equal(declaration_collection(u->declaration), collection);
+}
+
+static bool is_unchecked(const struct unique_index *u, const struct store_record *document) {
+  return document->revision <= u->since &&
+         slice_compare(store_record_id(document), slice_of_bytes(&u->cursor)) > 0;
+}
+
+static size_t cost_of_parsing(const struct store_record *document) {
+  return document->body_bytes / BYTES_LIKE_ONE_DOCUMENT;
+}
+
+/* ---- Claims ---- */
+
+static size_t claim_bytes(size_t values) {
+  return sizeof(struct claim) + values * sizeof(struct digest);
+}
+
+static uint64_t memory_for_values(size_t values) {
+  return claim_bytes(values) + (values + 1) * TABLE_ENTRY_BYTES;
+}
+
+static void claim_free(struct claim *claim) {
+  slab_free(SLAB_DOCUMENTS, claim, claim_bytes(claim->capacity));
+}
+
+static bool claim_has_value(const void *item, const void *value) {
+  const struct claim *claim = item;
+  for (size_t i = 0; i < claim->n; i++)
+    if (memcmp(&claim->values[i], value, sizeof claim->values[i]) == 0) return true;
+  return false;
+}
+
+static bool claim_is_of_document(const void *item, const void *document) {
+  return ((const struct claim *)item)->document == document;
+}
+
+/* Here and below, `hash` is table_hash() of the document's collection and id. */
+static void claim_link(struct unique_index *u, uint64_t hash, struct claim *claim) {
+  table_insert(u->table, hash, claim);
+  for (size_t i = 0; i < claim->n; i++) table_insert(u->table, claim->values[i].low, claim);
+  u->bytes += memory_for_values(claim->n);
+}
+
+static void claim_unlink(struct unique_index *u, uint64_t hash, struct claim *claim) {
+  table_remove(u->table, hash, claim);
+  for (size_t i = 0; i < claim->n; i++) table_remove(u->table, claim->values[i].low, claim);
+  u->bytes -= memory_for_values(claim->n);
+}
+
+static struct store_record *violation_new(const struct unique_index *u, const struct store_record *document,
+                                          struct slice other_id) {
+  const struct slice name = declaration_member(u->declaration);
+  const size_t names_bytes = (size_t)document->collection_bytes + document->id_bytes;
+  struct store_record *r =
+      record_new(document->collection_bytes, document->id_bytes, 1 + name.n + other_id.n, false);
+  memcpy(r->data, document->data, names_bytes);
+  uint8_t *body = write_uint((uint8_t *)r->data + names_bytes, name.n, 1);
+  memcpy(body, name.at, name.n);
+  if (other_id.n > 0) memcpy(body + name.n, other_id.at, other_id.n);
+  return r;
+}
+
+/* Enters a document's values into the table. *claimed is NULL if it has none. If the index rejects the
+ * document, this changes nothing, fills in *violation, and returns false. */
+static bool claim_values(struct store *store, struct unique_index *u, uint64_t hash,
+                         const struct store_record *document, struct claim **claimed,
+                         struct store_operation *violation) {
+  struct unique_values values;
+  *claimed = NULL;
+  store->indexes.work += cost_of_parsing(document);
+  if (!unique_values_find(&values, u->declaration, u->kind, store->table.hash_key,
+                          store_record_body(document))) {
+    *violation =
+        (struct store_operation){STORE_TOO_MANY_VALUES, violation_new(u, document, (struct slice){0})};
+    return false;
+  }
+  if (values.n == 0) return true;
+  store->indexes.work += values.n;
+
+  struct claim *claim = slab_alloc(SLAB_DOCUMENTS, claim_bytes(values.n));
+  *claim = (struct claim){.document = document, .capacity = (uint8_t)values.n};
+  for (size_t i = 0; i < values.n; i++) {
+    const struct digest *value = &values.all[i];
+    const struct claim *other = table_search(u->table, value->low, claim_has_value, value);
+    if (other != NULL) {
+      *violation = (struct store_operation){STORE_NOT_UNIQUE,
+                                            violation_new(u, document, store_record_id(other->document))};
+      claim_free(claim);
+      return false;
+    }
+    if (!claim_has_value(claim, value)) claim->values[claim->n++] = *value;
+  }
+  claim_link(u, hash, claim);
+  *claimed = claim;
+  return true;
+}
+
+/* ---- Writes ---- */
+
+/* One change of one index, kept until it is known whether the write as a whole is accepted. */
+struct journal_entry {
+  struct unique_index *index;
+  uint64_t hash;
+  struct claim *claim; /* NULL for an unchecked document */
+  bool is_added;
+};
+
+static void add_to_journal(struct unique_indexes *m, struct journal_entry entry) {
+  bytes_append(&m->journal, &entry, sizeof entry);
+}
+
+static void release_old_values(struct store *store, const struct unique_change *change) {
+  struct unique_indexes *m = &store->unique;
+  for (size_t i = 0; i < m->n; i++) {
+    struct unique_index *u = &m->all[i];
+    if (!is_on_collection(u, store_record_collection(change->old))) continue;
+    struct claim *claim = table_search(u->table, change->hash, claim_is_of_document, change->old);
+    if (claim == NULL && !is_unchecked(u, change->old)) continue;
+    if (claim != NULL) claim_unlink(u, change->hash, claim);
+    if (claim != NULL) store->indexes.work += claim->n;
+    add_to_journal(m, (struct journal_entry){u, change->hash, claim, .is_added = false});
+  }
+}
+
+static bool claim_new_values(struct store *store, const struct unique_change *change,
+                             struct store_operation *violation) {
+  struct unique_indexes *m = &store->unique;
+  for (size_t i = 0; i < m->n; i++) {
+    struct unique_index *u = &m->all[i];
+    struct claim *claim = NULL;
+    if (!is_on_collection(u, store_record_collection(change->record))) continue;
+    if (!is_unchecked(u, change->record)) { /* only the documents of an image can be unchecked */
+      if (!claim_values(store, u, change->hash, change->record, &claim, violation)) return false;
+      if (claim == NULL) continue;
+    }
+    add_to_journal(m, (struct journal_entry){u, change->hash, claim, .is_added = true});
+  }
+  return true;
+}
+
+size_t unique_indexes_apply(struct store *store, const struct unique_change *changes, size_t n,
+                            struct store_operation *violation) {
+  struct unique_indexes *m = &store->unique;
+  size_t accepted = 0;
+  if (m->n == 0) return n;
+  m->journal.n = 0;
+  /* All old values are released first, so that two documents can swap theirs. */
+  for (size_t i = 0; i < n; i++)
+    if (changes[i].old != NULL) release_old_values(store, &changes[i]);
+  while (accepted < n &&
+         (changes[accepted].record == NULL || claim_new_values(store, &changes[accepted], violation)))
+    accepted++;
+
+  /* Complete the changes, or undo them. */
+  for (size_t at = m->journal.n; at > 0; at -= sizeof(struct journal_entry)) {
+    struct journal_entry e;
+    memcpy(&e, m->journal.data + at - sizeof e, sizeof e);
+    if (e.claim == NULL) {
+      if (accepted == n) e.index->unchecked = e.is_added ? e.index->unchecked + 1 : e.index->unchecked - 1;
+    } else if (accepted == n) {
+      if (!e.is_added) claim_free(e.claim);
+    } else if (e.is_added) {
+      claim_unlink(e.index, e.hash, e.claim);
+      claim_free(e.claim);
+    } else {
+      claim_link(e.index, e.hash, e.claim);
+    }
+  }
+  return accepted;
+}
+
+/* ---- The list of unique indexes, and their part of the state hash ---- */
+
+static void write_index(const struct unique_index *u, struct bytes *out) {
+  declaration_write(u->declaration, out);
+  put_u8(out, (uint8_t)u->kind);
+  put_u8(out, u->is_provisional);
+  put_u64(out, u->since);
+  put_u16(out, (uint16_t)u->cursor.n);
+  bytes_append_slice(out, slice_of_bytes(&u->cursor));
+}
+
+static struct state_hash index_state_hash(const struct unique_index *u) {
+  struct bytes text = {0};
+  write_index(u, &text);
+  const struct state_hash hash = state_hash_of(text.data, text.n);
+  bytes_close(&text);
+  return hash;
+}
+
+static bool has_name(const struct unique_index *u, struct slice collection, struct slice name) {
+  return is_on_collection(u, collection) && slice_equal(declaration_member(u->declaration), name);
+}
+
+/* The result is valid until an index is added or removed. */
+static struct unique_index *find_index(const struct store *store, struct slice collection, struct slice name,
+                                       bool checking) {
+  for (size_t i = 0; i < store->unique.n; i++) {
+    struct unique_index *u = &store->unique.all[i];
+    if (has_name(u, collection, name) && is_checking(u) == checking) return u;
+  }
+  return NULL;
+}
+
+/* Adds an index with an empty table. The caller adds it to the state hash. Returns NULL if there is no plain
+ * index of that name. */
+static struct unique_index *add_index(struct store *store, struct slice collection, struct slice name,
+                                      enum uniqueness kind) {
+  struct unique_indexes *m = &store->unique;
+  for (size_t i = 0; i < store->indexes.n; i++) {
+    struct unique_index u = {.declaration = store->indexes.all[i].declaration, .kind = kind};
+    if (!has_name(&u, collection, name)) continue;
+    u.table = memory_zalloc(sizeof *u.table);
+    m->all = memory_realloc(m->all, (m->n + 1) * sizeof *m->all);
+    m->all[m->n] = u;
+    return &m->all[m->n++];
+  }
+  return NULL;
+}
+
+/* Hands the table to unique_indexes_free_tables(), which frees it in steps. */
+static void discard_table(struct unique_indexes *m, struct unique_index *u) {
+  *(struct table **)queue_push(&m->discarded) = u->table;
+  u->table = NULL;
+  u->bytes = 0;
+}
+
+static void remove_index(struct store *store, struct unique_index *u) {
+  struct unique_indexes *m = &store->unique;
+  if (u == NULL) return;
+  state_hash_subtract(&store->state_hash, index_state_hash(u));
+  discard_table(m, u);
+  bytes_close(&u->cursor);
+  m->n--;
+  memmove(u, u + 1, (size_t)(m->all + m->n - u) * sizeof *u);
+}
+
+void unique_indexes_remove(struct store *store, struct slice collection, struct slice name) {
+  remove_index(store, find_index(store, collection, name, true));
+  remove_index(store, find_index(store, collection, name, false));
+}
+
+void unique_indexes_keep_plain(struct store *store, struct slice collection, struct slice name) {
+  struct unique_index *u = find_index(store, collection, name, true);
+  if (u == NULL) return;
+  state_hash_subtract(&store->state_hash, index_state_hash(u));
+  u->is_provisional = false;
+  state_hash_add(&store->state_hash, index_state_hash(u));
+}
+
+void unique_indexes_clear(struct store *store, struct slice collection) {
+  for (size_t i = 0; i < store->unique.n; i++) {
+    struct unique_index *u = &store->unique.all[i];
+    if (!is_on_collection(u, collection)) continue;
+    discard_table(&store->unique, u);
+    u->table = memory_zalloc(sizeof *u->table);
+    u->unchecked = 0;
+  }
+}
+
+/* ---- Checks ---- */
+
+static void failure_close(struct unique_failure *failure) {
+  for (size_t i = 0; i < failure->n; i++) store_record_unref(failure->violations[i]);
+  *failure = (struct unique_failure){0};
+}
+
+/* Moves the cursor on until `work` is used up. It continues after a violation, in order to name several. */
+static void check_documents(struct store *store, struct unique_index *u, size_t work,
+                            struct unique_failure *failure) {
+  const struct slice collection = declaration_collection(u->declaration);
+  size_t done = 0;
+  while (u->unchecked > 0 && done < work) {
+    const struct index_key key = {.collection = collection, .id = slice_of_bytes(&u->cursor)};
+    struct store_record *const *documents;
+    const size_t n = index_run_after(&store->index, &key, &documents);
+    size_t i = 0;
+    assert(n > 0); /* the unchecked documents are behind the cursor */
+    for (; i < n && u->unchecked > 0 && done < work; i++, done++) {
+      const struct store_record *document = documents[i];
+      struct store_operation violation;
+      struct claim *claim;
+      if (document->revision > u->since) continue; /* its write has entered it */
+      const uint64_t hash = table_hash(&store->table, collection, store_record_id(document));
+      u->unchecked--;
+      done += cost_of_parsing(document);
+      if (claim_values(store, u, hash, document, &claim, &violation)) {
+        done += claim != NULL ? claim->n : 0;
+        continue;
+      }
+      if (failure->n == 0) failure->outcome = violation.outcome;
+      if (failure->n < UNIQUE_VIOLATIONS_MAX && violation.outcome == failure->outcome)
+        failure->violations[failure->n++] = violation.record;
+      else
+        store_record_unref(violation.record);
+    }
+    u->cursor.n = 0;
+    bytes_append_slice(&u->cursor, store_record_id(documents[i - 1]));
+    store->indexes.work += i;
+  }
+}
+
+enum store_outcome store_check_unique(struct store *store, const struct command *c, uint64_t revision) {
+  struct unique_failure failure = {.revision = revision};
+  struct unique_index *u = find_index(store, c->collection, c->id, true);
+  store->unique.steps++;
+  if (u == NULL || u->kind != c->unique) return STORE_NOT_FOUND;
+  state_hash_subtract(&store->state_hash, index_state_hash(u));
+  check_documents(store, u, c->work, &failure);
+  struct unique_index *replaced = NULL;
+  if (failure.n == 0 && u->unchecked == 0) {
+    replaced = find_index(store, c->collection, c->id, false);
+    u->since = 0;
+    u->is_provisional = false;
+    bytes_close(&u->cursor);
+  }
+  state_hash_add(&store->state_hash, index_state_hash(u));
+  remove_index(store, replaced);
+  if (failure.n > 0) {
+    failure_close(&store->unique.failure);
+    store->unique.failure = failure;
+    const bool is_provisional = u->is_provisional;
+    remove_index(store, u);
+    if (is_provisional) store_remove_index(store, c->collection, c->id);
+  }
+  return STORE_DONE;
+}
+
+enum store_outcome store_declare_unique(struct store *store, const struct command *c, uint64_t revision) {
+  const struct store_unique before = store_find_unique(store, c->collection, c->id);
+  if (before.enforced == c->unique || before.checking != UNIQUE_NONE) return STORE_EXISTS;
+  const enum store_outcome plain = store_declare_index(store, c->collection, c->id);
+  if (plain == STORE_FULL) return STORE_FULL;
+  struct unique_index *u = add_index(store, c->collection, c->id, c->unique);
+  assert(u != NULL);
+  u->since = revision;
+  u->unchecked = store_count(store, c->collection);
+  u->is_provisional = plain == STORE_CREATED;
+  state_hash_add(&store->state_hash, index_state_hash(u));
+  store_check_unique(store, c, revision);
+  return STORE_CREATED;
+}
+
+bool store_next_unique_step(const struct store *store, struct command *command) {
+  for (size_t i = 0; i < store->unique.n; i++) {
+    const struct unique_index *u = &store->unique.all[i];
+    if (!is_checking(u)) continue;
+    *command = (struct command){.type = COMMAND_CHECK_UNIQUE,
+                                .collection = declaration_collection(u->declaration),
+                                .id = declaration_member(u->declaration),
+                                .unique = u->kind};
+    return true;
+  }
+  return false;
+}
+
+uint64_t store_unique_steps(const struct store *store) {
+  return store->unique.steps;
+}
+
+const struct unique_failure *store_unique_failure(const struct store *store) {
+  return &store->unique.failure;
+}
+
+/* ---- Showing unique indexes, and their memory ---- */
+
+struct store_unique store_find_unique(const struct store *store, struct slice collection, struct slice name) {
+  const struct unique_index *enforced = find_index(store, collection, name, false),
+                            *check = find_index(store, collection, name, true);
+  struct store_unique state = {0};
+  if (check != NULL)
+    state = (struct store_unique){.checking = check->kind,
+                                  .is_provisional = check->is_provisional,
+                                  .unchecked = check->unchecked,
+                                  .memory_bytes = check->bytes};
+  if (enforced != NULL) {
+    state.enforced = enforced->kind;
+    state.memory_bytes += enforced->bytes;
+  }
+  return state;
+}
+
+uint64_t store_unique_memory_bytes(const struct store *store) {
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < store->unique.n; i++) bytes += store->unique.all[i].bytes;
+  return bytes;
+}
+
+/* This assumes one value for each document. The leader pauses a check that needs more than there is. */
+bool store_unique_fits_in_memory(const struct store *store, struct slice collection, struct slice name,
+                                 uint64_t *bytes) {
+  struct store_index index;
+  *bytes = 0;
+  const bool plain_fits = store_find_index(store, collection, name, &index) ||
+                          store_index_fits_in_memory(store, collection, name, bytes);
+  *bytes += store_count(store, collection) * memory_for_values(1);
+  uint64_t all_bytes = *bytes;
+  for (size_t i = 0; i < store->unique.n; i++)
+    all_bytes += store->unique.all[i].unchecked * memory_for_values(1);
+  return plain_fits && all_bytes <= store->indexes.budget.bytes;
+}
+
+/* ---- Images ---- */
+
+void unique_indexes_write(const struct store *store, struct bytes *out) {
+  for (size_t i = 0; i < store->unique.n; i++) write_index(&store->unique.all[i], out);
+}
+
+bool unique_indexes_read(struct store *store, struct reader *r) {
+  while (reader_left(r) > 0) {
+    struct slice collection, name;
+    if (!declaration_read(r, &collection, &name)) return false;
+    const uint8_t kind = get_u8(r), is_provisional = get_u8(r);
+    const uint64_t since = get_u64(r);
+    const size_t cursor_bytes = get_u16(r);
+    const struct slice cursor = {(const char *)get_raw(r, cursor_bytes), cursor_bytes};
+    if (!reader_ok(r) || !unique_index_is_valid(name, kind) || is_provisional > 1) return false;
+    if (since > store->revision || (since == 0 && (is_provisional || cursor.n > 0))) return false;
+    if (cursor.n > 0 && !document_id_is_valid(cursor)) return false;
+    /* Only the check of another kind can follow an index of the same name. */
+    const struct store_unique before = store_find_unique(store, collection, name);
+    if (before.checking != UNIQUE_NONE || before.enforced == kind) return false;
+    if (before.enforced != UNIQUE_NONE && (since == 0 || is_provisional)) return false;
+
+    struct unique_index *u = add_index(store, collection, name, kind);
+    if (u == NULL) return false;
+    u->since = since;
+    u->is_provisional = is_provisional;
+    bytes_append_slice(&u->cursor, cursor);
+    state_hash_add(&store->state_hash, index_state_hash(u));
+  }
+  return store->unique.n > 0;
+}
+
+/* ---- Freeing ---- */
+
+bool unique_indexes_free_tables(struct unique_indexes *m, size_t documents) {
+  size_t entries = 0;
+  for (struct table **table; (table = queue_at(&m->discarded, 0)) != NULL; queue_pop(&m->discarded)) {
+    for (struct claim *claim; (claim = table_take_any(*table)) != NULL;) {
+      if (claim->n-- == 0) claim_free(claim); /* that was the last of its n + 1 entries */
+      if (++entries / 2 > documents) return false;
+    }
+    table_close(*table);
+    free(*table);
+  }
+  return true;
+}
+
+bool unique_indexes_free_some(struct store *store, size_t documents) {
+  struct unique_indexes *m = &store->unique;
+  while (m->n > 0) remove_index(store, &m->all[m->n - 1]);
+  if (!unique_indexes_free_tables(m, documents)) return false;
+  failure_close(&m->failure);
+  queue_close(&m->discarded);
+  bytes_close(&m->journal);
+  free(m->all);
+  m->all = NULL;
+  return true;
+}

@@ -1,0 +1,52 @@
+/* Unique indexes: no two documents of a collection have the same value in the index's fields.
+ *
+ * store_apply() enforces this, so every node must decide alike. The indexes that lists use cannot do that:
+ * each node builds them in its own time, cuts long values, and gives them up when memory is short. So a
+ * unique index also has a hash table of the digests of whole values, which changes only when a command is
+ * applied. Snapshots do not hold the table; it is filled again while their documents are read.
+ *
+ * COMMAND_DECLARE_UNIQUE begins a *check* of the documents that exist. The leader advances it with
+ * COMMAND_CHECK_UNIQUE, a few documents at a time in id order, and other writes continue in between. A
+ * document is in the table once the check has passed it, or once it is written again. Each write is compared
+ * with the table. When all documents are in it, the index is *enforced*. If the check finds a violation, it
+ * ends and leaves the indexes as they were before the declaration.
+ *
+ * An index that changes its kind stays enforced in the old kind until the check of the new kind is over. */
+#ifndef CORACLE_STORE_UNIQUE_H
+#define CORACLE_STORE_UNIQUE_H
+
+#include "store/store.h"
+
+/* The uniqueness of one index. All zero for an index without any. */
+struct store_unique {
+  enum uniqueness enforced, checking;
+  bool is_provisional;   /* the check has declared the index, and removes it if it fails */
+  uint64_t unchecked;    /* documents that the check has yet to look at */
+  uint64_t memory_bytes; /* of the tables */
+};
+struct store_unique store_find_unique(const struct store *, struct slice collection, struct slice name);
+/* Returns the memory of the tables of all unique indexes. */
+uint64_t store_unique_memory_bytes(const struct store *);
+/* Like store_index_fits_in_memory(), for a unique index. The plain index may exist already. */
+bool store_unique_fits_in_memory(const struct store *, struct slice collection, struct slice name,
+                                 uint64_t *bytes);
+
+/* Fills in the command that continues the oldest check, except for its `work`. Returns false if no check is
+ * running. The command's names are borrowed until the next store_apply(). */
+bool store_next_unique_step(const struct store *, struct command *);
+/* Returns a number that changes whenever this store applies a step of a check. */
+uint64_t store_unique_steps(const struct store *);
+
+enum { UNIQUE_VIOLATIONS_MAX = 10 };
+
+/* Why a check has failed. This is for the request that waits for it, and no part of the replicated state. */
+struct unique_failure {
+  uint64_t revision;          /* log index of the failed step; 0 if no check has failed */
+  enum store_outcome outcome; /* of all its violations */
+  struct store_record *violations[UNIQUE_VIOLATIONS_MAX]; /* see store_record_violation() */
+  size_t n;
+};
+/* Returns the last failure. It is borrowed until the next store_apply(). */
+const struct unique_failure *store_unique_failure(const struct store *);
+
+#endif
