@@ -335,29 +335,33 @@ static void trim_candidate_mask(struct word_reader *r) {
   while (r->words_n > 0 && r->candidates[r->words_n - 1] == 0) r->words_n--;
 }
 
-/* Sets r->candidates to the documents that may match, in the block that begins at slot `first`. */
-static void find_block_candidates(struct word_reader *r, struct shape shape, uint32_t first) {
+/* Sets r->candidates to the documents that may match, in the block that begins at slot `first`. Each row is a
+ * cache miss, so this stops when no candidate is left. Returns the number of rows that it has read. */
+static size_t find_block_candidates(struct word_reader *r, struct shape shape, uint32_t first) {
   enum { WORDS = WORD_SLOTS_MAX / 64 };
   const struct word_class *class = &r->index->classes[r->class];
   struct word_node *block = block_at(class, first / shape.slots);
   const uint32_t n = class->documents - first < shape.slots ? class->documents - first : shape.slots;
   const size_t words_n = u64_count_for_bits(n);
-  uint64_t found[WORDS];
-  memset(found, 0xff, sizeof found);
-  for (size_t i = 0; i < r->grams_n && shape.rows > 0; i++) {
-    const uint32_t bit = r->rows[i] * shape.slots;
+  uint64_t found[WORDS] = {0}, any = 1;
+  memset(found, 0xff, n / 64 * sizeof *found);
+  if (n % 64 != 0) found[n / 64] = (UINT64_C(1) << n % 64) - 1;
+  size_t rows_read = 0;
+  while (rows_read < r->grams_n && shape.rows > 0 && any != 0) {
+    const uint32_t bit = r->rows[rows_read++] * shape.slots;
     const uint64_t *row = bits_of(block) + bit / 64;
+    any = 0;
     if (words_n == WORDS) { /* compilers use vector instructions for a fixed size */
-      for (size_t w = 0; w < WORDS; w++) found[w] &= row[w];
+      for (size_t w = 0; w < WORDS; w++) any |= found[w] &= row[w];
     } else {
-      for (size_t w = 0; w < words_n; w++) found[w] &= row[w] >> bit % 64;
+      for (size_t w = 0; w < words_n; w++) any |= found[w] &= row[w] >> bit % 64;
     }
   }
-  if (n % 64 != 0) found[n / 64] &= (UINT64_C(1) << n % 64) - 1;
   memcpy(r->candidates, found, sizeof found);
   r->slots = slots_of(block, shape);
-  r->words_n = words_n;
+  r->words_n = any != 0 ? words_n : 0;
   trim_candidate_mask(r);
+  return rows_read;
 }
 
 static size_t work_units_per_block(const struct word_reader *r) {
@@ -385,16 +389,22 @@ uint64_t word_reader_estimate_candidates(const struct word_reader *reader, size_
 }
 
 static void advance_to_next_block(struct word_reader *r) {
-  enum { BLOCKS_AHEAD = 2 };
+  enum { BLOCKS_AHEAD = 4 };
   const struct word_class *class = &r->index->classes[r->class];
   const struct shape shape = block_shape_of_class(r->class);
   const uint32_t ahead = r->next + BLOCKS_AHEAD * shape.slots;
   if (ahead < class->documents) {
     const uint64_t *bits = bits_of(block_at(class, ahead / shape.slots));
-    for (size_t i = 0; i < r->grams_n; i++) __builtin_prefetch(&bits[r->rows[i] * shape.slots / 64]);
+    for (size_t i = 0; i < r->rows_needed; i++) __builtin_prefetch(&bits[r->rows[i] * shape.slots / 64]);
   }
-  find_block_candidates(r, shape, r->next);
+  const size_t rows_read = find_block_candidates(r, shape, r->next);
   r->next += shape.slots;
+  r->rows_needed = rows_read >= r->rows_needed ? rows_read : r->rows_needed - 1;
+  /* The row that ruled out the last candidates moves to the front, so rare grams come to be read first. */
+  if (r->words_n > 0 || rows_read == 0) return;
+  const uint32_t decisive = r->rows[rows_read - 1];
+  memmove(r->rows + 1, r->rows, (rows_read - 1) * sizeof *r->rows);
+  r->rows[0] = decisive;
 }
 
 /* Returns the current block's next candidate without consuming it. There must be one. */
