@@ -685,6 +685,7 @@ struct descent {
   struct probe *probe;
   struct field_node *node;
   size_t low, high; /* the part of the node that is still to be searched; high is 0 before the first step */
+  size_t next;      /* the branch or entry in that part that the next step compares */
 };
 
 /* Returns false once the descent has reached a leaf. */
@@ -694,15 +695,15 @@ static bool step_towards_leaf(struct descent *d) {
     d->low = 1;
     d->high = inner->node.n;
   } else {
-    const size_t middle = (d->low + d->high) / 2;
     const size_t after =
-        -(size_t)branch_is_after(&inner->branches[middle], d->probe); /* a mask of all bits */
-    d->high = (middle & after) | (d->high & ~after);
-    d->low = (d->low & after) | ((middle + 1) & ~after);
+        -(size_t)branch_is_after(&inner->branches[d->next], d->probe); /* a mask of all bits */
+    d->high = (d->next & after) | (d->high & ~after);
+    d->low = (d->low & after) | ((d->next + 1) & ~after);
   }
+  d->next = (d->low + d->high) / 2;
   if (d->low < d->high) {
-    __builtin_prefetch(&inner->branches[(d->low + d->high) / 2].head.high);
-    __builtin_prefetch(&inner->branches[(d->low + d->high) / 2].head.low);
+    __builtin_prefetch(&inner->branches[d->next].head.high);
+    __builtin_prefetch(&inner->branches[d->next].head.low);
     return true;
   }
   d->probe->guesses[inner->node.height % GUESSED_HEIGHTS] = (uint8_t)(d->low - 1);
@@ -722,16 +723,18 @@ static bool step_towards_entry(struct descent *d) {
     if (!spot.is_equal) return false;
     d->low = group_begin(leaf, spot.group).entries_end;
     d->high = leaf->groups[spot.group].entries_end;
-  } else if (document_is_after(documents[(d->low + d->high) / 2], d->probe)) {
-    d->high = (d->low + d->high) / 2;
+    d->next = d->high - 1; /* ids often ascend */
   } else {
-    d->low = (d->low + d->high) / 2 + 1;
+    if (document_is_after(documents[d->next], d->probe))
+      d->high = d->next;
+    else
+      d->low = d->next + 1;
+    d->next = (d->low + d->high) / 2;
   }
   d->probe->guesses[0] = (uint8_t)d->low;
   if (d->low == d->high) return false;
-  const struct store_record *next = documents[(d->low + d->high) / 2];
-  __builtin_prefetch(&next->collection_bytes);
-  __builtin_prefetch(next->data + USUAL_NAMES_BYTES);
+  __builtin_prefetch(&documents[d->next]->collection_bytes);
+  __builtin_prefetch(documents[d->next]->data + USUAL_NAMES_BYTES);
   return true;
 }
 
