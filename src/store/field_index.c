@@ -206,10 +206,14 @@ enum store_outcome store_declare_index(struct store *store, struct slice collect
   return STORE_CREATED;
 }
 
-/* Empties an index. store_build_indexes_step() frees the old entries later, in steps. */
+/* Empties an index. store_build_indexes_step() frees the old entries later, in steps. A few are freed at
+ * once, because a client can fill and drop small collections faster than there are steps. */
 static void discard_index_entries(struct declared_indexes *m, struct declared_index *index) {
-  m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
-  m->removed[m->removed_n++] = index->contents;
+  enum { FEW_DOCUMENTS = 512 };
+  if (index->documents > FEW_DOCUMENTS || !contents_free_some(&index->contents, SIZE_MAX)) {
+    m->removed = memory_realloc(m->removed, (m->removed_n + 1) * sizeof *m->removed);
+    m->removed[m->removed_n++] = index->contents;
+  }
   bytes_close(&index->built);
   *index = (struct declared_index){.declaration = index->declaration, .entry_bytes = index->entry_bytes};
 }

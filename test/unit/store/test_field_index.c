@@ -510,6 +510,19 @@ static void an_index_larger_than_the_documents_gives_way_without_a_write(void **
   store_free(store);
 }
 
+static void dropping_a_small_collection_leaves_nothing_to_free(void **state) {
+  (void)state;
+  struct store *store = store_new(test_hash_key);
+  const struct command drop = drop_command("items");
+  declare(store, "items", "a");
+  declare(store, "items", "*");
+  build_all(store);
+  put(store, store_revision(store) + 1, "items", "1", "{\"a\":\"text\"}");
+  outcome(store, store_revision(store) + 1, &drop);
+  assert_true(store_index_work_is_done(store));
+  store_free(store);
+}
+
 UNIT(field_index) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(they_are_declared_once_and_only_so_many),
@@ -522,6 +535,7 @@ UNIT(field_index) {
       cmocka_unit_test(a_field_behind_a_long_text_is_known),
       cmocka_unit_test(an_index_takes_at_most_32_bytes_a_document),
       cmocka_unit_test(a_build_waits_for_memory),
+      cmocka_unit_test(dropping_a_small_collection_leaves_nothing_to_free),
       cmocka_unit_test(a_build_that_runs_short_frees_itself),
       cmocka_unit_test(an_index_does_not_grow_into_the_last_memory),
       cmocka_unit_test(replacements_do_not_grow_an_index_into_the_last_memory),

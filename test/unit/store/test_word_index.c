@@ -144,10 +144,56 @@ static void a_rare_word_has_few_candidates_in_little_memory(void **state) {
   store_free(store);
 }
 
+static void assert_words_are_given_up(const struct store *store) {
+  struct store_index index;
+  assert_true(store_find_index(store, slice_of("c"), slice_of("*"), &index));
+  assert_true(index.lacks_memory);
+  assert_int_equal(index.memory_bytes, 0);
+  struct store_view *view = store_view_take_documents(store);
+  assert_null(store_view_word_index(view, slice_of("c")));
+  store_view_free(view);
+}
+
+static void limit_and_build(struct store *store, uint64_t bytes) {
+  store_set_index_memory_budget(store, (struct index_budget){.bytes = bytes});
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
+}
+
+static void the_index_gives_way_when_memory_is_short_and_comes_back(void **state) {
+  (void)state;
+  enum { DOCUMENTS = 2000 };
+  struct store *store = store_with_index();
+  for (unsigned i = 0; i < DOCUMENTS; i++) write_document(store, i, "{\"a\":\"apple\"}");
+  limit_and_build(store, DOCUMENTS);
+  assert_words_are_given_up(store);
+
+  /* A longer document needs a block of another size class, and a new one needs a slot. */
+  static const unsigned growing_ids[] = {0, DOCUMENTS};
+  for (unsigned i = 0; i < 2; i++) {
+    limit_and_build(store, UINT64_MAX);
+    struct store_view *before = store_view_take_documents(store);
+    store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
+    write_document(store, 1, "{\"a\":\"melon\"}");
+    assert_true(memory_of(store) > 0);
+    write_document(store, growing_ids[i], "{\"a\":\"a much longer text about a pear\"}");
+    limit_and_build(store, 0);
+    assert_words_are_given_up(store);
+    assert_in_range(check_search(before, "apple"), DOCUMENTS - 2, DOCUMENTS);
+    store_view_free(before);
+  }
+
+  limit_and_build(store, UINT64_MAX);
+  struct store_view *view = store_view_take_documents(store);
+  assert_int_equal(check_search(view, "pear"), 2);
+  store_view_free(view);
+  store_free(store);
+}
+
 UNIT(word_index) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(views_find_all_matches_while_writes_go_on),
       cmocka_unit_test(a_rare_word_has_few_candidates_in_little_memory),
+      cmocka_unit_test(the_index_gives_way_when_memory_is_short_and_comes_back),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
