@@ -20,25 +20,26 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 
-from measure import DEADLINE_S, ClusterMaker, Failure, in_turns, parser_of, run_benchmark, wait
+from measure import DEADLINE_S, ClusterMaker, Failure, ask, in_turns, parser_of, run_benchmark, wait
 
 import orders
-from client import Connection
+from client import Answer, Connection
 from load_clients import wrk
 from orders import FIRST_PAGE, ORDERS, WORDS, Coracle, MongoDB, Query, SQLite
 
 FIELDS = ["user", "status", "created", "tags", "total"]
 COMPOUNDS = ["status,created", "user,created"]
 NO_MATCH = orders.equal("status", "none")
+SKEWED_FIELDS = ["stage", "created"]  # of the filter and of the order
 SKEWS = {"5% match, all old": "past", "0.1% match, all old": "held", "none match": "none", "95% match": "live"}
 NODES = 3
 SCANNERS = 4
 CONNECTIONS = 64
 TURN_S = 0.03  # a contestant repeats a list for so long in each round
-SLOW_MS = 500  # a list that takes longer gets three rounds at most
+SLOW_MS = 500  # a list that takes longer gets three rounds at most, and one in MongoDB or SQLite
 IDLE_SHARE = 0.1  # of a processor; a server that uses less has finished its background work
 
 Row = Sequence[str | float]
@@ -102,36 +103,61 @@ class Run:
         self.maker, self.options, self.documents = maker, options, options.documents
         self.lines = orders.write_orders(maker.folder / "orders", self.documents)
         self.coracles: list[Coracle] = []
-        self.plain = self.start()  # never gets an index
-        self.unindexed = {"Coracle": self.plain} | {name: self.start(binary) for name, binary in options.beside}
-        self.indexed = self.start()
         self.peers: dict[str, MongoDB | SQLite] = {}
-        if set(options.only) & set(PARTS_WITH_PEERS):
-            if MongoDB.is_installed():
+        self.declared: set[tuple[object, str]] = set()
+        self.memory_rows: dict[str, Row] = {}
+        self.scanned: dict[str, Answer] = {}  # by target
+        has_peers = any(part in PEER_INDEXES for part in options.only)
+        # MongoDB needs the longest, so it loads and builds its indexes while the others load.
+        with ThreadPoolExecutor() as pool:
+            loads = []
+            if has_peers and MongoDB.is_installed():
                 self.peers["MongoDB"] = mongodb = MongoDB(maker.folder / "mongodb")
                 stack.callback(mongodb.end)
-                mongodb.load(self.lines)
-            self.peers["SQLite"] = SQLite(self.lines)
-        self.declared: set[tuple[object, str]] = set()
+                names = {name for part in options.only for name in PEER_INDEXES.get(part, [])}
+                loads.append(pool.submit(mongodb.load, self.lines, sorted(names)))
+            self.plain = self.start()  # has no index, except within skewed()
+            self.unindexed = {"Coracle": self.plain} | {name: self.start(binary) for name, binary in options.beside}
+            self.indexed = self.start()
+            if has_peers:
+                self.peers["SQLite"] = SQLite(self.lines)
+            for load in loads:
+                load.result()
+        os.sync()  # otherwise the kernel would write during a measurement
         size = self.lines.stat().st_size // self.documents - 1
         print("; ".join([f"{self.documents:,} orders of {size} bytes", *(p.version for p in self.peers.values())]))
 
-    def start(self, binary: str = "", nodes: int = NODES, lines: Path | None = None) -> Coracle:
-        self.coracles.append(Coracle(self.maker, binary or self.options.binary, nodes, lines or self.lines))
+    def start(self, binary: str = "", lines: Path | None = None) -> Coracle:
+        self.coracles.append(Coracle(self.maker, binary or self.options.binary, NODES, lines or self.lines))
         return self.coracles[-1]
 
-    def end(self, coracle: Coracle) -> None:
-        self.coracles.remove(coracle)
-        coracle.end()
+    @cached_property
+    def small(self) -> Coracle:
+        """A cluster with a tenth of the orders."""
+        return self.start(lines=orders.write_orders(self.maker.folder / "few", self.documents // 10))
+
+    def declare_and_weigh(self, name: str) -> None:
+        """Adds an index to the indexed cluster. The leader's resident memory checks its own count."""
+        leader = self.indexed.leader
+        resident, begin_s = leader.memory_bytes(), leader.processor_s()
+        self.indexed.declare([name])
+        took_s, grown = leader.processor_s() - begin_s, leader.memory_bytes() - resident
+        counted = next(index["memory_bytes"] for index in ask(leader, "GET", "/v1/indexes") if index["member"] == name)
+        text_bytes = self.lines.stat().st_size - self.documents
+        self.memory_rows[name] = [name, counted / self.documents, grown / self.documents, counted / text_bytes, took_s]
 
     def declare(self, names: list[str], *databases: Coracle | MongoDB | SQLite) -> None:
         """Makes those indexes that no earlier part has made."""
 
         def declare_missing(database: Coracle | MongoDB | SQLite) -> None:
-            if missing := [name for name in names if (database, name) not in self.declared]:
-                database.declare(missing)
-                self.declared.update((database, name) for name in missing)
+            for name in (name for name in names if (database, name) not in self.declared):
+                if database is self.indexed:
+                    self.declare_and_weigh(name)
+                else:
+                    database.declare([name])
+                self.declared.add((database, name))
 
+        self.settle()
         with ThreadPoolExecutor() as pool:
             list(pool.map(declare_missing, databases))
 
@@ -143,29 +169,36 @@ class Run:
         self.declare(names, self.indexed)
 
     def settle(self) -> None:
-        """Waits until no node is busy, such as with a snapshot."""
+        """Waits until no server is busy, such as with a snapshot or a checkpoint."""
         nodes = [node for coracle in self.coracles for node in coracle.cluster.nodes]
+        nodes += [peer.server for peer in self.peers.values() if isinstance(peer, MongoDB)]
 
         def is_idle() -> bool:
             before = [node.processor_s() for node in nodes]
             time.sleep(0.1)
             return all(node.processor_s() - start < 0.1 * IDLE_SHARE for node, start in zip(nodes, before))
 
-        wait("the nodes are idle", is_idle)
+        wait("the servers are idle", is_idle)
         for coracle in self.coracles:
             coracle.reconnect()
 
     def medians_ms(self, calls: Calls) -> dict[str, float]:
         rounds: dict[str, list[float]] = {name: [] for name in calls}
+        self.settle()
         for name in in_turns(list(calls), self.options.rounds):
-            if len(rounds[name]) < 3 or min(rounds[name]) < SLOW_MS:
+            if len(rounds[name]) < (1 if name in self.peers else 3) or min(rounds[name]) < SLOW_MS:
                 rounds[name].append(statistics.median(repeat_ms(calls[name], TURN_S)))
         return {"MongoDB": math.nan} | {name: statistics.median(times) for name, times in rounds.items()}
 
+    def scan(self, query: Query) -> Answer:
+        if query.target not in self.scanned:
+            self.plain.reconnect()
+            self.scanned[query.target] = self.plain.request("GET", query.target)
+        return self.scanned[query.target]
+
     def checked(self, query: Query, databases: dict[str, Coracle | MongoDB | SQLite]) -> Calls:
         """Compares their answers with that of a scan, and returns the calls that ask them."""
-        self.plain.reconnect()
-        expected = self.plain.request("GET", query.target)
+        expected = self.scan(query)
         for name, database in databases.items():
             if isinstance(database, Coracle):
                 database.reconnect()
@@ -182,7 +215,6 @@ class Run:
     # ---- the parts
 
     def scans(self) -> None:
-        self.settle()
         others = [name for name, _ in self.options.beside]
         rows: list[Row] = []
         late = orders.recent(self.documents)
@@ -214,67 +246,59 @@ class Run:
         head = ["program", "request", "idle", "beside scans", "beside scans / idle"]
         print_table(f"One client beside {SCANNERS} clients that scan, in ms:", head, rows)
 
-    def memory(self) -> None:
-        """One node builds one index after the other. The resident memory checks the node's own count."""
-        coracle = self.start(nodes=1)
-        text_bytes = self.lines.stat().st_size - self.documents
-        rows: list[Row] = []
-        for name in (*FIELDS, *COMPOUNDS, WORDS):
-            self.settle()
-            resident, begin = coracle.leader.memory_bytes(), time.perf_counter()
-            coracle.declare([name])
-            took_s, grown = time.perf_counter() - begin, coracle.leader.memory_bytes() - resident
-            indexes = coracle.request("GET", "/v1/indexes").json()
-            counted = next(index["memory_bytes"] for index in indexes if index["member"] == name)
-            rows.append([name, counted / self.documents, grown / self.documents, counted / text_bytes, took_s])
-        self.end(coracle)
-        head = ["index", "bytes per document", "by resident memory", "index / documents' JSON", "build, s"]
-        print_table("Memory of indexes:", head, rows)
-
     def compare_lists(self, names: list[str], lists: Callable[[int], list[Query]]) -> None:
+        """Each row has its own times for "no filter" and for fewer orders, because the machine's speed changes."""
         few = self.documents // 10
-        small = self.start(lines=orders.write_orders(self.maker.folder / "few", few))
-        self.declare(names, small, self.indexed, *self.peers.values())
-        self.settle()
+        self.declare(names, self.small, self.indexed, *self.peers.values())
         rows: list[Row] = []
         for query, small_query in zip([FIRST_PAGE, *lists(self.documents)], [FIRST_PAGE, *lists(few)]):
             calls = self.checked(query, {"Coracle": self.indexed} | self.peers)
-            calls |= {"few": partial(small.page, small_query), "first": partial(self.indexed.page, FIRST_PAGE)}
+            calls |= {"few": partial(self.small.page, small_query), "first": partial(self.indexed.page, FIRST_PAGE)}
             ms = self.medians_ms(calls)
             matches = int(self.indexed.request("GET", query.target).header("X-Total-Count"))
-            times = [ms[name] for name in ("Coracle", "MongoDB", "SQLite")]
+            times = [ms[name] for name in ("Coracle", "MongoDB", "SQLite", "first", "few")]
             ratios = [ms["Coracle"] / ms[name] for name in ("MongoDB", "first", "few")]
             rows.append([query.name or "no filter", matches, self.indexed.plan(query)["examined"], *times, *ratios])
-        self.end(small)
-        head = ["list", "matches", "examined", "Coracle", "MongoDB", "SQLite"]
+        head = ["list", "matches", "examined", "Coracle", "MongoDB", "SQLite", "no filter", f"{few:,} orders"]
         head += ["Coracle / MongoDB", "/ no filter", f"/ {few:,} orders"]
         print_table(f"After adding the indexes {' '.join(names)}, in ms:", head, rows)
 
     def indexes(self) -> None:
-        self.compare_lists([*FIELDS, WORDS], orders.indexed_lists)
+        self.compare_lists(PEER_INDEXES["indexes"], orders.indexed_lists)
 
     def skewed(self) -> None:
-        """A node that has only one of the two indexes cannot choose. Without the count, a walk can stop early."""
-        choices = {"both": ["stage", "created"], "filter": ["stage"], "order": ["created"]}
-        coracles = {name: self.start(nodes=1) for name in choices}
-        for name, coracle in coracles.items():
-            coracle.declare(choices[name])
-        self.declare(choices["both"], *self.peers.values())
-        self.settle()
+        """A cluster that has only one of the two indexes cannot choose. Without the count, a walk can stop early."""
+        self.declare(SKEWED_FIELDS, self.indexed, *self.peers.values())
+        queries = {skew: orders.equal("stage", stage, "-created", has_count=False) for skew, stage in SKEWS.items()}
+        both: dict[str, dict[str, float]] = {}
+        for skew, query in queries.items():
+            both[skew] = self.medians_ms(self.checked(query, {"both": self.indexed} | self.peers))
+        cells: dict[str, list[str | float]] = {skew: [] for skew in queries}
+        ratios = dict.fromkeys(queries, 0.0)
+        for field in SKEWED_FIELDS:
+            self.plain.declare([field])
+            for skew, query in queries.items():
+                ms = self.medians_ms(self.checked(query, {"both": self.indexed, "one": self.plain}))
+                cells[skew] += [ms["one"], self.plain.plan(query)["page"]["method"]]
+                ratios[skew] = max(ratios[skew], ms["both"] / ms["one"])
+            self.plain.remove([field])
         rows: list[Row] = []
-        for skew, stage in SKEWS.items():
-            query = orders.equal("stage", stage, "-created", has_count=False)
-            ms = self.medians_ms(self.checked(query, coracles | self.peers))
-            plans = {name: coracle.plan(query)["page"]["method"] for name, coracle in coracles.items()}
-            ours = [cell for name in choices for cell in (ms[name], plans[name])]
-            rows.append([skew, *ours, ms["both"] / min(ms["filter"], ms["order"]), ms["MongoDB"], ms["SQLite"]])
-        for coracle in coracles.values():
-            self.end(coracle)
+        for skew, ms in both.items():
+            plan = self.indexed.plan(queries[skew])["page"]["method"]
+            rows.append([skew, ms["both"], plan, *cells[skew], ratios[skew], ms["MongoDB"], ms["SQLite"]])
+        self.indexed.remove(["stage"])  # a collection has eight indexes at most
+        self.declared.remove((self.indexed, "stage"))
         head = ["data", "both indexes", "plan", "only stage", "plan", "only created", "plan", "both / the better"]
         print_table("Skewed data, stage:eq=…&sort=-created&count=false, in ms:", [*head, "MongoDB", "SQLite"], rows)
 
     def compound(self) -> None:
         self.compare_lists(COMPOUNDS, orders.compound_lists)
+
+    def memory(self) -> None:
+        names = [*FIELDS, *COMPOUNDS, WORDS]
+        self.declare(names, self.indexed)
+        head = ["index", "bytes per document", "by resident memory", "index / documents' JSON", "build, processor s"]
+        print_table("Memory of indexes:", head, [self.memory_rows[name] for name in names])
 
     def writes(self) -> None:
         """This part is the last, because it changes the orders."""
@@ -302,15 +326,17 @@ class Run:
         print_table(f"PUTs a second that replace orders, at {CONNECTIONS} connections:", head, rows)
 
 
-# In this order, because the peers keep the indexes that a part has made.
-PARTS = ("scans", "neighbours", "memory", "indexes", "skewed", "compound", "writes")
-PARTS_WITH_PEERS = ("scans", "indexes", "skewed", "compound")
+# In this order, because the databases keep the indexes that a part has made.
+PARTS = ("scans", "neighbours", "indexes", "skewed", "compound", "memory", "writes")
+# The parts in which the peers take part, and the indexes that they need there.
+PEER_INDEXES = {"scans": [], "indexes": [*FIELDS, WORDS], "skewed": SKEWED_FIELDS, "compound": COMPOUNDS}
 
 
 def measure(maker: ClusterMaker, options: argparse.Namespace) -> None:
     with ExitStack() as stack:
         begin = time.perf_counter()
         run = Run(maker, options, stack)
+        print(f"loading ended after {time.perf_counter() - begin:.0f} s", file=sys.stderr, flush=True)
         for part in (part for part in PARTS if part in options.only):
             getattr(run, part)()
             print(f"{part} ended after {time.perf_counter() - begin:.0f} s", file=sys.stderr, flush=True)
