@@ -71,10 +71,35 @@ static void long_texts_take_several_steps(void **state) {
   }
 }
 
+/* The filling moves the end of the finder's first step over every byte of the fields. */
+static void values_are_found_wherever_a_step_ends(void **state) {
+  (void)state;
+  enum { STEP_BYTES = 4096 };
+  static const char fields[] = "\",\"a\":1e+5,\"x\":-2E+3, \"b\": \"q\\\"\",\"\\u0063\":true ,\"d\" :\"\","
+                               "\"e\":{\"y\":[],\"f\":0.5},\"g\":\"text\",\"h\":null}";
+  static const char *const rows[][2] = {{"a", "1e+5"},  {"b", "\"q\\\"\""}, {"c", "true"}, {"d", "\"\""},
+                                        {"e.f", "0.5"}, {"g.z", ""},        {"h", "null"}, {"f", ""}};
+  struct json_paths paths = {0};
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+    assert_null(json_paths_add(&paths, slice_of(rows[i][0])));
+  for (int filling = STEP_BYTES - (int)sizeof fields - 16; filling <= STEP_BYTES; filling++) {
+    struct bytes document = {0};
+    struct json_finder finder;
+    size_t budget = SIZE_MAX;
+    bytes_printf(&document, "{\"filling\":\"%*s%s", filling, "", fields);
+    json_finder_begin(&finder, &paths, slice_of_bytes(&document), NULL);
+    assert_true(json_finder_go_on(&finder, &budget));
+    for (size_t i = 0; i < paths.n; i++) assert_true(slice_is(finder.found[i], rows[i][1]));
+    bytes_close(&document);
+  }
+  json_paths_close(&paths);
+}
+
 UNIT(paths) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_copy_has_what_was_asked_for),
       cmocka_unit_test(long_texts_take_several_steps),
+      cmocka_unit_test(values_are_found_wherever_a_step_ends),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
