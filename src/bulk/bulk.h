@@ -11,6 +11,10 @@ enum api_action collection_export(struct exchange *, uint64_t limit);
 /* Exports the selected documents as NDJSON or as CSV. The selection must outlive the request. */
 enum api_action export_selection_as_ndjson(struct exchange *, const struct selection *);
 enum api_action csv_export(struct exchange *, const struct selection *);
+/* Appends a short JSON value as a cell of such a CSV file. A missing value (.at is NULL) is an empty cell. */
+void csv_append_cell(struct slice value, struct bytes *out);
+#define CSV_BYTE_ORDER_MARK "\xEF\xBB\xBF" /* without it, Excel does not read UTF-8 */
+#define CSV_MEDIA_TYPE "text/csv; charset=utf-8"
 extern const struct concurrency_limit export_slots;
 
 /* Imports NDJSON or CSV into x->collection. */

@@ -107,6 +107,12 @@ static bool write_piece(struct slice value, struct slice *rest, struct bytes *ou
   return true;
 }
 
+void csv_append_cell(struct slice value, struct bytes *out) {
+  struct slice rest = {0};
+  if (value.at == NULL || json_type(value) == JSON_NULL) return;
+  while (!write_piece(value, &rest, out)) continue;
+}
+
 /* Appends the next piece of the row. */
 static void write_some(struct csv_export *e, struct bytes *out) {
   struct slice *value = &e->columns[e->cell].value;
@@ -246,14 +252,14 @@ static void write_head(const struct exchange *x, const struct selection *s, stru
   response_begin(&head, 200, CACHE_NO_STORE);
   if (!s->is_uncounted && !query_selects(&s->query))
     http_response_header_u64(out, "X-Total-Count", store_count(replica_store(x->replica), x->collection));
-  http_response_stream(out, "text/csv; charset=utf-8", head.keep_alive, x->call->http_1_0);
+  http_response_stream(out, CSV_MEDIA_TYPE, head.keep_alive, x->call->http_1_0);
 }
 
 /* Sends the head, and makes the names of the columns the first row. */
 static void begin_response(struct exchange *x, struct csv_export *e, struct bytes *text) {
   bytes_append_slice(x->response.out, slice_of_bytes(&e->head));
   x->call->streams = true;
-  bytes_append_string(text, "\xEF\xBB\xBF"); /* without a byte order mark, Excel does not read UTF-8 */
+  bytes_append_string(text, CSV_BYTE_ORDER_MARK);
   if (e->columns_n == 0) bytes_append_string(&e->columns[e->columns_n++].name, "\"id\"");
   for (size_t i = 0; i < e->columns_n; i++) e->columns[i].value = slice_of_bytes(&e->columns[i].name);
   e->has_row = true;
@@ -307,6 +313,10 @@ enum api_action csv_export(struct exchange *x, const struct selection *s) {
     return respond_problem(
         &x->response, PROBLEM_INVALID_PARAMETER,
         "CSV has no column for revisions; leave out with=revision, or ask for JSON or NDJSON.");
+  if (s->with_expiry)
+    return respond_problem(
+        &x->response, PROBLEM_INVALID_PARAMETER,
+        "CSV has no column for the time to live; leave out with=expires_in, or ask for JSON or NDJSON.");
   if (x->response.head_only) {
     write_head(x, s, x->response.out);
     return API_RESPONDED;

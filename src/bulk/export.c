@@ -295,7 +295,7 @@ struct selected_export {
 };
 
 /* Finds the next document, and writes it into the line. False: the budget is used up. */
-static bool fill_line(struct selected_export *e, size_t *budget) {
+static bool fill_line(struct selected_export *e, uint64_t clock_ms, size_t *budget) {
   while (!e->row.has_begun) {
     const enum scan_result matching = e->left > 0 ? scan_next(&e->scan, budget) : SCAN_END;
     e->is_over = matching == SCAN_END;
@@ -303,7 +303,8 @@ static bool fill_line(struct selected_export *e, size_t *budget) {
     if (e->skipped == 0) break;
     e->skipped--;
   }
-  e->is_written = selected_row_write(&e->row, e->scan.selection, e->scan.record, &e->line, budget);
+  e->is_written = selected_row_write(&e->row, e->scan.selection, e->scan.record,
+                                     seconds_until_expiry(e->scan.record, clock_ms), &e->line, budget);
   if (!e->is_written) return false;
   for (size_t i = 0; i < e->line.n; i++) /* as in append_some() */
     if (e->line.data[i] == '\n' || e->line.data[i] == '\r') e->line.data[i] = ' ';
@@ -316,7 +317,7 @@ static enum api_action selected_step(struct exchange *x, struct job *job, size_t
   struct selected_export *e = CONTAINER_OF(job, struct selected_export, job);
   struct bytes *out = x->response.out, text = {0};
   while (!e->is_over && out->n + text.n < API_STREAM_BYTES) {
-    if (!e->is_written && (*budget == 0 || !fill_line(e, budget))) break;
+    if (!e->is_written && (*budget == 0 || !fill_line(e, x->response.clock_ms, budget))) break;
     if (!e->is_written) continue;
     const size_t room = API_STREAM_BYTES - out->n - text.n, rest = e->line.n - e->line_sent;
     const size_t n = rest < room ? rest : room;

@@ -233,7 +233,7 @@ static void write_document(struct feed *f, const struct selection *s, struct byt
   }
   const size_t before = out->n;
   if (s != NULL && s->query.fields.n > 0) {
-    is_done = selected_row_write(&f->choice->row, s, record, out, budget);
+    is_done = selected_row_write(&f->choice->row, s, record, 0, out, budget);
   } else {
     const struct slice body = store_record_body(record);
     const size_t rest = body.n - f->offset, n = rest < room ? rest : room;

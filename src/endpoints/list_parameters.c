@@ -52,9 +52,32 @@ static bool reject_unless_valid(const struct exchange *x, bool is_valid, struct 
   return is_valid;
 }
 
-/* Validates ?limit=. Only a JSON page has a maximum, because an NDJSON or CSV export is streamed. */
+static bool has_json_server_page(const struct exchange *x) {
+  return parameter_is_given(x, "_start") || parameter_is_given(x, "_end") || parameter_is_given(x, "_page") ||
+         parameter_is_given(x, "_limit");
+}
+
+/* In a request with json-server's paging or sorting parameters, any field name is a filter. */
+static bool is_json_server_request(const struct exchange *x) {
+  return has_json_server_page(x) || parameter_is_given(x, "_sort");
+}
+
+/* Returns true for group, sum, min, max and avg. */
+static bool is_group_parameter(struct slice name) {
+  for (size_t kind = 0; kind < COLUMN_KINDS; kind++)
+    if (kind != COLUMN_COUNT && slice_is(name, column_kind_names[kind])) return true;
+  return false;
+}
+
+static bool asks_for_groups(const struct exchange *x) {
+  for (size_t i = 0; i < x->request->parameters_n; i++)
+    if (is_group_parameter(x->request->parameters[i].name)) return !is_json_server_request(x);
+  return false;
+}
+
+/* Validates ?limit=. Only a JSON page has a maximum, because exports and groups are streamed. */
 static bool read_limit(struct exchange *x, struct slice name, struct slice value) {
-  const bool is_export = x->media & MEDIA_EXPORTS;
+  const bool is_export = x->media & MEDIA_EXPORTS || asks_for_groups(x);
   uint64_t limit;
   return (slice_to_u64(value, &limit) && limit >= 1 && (is_export || limit <= LIMIT_MAX)) ||
          parameter_reject_value(x, name, value, is_export ? "a number from 1 on" : "a number from 1 to 1000");
@@ -65,7 +88,7 @@ static bool read_limit(struct exchange *x, struct slice name, struct slice value
 static bool read_list_option(struct exchange *x, struct slice name, struct slice value) {
   struct query *query = &ensure_list_parameters(x)->selection.query;
   struct bytes message = {0};
-  if (slice_is(name, "sort"))
+  if (slice_is(name, "sort") && !asks_for_groups(x))
     return reject_unless_valid(x, query_set_order(query, value, &message), &message);
   if (slice_is(name, "fields"))
     return reject_unless_valid(x, query_set_fields(query, value, &message), &message);
@@ -73,9 +96,17 @@ static bool read_list_option(struct exchange *x, struct slice name, struct slice
   return true;
 }
 
-static bool has_json_server_page(const struct exchange *x) {
-  return parameter_is_given(x, "_start") || parameter_is_given(x, "_end") || parameter_is_given(x, "_page") ||
-         parameter_is_given(x, "_limit");
+static bool read_with(struct exchange *x, struct slice name, struct slice value) {
+  struct selection *s = &ensure_list_parameters(x)->selection;
+  for (struct slice list = value.n > 0 ? value : slice_of(""), item; query_next_item(&list, &item);) {
+    if (slice_is(item, "revision"))
+      s->with_revision = true;
+    else if (slice_is(item, "expires_in"))
+      s->with_expiry = true;
+    else
+      return parameter_reject_value(x, name, value, "revision, expires_in, or both with a comma");
+  }
+  return true;
 }
 
 /* Turns where=price:lt=5 into the name "price:lt" and the value "5", for generated clients, which can only
@@ -110,20 +141,64 @@ static bool read_search(struct exchange *x, struct slice fields) {
       x, query_set_searched(&ensure_list_parameters(x)->selection.query, fields, &message), &message);
 }
 
+/* Accepts ?group=, ?sum= and the like, which read_grouping() parses. They too are in no parameter table. */
+static bool accept_group_parameter(struct exchange *x, struct slice name) {
+  size_t given = 0;
+  if (x->route->method != HTTP_GET_ || x->collection.at == NULL)
+    return reject_request(x, PROBLEM_INVALID_PARAMETER,
+                          "The parameter %.*s is only valid in a GET of a collection.", (int)name.n, name.at);
+  for (size_t i = 0; i < x->request->parameters_n; i++)
+    given += slice_equal(x->request->parameters[i].name, name);
+  ensure_list_parameters(x);
+  return given == 1 || reject_request(x, PROBLEM_INVALID_PARAMETER,
+                                      "The parameter %.*s is given twice; give it once, with commas.",
+                                      (int)name.n, name.at);
+}
+
+/* Returns Coracle's form of a parameter that other systems have, or NULL. */
+static const char *advice_for_foreign_parameter(struct slice name) {
+  static const struct {
+    const char *names, *advice;
+  } forms[] = {
+      {"groupBy,group_by,group-by,groups,by,distinct,facet,facets,facet_by,countBy,aggregate,apply",
+       "For a count of each value, write group=FIELD. Totals are sum=FIELD, and likewise min, max and avg."},
+      {"average,mean,minimum,maximum",
+       "Totals are written as sum=FIELD, min=FIELD, max=FIELD and avg=FIELD."},
+      {"having", "Groups cannot be filtered, but sort=-count&limit=10 returns the ten largest."},
+      {"or", "For alternatives, add :or to each filter, as in assignee:eq:or=u1&requester:eq:or=u1."},
+      {"searchFields,search_fields,searchIn,query_by",
+       "To search only some fields, write q=WORDS&search=FIELD,FIELD."},
+  };
+  if (name.n > 0 && (name.at[0] == '$' || name.at[0] == '_')) name = (struct slice){name.at + 1, name.n - 1};
+  const char *bracket = name.n > 0 ? memchr(name.at, '[', name.n) : NULL;
+  if (bracket != NULL) name.n = (size_t)(bracket - name.at);
+  for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
+    if (header_has_item(slice_of(forms[i].names), name)) return forms[i].advice;
+  if (is_group_parameter(name)) return forms[0].advice;
+  return bracket != NULL
+             ? "A filter is written as FIELD:OPERATOR=VALUE, such as price:lt=5, status:notIn=a,b "
+               "or comments.*.by:eq=u1."
+             : NULL;
+}
+
 /* Reads a parameter that no parameter table names. It is a filter if it has an operator, as in price:lt=5, or
- * is "id". In a request with json-server's paging or sorting parameters, any field name is a filter. */
+ * is "id". */
 static bool read_filter(struct exchange *x, struct slice name, struct slice value) {
   struct bytes message = {0};
   if (slice_is(name, "where")) parse_where_parameter(&name, &value);
   if (name.n > 0 && memchr(name.at, ':', name.n) != NULL)
     return reject_unless_valid(
         x, query_add_condition(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
-  if (slice_is(name, "id") ||
-      (name.n > 0 && name.at[0] != '_' && (has_json_server_page(x) || parameter_is_given(x, "_sort"))))
+  if (slice_is(name, "id") || (name.n > 0 && name.at[0] != '_' && is_json_server_request(x)))
     return reject_unless_valid(
         x, query_add_plain(&ensure_list_parameters(x)->selection.query, name, value, &message), &message);
   if (slice_is(name, "explain") && x->collection.at != NULL) return read_explain(x, name, value);
   if (slice_is(name, "search")) return read_search(x, value);
+  if (is_group_parameter(name)) return accept_group_parameter(x, name);
+  const char *advice = advice_for_foreign_parameter(name);
+  if (advice != NULL)
+    return reject_request(x, PROBLEM_INVALID_PARAMETER, "%.*s is not a parameter of this request. %s",
+                          (int)name.n, name.at, advice);
   if (slice_is(name, "where"))
     return reject_parameter(x, "The parameter where takes one filter, as in where=price:lt=5.");
   if (x->collection.at == NULL)
@@ -147,8 +222,10 @@ const struct parameter paging_parameters[] = {
 const struct parameter order_parameters[] = {
     {"sort", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},
     {"offset", ANY_NUMBER, .read = read_list_option},
-    {"count", PARAMETER_BOOLEAN, .allowed = "true (the default) or false", .read = read_list_option},
-    {"with", PARAMETER_CHOICE, .choices = "revision", .allowed = "revision", .read = read_list_option},
+    {"count", PARAMETER_BOOLEAN,
+     .allowed = "true (the default) or false. For a count of each value, write group=FIELD",
+     .read = read_list_option},
+    {"with", PARAMETER_LIST, .allowed = "revision,expires_in", .read = read_with},
     {"_sort", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},
     {"_order", .read = read_list_option},
     {"_start", ANY_NUMBER, .read = read_list_option},
@@ -199,6 +276,20 @@ static bool read_json_server_page(const struct exchange *x, struct selection *s)
                         end, LIMIT_MAX, s->offset);
 }
 
+static bool read_grouping(const struct exchange *x, struct selection *s) {
+  struct slice lists[COLUMN_KINDS];
+  struct bytes message = {0};
+  if (parameter_is_given(x, "fields") || parameter_is_given(x, "with") || parameter_is_given(x, "after"))
+    return reject_parameter(x,
+                            "A request with group, sum, min, max or avg returns no documents, so it cannot "
+                            "have fields, with or after. To page through groups, use limit and offset.");
+  for (size_t kind = 0; kind < COLUMN_KINDS; kind++) lists[kind] = parameter_text(x, column_kind_names[kind]);
+  s->limit = parameter_number(x, "limit", UINT64_MAX);
+  s->grouping = memory_zalloc(sizeof *s->grouping);
+  return reject_unless_valid(x, grouping_read(s->grouping, lists, parameter_text(x, "sort"), &message),
+                             &message);
+}
+
 /* Saves the request's URL without its paging parameters, for the Link header. The non-empty pieces of the
  * query string correspond to the parsed parameters, in the same order. */
 static void save_query_for_link(const struct http_request *request, struct list_parameters *listing) {
@@ -235,7 +326,7 @@ static size_t list_parameters_memory_bytes(const struct list_parameters *listing
   for (size_t i = 0; i < s->query.conditions_n; i++)
     bytes += s->query.conditions[i].operands_n * OPERAND_BYTES;
   for (size_t i = 0; i < s->query.others_n; i++) bytes += s->query.others[i].operands_n * OPERAND_BYTES;
-  return bytes;
+  return bytes + (s->grouping != NULL ? sizeof *s->grouping : 0);
 }
 
 bool list_parse_parameters(struct exchange *x) {
@@ -250,7 +341,6 @@ bool list_parse_parameters(struct exchange *x) {
   s->offset = parameter_number(x, "offset", 0);
   s->limit = list_max_documents(x);
   s->is_uncounted = parameter_equals(x, "count", "false");
-  s->with_revision = parameter_equals(x, "with", "revision");
 
   const struct slice sort_fields = parameter_text(x, "_sort"), directions = parameter_text(x, "_order");
   struct bytes message = {0};
@@ -269,6 +359,8 @@ bool list_parse_parameters(struct exchange *x) {
   listing->has_json_server_page = has_json_server_page(x);
   if (listing->has_json_server_page) {
     if (!read_json_server_page(x, s)) return false;
+  } else if (asks_for_groups(x)) {
+    if (!read_grouping(x, s)) return false;
   } else if (!parameter_is_given(x, "limit") && !(x->media & MEDIA_EXPORTS) && query_ids(&s->query) != NULL) {
     s->limit = LIMIT_MAX; /* a filter by ids should return all those documents in one page */
   }

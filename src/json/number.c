@@ -131,6 +131,11 @@ static int64_t integers_of(const struct number *number) {
   return number->point + (number->exponent_negative ? -exponent : exponent);
 }
 
+struct json_number json_number_parts(struct slice value) {
+  const struct number number = take_apart(value);
+  return (struct json_number){sign_of(&number) < 0, number.digits, integers_of(&number)};
+}
+
 /* Makes each place a digit. Returns the rest in front, which is 0, or -1 if the sum is below 0. */
 static int carry(struct places *places) {
   int carried = 0;

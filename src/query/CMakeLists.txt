@@ -1,3 +1,4 @@
 coracle_module(query)
 target_link_libraries(coracle_query
-  PUBLIC Coracle::base Coracle::index Coracle::json Coracle::store)
+  PUBLIC Coracle::base Coracle::index Coracle::json Coracle::store
+  PRIVATE PkgConfig::libsodium)

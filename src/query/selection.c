@@ -1,5 +1,7 @@
 #include "query/selection.h"
 
+#include <stdlib.h>
+
 bool selection_set_after(struct selection *s, struct slice after) {
   bytes_append_slice(&s->after, after);
   if (s->query.keys_n > 0 && after.n > 0)
@@ -10,19 +12,28 @@ bool selection_set_after(struct selection *s, struct slice after) {
 
 void selection_close(struct selection *s) {
   query_close(&s->query);
+  if (s->grouping != NULL) grouping_close(s->grouping);
+  free(s->grouping);
   bytes_close(&s->after);
   bytes_close(&s->after_id);
 }
 
 bool selected_row_write(struct selected_row *row, const struct selection *s,
-                        const struct store_record *record, struct bytes *out, size_t *budget) {
+                        const struct store_record *record, uint64_t expires_in_s, struct bytes *out,
+                        size_t *budget) {
   enum { ROW_UNITS = 32, COPIED_PER_UNIT = 16 };
   const struct slice body = store_record_body(record);
+  const bool is_wrapped = s->with_revision || s->with_expiry;
   if (!row->has_begun && s->with_revision) {
     bytes_append_string(out, "{\"revision\":");
     bytes_append_u64(out, record->revision);
-    bytes_append_string(out, ",\"document\":");
   }
+  if (!row->has_begun && s->with_expiry) {
+    char digits[U64_DIGITS_MAX];
+    bytes_append_string(out, s->with_revision ? ",\"expires_in\":" : "{\"expires_in\":");
+    bytes_append_slice(out, expires_in_s > 0 ? slice_of_u64(expires_in_s, digits) : slice_of("null"));
+  }
+  if (!row->has_begun && is_wrapped) bytes_append_string(out, ",\"document\":");
   if (!row->has_begun && s->query.fields.n > 0) json_finder_begin(&row->finder, &s->query.fields, body, out);
   row->has_begun = true;
   if (s->query.fields.n == 0) {
@@ -30,7 +41,7 @@ bool selected_row_write(struct selected_row *row, const struct selection *s,
     budget_spend(budget, body.n / COPIED_PER_UNIT);
   } else if (!json_finder_go_on(&row->finder, budget))
     return false;
-  if (s->with_revision) bytes_append_string(out, "}");
+  if (is_wrapped) bytes_append_string(out, "}");
   budget_spend(budget, ROW_UNITS);
   row->has_begun = false;
   return true;

@@ -4,6 +4,7 @@
 #ifndef CORACLE_QUERY_SELECTION_H
 #define CORACLE_QUERY_SELECTION_H
 
+#include "query/grouping.h"
 #include "store/store.h"
 #include "json/order.h"
 
@@ -15,6 +16,8 @@ struct selection {
   uint64_t limit;     /* maximum number of documents in the result */
   bool is_uncounted;  /* the total number of matches is not needed */
   bool with_revision; /* each document is wrapped in an object with its revision */
+  bool with_expiry;   /* likewise, with the seconds until it expires */
+  struct grouping *grouping; /* if not NULL, the result is groups, which offset and limit count; owned */
 
   struct bytes after;       /* the cursor after which the result starts, as the client gave it; owned */
   struct bytes after_id;    /* the decoded id in the cursor of a sorted result; owned */
@@ -33,8 +36,9 @@ struct selected_row {
   struct json_finder finder; /* finds the selected fields */
 };
 
-/* Appends the document, or its selected fields. Returns false if the budget ran out; then call it again. */
+/* Appends the document, or its selected fields. Returns false if the budget ran out; then call it again.
+ * `expires_in_s` is for with_expiry; 0 means that the document does not expire. */
 bool selected_row_write(struct selected_row *, const struct selection *, const struct store_record *,
-                        struct bytes *out, size_t *budget);
+                        uint64_t expires_in_s, struct bytes *out, size_t *budget);
 
 #endif

@@ -342,7 +342,13 @@ static void search_all(struct bench *b) {
   ask(b, "GET /v1/collections/c?q=length%2C%20number%2099", (struct slice){0}, 200);
 }
 
+static void group_all(struct bench *b) {
+  ask(b, "GET /v1/collections/c?group=price,tags&sum=price&avg=price&max=name&sort=-avg.price&limit=9",
+      (struct slice){0}, 200);
+}
+
 static void search_large(struct bench *b) {
+  ask(b, "GET /v1/collections/many?id=0&a.*:notIn=x,y&sum=a", (struct slice){0}, 200);
   ask(b, "GET /v1/collections/many?q=x&a:contains=1&sort=a.499000&fields=a.499000", (struct slice){0}, 200);
 }
 
@@ -561,6 +567,7 @@ static const struct kind kinds[] = {
     {"a list with two conditions", NULL, select_some},
     {"a sorted list, at its document 50,000", NULL, sort_all},
     {"a search of all strings", NULL, search_all},
+    {"groups with totals", NULL, group_all},
     {"an import of up to 200,000 lines", empty_second, import_second},
     {"a table of up to 16 MiB, imported", empty_second, import_table},
     {"such a table with rows of a megabyte, dry run", NULL, check_wide_table},

@@ -1,11 +1,13 @@
 /* Conditions, orders and members as any client may write them, on a document that has some of the input in
  * it: what is refused is explained, and slices of any size give the same. A copy of some members is a JSON
- * object, and a document's place comes back from its text.
+ * object, a document's place comes back from its text, and each value of a group is JSON.
  *
  * An input is a byte for the size of the slices, then texts that end with a NUL: the condition's name and
- * value, the order, the members, what is searched for, and a string of the document. */
+ * value, the order, the members, what is searched for, a string of the document, the searched
+ * fields, and the fields of groups and of their totals. */
 #include "fuzz.h"
 
+#include "query/groups.h"
 #include "json/order.h"
 
 static const uint8_t seed[JSON_SEED_BYTES] = {2, 7, 1};
@@ -77,7 +79,51 @@ static void check_copy(const struct query *query, struct slice document, size_t 
   bytes_close(&copies[1]);
 }
 
+static void write_groups(const struct grouping *grouping, struct slice document, size_t slice_units,
+                         struct bytes *out) {
+  struct groups groups;
+  struct json_error error;
+  size_t budget = slice_units;
+  groups_open(&groups, grouping, seed);
+  groups_begin_document(&groups, slice_of("x"), document);
+  while (!groups_add_document(&groups, &budget)) budget = slice_units;
+  bytes_append_slice(out, slice_of_bytes(&groups.error));
+  while (groups.error.n == 0 && !groups_sort(&groups, &budget)) budget = slice_units;
+  for (const struct group *group; (group = groups_take_first(&groups, &budget)) != NULL;) {
+    for (size_t i = 0; i < grouping->columns_n; i++) {
+      char storage[U64_DIGITS_MAX];
+      const struct slice value = group_value(&groups, group, i, storage);
+      FUZZ_CHECK(value.at == NULL || json_check(value, seed, &error));
+      FUZZ_CHECK(i != grouping->fields_n || slice_is(value, "1"));
+      bytes_append_slice(out, value);
+    }
+  }
+  groups_close(&groups);
+}
+
+/* An empty text stands for fields that the document has. */
+static void check_groups(struct slice fields, struct slice totals, struct slice document,
+                         size_t slice_units) {
+  struct slice lists[COLUMN_KINDS] = {fields.n > 0 ? fields : slice_of("c:3,a.b.*")};
+  struct grouping grouping = {0};
+  struct bytes message = {0}, at_once = {0}, sliced = {0};
+  for (size_t kind = COLUMN_SUM; kind < COLUMN_KINDS; kind++)
+    lists[kind] = totals.n > 0 ? totals : slice_of("c,a.b");
+  if (grouping_read(&grouping, lists, slice_of("-count"), &message)) {
+    write_groups(&grouping, document, SIZE_MAX, &at_once);
+    write_groups(&grouping, document, slice_units, &sliced);
+  }
+  FUZZ_CHECK((message.n == 0) == (at_once.n > 0));
+  FUZZ_CHECK(slice_equal(slice_of_bytes(&at_once), slice_of_bytes(&sliced)));
+  grouping_close(&grouping);
+  bytes_close(&message);
+  bytes_close(&at_once);
+  bytes_close(&sliced);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
+  static const char *const endings[] = {":gte",     ":contains",        ":containsAny:or",
+                                        ".*:notIn", ".*.b:notContains", ":prefix"};
   struct fuzz_input in = {data, data + n};
   struct query query = {0};
   struct bytes fault = {0}, name = {0};
@@ -85,13 +131,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n) {
   const size_t slice_units = 1u + choice % 64;
   bytes_append_slice(&name, next_text(&in));
   if (memchr(name.data != NULL ? (char *)name.data : "", ':', name.n) == NULL)
-    bytes_append_string(&name, choice % 2 ? ":contains" : ":gte");
+    bytes_append_string(&name, endings[choice % (sizeof endings / sizeof *endings)]);
   const struct slice value = next_text(&in), order = next_text(&in), fields = next_text(&in);
   const bool is_right = query_add_condition(&query, slice_of_bytes(&name), value, &fault) &&
                         query_set_order(&query, order, &fault) && query_set_fields(&query, fields, &fault);
   FUZZ_CHECK(is_right == (fault.n == 0));
   (void)query_set_search(&query, next_text(&in), &fault);
   struct bytes document = make_document(next_text(&in));
+  const struct slice searched = next_text(&in), group_fields = next_text(&in), totals = next_text(&in);
+  if (searched.n > 0) (void)query_set_searched(&query, searched, &fault);
+  check_groups(group_fields, totals, slice_of_bytes(&document), slice_units);
   if (is_right) {
     struct place at_once = {.id = slice_of("x")}, sliced = at_once;
     FUZZ_CHECK(judge_in_slices(&query, slice_of_bytes(&document), SIZE_MAX, &at_once) ==

@@ -404,6 +404,12 @@ static void compare_exports(struct world *w, struct bytes *target) {
   compare_answers(w, text_of(target), is_table ? "Accept: text/csv\r\n" : LINES, below(w, 3));
 }
 
+static void compare_groups(struct world *w, struct bytes *target) {
+  bytes_printf(target, ITEMS "?group=%s,old&sum=n&min=n&max=id", one_in(w, 2) ? "id:2" : "id");
+  add_filters(w, target);
+  compare_answers(w, text_of(target), NULL, below(w, 3));
+}
+
 static void compare_changes(struct world *w, struct bytes *target) {
   bytes_append_string(target, "/v1/changes?since=0&wait_ms=0&collection=items");
   add_filters(w, target);
@@ -495,6 +501,8 @@ static void run_seed(uint64_t seed) {
     if (i == LISTS * 3 / 4 && one_in(w, 3)) write_both(w, "DELETE", ITEMS, NULL);
     if (one_in(w, 10))
       compare_exports(w, &target);
+    else if (one_in(w, 15))
+      compare_groups(w, &target);
     else if (one_in(w, 20))
       compare_changes(w, &target);
     else if (one_in(w, 15))

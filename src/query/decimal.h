@@ -1,0 +1,30 @@
+/* Exact sums and averages of JSON numbers. Only integers are used, so the result is the same on every machine
+ * and in any order of the numbers. */
+#ifndef CORACLE_QUERY_DECIMAL_H
+#define CORACLE_QUERY_DECIMAL_H
+
+#include "base/bytes.h"
+
+enum {
+  DECIMAL_DIGITS_MAX = 45,     /* of a number that is added: before the decimal point, and after it */
+  DECIMAL_AVERAGE_DIGITS = 20, /* significant digits of an average */
+  DECIMAL_TEXT_BYTES = 112,    /* enough for any result and a NUL */
+  DECIMAL_LIMBS = 11,
+};
+
+/* A sum in fixed point. All zero is the sum of no numbers. */
+struct decimal {
+  int64_t limbs[DECIMAL_LIMBS]; /* nine digits each, lowest first; carries wait, so any value is possible */
+  uint64_t count;               /* of the numbers; below 10^18 */
+};
+
+/* Returns false, and adds nothing, if the number has too many digits when written without an exponent. */
+bool decimal_add_number(struct decimal *, struct slice number);
+void decimal_add(struct decimal *, const struct decimal *other);
+
+/* Both write a JSON number without an exponent and without zeros at the end of its fraction, and a NUL. */
+void decimal_write_sum(struct decimal, char text[DECIMAL_TEXT_BYTES]);
+/* Rounds half away from zero. There must be a number. */
+void decimal_write_average(struct decimal, char text[DECIMAL_TEXT_BYTES]);
+
+#endif

@@ -1,0 +1,78 @@
+/* Sorts documents into groups and computes each group's totals, in slices.
+ *
+ *     groups_open(&groups, grouping, seed);
+ *     for each document:
+ *       groups_begin_document(&groups, id, text);
+ *       while (!groups_add_document(&groups, &budget)) ...     // next turn; then check groups.error
+ *     while (!groups_sort(&groups, &budget)) ...
+ *     while ((group = groups_take_first(&groups, &budget)) != NULL) ... group_value(&groups, group, column)
+ *
+ * The result does not depend on the order of the documents, so any index may supply them. The documents must
+ * stay in memory until groups_close(). */
+#ifndef CORACLE_QUERY_GROUPS_H
+#define CORACLE_QUERY_GROUPS_H
+
+#include "query/decimal.h"
+#include "query/grouping.h"
+
+enum {
+  GROUPS_MAX = 100000,
+  GROUPS_BYTES_MAX = 64 * 1024 * 1024,
+  GROUPS_OF_DOCUMENT_MAX = 10000, /* combinations of the elements of one document's arrays */
+  GROUP_VALUE_BYTES_MAX = 1024,   /* of a value in group, min or max */
+};
+
+/* The state of one sum, min, max or avg. */
+union group_total {
+  struct decimal sum;            /* for sum and avg */
+  char text[DECIMAL_TEXT_BYTES]; /* their result, after groups_sort() */
+  struct slice extreme;          /* for min and max; points into a document; .at is NULL if there is none */
+};
+
+struct group;
+
+struct groups {
+  const struct grouping *grouping; /* not owned */
+  struct bytes error; /* if not empty, a limit was exceeded, and only groups_close() may follow */
+  size_t n;           /* number of groups */
+
+  uint8_t seed[JSON_SEED_BYTES]; /* secret, so that clients cannot provoke hash collisions */
+  struct group **buckets;        /* a hash table with chains; owned */
+  struct group **all;            /* owned */
+  size_t capacity;               /* of `all` */
+  size_t heap_n;             /* after groups_sort(), the groups not yet taken: a heap at the start of `all` */
+  struct group_block *block; /* the newest block of memory for groups; owned, with all older ones */
+  size_t blocks_n;
+
+  /* The current document. Its values and totals are collected first, and then added to each of its groups. */
+  struct slice id;
+  uint64_t documents; /* number of documents so far, including this one */
+  struct json_finder finder;
+  struct json_values values;
+  size_t column;                        /* the column whose values are being collected */
+  bool has_values;                      /* `values` is under way for that column */
+  struct bytes texts[GROUP_FIELDS_MAX]; /* each field's values in one spelling, each ending in NUL; owned */
+  size_t texts_n[GROUP_FIELDS_MAX];
+  size_t at[GROUP_FIELDS_MAX]; /* offsets in `texts` of the next combination */
+  union group_total totals[GROUP_TOTALS_MAX];
+  struct bytes scratch; /* owned */
+};
+
+void groups_open(struct groups *, const struct grouping *, const uint8_t seed[JSON_SEED_BYTES]);
+void groups_close(struct groups *);
+/* Returns the bytes that the groups have allocated, and those that their next growth will take. */
+size_t groups_memory_bytes(const struct groups *);
+
+void groups_begin_document(struct groups *, struct slice id, struct slice document);
+/* Both return false if the budget ran out; then call them again. */
+bool groups_add_document(struct groups *, size_t *budget);
+bool groups_sort(struct groups *, size_t *budget);
+
+/* Returns the next group in the grouping's order, or NULL after the last. */
+const struct group *groups_take_first(struct groups *, size_t *budget);
+/* Returns a column as JSON text. .at is NULL for a missing field, and for a total other than a sum that had
+ * no values. The count is written to `storage`. */
+struct slice group_value(const struct groups *, const struct group *, size_t column,
+                         char storage[U64_DIGITS_MAX]);
+
+#endif

@@ -1,0 +1,237 @@
+/* Goal: groups have the right counts and exact totals in every format, whatever the slices; each limit holds;
+ * and a wrong request is told the right form. test/cluster/test_groups.py compares random ones with SQLite.
+ */
+#include <stdio.h>
+
+#include "api_client.h"
+#include "unit.h"
+
+#define NDJSON "application/x-ndjson\r\n"
+
+enum {
+  GROUPS_MAX = 100000,
+  GROUPS_OF_DOCUMENT_MAX = 10000,
+  GROUP_VALUE_BYTES_MAX = 1024
+}; /* docs/limits.md */
+
+/* Tests write JSON with single quotes. The result lives until the next call. */
+static const char *quoted(const char *text) {
+  static char result[4096];
+  snprintf(result, sizeof result, "%s", text);
+  for (char *at = result; (at = strchr(at, '\'')) != NULL;) *at = '"';
+  return result;
+}
+
+static void open_with(struct client *c, const char *lines) {
+  client_open(c, LEADER, API_REDIRECT);
+  ask(c, "POST", ITEMS, "Content-Type: " NDJSON, quoted(lines));
+  assert_int_equal(c->status, 200);
+}
+
+static void get(struct client *c, const char *query, const char *headers) {
+  char target[1024];
+  snprintf(target, sizeof target, ITEMS "?%s", query);
+  ask(c, "GET", target, headers, NULL);
+}
+
+static void expect_as(struct client *c, const char *headers, const char *query, const char *body) {
+  for (c->budget = 1; c->budget < 10000000; c->budget *= 3000) {
+    get(c, query, headers);
+    if (c->status != 200 || strcmp(c->body, quoted(body)) != 0) fail_msg("%s: %s", query, c->body);
+  }
+}
+
+static void expect(struct client *c, const char *query, const char *body) {
+  expect_as(c, NULL, query, body);
+}
+
+static void expect_refusal(struct client *c, const char *query, const char *words) {
+  get(c, query, NULL);
+  if (c->status != 400 || strstr(c->body, words) == NULL) fail_msg("%s: %.500s", query, c->body);
+  assert_problem(c, 400, "invalid_parameter");
+}
+
+static const char tickets[] =
+    "{'id':'a','team':'x','at':'2026-12-01T09','billed':19.99,'tags':['p','q','p'],'notes':[{'by':'u1'}]}\n"
+    "{'id':'b','team':'x','at':'2026-12-01T17','billed':39.98,'tags':[],'notes':[{'by':'u2'},{'by':'u1'}]}\n"
+    "{'id':'c','team':'=y','at':'2026-12-02T08','billed':'free','tags':'q','notes':{'*':{'by':'u2'}}}\n"
+    "{'id':'d','team':null,'billed':[0.1,0.2],'group':'g','search':'u1'}\n"
+    "{'id':'e'}\n";
+
+static void groups_have_counts_and_totals(void **state) {
+  (void)state;
+  struct client c;
+  open_with(&c, tickets);
+  expect(&c, "team:eq=x&group=team,at:10&sum=billed",
+         "[{'group':{'team':'x','at':'2026-12-01'},'count':2,'sum':{'billed':59.97}}]");
+  expect(&c, "group=team&avg=billed",
+         "[{'group':{'team':null},'count':1,'avg':{'billed':0.15}},"
+         "{'group':{'team':'=y'},'count':1,'avg':{'billed':null}},"
+         "{'group':{'team':'x'},'count':2,'avg':{'billed':29.985}},"
+         "{'group':{},'count':1,'avg':{'billed':null}}]");
+  assert_header(&c, "X-Total-Count", "4");
+  expect(&c, "max=at,billed&min=billed",
+         "[{'group':{},'count':5,'min':{'billed':0.1},'max':{'at':'2026-12-02T08','billed':'free'}}]");
+  expect(&c, "team:eq=z&sum=billed&min=at", "[{'group':{},'count':0,'sum':{'billed':0},'min':{'at':null}}]");
+  expect(&c, "team:eq=z&group=team", "[]");
+  expect(&c, "group=tags&sum=billed",
+         "[{'group':{'tags':'p'},'count':1,'sum':{'billed':19.99}},"
+         "{'group':{'tags':'q'},'count':2,'sum':{'billed':19.99}},"
+         "{'group':{},'count':3,'sum':{'billed':40.28}}]");
+  expect(&c, "id=b&group=notes.*.by,notes",
+         "[{'group':{'notes.*.by':'u1','notes':{}},'count':1},{'group':{'notes.*.by':'u2','notes':{}},'count'"
+         ":1}]");
+  client_close(&c);
+}
+
+static void groups_are_sorted_paged_and_exported(void **state) {
+  (void)state;
+  struct client c;
+  open_with(&c, tickets);
+  expect(&c, "group=team&sort=-count&limit=1", "[{'group':{'team':'x'},'count':2}]");
+  assert_header(&c, "Link", "</v1/collections/items?group=team&sort=-count&limit=1&offset=1>; rel=\"next\"");
+  expect(&c, "group=team&sort=-group.team&limit=5000&offset=2",
+         "[{'group':{'team':null},'count':1},{'group':{},'count':1}]");
+  assert_header(&c, "Link", NULL);
+  expect(&c, "group=team&offset=9", "[]");
+  expect_as(&c, "Accept: " NDJSON, "group=team&sum=billed&sort=-sum.billed&limit=2",
+            "{'group':{'team':'x'},'count':2,'sum':{'billed':59.97}}\n"
+            "{'group':{'team':null},'count':1,'sum':{'billed':0.3}}\n");
+  get(&c, "group=team&avg=billed&limit=2", "Accept: text/csv\r\n");
+  assert_string_equal(c.body, "\xEF\xBB\xBF\"team\",\"count\",\"avg.billed\"\r\n,1,0.15\r\n\"'=y\",1,\r\n");
+  get(&c, "team:eq=%3Dy&group=at&explain=true", NULL);
+  assert_non_null(strstr(c.body, quoted("'examined':5,'returned':1,'advice':'PUT " ITEMS "/indexes/team'")));
+  client_close(&c);
+}
+
+static void spellings_do_not_matter(void **state) {
+  (void)state;
+  struct client c;
+  open_with(&c, "{'id':1,'n':10.0,'s':'\xc3\xa9t\xc3\xa9'}\n{'id':2,'n':1e1,'s':'\\u00e9tage'}\n"
+                "{'id':3,'n':10,'s':'\\ud83d\\ude00\\n!'}\n{'id':4,'n':-0}\n{'id':5,'n':0e999999}\n");
+  expect(&c, "group=n&max=n",
+         "[{'group':{'n':0},'count':2,'max':{'n':-0}},{'group':{'n':10},'count':3,'max':{'n':10}}]");
+  expect(&c, "s:exists=true&group=s:2",
+         "[{'group':{'s':'\xc3\xa9t'},'count':2},{'group':{'s':'\xf0\x9f\x98\x80\\u000a'},'count':1}]");
+  client_close(&c);
+}
+
+/* Stores a document whose field "a" has the numbers from `first` on, and whose field "b" is given. */
+static void put_numbers(struct client *c, size_t first, size_t n, const char *b) {
+  struct bytes target = {0}, body = {0};
+  bytes_printf(&target, ITEMS "/d%zu", first);
+  bytes_printf(&body, "{\"b\":%s,\"a\":[", b);
+  for (size_t i = 0; i < n; i++) bytes_printf(&body, "%zu%s", first + i, i + 1 < n ? "," : "]}");
+  ask(c, "PUT", bytes_text(&target), JSON, bytes_text(&body));
+  assert_int_equal(c->status / 100, 2);
+  bytes_close(&target);
+  bytes_close(&body);
+}
+
+static void limits_hold(void **state) {
+  (void)state;
+  struct client c;
+  struct bytes text = {0};
+  open_with(&c, "{'id':'x','big':1e45,'small':1e-46,'huge':1e999999,'vast':-1e-99999999999999999999999}\n");
+  expect_refusal(&c, "sum=big", "sum=big: the document \\\"x\\\" has a number with more than 45 digits");
+  expect_refusal(&c, "avg=small", "45 digits");
+  expect_refusal(&c, "group=huge", "45 digits");
+  expect_refusal(&c, "sum=vast", "45 digits");
+  expect(&c, "max=huge", "[{'group':{},'count':1,'max':{'huge':1e999999}}]");
+
+  bytes_printf(&text, "\"%0*d\"", GROUP_VALUE_BYTES_MAX, 0);
+  for (size_t first = 0; first < GROUPS_MAX; first += 5000) put_numbers(&c, first, 5000, bytes_text(&text));
+  get(&c, "a:exists=true&group=a&sort=-a&limit=1", NULL);
+  assert_string_equal(c.body, quoted("[{'group':{'a':99999},'count':1}]"));
+  assert_header(&c, "X-Total-Count", "100000");
+  expect_refusal(&c, "group=a", "more than 100,000 groups");
+  expect_refusal(&c, "a:exists=true&group=a,b&max=b", "64 MiB");
+
+  text.n = 0;
+  bytes_printf(&text, "[\"%0*d\",1]", GROUP_VALUE_BYTES_MAX + 1, 0);
+  put_numbers(&c, 0, GROUPS_OF_DOCUMENT_MAX / 2, bytes_text(&text));
+  expect_refusal(&c, "id=d0&group=b", "add :100");
+  expect_refusal(&c, "id=d0&min=b", "more than 1024 bytes");
+  get(&c, "id=d0&group=a,b:256&limit=1", NULL);
+  assert_header(&c, "X-Total-Count", "10000");
+  put_numbers(&c, 0, GROUPS_OF_DOCUMENT_MAX / 2 + 1, "[1,2]");
+  expect_refusal(&c, "id=d0&group=a,b", "more than 10,000 elements");
+  bytes_close(&text);
+  client_close(&c);
+}
+
+static void wrong_requests_are_told_the_right_form(void **state) {
+  (void)state;
+  static const char *const rows[][2] = {
+      {"groupBy=team", "group=FIELD"},
+      {"$group[_id]=team", "group=FIELD"},
+      {"count=team", "group=FIELD"},
+      {"average=billed", "avg=FIELD"},
+      {"$or[0][team]=x", ":eq:or="},
+      {"team:or=x", ":eq:or="},
+      {"team:nin=x", "Did you mean notIn?"},
+      {"team:$nin:or=x", "Did you mean notIn?"},
+      {"team[$nin]=x", "status:notIn="},
+      {"search=printer", "q=printer"},
+      {"with=ttl", "expires_in"},
+      {"group", "empty field name"},
+      {"group=at:month", "created:7"},
+      {"group=at:0", "from 1 to 256"},
+      {"group=at:7,at:10", "twice"},
+      {"sum=a&sum=b", "twice"},
+      {"group=%FF", "UTF-8"},
+      {"group=a,b,c,d,e", "up to 4 fields"},
+      {"group=lines.*.sku&sum=lines.*.price", "do not stay together"},
+      {"group=team&sum=billed&sort=billed", "team, count, sum.billed."},
+      {"group=team&fields=id", "returns no documents"},
+  };
+  struct client c;
+  open_with(&c, tickets);
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) expect_refusal(&c, rows[i][0], rows[i][1]);
+  ask(&c, "GET", "/v1/changes?group=team", NULL, NULL);
+  assert_problem(&c, 400, "invalid_parameter");
+  client_close(&c);
+}
+
+static void filters_reach_into_arrays_and_fields(void **state) {
+  (void)state;
+  struct client c;
+  open_with(&c, tickets);
+  expect(&c, "fields=id&notes.*.by:eq=u2", "[{'id':'b'},{'id':'c'}]");
+  expect(&c, "fields=id&notes.*.by:ne=u1", "[{'id':'c'},{'id':'d'},{'id':'e'}]");
+  expect(&c, "fields=id&team:eq:or=null&where=tags:containsAny:or=z,p", "[{'id':'a'},{'id':'d'}]");
+  expect(&c, "fields=id&team:notIn=x,null&tags:notContains=Q", "[{'id':'e'}]");
+  expect(&c, "fields=id&at:prefix=2026-12-01T&billed:prefix=F", "[]");
+  expect(&c, "fields=id&q=U1&search=team,notes.*.by", "[{'id':'a'},{'id':'b'}]");
+  /* Beside json-server's parameters, these names are still fields. */
+  expect(&c, "fields=id&group=g&group=h&search=u1&_limit=5", "[{'id':'d'}]");
+  expect(&c, "fields=id&sum=1&_sort=id", "[]");
+  client_close(&c);
+}
+
+static void lists_show_the_time_to_live(void **state) {
+  (void)state;
+  struct client c;
+  open_with(&c, "{'id':'a'}\n");
+  ask(&c, "PUT", ITEMS "/b?expires_in=30", JSON, "{\"id\":\"b\"}");
+  expect(&c, "with=expires_in",
+         "[{'expires_in':null,'document':{'id':'a'}},{'expires_in':30,'document':{'id':'b'}}]");
+  expect_as(&c, "Accept: " NDJSON, "with=expires_in,revision&id=b",
+            "{'revision':18,'expires_in':30,'document':{'id':'b'}}\n");
+  get(&c, "with=expires_in", "Accept: text/csv\r\n");
+  assert_problem(&c, 400, "invalid_parameter");
+  client_close(&c);
+}
+
+UNIT(groups) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(groups_have_counts_and_totals),
+      cmocka_unit_test(groups_are_sorted_paged_and_exported),
+      cmocka_unit_test(spellings_do_not_matter),
+      cmocka_unit_test(limits_hold),
+      cmocka_unit_test(wrong_requests_are_told_the_right_form),
+      cmocka_unit_test(filters_reach_into_arrays_and_fields),
+      cmocka_unit_test(lists_show_the_time_to_live),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
