@@ -41,6 +41,10 @@ def token(name, collections=1):
     return request_bytes("POST", "/v1/tokens", json.dumps(rights))
 
 
+def names(size):
+    return ",".join(f"f{number}" for number in range(size))
+
+
 def headers(size, number=1):
     """So many bytes, or so many of them."""
     line = "GET / HTTP/1.1\r\n" + "".join(f"X-{i}: \r\n" for i in range(number - 1))
@@ -56,6 +60,11 @@ TRIED = {
     "Documents of a transaction": transaction,
     "Operations of a JSON patch": patch,
     "Documents of a page": lambda size: request_bytes("GET", f"{ITEMS}?limit={size}"),
+    "Fields of a search": lambda size: request_bytes("GET", f"{ITEMS}?q=a&search={names(size)}"),
+    "Fields of `group`": lambda size: request_bytes("GET", f"{ITEMS}?group={names(size)}"),
+    "Fields of `sum`, `min`, `max` and `avg` together": lambda size: request_bytes(
+        "GET", f"{ITEMS}?sum=f0&max={names(size - 1)}"
+    ),
     "Milliseconds to wait for a leader": lambda size: request_bytes("GET", f"{ITEMS}?wait_ms={size}"),
     "Milliseconds that a long poll for changes waits": lambda size: request_bytes("GET", f"/v1/changes?wait_ms={size}"),
     "Collections of a stream": lambda size: request_bytes(
@@ -76,6 +85,12 @@ CONSTANTS = {
     "Documents of a sorted list that `offset` and `limit` reach": ("SELECTION_SORTED_MAX", 1),
     "Bytes of a string that count in a sort": ("ORDER_STRING_BYTES_MAX", 1),
     "Words of a search": ("QUERY_WORDS_MAX", 1),
+    "[Groups](groups.md) of a result": ("GROUPS_MAX", 1),
+    "Memory of a result's groups": ("GROUPS_BYTES_MAX", 1),
+    "Elements, or combinations of them, by which one document is grouped": ("GROUPS_OF_DOCUMENT_MAX", 1),
+    "Bytes of a value in `group`, `min` or `max`": ("GROUP_VALUE_BYTES_MAX", 1),
+    "Digits of a number in `group`, `sum` or `avg`": ("DECIMAL_DIGITS_MAX", 1),
+    "Values of `containsAny` that an index looks up": ("CONTAINED_MAX", 1),
     "Bytes at the start of a document in which an index finds a field": ("LOOKED_AT_BYTES", 1),
     "Fields of an index": ("INDEX_FIELDS_MAX", 1),
     "Elements of an array that an index holds": ("INDEX_ELEMENTS_MAX", 1),

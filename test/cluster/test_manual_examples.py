@@ -29,6 +29,7 @@ def leads(terminal):
     [
         ("api.md", 23),
         ("lists.md", 8),
+        ("groups.md", 7),
         ("changes.md", 5),
         ("import-export.md", 8),
         ("consistency.md", 2),

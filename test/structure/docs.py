@@ -73,9 +73,10 @@ def resolve(document, thing):
 
 
 def parameters_of(document, item, operation):
-    """Those in the table of parameters. `where` is not: it stands for filters, whose names the client chooses."""
+    """Those in the table of parameters. Lists read some more with their filters, whose names the client chooses."""
     every = [resolve(document, p) for p in item.get("parameters", []) + operation.get("parameters", [])]
-    return {p["name"] for p in every if p["in"] == "query" and p["name"] != "where"}
+    with_filters = {"where", "search", "group", "sum", "min", "max", "avg"}
+    return {p["name"] for p in every if p["in"] == "query"} - with_filters
 
 
 def check_routes(source, document):
