@@ -109,6 +109,7 @@ struct api_call {
   const char *warning; /* a warning for the node's log, or NULL; valid until the next request */
   struct bytes advice; /* why a list was costly, for the log if it was also slow; owned */
   bool is_shared;      /* the request came over a follower's shared connection, which must stay open */
+  bool is_pipelined;   /* set by the caller: the leader must finish the requests forwarded before this one */
   bool keep_alive;
   bool head_only;
   bool http_1_0;
@@ -116,6 +117,7 @@ struct api_call {
   bool streams;        /* the response may be sent in parts, before it is complete */
   bool has_no_effect;  /* the write has stored nothing so far, so it may still be rejected with 503 */
   bool is_watching;    /* the request waits for changes, and may never end by itself */
+  bool blocks_others;  /* other requests wait for this job, so the caller must not hold it back */
   bool must_finish;    /* set by the caller to make a watching request end with the changes that it has */
   size_t units;        /* work done outside api_step_job(), in its units; the caller charges it to the turn */
   uint64_t give_up_ms; /* the time at which the request stops waiting for a leader; 0 if it does not wait */
@@ -181,6 +183,8 @@ void api_look_at_openness(struct api *, const struct api_view *, const struct re
 bool api_watchers_are_due(const struct api *, const struct replica *, uint64_t now_ms);
 /* Wakes the sleeping requests whose collections have changed, or whose timers have expired. */
 void api_poll_watchers(struct api *, const struct api_view *, const struct replica *);
+/* Returns true if one request has woken another. That can happen in any call that runs or ends a request. */
+bool api_has_woken_jobs(const struct api *);
 /* Returns the waiter of the next request that was woken, or NULL. */
 void *api_next_woken_job(struct api *);
 /* Returns the latest time at which api_poll_watchers() must be called. */
@@ -230,6 +234,9 @@ bool api_reject_connection(struct api *, const struct api_view *, const struct h
 
 #define FORWARDED_BY "Coracle-Forwarded-By"       /* header with the name of the follower */
 #define FORWARDED_TOKEN "Coracle-Forwarded-Token" /* header with the hash of the client's token, in hex */
+#define FORWARDED_PIPELINED                                                                                  \
+  "Coracle-Pipelined"                             /* header of a request that follows one of the same client \
+                                                   */
 #define FORWARDED_TOKEN_HOST "host"               /* its value if the client proved the cluster's secret */
 
 static inline bool request_is_forwarded(const struct http_request *request) {

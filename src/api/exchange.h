@@ -70,6 +70,7 @@ struct api {
   uint64_t leader_seen_ms;                  /* the last time a leader was known; initially the start time */
   struct watchers *watchers;                /* the requests that wait for documents to change; owned */
   struct list in_flight[IN_FLIGHT_BUCKETS]; /* running requests, hashed by their idempotency key */
+  struct list woken;                        /* jobs that job_wake() has woken, oldest first */
   struct list slots;                        /* one entry per running job of a limited kind, oldest first */
   struct list displaced;                    /* entries evicted from `slots`; their jobs must be ended */
   struct state *states;                     /* the objects that api_endpoint_state() created; owned */

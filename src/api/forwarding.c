@@ -218,6 +218,7 @@ void api_write_forwarded_request(struct api *api, const struct api_view *view, c
     if (is_copied) append_header_line(out, field->name, field->value);
   }
   access_write_sender(api, call, out);
+  if (call->is_pipelined) append_header_line(out, slice_of(FORWARDED_PIPELINED), slice_of("true"));
   if (view->leader_token == NULL) access_write_token(call, out);      /* old leaders lack access tokens */
   bytes_printf(out, "Via: 1.1 coracle-%016" PRIx64 "\r\n", view->id); /* RFC 9110, 7.6.3 */
   if (request->streams) {

@@ -161,10 +161,12 @@ void idempotency_set_location(struct exchange *x, struct slice id, bool is_gener
 
 /* This changes the request's idempotency key, but not its bucket in api->in_flight. A concurrent retry
  * therefore does not find it and gets no 409. That is harmless: the store applies only one of the two. */
-void idempotency_rekey_after_conflict(struct exchange *x) {
+void idempotency_rekey_after_conflict(struct exchange *x,
+                                      bool (*is_conflict)(const struct store_result *, const void *),
+                                      const void *context) {
   uint8_t *key = x->call->shared_key, next[COMMAND_DIGEST_BYTES];
   struct store_result first;
-  while (find_original_outcome(x, &first) && first.outcome == STORE_EXISTS) {
+  while (find_original_outcome(x, &first) && is_conflict(&first, context)) {
     crypto_generichash(next, sizeof next, key, sizeof next, NULL, 0);
     memcpy(key, next, sizeof next);
   }

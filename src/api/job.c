@@ -10,6 +10,7 @@
 
 enum api_action job_begin(struct exchange *x, struct job *job, const struct job_type *type) {
   job->type = type;
+  job->waiter = x->waiter;
   job->is_reading = job->abandoned = job->is_denied = false;
   job->proposals_n = 0;
   x->call->job = job;
@@ -72,6 +73,7 @@ void job_free_store_view(struct replica *replica, struct store_view *view) {
 
 void job_close(struct replica *replica, struct api_call *call) {
   if (call->job != NULL) {
+    if (list_is_linked(&call->job->woken)) list_remove(&call->job->woken);
     call->job->replica = replica;
     call->job->type->release(call->job);
   }
@@ -115,7 +117,15 @@ enum api_action job_deliver_replica_result(struct exchange *x, struct replica_re
   return close_job_if_responded(x, job->proposals_n > 0 ? API_WAITING : API_RESPONDED);
 }
 
-/* ---- Jobs that wait for documents to change ---- */
+/* ---- Jobs that sleep until documents change, or until another job wakes them ---- */
+
+void job_wake(struct api *api, struct job *job) {
+  list_append(&api->woken, &job->woken);
+}
+
+bool api_has_woken_jobs(const struct api *api) {
+  return !list_is_empty(&api->woken);
+}
 
 bool api_watchers_are_due(const struct api *api, const struct replica *replica, uint64_t now_ms) {
   return watchers_need_poll(api->watchers, replica, now_ms);
@@ -127,6 +137,11 @@ void api_poll_watchers(struct api *api, const struct api_view *view, const struc
 }
 
 void *api_next_woken_job(struct api *api) {
+  struct list_link *first = list_first(&api->woken);
+  if (first != NULL) {
+    list_remove(first);
+    return CONTAINER_OF(first, struct job, woken)->waiter;
+  }
   const struct watcher *watcher = watchers_next_woken(api->watchers);
   return watcher != NULL ? watcher->owner : NULL;
 }

@@ -11,7 +11,8 @@
  *
  * - API_WORKING: step() is called again.
  * - API_NEEDS_BODY: step() is called when call->body has grown, or call->body_ended is set.
- * - API_SLEEPING: step() is called when the watcher whose owner is x->waiter wakes (watch/watchers.h).
+ * - API_SLEEPING: step() is called when the watcher whose owner is x->waiter wakes (watch/watchers.h), or
+ * after job_wake().
  * - API_WAITING: result() is called with the result of job_await_linearizable_read(), job_await_next_entry()
  * or job_propose().
  * - API_RESPONDED: the response is complete, and release() is called.
@@ -35,6 +36,8 @@ struct job {
   size_t bytes; /* the job sets this to its buffer size, which counts against the client memory limit */
   const struct job_type *type;
   struct replica *replica; /* valid only in release(); NULL if the node is shutting down */
+  void *waiter;            /* as in struct exchange */
+  struct list_link woken;  /* in api->woken, from job_wake() until api_next_woken_job() returns the job */
   bool is_reading;         /* a replica read is pending; no proposal is pending at the same time */
   unsigned proposals_n;    /* number of proposals that have no result yet */
   bool abandoned;          /* the client has disconnected */
@@ -43,6 +46,8 @@ struct job {
 
 /* Makes the request continue in steps, by the callbacks of the type. x->call takes ownership of the job. */
 enum api_action job_begin(struct exchange *, struct job *, const struct job_type *);
+/* Continues a job that has returned API_SLEEPING. */
+void job_wake(struct api *, struct job *);
 /* Waits until a linearizable read is possible. If the wait fails, call job_respond_read_failed() to respond.
  */
 enum api_action job_await_linearizable_read(struct exchange *, struct job *);

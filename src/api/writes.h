@@ -69,10 +69,13 @@ bool idempotency_claim_key(struct exchange *, const char *variant);
 /* Saves the new document's path, for the Location header in case this request turns out to be a retry. A
  * generated id is also stored with the idempotency key, because each retry generates a different id. */
 void idempotency_set_location(struct exchange *, struct slice id, bool is_generated);
-/* Call this before retrying a PATCH with ?create=true. If another write created the document first, the store
- * has recorded that failure under the idempotency key. This then switches the request to a new key, a hash of
- * the old one, so that every retry arrives at the same new key. */
-void idempotency_rekey_after_conflict(struct exchange *);
+/* Call this before each attempt of a patch that may create its document. If another write created it first,
+ * the store has recorded that failure under the idempotency key; `is_conflict` recognises it. This then
+ * switches the request to a new key, a hash of the old one, so that every retry arrives at the same new key.
+ */
+void idempotency_rekey_after_conflict(struct exchange *,
+                                      bool (*is_conflict)(const struct store_result *, const void *context),
+                                      const void *context);
 void idempotency_add_key_to_command(struct exchange *, struct command *);
 /* Returns the request's idempotency key and request hash, or NULL if it has no key. */
 const struct command_once *idempotency_get_key_and_hash(const struct api_call *);

@@ -34,10 +34,11 @@ enum {
 
   PROTOCOL_HTTPS = 9, /* a Raft configuration says which members serve HTTPS */
 
-  PROTOCOL_RAISE = 10,       /* commands and snapshots hold the cluster's protocol version */
-  PROTOCOL_SCOPED_KEYS = 10, /* a token that is limited to some collections has its own idempotency keys */
-  PROTOCOL_CSV_IMPORT = 10,  /* a node accepts an import in CSV */
-  PROTOCOL_UNIQUE = 10,      /* commands and snapshots hold unique indexes */
+  PROTOCOL_RAISE = 10,          /* commands and snapshots hold the cluster's protocol version */
+  PROTOCOL_SCOPED_KEYS = 10,    /* a token that is limited to some collections has its own idempotency keys */
+  PROTOCOL_PIPELINE_MARKS = 10, /* a follower marks the forwarded requests whose order matters */
+  PROTOCOL_CSV_IMPORT = 10,     /* a node accepts an import in CSV */
+  PROTOCOL_UNIQUE = 10,         /* commands and snapshots hold unique indexes */
   PROTOCOL_WAITING_REPORTS = 10,      /* a follower reports whether its clients wait for commits */
   PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader accepts larger headers in forwarded requests */
 

@@ -7,7 +7,8 @@
  * (api/job.h) is worked at in slices. These requests take turns, with the units that short ones leave,
  * but get one slice in any case. Only the first call of a connection is worked at, and only while the
  * connection's output has room. So an answer that streams takes no more memory than its client has left
- * unread.
+ * unread. The independent jobs of a follower's connection are worked at side by side, within
+ * PIPELINE_BYTES_MAX.
  *
  * A short request needs several turns, and would wait for the long ones in each. So long requests give way
  * for a while after each short one: a turn then has one slice for them, about as large as its other work.
@@ -189,6 +190,7 @@ static void detach(struct call *call) {
   if (client->receiving == call) client->receiving = NULL;
   list_remove(&call->link);
   client->calls_n--;
+  client->jobs_n -= call->is_job;
   client->calls_bytes -= call->bytes;
   call->client = NULL;
 }
@@ -211,9 +213,14 @@ static bool has_room(const struct call *call) {
 }
 
 static bool is_runnable(const struct call *call) {
-  const struct client *client = call->client;
+  struct client *client = call->client;
   if (call->state != CALL_WORKS && call->state != CALL_STARVES) return false;
+  if (call->api.blocks_others) return true; /* it has counted the memory of its answer already */
   if (client->stream->closing || client->stream->close_when_flushed) return false;
+  if (call->is_independent && list_first(&client->calls) != &call->link) {
+    if (client->calls_bytes < PIPELINE_BYTES_MAX) return true;
+    client->has_held_jobs = true;
+  }
   if (list_first(&client->calls) != &call->link || !has_room(call)) return false;
   return call->state == CALL_WORKS || call->api.body_ended || call->api.body.n > call->starved_bytes;
 }
@@ -225,7 +232,7 @@ void call_wake(struct clients *c, struct call *call) {
 /* A work that holds much memory continues in any case, since that is the way to free it. */
 static bool lacks_memory(struct clients *c, const struct call *call) {
   return call->request_bytes + api_call_bytes(&call->api) <= HTTP_SMALL_BODY_BYTES && !call->body_streams &&
-         accounts_must_wait(c, call->client, false);
+         !call->api.blocks_others && accounts_must_wait(c, call->client, false);
 }
 
 void call_done(struct call *call) {
@@ -312,6 +319,7 @@ static void complete(struct clients *c, struct call *call, struct replica_result
   call_went_on(call, api_complete(c->api, c->view, c->replica, &call->api, call, result, &call->answer));
   call_tell(c, call);
   turn_spend(c, call, CALL_UNITS, call->answer.n - before);
+  if (call->client != NULL) call_wake(c, call);
 }
 
 static void complete_due(struct clients *c, struct call *call) {
@@ -424,6 +432,11 @@ void calls_release(struct clients *c, struct client *client) {
     call_free(c, call);
     any = true;
   }
+  if (client->has_held_jobs && client->calls_bytes < PIPELINE_BYTES_MAX) {
+    client->has_held_jobs = false;
+    for (struct list_link *at = list_first(&client->calls); at != NULL; at = list_next(&client->calls, at))
+      call_wake(c, CONTAINER_OF(at, struct call, link));
+  }
   client_answered(c, client, any && client->calls_n == 0);
 }
 
@@ -495,18 +508,21 @@ static void count_slice(struct clients *c, struct call *call, size_t units) {
   if (call->state != CALL_WORKS) call->worked_units = 0;
 }
 
+static void wake_sleepers(struct clients *c) {
+  for (struct call *call; (call = api_next_woken_job(c->api)) != NULL;) {
+    call->state = CALL_WORKS;
+    call_wake(c, call);
+  }
+}
+
 bool clients_work(struct clients *c, const struct api_view *view) {
   c->view = view;
   bool any = waiting_try(c);
   accounts_resume(c);
   accounts_enforce(c);
-  if (api_watchers_are_due(c->api, c->replica, c->outbox->now_ms)) {
+  if (api_watchers_are_due(c->api, c->replica, c->outbox->now_ms))
     api_poll_watchers(c->api, view, c->replica);
-    for (struct call *call; (call = api_next_woken_job(c->api)) != NULL;) {
-      call->state = CALL_WORKS;
-      call_wake(c, call);
-    }
-  }
+  wake_sleepers(c);
   for (struct call *call; (call = next_runnable(c)) != NULL;) {
     struct client *client = call->client;
     const size_t units = slice_units(c, call), before = call->answer.n;
@@ -517,12 +533,14 @@ bool clients_work(struct clients *c, const struct api_view *view) {
     call_tell(c, call);
     turn_spend(c, call, CALL_UNITS + units - left, call->answer.n - before);
     count_slice(c, call, CALL_UNITS + units - left);
-    if (call->state == CALL_SLEEPS) {
+    if (call->state == CALL_SLEEPS && !call->api.blocks_others) {
       if (call->due_us == 0) call->due_us = timing_now_us(c);
       if (client->ended || c->draining) call_hurry(c, client);
     }
+    call_wake(c, call);
     client_continue(c, client); /* may free the call */
     accounts_enforce(c);
+    wake_sleepers(c);
     any = true;
   }
   connection_slots_end_turn(c);
@@ -533,7 +551,7 @@ bool clients_have_work(const struct clients *c) {
   for (size_t i = 0; i < RANKS_N; i++)
     if (!list_is_empty(&c->put_off[i])) return true;
   return c->may_resume || !list_is_empty(&c->runnable) || !list_is_empty(&c->newcomers) ||
-         api_watchers_are_due(c->api, c->replica, c->outbox->now_ms);
+         api_has_woken_jobs(c->api) || api_watchers_are_due(c->api, c->replica, c->outbox->now_ms);
 }
 
 /* ---- The end ---- */

@@ -4,6 +4,10 @@
  * may wait together. But a read begins only when the writes before it are answered, and a write only when the
  * reads are. So a client that pipelines reads the state between its writes (RFC 9112, 9.3.2).
  *
+ * Nothing begins behind a job, such as a patch, since it proposes its write later. The exception is the
+ * connection over which a follower forwards the writes of all its clients. The follower marks the requests
+ * that a client has pipelined, and all others run side by side.
+ *
  * A deadline starts with the thing that it limits, and a trickle of bytes does not renew it. */
 #include "base/memory.h"
 #include "base/protocol.h"
@@ -170,14 +174,22 @@ void client_head_answered(struct clients *c, struct call *call) {
   end_head_check(c, call);
 }
 
+/* Older followers do not mark pipelined requests, so all their requests keep their order. */
+static bool marks_pipelined_requests(const struct client *client) {
+  return client->is_follower && client->stream->peer_level >= PROTOCOL_PIPELINE_MARKS;
+}
+
 /* Begins client->request, or defers it. The parser rests while a request is deferred, and keeps its texts. */
 static void take_request(struct clients *c, struct client *client) {
   struct http_request *request = client->request;
   const struct call *first = client_first_call(client);
   const bool is_write = request->method == HTTP_POST_ || request->method == HTTP_PUT_ ||
                         request->method == HTTP_PATCH_ || request->method == HTTP_DELETE_;
+  const bool is_independent =
+      marks_pipelined_requests(client) && http_request_header(request, HTTP_CORACLE_PIPELINED).at == NULL;
   /* All unanswered requests are of one kind, and an upgrade begins when there are none. */
   const bool may_begin = first == NULL || (client->unsent_n == 0 && !request->upgrade &&
+                                           (is_independent || client->jobs_n == 0) &&
                                            first->is_write == is_write && accounts_may_pipeline(c, client));
   if (!list_is_linked(&client->put_off)) client->rank = rank_of(c, client);
   client->deferred = !may_begin || turn_is_spent(c, client);
@@ -190,6 +202,7 @@ static void take_request(struct clients *c, struct client *client) {
 
   struct call *call = call_new(client);
   call->is_pipelined = first != NULL;
+  call->is_independent = is_independent;
   call->request_bytes = request->target.n + 2 * request->body.n;
   call->read_us = client->read_us;
   call->begun_us = timing_now_us(c);
@@ -250,7 +263,10 @@ static void take_request(struct clients *c, struct client *client) {
     list_append(&c->upgraded, &client->put_off);
     return;
   } else {
+    call->is_job = call->api.job != NULL;
+    client->jobs_n += call->is_job;
     call_went_on(call, action);
+    call_wake(c, call);
   }
   calls_release(c, client);
 }
@@ -341,7 +357,8 @@ static bool may_take_more(const struct clients *c, const struct client *client) 
   if (client->calls_n > 0) {
     /* Nothing is read behind a long request: the next may have a large body too, and one is enough. */
     const struct call *last = CONTAINER_OF(list_last(&client->calls), struct call, link);
-    if (last->api.job != NULL || last->relay != NULL || client->calls_n >= PIPELINE_MAX) return false;
+    if (last->api.job != NULL && !marks_pipelined_requests(client)) return false;
+    if (last->relay != NULL || client->calls_n >= PIPELINE_MAX) return false;
     if (client->calls_bytes >= PIPELINE_BYTES_MAX) return false;
   }
   return stream->undrained_bytes + stream->out.n < UNDRAINED_BYTES_MAX;

@@ -110,6 +110,8 @@ bool forward_submit(struct clients *c, struct call *call, const struct http_requ
   if (f == NULL || f->calls.n >= FORWARDED_MAX) return false;
   struct bytes *out = &f->stream->out;
   const size_t before = out->n;
+  call->api.is_pipelined =
+      f->stream->peer_level >= PROTOCOL_PIPELINE_MARKS && client_first_call(call->client) != call;
   api_write_forwarded_request(c->api, c->view, &call->api, request, out);
   const struct slice head = {(const char *)out->data + before, out->n - before - request->body.n};
   if (f->stream->peer_level < PROTOCOL_LONG_FORWARDED_HEADS && !fits_older_leader(head)) {

@@ -19,7 +19,7 @@ enum call_state {
   CALL_IS_DUE,  /* has api.result; its answer, which may be large, is made when it is first and fits */
   CALL_WORKS,   /* can go on in slices */
   CALL_STARVES, /* goes on when more of its body is here */
-  CALL_SLEEPS,  /* goes on when something that it follows has changed */
+  CALL_SLEEPS,  /* goes on when something that it follows has changed, or another job wakes it */
   CALL_IS_DONE, /* the rest of its answer is in `answer` */
 };
 
@@ -37,6 +37,8 @@ struct call {
   size_t stream_bytes;       /* the part of them that it keeps as long as it follows changes */
   size_t request_bytes;      /* of the copies of its request: in a work, in the log, or at the leader */
   bool is_pipelined;         /* it began behind another one */
+  bool is_job;               /* it began as a job, and counts in client->jobs_n */
+  bool is_independent;       /* it shares its connection, and no call before it is of the same client */
   bool is_head;              /* it only checks the rights of a request: api_request_head() */
   bool is_write;
   bool body_streams;            /* the request's body comes piece by piece */
@@ -116,6 +118,8 @@ struct client {
   bool upgraded;               /* it is a replication stream from here on */
   struct list calls;           /* of struct call */
   size_t calls_n;
+  size_t jobs_n;                /* calls that began as jobs */
+  bool has_held_jobs;           /* independent jobs wait until `calls_bytes` has fallen */
   size_t unsent_n;              /* calls that wait to be sent again: no other request begins before them */
   struct call *receiving;       /* the last call, while its body is streamed; NULL: none */
   size_t progress_bytes;        /* of a request, that have come since `progress_ms` */

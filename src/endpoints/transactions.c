@@ -1,9 +1,13 @@
 /* PATCH (RFC 5789) and transactions, whose operations take effect together or not at all. A PATCH is a
  * transaction with one operation and a different response.
  *
- * The leader applies the patches to the documents as of one revision, and proposes the results on condition
- * that those documents are unchanged. If one has changed, it starts again. The documents come from a
- * linearizable read, so an error that never reaches the log (404, 412, 422) is as reliable as a read.
+ * The leader applies each patch to the newest version of its document, which may be a write that is still
+ * pending. It proposes the result on condition of that version's revision, and starts again if the condition
+ * fails. So the patches of a busy document form a chain in the log, and are committed together.
+ *
+ * A patch that succeeds needs no read, because the log checks its condition. But a refusal (404, 412, 422)
+ * never reaches the log, and a pending write may never be committed. So the job then waits for a linearizable
+ * read and for the pending write, and refuses only if the stored documents refuse the patch too.
  *
  * A patch that changes nothing still counts as a write, like a PUT of the same bytes. Clients disagree on
  * when two documents are equal, and one more revision does no harm. */
@@ -19,10 +23,12 @@
 #include "endpoints/endpoints.h"
 #include "write/document.h"
 #include "write/patch.h"
+#include "write/turns.h"
 
 enum {
   OPERATION_UNITS = 1024, /* cost of parsing one operation, as bytes of JSON parsed */
-  PATCH_WAIT_MS = 200,    /* longest single wait for another patch of the same document */
+  PATCH_WAIT_MS = 1000,   /* longest single wait for the next log entry, and for a document to expire */
+  CHAIN_BYTES_MAX = 2 * 1024 * 1024, /* a patch waits while its document's pending patches are this large */
 };
 
 /* One operation of a transaction. For a patch, the command has no body until the patch has been applied. */
@@ -35,27 +41,34 @@ struct operation {
   enum json_patch_kind kind; /* merge patch or JSON patch */
   struct slice patch;        /* points into the request text */
   bool is_plain;             /* the patch was sent as plain application/json */
-  bool creates;              /* ?create=true: a missing document is patched as if it were {} */
-  struct store_record *base; /* a reference to the document being patched, or NULL */
-  uint64_t base_revision;    /* revision of `base` when the patch was proposed, or 0 */
-  struct list_link proposed; /* links the patch into the table of proposed, unapplied patches */
+  bool creates;              /* create=true: a missing document is patched as if it were {} */
+  struct document_version base; /* a reference to the version being patched */
   struct bytes patched;      /* the document after the patch; owned */
 };
 
-enum wait_reason { AWAITED_READ, AWAITED_OTHER, AWAITED_OUTCOME };
+enum stage {
+  STAGE_PARSING,    /* reads the operations of a transaction */
+  STAGE_BUILDING,   /* waits for its turn, and patches the newest versions of the documents */
+  STAGE_PROPOSED,   /* waits for the outcome */
+  STAGE_CONFIRMING, /* checks a refusal against the stored documents */
+};
 
 struct transaction {
   struct job job;
+  enum stage stage;
   struct bytes text;       /* a copy of the request body; owned */
   bool is_transaction;     /* false for a PATCH, which has one operation */
   struct json_cursor left; /* the operations that are not parsed yet */
-  bool is_parsed;          /* all operations are parsed */
-  enum wait_reason awaited; /* what the job waits for: a read, another patch, or its own proposal */
-  unsigned attempts;        /* how often a conflicting write has forced the patches to be redone */
+  uint64_t began_ms;       /* when the request arrived */
+  struct turn turn;        /* requested only in STAGE_BUILDING */
+  size_t reserved_bytes;   /* expected size of the patched documents */
+  unsigned attempts;       /* how often the job has had to start again */
+  bool has_read;           /* a linearizable read has completed since the request arrived */
+  uint64_t pending_index;  /* the newest pending write that the last attempt built on; 0 if none */
+  bool has_bases;          /* an attempt is under way */
   size_t at;               /* index of the operation being patched */
   size_t patched_bytes;    /* total size of the documents patched so far */
   struct patcher patcher;  /* applies the patch of operation `at` */
-  uint64_t deadline_ms;    /* the job waits for other patches of its documents until this time */
   size_t operations_n;
   struct operation operations[]; /* room for one operation (PATCH) or COMMAND_TRANSACTION_MAX */
 };
@@ -70,6 +83,8 @@ enum operation_field {
   FIELD_IF_MATCH,
   FIELD_IF_NONE_MATCH,
   FIELD_EXPIRES_IN,
+  FIELD_RENEW,
+  FIELD_CREATE,
   FIELD_BODY,
   FIELDS_N
 };
@@ -80,7 +95,8 @@ static const char *const method_names[METHODS_N] = {"put", "post", "patch", "del
 
 static bool read_operation_fields(struct slice value, struct slice fields[FIELDS_N], struct error *error) {
   static const char *const names[FIELDS_N] = {"\"method\"",        "\"path\"",       "\"if_match\"",
-                                              "\"if_none_match\"", "\"expires_in\"", "\"body\""};
+                                              "\"if_none_match\"", "\"expires_in\"", "\"renew\"",
+                                              "\"create\"",        "\"body\""};
   enum { NAME_BYTES_MAX = 2 + 6 * (sizeof "if_none_match" - 1) }; /* longest name if all \u-escaped */
   struct slice name, field;
   if (json_type(value) != JSON_OBJECT)
@@ -93,7 +109,7 @@ static bool read_operation_fields(struct slice value, struct slice fields[FIELDS
     if (i == FIELDS_N)
       return error_set(error, PROBLEM_INVALID_TRANSACTION,
                        "An operation has the unknown field %.*s; the valid fields are method, path, "
-                       "if_match, if_none_match, expires_in and body.",
+                       "if_match, if_none_match, expires_in, renew, create and body.",
                        (int)(name.n < 32 ? name.n : 32), name.at);
     fields[i] = field;
   }
@@ -166,49 +182,6 @@ static bool read_preconditions(const struct slice fields[FIELDS_N], struct comma
   return wrong == NULL || error_set(error, PROBLEM_INVALID_PRECONDITION, "%s", wrong);
 }
 
-/* Returns false if the object is obviously not a merge patch, but a JSON patch operation or a MongoDB update.
- * Merging would store its operators as fields. The error shows the correct request, and ends with
- * `override_hint`, which tells the client what to do if it does mean such fields. */
-static bool check_is_merge_patch(struct slice patch, const char *override_hint, struct error *error) {
-  enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
-  static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
-                                           "\"copy\"", "\"test\"",   "\"increment\""};
-  static const struct {
-    const char *name, *equivalent;
-  } updates[] = {
-      /* MongoDB's update operators, and their equivalents here */
-      {"\"$set\"", "the fields directly: {\"name\":\"New\"}"},
-      {"\"$unset\"", "null for the field: {\"name\":null}"},
-      {"\"$inc\"", "[{\"op\":\"increment\",\"path\":\"/count\",\"value\":1}]"},
-      {"\"$push\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
-      {"\"$addToSet\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
-      {"\"$pop\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
-      {"\"$pull\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
-      {"\"$rename\"", "[{\"op\":\"move\",\"from\":\"/old\",\"path\":\"/new\"}]"},
-  };
-  struct json_cursor cursor = json_open(patch);
-  struct slice name, value;
-  bool has_op = false, has_path = false;
-  for (int i = 0; i < INSPECTED_MAX && json_next_member(&cursor, &name, &value); i++) {
-    const bool is_op = slice_is(name, "\"op\"");
-    for (size_t o = 0; is_op && o < sizeof operations / sizeof *operations; o++)
-      has_op = has_op || slice_is(value, operations[o]);
-    has_path = has_path || (slice_is(name, "\"path\"") && value.n > 1 && value.at[1] == '/');
-    for (size_t u = 0; u < sizeof updates / sizeof *updates; u++)
-      if (slice_is(name, updates[u].name))
-        return error_set(error, PROBLEM_INVALID_PATCH,
-                         "%s is not an operator in a merge patch, and would become a field of the document. "
-                         "Send %s. If you do mean a field of that name, %s.",
-                         updates[u].name, updates[u].equivalent, override_hint);
-  }
-  if (!has_op || !has_path) return true;
-  return error_set(
-      error, PROBLEM_INVALID_PATCH,
-      "A JSON patch operation must be inside an array: send [%.*s%s]. PowerShell drops the brackets of an "
-      "array with one element. If \"op\" and \"path\" are fields of the document, %s.",
-      (int)(patch.n < 200 ? patch.n : 0), patch.at, patch.n < 200 ? "" : "{...}", override_hint);
-}
-
 static bool read_operation_body(struct exchange *x, struct slice value, enum method method,
                                 struct operation *op, struct error *error) {
   if (method == METHOD_DELETE)
@@ -223,7 +196,7 @@ static bool read_operation_body(struct exchange *x, struct slice value, enum met
     op->kind = json_type(value) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
     if (json_type(value) == JSON_ARRAY) return true;
     if (json_type(value) == JSON_OBJECT)
-      return check_is_merge_patch(value, "add the field with a JSON patch", error);
+      return patch_check_is_merge(value, "add the field with a JSON patch", error);
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "The body of a patch must be an object (a merge patch) or an array (a JSON patch).");
   }
@@ -261,15 +234,21 @@ static bool read_operation(struct exchange *x, struct slice value, struct operat
   command->condition = method == METHOD_POST ? COMMAND_CREATE : COMMAND_ALWAYS;
   if (!read_preconditions(fields, command, error)) return false;
 
-  const struct slice expires_in = fields[FIELD_EXPIRES_IN];
+  const struct slice expires_in = fields[FIELD_EXPIRES_IN], create = fields[FIELD_CREATE];
   if (expires_in.at != NULL && method == METHOD_DELETE)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "A delete operation takes no expires_in. On a put, post or patch, expires_in must "
                      "be " EXPIRES_IN_ALLOWED ".");
-  if (expires_in.at != NULL && !parse_ttl_seconds(expires_in, &command->lasts_ms))
+  const char *wrong = parse_expiry_fields(expires_in, fields[FIELD_RENEW], &command->lasts_ms);
+  if (wrong != NULL) return error_set(error, PROBLEM_INVALID_TRANSACTION, "%s", wrong);
+  if (method == METHOD_POST && command->lasts_ms == COMMAND_LASTS_KEEP)
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
-                     "expires_in is %.*s; it must be " EXPIRES_IN_ALLOWED ".",
-                     (int)(expires_in.n < 32 ? expires_in.n : 32), expires_in.at);
+                     "A new document has no expiry to keep. Use \"expires_in\":\"keep\" in a put operation.");
+
+  op->creates = slice_is(create, "true");
+  if (create.at != NULL && (method != METHOD_PATCH || !(op->creates || slice_is(create, "false"))))
+    return error_set(error, PROBLEM_INVALID_TRANSACTION,
+                     "The field create must be true or false, and only a patch operation takes it.");
   return read_operation_body(x, fields[FIELD_BODY], (enum method)method, op, error);
 }
 
@@ -365,190 +344,239 @@ static enum api_action respond_success(struct exchange *x, const struct transact
   return API_RESPONDED;
 }
 
-/* ---- Concurrent patches of one document ----
+/* ---- Attempts ----
  *
- * If several patches of one document are in the log at once, only the first succeeds, and the others must be
- * applied again. To avoid that wasted work, patches wait for each other on the leader. */
+ * One attempt takes a base for each patch, applies the patches, and proposes the results. */
 
-/* Returns the document's revision, or 0 if it is missing. No document has revision 0. */
-static uint64_t revision_of(const struct store_record *record) {
-  return record != NULL ? record->revision : 0;
-}
-
-enum { PROPOSED_BUCKETS = 256 };
-
-static void patch_table_init(const struct api *api, void *state) {
-  (void)api;
-  for (size_t i = 0; i < PROPOSED_BUCKETS; i++) list_init((struct list *)state + i);
-}
-
-/* Returns the bucket for the operation's document in the hash table of proposed, unapplied patches. */
-static struct list *patch_table_bucket(struct api *api, const struct operation *op) {
-  static const struct endpoint_state_type type = {PROPOSED_BUCKETS * sizeof(struct list), patch_table_init};
-  struct list *buckets = api_endpoint_state(api, &type);
-  return &buckets[api_keyed_hash(api, op->names.data, op->names.n) % PROPOSED_BUCKETS];
-}
-
-/* Returns true if another request has proposed a patch of the same revision of one of these documents, so
- * that this one would conflict. A patch of an older revision cannot conflict any more, and is ignored. */
-static bool has_conflicting_proposal(struct exchange *x, const struct transaction *c) {
-  for (size_t i = 0; i < c->operations_n; i++) {
-    const struct operation *op = &c->operations[i];
-    if (!op->is_patch) continue;
-    const struct list *bucket = patch_table_bucket(x->api, op);
-    for (struct list_link *link = list_first(bucket); link != NULL; link = list_next(bucket, link)) {
-      const struct operation *other = CONTAINER_OF(link, struct operation, proposed);
-      if (other->base_revision == revision_of(op->base) && have_same_document(other, op)) return true;
-    }
-  }
-  return false;
-}
-
-static void unlink_proposed_patches(struct transaction *c) {
-  for (size_t i = 0; i < c->operations_n; i++)
-    if (list_is_linked(&c->operations[i].proposed)) list_remove(&c->operations[i].proposed);
-}
-
-/* ---- Applying the patches, and proposing ----
- *
- * One attempt applies all patches to the documents as of one revision. If any of them changes meanwhile, a
- * new attempt starts. */
-
-static void end_patch_attempt(struct transaction *c) {
+static void end_attempt(struct transaction *c) {
   patcher_close(&c->patcher);
   for (size_t i = 0; i < c->operations_n; i++) {
-    store_record_unref(c->operations[i].base);
-    c->operations[i].base = NULL;
-  }
-}
-
-/* Starts an attempt to apply the patches, by taking references to their documents as they are now. */
-static enum api_action begin_patch_attempt(struct exchange *x, struct transaction *c) {
-  if (c->operations[0].creates) idempotency_rekey_after_conflict(x);
-  if (replay_response_if_key_known(x)) return API_RESPONDED;
-  for (size_t i = 0; i < c->operations_n; i++) {
     struct operation *op = &c->operations[i];
-    struct error error;
     if (!op->is_patch) continue;
-    struct store_record *base = store_get(replica_store(x->replica), op->command.collection, op->command.id);
-    if (base == NULL && !op->creates) { /* 404 comes before preconditions (RFC 9110, 13.2.1) */
-      error_set(&error, PROBLEM_DOCUMENT_NOT_FOUND,
-                "There is no document with this id to patch; use PUT to create it.");
-      return respond_operation_failed(x, c, i, &error);
-    }
-    if (!store_condition_holds(&op->command, base)) {
-      outcome_to_error(STORE_PRECONDITION_FAILED, base, &error);
-      return respond_operation_failed(x, c, i, &error);
-    }
-    if (base != NULL) op->base = store_record_ref(base);
+    document_version_unref(&op->base);
+    bytes_close(&op->patched);
+    op->command.body = (struct slice){0};
   }
+  c->has_bases = false;
   c->at = 0;
-  c->patched_bytes = 0;
-  return API_WORKING;
 }
 
-/* Starts a new attempt after a conflict, without a new read: the store already has the conflicting write. */
-static enum api_action retry_after_conflict(struct exchange *x, struct transaction *c) {
-  end_patch_attempt(c);
-  if (++c->attempts < PATCH_ATTEMPTS_MAX) return begin_patch_attempt(x, c);
+static enum api_action start_again(struct exchange *x, struct transaction *c) {
   struct error error;
+  end_attempt(c);
+  c->stage = STAGE_BUILDING;
+  if (++c->attempts < PATCH_ATTEMPTS_MAX) return API_WORKING;
   outcome_to_error(STORE_BASE_MOVED, NULL, &error);
   return respond_error(&x->response, &error);
 }
 
-/* Returns the command to propose. A patch applies only if its document is unchanged, or still missing.
- * Without expires_in, a patch keeps the document's time to live. The command says so only if the document
- * does expire, because older nodes cannot read that flag. */
+/* Returns true if the client may be told why this attempt has failed. The store of a deposed leader may be
+ * outdated: it would say "sold out" after its successor has restocked. */
+static bool may_refuse(const struct transaction *c) {
+  return c->has_read && c->pending_index == 0;
+}
+
+static enum api_action confirm_refusal(struct exchange *x, struct transaction *c) {
+  end_attempt(c);
+  turn_end(&c->turn);
+  c->stage = STAGE_CONFIRMING;
+  return c->has_read ? API_WORKING : job_await_linearizable_read(x, &c->job);
+}
+
+static enum api_action refuse(struct exchange *x, struct transaction *c, size_t operation,
+                              struct error *error) {
+  return may_refuse(c) ? respond_operation_failed(x, c, operation, error) : confirm_refusal(x, c);
+}
+
+/* ---- Choosing the bases ---- */
+
+static struct document_version newest_version(struct exchange *x, const struct operation *op) {
+  return replica_newest_version(x->replica, op->command.collection, op->command.id);
+}
+
+static struct store_record *stored_document(const struct exchange *x, const struct operation *op) {
+  return store_get(replica_store(x->replica), op->command.collection, op->command.id);
+}
+
+static bool precondition_holds(const struct operation *op, const struct document_version *base) {
+  if (!base->is_pending) return store_condition_holds(&op->command, base->record);
+  /* A pending revision may still change, so it cannot satisfy If-Match. */
+  return op->command.condition != COMMAND_IF_REVISION &&
+         store_condition_holds(&op->command, base->revision != 0 ? &(struct store_record){0} : NULL);
+}
+
+/* Returns the command to propose. A patch applies only if its base is the current version then. */
 static struct command operation_to_command(const struct operation *op) {
   struct command command = op->command;
   if (!op->is_patch) return command;
-  if (op->base == NULL) {
-    command.condition = COMMAND_CREATE;
-    return command;
-  }
-  command.condition = COMMAND_IF_BASE;
-  command.revision = op->base->revision;
-  if (command.lasts_ms == 0 && store_record_expires_ms(op->base) > 0)
-    command.lasts_ms = COMMAND_LASTS_AS_BEFORE;
+  command.condition = op->base.revision != 0 ? COMMAND_IF_BASE : COMMAND_CREATE;
+  command.revision = op->base.revision;
+  command.lasts_ms = patched_document_ttl(command.lasts_ms, op->base.revision != 0, op->base.expires);
   return command;
+}
+
+/* Returns true if the patch must not build on its base yet. */
+static bool must_wait_for_base(const struct exchange *x, const struct transaction *c,
+                               const struct operation *op) {
+  /* When one patch of a chain fails, all behind it are computed again. If that happens often, the work would
+   * grow with the square of their number. So each further attempt joins only a shorter chain. */
+  static const size_t chain_max[] = {SIZE_MAX, 256, 16, 1};
+  const size_t last = sizeof chain_max / sizeof *chain_max - 1;
+  if (op->base.is_in_batch || op->base.patches_bytes >= CHAIN_BYTES_MAX) return true;
+  if (op->base.patches_n >= chain_max[c->attempts < last ? c->attempts : last]) return true;
+
+  /* An expired document is deleted on condition of its revision, which an endless chain would always fail. */
+  if (operation_to_command(op).lasts_ms != COMMAND_LASTS_AS_BEFORE) return false;
+  const struct store_record *stored = stored_document(x, op);
+  return stored != NULL && stored->expires &&
+         store_record_expires_ms(stored) < replica_clock_ms(x->replica, x->view->now_ms) &&
+         x->view->now_ms < c->began_ms + PATCH_WAIT_MS;
+}
+
+/* Returns true if the write that refused the last attempt may still be applied. */
+static bool must_wait_for_refuser(struct exchange *x, const struct transaction *c) {
+  for (size_t i = 0; i < c->operations_n && replica_applied(x->replica) < c->pending_index; i++)
+    if (c->operations[i].is_patch && newest_version(x, &c->operations[i]).is_pending) return true;
+  return false;
+}
+
+/* Joins the queues of the patched documents. A job in a queue is never held back for lack of memory, so it
+ * counts the size of its results now. */
+static void request_turn(struct exchange *x, struct transaction *c) {
+  size_t bytes = 0;
+  for (size_t i = 0; i < c->operations_n; i++) {
+    const struct operation *op = &c->operations[i];
+    if (!op->is_patch) continue;
+    turn_request(&c->turn, x, op->command.collection, op->command.id);
+    bytes += newest_version(x, op).body.n;
+  }
+  c->reserved_bytes = smaller_of(bytes, CORACLE_RAFT_ENTRY_BYTES_MAX);
+}
+
+/* Returns true if the attempt failed because another write created a document that a patch was to create. */
+static bool has_lost_race_to_create(const struct store_result *result, const void *transaction) {
+  const struct transaction *c = transaction;
+  if (result->outcome != STORE_REFUSED) return result->outcome == STORE_EXISTS;
+  return result->failed_outcome == STORE_EXISTS && c->operations[result->failed].creates;
+}
+
+/* Takes a base for each patch, and checks the preconditions. Sets c->has_bases if the attempt can go on. */
+static enum api_action begin_attempt(struct exchange *x, struct transaction *c) {
+  const bool builds = c->stage == STAGE_BUILDING;
+  struct error error;
+  idempotency_rekey_after_conflict(x, has_lost_race_to_create, c);
+  if (replay_response_if_key_known(x)) return API_RESPONDED;
+  if (builds && !turn_is_requested(&c->turn)) request_turn(x, c);
+  if (!turn_has_come(&c->turn)) return API_SLEEPING;
+
+  const struct api_view *view = x->view;
+  bool waits = builds
+                   ? view->is_transferring || (view->role == CORACLE_RAFT_LEADER && !view->committed_own_term)
+                   : must_wait_for_refuser(x, c);
+  if (!waits) c->pending_index = 0;
+  for (size_t i = 0; i < c->operations_n && !waits; i++) {
+    struct operation *op = &c->operations[i];
+    if (!op->is_patch) continue;
+    op->base = builds ? newest_version(x, op) : document_version_of_record(stored_document(x, op));
+    document_version_ref(&op->base);
+    if (op->base.is_pending && op->base.entry->index > c->pending_index)
+      c->pending_index = op->base.entry->index;
+    waits = builds && must_wait_for_base(x, c, op);
+  }
+  if (waits) {
+    end_attempt(c);
+    return job_await_next_entry(x, &c->job, PATCH_WAIT_MS);
+  }
+
+  for (size_t i = 0; i < c->operations_n; i++) {
+    const struct operation *op = &c->operations[i];
+    if (!op->is_patch) continue;
+    if (op->base.revision == 0 && !op->creates) /* 404 comes before preconditions (RFC 9110, 13.2.1) */
+      error_set(&error, PROBLEM_DOCUMENT_NOT_FOUND,
+                "There is no document with this id to patch; use PUT to create it.");
+    else if (!precondition_holds(op, &op->base))
+      outcome_to_error(STORE_PRECONDITION_FAILED, op->base.record, &error);
+    else
+      continue;
+    return refuse(x, c, i, &error);
+  }
+  c->has_bases = true;
+  c->patched_bytes = 0;
+  return API_WORKING;
+}
+
+/* Replaces the bases of an attempt that took several slices by the newest versions. Returns false if a plain
+ * write has changed one. The bytes are compared, since a pending revision may have gone to another write. */
+static bool refresh_bases(struct exchange *x, struct transaction *c) {
+  for (size_t i = 0; i < c->operations_n; i++) {
+    struct operation *op = &c->operations[i];
+    if (!op->is_patch) continue;
+    const struct document_version newest = newest_version(x, op);
+    if (newest.is_in_batch || !precondition_holds(op, &newest)) return false;
+    if (newest.body.at != op->base.body.at && !slice_equal(newest.body, op->base.body)) return false;
+    document_version_ref(&newest);
+    document_version_unref(&op->base);
+    op->base = newest;
+  }
+  return true;
+}
+
+/* ---- Applying the patches, and proposing ---- */
+
+/* The growth of a pending base is counted already, so a patch adds only its own. */
+static uint64_t growth_bytes_of(const struct exchange *x, const struct operation *op,
+                                const struct command *command) {
+  const bool follows_write = op->base.is_pending && op->base.revision != 0 && !x->view->memory_full;
+  if (!follows_write) return write_store_growth_bytes(x, command);
+  return command->body.n > op->base.body.n ? command->body.n - op->base.body.n : 0;
 }
 
 static enum api_action propose(struct exchange *x, struct transaction *c) {
   struct command operations[COMMAND_TRANSACTION_MAX];
   struct error error;
   uint64_t growth_bytes = 0;
-  for (size_t i = 0; i < c->operations_n; i++)
-    if (!require_protocol_version(x, command_protocol(&c->operations[i].command), &error))
-      return reject_invalid_operation(x, c, i, &error);
   for (size_t i = 0; i < c->operations_n; i++) {
     operations[i] = operation_to_command(&c->operations[i]);
+    if (!require_protocol_version(x, command_protocol(&operations[i]), &error))
+      return reject_invalid_operation(x, c, i, &error);
     preconditions_allow_delete_404(x, &operations[i]);
-    growth_bytes += write_store_growth_bytes(x, &operations[i]);
+    growth_bytes += growth_bytes_of(x, &c->operations[i], &operations[i]);
   }
   struct command transaction = {
       .type = COMMAND_TRANSACTION, .operations = operations, .operations_n = c->operations_n};
-  idempotency_add_key_to_command(x, &transaction);
+  if (c->is_transaction) idempotency_add_key_to_command(x, &transaction);
   if (c->is_transaction && command_size(&transaction) > CORACLE_RAFT_ENTRY_BYTES_MAX)
-    return reject_too_large(x);
+    return !c->has_bases || may_refuse(c) ? reject_too_large(x) : confirm_refusal(x, c);
+  /* Whether a write grows its document depends on the base. */
+  if (c->pending_index != 0 && !write_has_space(x, growth_bytes)) return confirm_refusal(x, c);
   if (!write_require_space(x, growth_bytes)) return API_RESPONDED;
+  if (c->stage == STAGE_CONFIRMING) return start_again(x, c); /* the stored documents accept the patches */
 
-  c->awaited = AWAITED_OUTCOME;
+  c->stage = STAGE_PROPOSED;
   const enum api_action action =
       job_propose(x, &c->job, c->is_transaction ? &transaction : &operations[0], growth_bytes);
-  for (size_t i = 0; action == API_WAITING && i < c->operations_n; i++) {
-    struct operation *op = &c->operations[i];
-    if (!op->is_patch) continue;
-    op->base_revision = revision_of(op->base);
-    list_append(patch_table_bucket(x->api, op), &op->proposed);
-  }
-  end_patch_attempt(c);
+  end_attempt(c);
+  turn_end(&c->turn);
   return action;
 }
 
-static bool patched_document_has_changed(struct exchange *x, const struct transaction *c) {
-  for (size_t i = 0; i < c->operations_n; i++) {
-    const struct operation *op = &c->operations[i];
-    if (!op->is_patch) continue;
-    const struct store_record *current =
-        store_get(replica_store(x->replica), op->command.collection, op->command.id);
-    if (revision_of(current) != revision_of(op->base)) return true;
-  }
-  return false;
-}
-
-/* Estimates whether there is enough memory to apply the patch. The two multipliers come from measurements. */
-static bool patch_fits_in_memory(const struct exchange *x, struct slice document, struct slice patch) {
-  enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
-  const struct measures *measures = x->view->measures;
-  if (measures == NULL || measures->memory_max_bytes == 0) return true;
-  /* Count only half of the free memory, to allow for fragmentation. */
-  return DOCUMENT_TIMES * (uint64_t)document.n + PATCH_TIMES * (uint64_t)patch.n <=
-         measures->memory_left_bytes / 2;
-}
-
 static enum api_action apply_patches(struct exchange *x, struct transaction *c, size_t *budget) {
+  const bool is_resumed = c->has_bases;
   struct error error;
-  if (x->view->memory_full && !write_require_space(x, 1)) return API_RESPONDED; /* patching needs memory */
-  if (patched_document_has_changed(x, c)) return retry_after_conflict(x, c);
-  if (has_conflicting_proposal(x, c)) {
-    end_patch_attempt(c);
-    if (x->view->now_ms >= c->deadline_ms)
-      return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
-                             "This patch waited too long for other patches of the same document, so nothing "
-                             "has taken effect; try again.");
-    /* Wait for the next applied entry, but only briefly: the other patch may fail and never be applied. */
-    c->awaited = AWAITED_OTHER;
-    return job_await_next_entry(x, &c->job, PATCH_WAIT_MS);
+  if (!is_resumed) {
+    const enum api_action action = begin_attempt(x, c);
+    if (!c->has_bases) return action;
   }
+  if (x->view->memory_full && !write_require_space(x, 1)) return API_RESPONDED; /* patching needs memory */
   for (; c->at < c->operations_n; c->at++) {
     struct operation *op = &c->operations[c->at];
     if (!op->is_patch) continue;
-    const struct slice document = op->base != NULL ? store_record_body(op->base) : slice_of("{}");
-    if (!patcher_is_open(&c->patcher) && !patch_fits_in_memory(x, document, op->patch))
-      return respond_problem(
-          &x->response, PROBLEM_BUSY,
-          "There is not enough memory for so large a patch now; try again, or PUT the document.");
     if (!patcher_is_open(&c->patcher)) {
+      const struct slice document = op->base.revision != 0 ? op->base.body : slice_of("{}");
+      if (!patch_fits_in_memory(x, document, op->patch))
+        return respond_problem(
+            &x->response, PROBLEM_BUSY,
+            "There is not enough memory for so large a patch now; try again, or PUT the document.");
       if (!patcher_open(&c->patcher, x->api, op->kind, document, op->patch, budget)) return API_WORKING;
       if (op->is_plain) json_patch_reject_mistakes(c->patcher.patch);
     }
@@ -556,12 +584,14 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
     if (progress == JSON_PATCH_MORE) return API_WORKING;
     if (progress == JSON_PATCH_FAILED ||
         !patcher_copy_result(&c->patcher, op->command.id, &op->patched, &error))
-      return respond_operation_failed(x, c, c->at, &error);
+      return refuse(x, c, c->at, &error);
     op->command.body = slice_of_bytes(&op->patched);
     patcher_close(&c->patcher);
     c->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
-    if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return reject_too_large(x);
+    if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX)
+      return may_refuse(c) ? reject_too_large(x) : confirm_refusal(x, c);
   }
+  if (is_resumed && c->stage == STAGE_BUILDING && !refresh_bases(x, c)) return start_again(x, c);
   return propose(x, c);
 }
 
@@ -589,34 +619,46 @@ static enum api_action read_operations(struct exchange *x, struct transaction *c
   if (c->operations_n == 0 || json_next_element(&c->left, &value))
     return respond_problem(&x->response, PROBLEM_INVALID_TRANSACTION,
                            "A transaction must have 1 to %d operations.", COMMAND_TRANSACTION_MAX);
-  c->is_parsed = true;
+  c->stage = STAGE_BUILDING;
   for (size_t i = 0; i < c->operations_n; i++) has_patches = has_patches || c->operations[i].is_patch;
-  if (has_patches) return job_await_linearizable_read(x, &c->job);
+  if (has_patches) return apply_patches(x, c, budget);
   return replay_response_if_key_known(x) ? API_RESPONDED : propose(x, c);
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
   struct transaction *c = CONTAINER_OF(job, struct transaction, job);
-  const enum api_action action = c->is_parsed ? apply_patches(x, c, budget) : read_operations(x, c, budget);
-  /* Patched documents count three times, because each is also copied into the log and into the response. */
-  job->bytes = c->text.capacity + c->patcher.text_bytes + 3 * c->patched_bytes;
+  const enum api_action action =
+      c->stage == STAGE_PARSING ? read_operations(x, c, budget) : apply_patches(x, c, budget);
+  /* Patched documents count twice: for the log and for the response. */
+  const size_t working_bytes = c->patcher.text_bytes + 2 * c->patched_bytes;
+  job->bytes =
+      c->text.capacity + (working_bytes > 2 * c->reserved_bytes ? working_bytes : 2 * c->reserved_bytes);
   return action;
+}
+
+/* Continues after a linearizable read, or after a wait for the next log entry. */
+static enum api_action resume(struct exchange *x, struct transaction *c, enum replica_verdict verdict) {
+  const bool was_linearizable = x->call->read.linearizable;
+  if (verdict == REPLICA_READABLE) {
+    c->has_read = c->has_read || was_linearizable;
+    return API_WORKING;
+  }
+  if (was_linearizable || verdict != REPLICA_TOO_LATE) return job_respond_read_failed(x, verdict);
+  if (x->view->now_ms < c->began_ms + WAIT_DEFAULT_MS) return API_WORKING;
+  return respond_problem(&x->response, PROBLEM_WRITE_CONFLICT,
+                         "This patch waited too long for other patches of the same document, so nothing "
+                         "has taken effect; try again.");
 }
 
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *reply) {
   struct transaction *c = CONTAINER_OF(job, struct transaction, job);
   const struct store_result *stored = &reply->store;
-  if (c->awaited != AWAITED_OUTCOME) {
-    const bool may_read = reply->verdict == REPLICA_READABLE ||
-                          (c->awaited == AWAITED_OTHER && reply->verdict == REPLICA_TOO_LATE);
-    return may_read ? begin_patch_attempt(x, c) : job_respond_read_failed(x, reply->verdict);
-  }
-  unlink_proposed_patches(c);
+  if (c->stage != STAGE_PROPOSED) return resume(x, c, reply->verdict);
   if (reply->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, reply->verdict);
-  if (stored->outcome == STORE_EXISTS)
-    return retry_after_conflict(x, c); /* lost the race to create the document */
+  if (has_lost_race_to_create(stored, c)) return start_again(x, c);
   if (replay_response_if_retry(&x->response, x->call, stored)) return API_RESPONDED;
-  if (stored->outcome == STORE_BASE_MOVED) return retry_after_conflict(x, c);
+  if (stored->outcome == STORE_BASE_MOVED) return start_again(x, c);
+  if (outcome_is_violation(stored->outcome)) return respond_to_write_result(x, reply);
   if (stored->outcome != STORE_REFUSED) return respond_success(x, c, stored);
 
   struct error error;
@@ -630,11 +672,10 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 
 static void release(struct job *job) {
   struct transaction *c = CONTAINER_OF(job, struct transaction, job);
-  unlink_proposed_patches(c);
-  end_patch_attempt(c);
+  turn_end(&c->turn);
+  end_attempt(c);
   for (size_t i = 0; i < c->operations_n; i++) {
     bytes_close(&c->operations[i].names);
-    bytes_close(&c->operations[i].patched);
     new_document_close(&c->operations[i].document);
   }
   bytes_close(&c->text);
@@ -648,7 +689,7 @@ static const struct job_type change_type = {step, result, release};
 static struct transaction *transaction_new(struct exchange *x, size_t operations_max) {
   struct transaction *c = memory_zalloc(sizeof *c + operations_max * sizeof c->operations[0]);
   bytes_append_slice(&c->text, json_trim(x->body));
-  c->deadline_ms = x->view->now_ms + WAIT_DEFAULT_MS;
+  c->began_ms = x->view->now_ms;
   return c;
 }
 
@@ -664,18 +705,9 @@ enum api_action document_patch(struct exchange *x) {
                             .collection = x->collection,
                             .id = x->id,
                             .lasts_ms = parameter_ttl_ms(x)};
-  struct error error;
-  if (!body_require_json(x)) return API_RESPONDED;
-
-  /* Most clients send plain application/json for either kind of patch. An array is then taken as a JSON
-   * patch, and an object as a merge patch, unless it is obviously something else. */
-  const struct slice patch = json_trim(x->body);
-  const bool is_plain = content_type_is_one_of(x->request, "application/json");
-  const bool is_json_patch = content_type_is_one_of(x->request, "application/json-patch+json") ||
-                             (is_plain && json_type(patch) == JSON_ARRAY);
-  if (is_plain && json_type(patch) == JSON_OBJECT &&
-      !check_is_merge_patch(patch, "send Content-Type: application/merge-patch+json", &error))
-    return respond_error(&x->response, &error);
+  enum json_patch_kind kind;
+  bool is_plain;
+  if (!patch_read_body(x, &kind, &is_plain)) return API_RESPONDED;
   if (!preconditions_set_from_headers(x, &command) || !idempotency_claim_key(x, creates ? "create" : NULL))
     return API_RESPONDED;
 
@@ -688,15 +720,14 @@ enum api_action document_patch(struct exchange *x) {
   op->command.collection = (struct slice){names, x->collection.n};
   op->command.id = (struct slice){names + x->collection.n, x->id.n};
   op->is_patch = true;
-  op->kind = is_json_patch ? JSON_PATCH : JSON_MERGE_PATCH;
+  op->kind = kind;
   op->patch = slice_of_bytes(&c->text);
   op->is_plain = is_plain;
   op->creates = creates;
   c->operations_n = 1;
-  c->is_parsed = true;
+  c->stage = STAGE_BUILDING;
   if (creates) idempotency_set_location(x, x->id, false);
-  job_begin(x, &c->job, &change_type);
-  return job_await_linearizable_read(x, &c->job);
+  return job_begin(x, &c->job, &change_type);
 }
 
 static bool find_operations(struct exchange *x, struct slice text, struct slice *operations) {

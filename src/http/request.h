@@ -25,6 +25,7 @@
   X(CORACLE_FORWARDED_TOKEN, "Coracle-Forwarded-Token")                                                      \
   X(CORACLE_HAS_TOKENS, "Coracle-Has-Tokens")                                                                \
   X(CORACLE_LEVEL, "Coracle-Level")                                                                          \
+  X(CORACLE_PIPELINED, "Coracle-Pipelined")                                                                  \
   X(EXPECT, "Expect")                                                                                        \
   X(HOST, "Host")                                                                                            \
   X(IDEMPOTENCY_KEY, "Idempotency-Key")                                                                      \

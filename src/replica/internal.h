@@ -1,6 +1,7 @@
 /* The files of the replica share these types and functions. No other module sees them.
  *
  *   replica.c   proposals, steps of the core, applying the log, and comparing states with the leader
+ *   pending.c   what the proposals that are not applied yet will do to each document
  *   reads.c     reads that wait until the store may be read for them; how old the store is
  *   snapshot.c  images of the store: taking, sending and receiving them, and compacting the log
  *   evicted.c   applied entries leave the memory, and come back from the disk
@@ -210,7 +211,7 @@ void states_expect(struct states *, const struct replica_state *);
 /* A request that waits for its entry. */
 struct waiter {
   void *tag;                        /* of the caller */
-  struct coracle_raft_entry *entry; /* owned while the request is queued; then NULL */
+  struct coracle_raft_entry *entry; /* owned while the request is queued; then the log owns it */
   uint64_t growth_bytes;
   uint64_t index, term; /* in the log: the entry is applied at this index if this term still stands there */
 };
@@ -232,6 +233,8 @@ struct replica {
   struct queue results;         /* of struct replica_result */
   uint64_t flushed_index, flushed_ms; /* the end of the last batch in this term, and when it was proposed */
   uint64_t pending_bytes;       /* growth of the queued and waiting requests */
+  uint64_t last_index;          /* of the leader's log; queued entries have the indexes that follow */
+  struct pending pending;       /* has the oldest commands of `waiting`, and then of `queued` */
   struct reads reads;
   struct snapshots snapshots;
   struct evicted evicted;

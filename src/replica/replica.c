@@ -42,6 +42,7 @@ struct replica *replica_new(const struct replica_options *options) {
   r->queued = QUEUE_OF(struct waiter);
   r->waiting = QUEUE_OF(struct waiter);
   r->results = QUEUE_OF(struct replica_result);
+  pending_init(&r->pending, options->store_key);
   reads_init(r);
   return r;
 }
@@ -53,6 +54,7 @@ void replica_free(struct replica *r) {
   while (replica_next_result(r, &result)) store_result_close(&result.store);
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL; queue_pop(&r->queued))
     coracle_raft_entry_unref(waiter->entry);
+  pending_clear(&r->pending);
   coracle_raft_free(r->raft);
   snapshots_close(r);
   evicted_close(r);
@@ -72,6 +74,10 @@ static void answer(struct replica *r, struct queue *waiters, struct replica_resu
   result->waiter = waiter->tag;
   r->pending_bytes -= waiter->growth_bytes;
   queue_pop(waiters);
+  if (result->verdict == REPLICA_APPLIED)
+    pending_remove_applied(&r->pending, &result->store);
+  else
+    pending_clear(&r->pending);
   if (result->waiter == &r->expiry) expiry_answered(r, result->verdict);
   if (result->waiter == &r->expiry || result->waiter == NULL) /* nobody wants the result */
     store_result_close(&result->store);
@@ -123,10 +129,31 @@ size_t replica_waiting(const struct replica *r) {
 /* ---- Proposals ---- */
 
 void replica_propose(struct replica *r, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *tag) {
+  entry->index = r->last_index + r->queued.n + 1;
   *(struct waiter *)queue_push(&r->queued) =
       (struct waiter){.tag = tag, .entry = entry, .growth_bytes = growth_bytes};
   r->queued_bytes += entry->bytes;
   r->pending_bytes += growth_bytes;
+}
+
+struct document_version replica_newest_version(struct replica *r, struct slice collection, struct slice id) {
+  for (size_t i = r->pending.commands.n; i < r->waiting.n + r->queued.n; i++) {
+    const struct waiter *waiter =
+        i < r->waiting.n ? queue_at(&r->waiting, i) : queue_at(&r->queued, i - r->waiting.n);
+    pending_add(&r->pending, r->store, waiter->entry);
+  }
+  return pending_find(&r->pending, r->store, collection, id);
+}
+
+/* The log now ends at `last_index`. If the core has appended entries of its own, such as a configuration,
+ * they have taken indexes that queued commands expected, and that later ones name as their bases. */
+static void follow_end_of_log(struct replica *r, uint64_t last_index) {
+  for (size_t i = 0; i < r->queued.n; i++) {
+    const struct waiter *waiter = queue_at(&r->queued, i);
+    pending_move_entry(waiter->entry, r->last_index + 1, last_index - r->last_index);
+  }
+  if (r->queued.n > 0) pending_clear(&r->pending);
+  r->last_index = last_index;
 }
 
 uint64_t replica_pending_bytes(const struct replica *r) {
@@ -171,10 +198,12 @@ void replica_flush(struct replica *r, uint64_t now_ms, const struct coracle_raft
   r->queued_bytes = 0;
   r->protocol.queued = 0;
   r->flushed_index = r->batch[n - 1]->index;
+  assert(r->flushed_index == r->last_index + n); /* queued commands have named these indexes as bases */
   r->flushed_ms = now_ms;
   for (struct waiter *waiter; (waiter = queue_at(&r->queued, 0)) != NULL; queue_pop(&r->queued)) {
     struct waiter *waits = queue_push(&r->waiting);
     *waits = (struct waiter){.tag = waiter->tag,
+                             .entry = waiter->entry,
                              .growth_bytes = waiter->growth_bytes,
                              .index = waiter->entry->index,
                              .term = waiter->entry->term};
@@ -333,7 +362,10 @@ void replica_carry_out(struct replica *r) {
     r->flushed_index = 0;
     r->expiry.leads_term = status.role == CORACLE_RAFT_LEADER ? status.term : 0;
     if (status.role != CORACLE_RAFT_LEADER) lose_uncommitted(r);
+    /* A queued command may name an entry as its base whose index another leader gives to another write. */
+    refuse_queued(r, REPLICA_NOT_LEADER);
   }
+  if (persist->entries_n > 0) follow_end_of_log(r, persist->entries[persist->entries_n - 1]->index);
 
   /* The image comes before all that is committed after it. Entries that it passes over were committed when
    * this node led, and it does not say with which outcome. */

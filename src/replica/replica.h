@@ -18,6 +18,7 @@
 #include "base/error.h"
 #include "base/list.h"
 #include "coracle/raft.h"
+#include "replica/pending.h"
 #include "store/store.h"
 #include "store/view.h"
 
@@ -170,6 +171,13 @@ bool replica_knows_tokens(const struct replica *);
 /* Queues a command for the next replica_flush(). Takes over the entry. With it, store_bytes() may grow by up
  * to `growth_bytes`. `waiter` comes back in one result; NULL: there is none. */
 void replica_propose(struct replica *, struct coracle_raft_entry *entry, uint64_t growth_bytes, void *waiter);
+/* Returns the document as it will be once all proposals are applied, if they go as predicted. A pending
+ * version's revision may only be used in a COMMAND_IF_BASE, and only before the replica's next step. */
+struct document_version replica_newest_version(struct replica *, struct slice collection, struct slice id);
+/* Returns true if a proposal that is not applied yet is expected to change or delete the document. */
+static inline bool replica_has_pending_write(struct replica *r, struct slice collection, struct slice id) {
+  return replica_newest_version(r, collection, id).is_pending;
+}
 /* The growth of all proposals that are not applied yet. */
 uint64_t replica_pending_bytes(const struct replica *);
 /* When to call replica_flush(); UINT64_MAX: it has nothing to do. A small batch waits a moment for the commit

@@ -1,9 +1,72 @@
-/* Limits the number of concurrent patches, and turns a failed patch into an error for the client. */
+/* Reads the patch in a request, limits the number of concurrent patches, and turns a failed patch into an
+ * error for the client. */
 #include "write/patch.h"
 
 #include <stdio.h>
 
+#include "api/content.h"
 #include "write/document.h"
+
+/* ---- The request ---- */
+
+bool patch_check_is_merge(struct slice patch, const char *override_hint, struct error *error) {
+  enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
+  static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
+                                           "\"copy\"", "\"test\"",   "\"increment\""};
+  static const struct {
+    const char *name, *equivalent;
+  } updates[] = {
+      /* MongoDB's update operators, and their equivalents here */
+      {"\"$set\"", "the fields directly: {\"name\":\"New\"}"},
+      {"\"$unset\"", "null for the field: {\"name\":null}"},
+      {"\"$inc\"", "[{\"op\":\"increment\",\"path\":\"/count\",\"value\":1}]"},
+      {"\"$push\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
+      {"\"$addToSet\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
+      {"\"$pop\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
+      {"\"$pull\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
+      {"\"$rename\"", "[{\"op\":\"move\",\"from\":\"/old\",\"path\":\"/new\"}]"},
+  };
+  struct json_cursor cursor = json_open(patch);
+  struct slice name, value;
+  bool has_op = false, has_path = false;
+  for (int i = 0; i < INSPECTED_MAX && json_next_member(&cursor, &name, &value); i++) {
+    const bool is_op = slice_is(name, "\"op\"");
+    for (size_t o = 0; is_op && o < sizeof operations / sizeof *operations; o++)
+      has_op = has_op || slice_is(value, operations[o]);
+    has_path = has_path || (slice_is(name, "\"path\"") && value.n > 1 && value.at[1] == '/');
+    for (size_t u = 0; u < sizeof updates / sizeof *updates; u++)
+      if (slice_is(name, updates[u].name))
+        return error_set(error, PROBLEM_INVALID_PATCH,
+                         "%s is not an operator in a merge patch, and would become a field of the document. "
+                         "Send %s. If you do mean a field of that name, %s.",
+                         updates[u].name, updates[u].equivalent, override_hint);
+  }
+  if (!has_op || !has_path) return true;
+  return error_set(
+      error, PROBLEM_INVALID_PATCH,
+      "A JSON patch operation must be inside an array: send [%.*s%s]. PowerShell drops the brackets of an "
+      "array with one element. If \"op\" and \"path\" are fields of the document, %s.",
+      (int)(patch.n < 200 ? patch.n : 0), patch.at, patch.n < 200 ? "" : "{...}", override_hint);
+}
+
+/* Most clients send plain application/json for either kind of patch. An array is then taken as a JSON patch,
+ * and an object as a merge patch, unless it is obviously something else. */
+bool patch_read_body(struct exchange *x, enum json_patch_kind *kind, bool *is_plain) {
+  struct error error;
+  if (!body_require_json(x)) return false;
+  const struct slice patch = json_trim(x->body);
+  *is_plain = content_type_is_one_of(x->request, "application/json");
+  const bool is_json_patch = content_type_is_one_of(x->request, "application/json-patch+json") ||
+                             (*is_plain && json_type(patch) == JSON_ARRAY);
+  *kind = is_json_patch ? JSON_PATCH : JSON_MERGE_PATCH;
+  if (!*is_plain || json_type(patch) != JSON_OBJECT ||
+      patch_check_is_merge(patch, "send Content-Type: application/merge-patch+json", &error))
+    return true;
+  respond_error(&x->response, &error);
+  return false;
+}
+
+/* ---- Applying a patch ---- */
 
 enum {
   PATCHERS_MAX = 16,             /* number of patches that a node applies at a time */
@@ -15,6 +78,16 @@ struct running_patches {
   bool has_large; /* one of those patches, with its document, exceeds PATCH_SMALL_BYTES */
 };
 static const struct endpoint_state_type patch_load_type = {.bytes = sizeof(struct running_patches)};
+
+/* The two multipliers come from measurements. */
+bool patch_fits_in_memory(const struct exchange *x, struct slice document, struct slice patch) {
+  enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
+  const struct measures *measures = x->view->measures;
+  if (measures == NULL || measures->memory_max_bytes == 0) return true;
+  /* Count only half of the free memory, to allow for fragmentation. */
+  return DOCUMENT_TIMES * (uint64_t)document.n + PATCH_TIMES * (uint64_t)patch.n <=
+         measures->memory_left_bytes / 2;
+}
 
 bool patcher_is_open(const struct patcher *p) {
   return p->patch != NULL;

@@ -14,6 +14,16 @@
 
 enum { PATCH_ATTEMPTS_MAX = 16 }; /* after this many conflicts with other writes, a patch fails with 409 */
 
+/* Validates the body of a PATCH, and finds the kind of patch. *is_plain says that it was sent as plain
+ * application/json; call json_patch_reject_mistakes() then. Returns false if it has rejected the request. */
+bool patch_read_body(struct exchange *, enum json_patch_kind *, bool *is_plain);
+/* Returns false if the object is obviously not a merge patch, but a JSON patch operation or a MongoDB update.
+ * Merging would store its operators as fields. The error shows the correct request, and ends with
+ * `override_hint`, which tells the client what to do if it does mean such fields. */
+bool patch_check_is_merge(struct slice patch, const char *override_hint, struct error *);
+/* Estimates whether there is enough memory to apply the patch. */
+bool patch_fits_in_memory(const struct exchange *, struct slice document, struct slice patch);
+
 /* The state of applying one patch to one document. An all-zero struct is a closed patcher. */
 struct patcher {
   struct api *api; /* not owned */

@@ -5,7 +5,7 @@
 
 #include "base/memory.h"
 
-enum { PROPOSALS_MAX = 16, FIRST_INDEX = 17 };
+enum { PROPOSALS_MAX = 128, FIRST_INDEX = 17 };
 
 struct replica {
   struct store *store;
@@ -18,6 +18,9 @@ struct replica {
   } proposals[PROPOSALS_MAX]; /* oldest first */
   size_t proposals_n;
   uint64_t pending_bytes; /* of all that were proposed since nothing waited */
+  struct pending pending;
+  const struct command *overtaker;
+  unsigned overtakes_n;
   struct list reads;
   struct replica_order *order;
   uint64_t transfer_to, protocol;
@@ -30,6 +33,7 @@ struct replica *fake_replica_new(void) {
   replica->applied = FIRST_INDEX - 1;
   replica->transfer_to = UINT64_MAX;
   replica->protocol = PROTOCOL_VERSION;
+  pending_init(&replica->pending, key);
   list_init(&replica->reads);
   return replica;
 }
@@ -61,9 +65,16 @@ void fake_replica_restart(struct replica *replica) {
 void fake_replica_free(struct replica *replica) {
   fake_replica_compact(replica);
   free(replica->log);
+  pending_clear(&replica->pending);
   for (size_t i = 0; i < replica->proposals_n; i++) coracle_raft_entry_unref(replica->proposals[i].entry);
   store_free(replica->store);
   free(replica);
+}
+
+static struct coracle_raft_entry *entry_of(const struct command *command) {
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(command));
+  command_encode(command, entry->data);
+  return entry;
 }
 
 bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
@@ -73,6 +84,14 @@ bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
   *result = (struct replica_result){.waiter = replica->proposals[0].waiter, .verdict = verdict};
   if (--replica->proposals_n == 0) replica->pending_bytes = 0;
   memmove(replica->proposals, replica->proposals + 1, replica->proposals_n * sizeof *replica->proposals);
+  if (verdict == REPLICA_APPLIED && replica->overtakes_n > 0) {
+    struct coracle_raft_entry *other = entry_of(replica->overtaker);
+    replica->overtakes_n--;
+    append(replica, other);
+    const int error = store_apply(replica->store, other->index, other->data, other->bytes, &result->store);
+    assert(error == 0);
+    store_result_close(&result->store);
+  }
   if (verdict == REPLICA_APPLIED) {
     append(replica, coracle_raft_entry_ref(entry));
     result->index = replica->applied;
@@ -86,9 +105,12 @@ bool fake_replica_finish(struct replica *replica, enum replica_verdict verdict,
 }
 
 void fake_replica_propose(struct replica *replica, const struct command *command) {
-  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(command));
-  command_encode(command, entry->data);
-  replica_propose(replica, entry, 0, replica);
+  replica_propose(replica, entry_of(command), 0, replica);
+}
+
+void fake_replica_overtake(struct replica *replica, const struct command *command, unsigned times) {
+  replica->overtaker = command;
+  replica->overtakes_n = times;
 }
 
 void fake_replica_write(struct replica *replica, const struct command *command) {
@@ -169,6 +191,16 @@ void replica_propose(struct replica *replica, struct coracle_raft_entry *entry, 
   assert(replica->proposals_n < PROPOSALS_MAX && waiter != NULL);
   replica->proposals[replica->proposals_n].entry = entry;
   replica->proposals[replica->proposals_n++].waiter = waiter;
+}
+
+struct document_version replica_newest_version(struct replica *replica, struct slice collection,
+                                               struct slice id) {
+  pending_clear(&replica->pending);
+  for (size_t i = 0; i < replica->proposals_n; i++) {
+    replica->proposals[i].entry->index = replica->applied + 1 + i;
+    pending_add(&replica->pending, replica->store, replica->proposals[i].entry);
+  }
+  return pending_find(&replica->pending, replica->store, collection, id);
 }
 
 uint64_t replica_protocol_version(const struct replica *replica) {

@@ -13,6 +13,8 @@ void fake_replica_free(struct replica *); /* what still waits is dropped */
 /* Another client's write, on its way; and one that is applied at once. */
 void fake_replica_propose(struct replica *, const struct command *);
 void fake_replica_write(struct replica *, const struct command *);
+/* A write that nobody has foreseen is applied before each of the next `times` proposals. It is not copied. */
+void fake_replica_overtake(struct replica *, const struct command *, unsigned times);
 
 /* Ends the oldest proposal; false when none waits. */
 bool fake_replica_finish(struct replica *, enum replica_verdict, struct replica_result *);

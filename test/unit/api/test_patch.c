@@ -388,11 +388,11 @@ static void without_a_leader_it_is_refused(void **state) {
   (void)state;
   struct client c;
   open_with(&c, "{}");
-  c.read_verdict = REPLICA_NOT_LEADER;
-  ask(&c, "PATCH", A, MERGE, "{\"x\":1}");
+  c.read_verdict = REPLICA_NOT_LEADER; /* only a refusal needs a read */
+  ask(&c, "PATCH", ITEMS "/missing", MERGE, "{\"x\":1}");
   assert_int_equal(c.status, 503);
   c.read_verdict = REPLICA_TOO_LATE;
-  ask(&c, "PATCH", A, MERGE, "{\"x\":1}");
+  ask(&c, "PATCH", ITEMS "/missing", MERGE, "{\"x\":1}");
   assert_problem(&c, 504, "read_timed_out");
   c.read_verdict = REPLICA_READABLE;
   c.verdict = REPLICA_UNKNOWN;

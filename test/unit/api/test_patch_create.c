@@ -151,16 +151,8 @@ static void what_was_deleted_meanwhile_begins_anew(void **state) {
 
 /* Another's document is in the log before the patch, which finds it there when both are applied. */
 static void ask_too_late(struct client *c, const char *headers, const char *patch) {
-  struct replica_result result;
-  ask_begin(c, "PATCH", CREATE, headers, slice_of(patch));
-  assert_true(ask_on(c)); /* there is none yet */
-  fake_replica_propose(c->replica, &others);
-  assert_true(ask_on(c)); /* the patch is proposed */
-  assert_int_equal(fake_replica_waiting(c->replica), 2);
-  assert_true(fake_replica_finish(c->replica, REPLICA_APPLIED, &result));
-  store_result_close(&result.store);
-  while (ask_on(c)) continue;
-  ask_end(c);
+  fake_replica_overtake(c->replica, &others, 1);
+  ask(c, "PATCH", CREATE, headers, patch);
 }
 
 static void what_is_on_its_way_is_patched(void **state) {

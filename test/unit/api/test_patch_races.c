@@ -1,368 +1,471 @@
-/* PATCH while others write: what is calculated again because another write came in between, patches that wait
- * for each other, and many at once. */
+/* PATCH while others write: patches that are computed again, chains of patches, refusals, and turns. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "patch_case.h"
 #include "unit.h"
 
-/* ---- Other writes in between ---- */
+#define INCREMENT "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"from\":0}]"
+#define SELL "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":-1,\"min\":0}]"
+#define TEXT(literal)                                                                                        \
+  { literal, sizeof literal - 1 }
+#define WRITE_A .collection = TEXT("items"), .id = TEXT("a")
 
-static unsigned writes_between; /* so many of the next slices have another write before them */
+static const struct command put_seven = {
+    .type = COMMAND_PUT, WRITE_A, .body = TEXT("{\"id\":\"a\",\"n\":7}")};
+static const struct command delete_a = {.type = COMMAND_DELETE, WRITE_A};
 
-/* Another client's write, on its way. */
-static void propose_write(struct client *c) {
-  char body[64];
-  const uint64_t revision = store_revision(replica_store(c->replica));
-  sprintf(body, "{\"id\":\"a\",\"other\":%u}", (unsigned)revision);
-  const struct command command = {
-      .type = COMMAND_PUT, .collection = slice_of("items"), .id = slice_of("a"), .body = slice_of(body)};
-  fake_replica_propose(c->replica, &command);
-}
+/* ---- Writes that the leader has not foreseen ---- */
 
-static void finish_write(struct client *c) {
-  struct replica_result result;
-  assert_true(fake_replica_finish(c->replica, REPLICA_APPLIED, &result));
-  store_result_close(&result.store);
-}
-
-static void write_between(struct client *c) {
-  if (writes_between == 0) return;
-  writes_between--;
-  propose_write(c);
-  finish_write(c);
-}
-
-/* None of them is lost, and neither is the patch: it is applied to what they have left. */
-static void it_is_calculated_again(void **state) {
+static void a_patch_is_computed_again(void **state) {
   (void)state;
   struct client c;
-  open_with(&c, "{\"x\":0}");
-  c.between = write_between;
-  writes_between = 3;
-  ask(&c, "PATCH", A, MERGE, "{\"x\":1}");
-  assert_int_equal(c.status, 200);
-  assert_int_equal(writes_between, 0);
-  assert_string_equal(c.body, "{\"id\":\"a\",\"other\":19,\"x\":1}"); /* of what was written at 20 */
-  assert_document(&c, "{\"id\":\"a\",\"other\":19,\"x\":1}", "\"21\"");
+  open_with(&c, "{\"n\":0}");
+  fake_replica_overtake(c.replica, &put_seven, 3);
+  for (int i = 0; i < 2; i++) {
+    ask(&c, "PATCH", A, PATCH KEY, INCREMENT);
+    assert_int_equal(c.status, 200);
+    assert_header(&c, "Idempotency-Replayed", i == 0 ? NULL : "true");
+  }
+  assert_document(&c, "{\"id\":\"a\",\"n\":8}", "\"24\"");
   client_close(&c);
 }
 
-/* It is in the log before the patch, which cannot know yet what it will leave: found out when both are
- * applied. */
-static void what_is_on_its_way_comes_first(void **state) {
-  (void)state;
-  struct client c;
-  open_with(&c, "{\"x\":0}");
-  ask_begin(&c, "PATCH", A, MERGE, slice_of("{\"x\":1}"));
-  assert_true(ask_on(&c)); /* the document is read */
-  propose_write(&c);
-  assert_true(ask_on(&c)); /* the patch is proposed */
-  assert_int_equal(fake_replica_waiting(c.replica), 2);
-  finish_write(&c);
-  assert_true(ask_on(&c)); /* in vain */
-  assert_int_equal(c.next, API_WORKING);
-  while (ask_on(&c)) continue;
-  ask_end(&c);
-  assert_int_equal(c.status, 200);
-  assert_document(&c, "{\"id\":\"a\",\"other\":17,\"x\":1}", "\"20\"");
-  client_close(&c);
-}
-
-static void not_for_ever(void **state) {
+static void a_patch_gives_up_after_16_attempts(void **state) {
   (void)state;
   struct client c;
   open_with(&c, "{}");
-  c.between = write_between;
-  writes_between = 100;
+  fake_replica_overtake(c.replica, &put_seven, 100);
   ask(&c, "PATCH", A, MERGE, "{\"x\":1}");
   assert_problem(&c, 409, "write_conflict");
-  assert_int_equal(writes_between, 100 - 16);
+  assert_int_equal(replica_applied(c.replica), 17 + 2 * 16);
   client_close(&c);
 }
 
-static void a_condition_is_judged_again(void **state) {
+static void each_attempt_can_be_refused(void **state) {
   (void)state;
   struct client c;
-  open_with(&c, "{}");
-  c.between = write_between;
-  writes_between = 1;
+  open_with(&c, "{\"n\":1}");
+  fake_replica_overtake(c.replica, &put_seven, 1);
   ask(&c, "PATCH", A, MERGE "If-Match: \"17\"\r\n", "{\"x\":1}");
   assert_problem(&c, 412, "precondition_failed");
   assert_header(&c, "ETag", "\"18\"");
-  assert_non_null(strstr(c.body, "\"current\":{\"id\":\"a\",\"other\":17}"));
-  client_close(&c);
-}
-
-static void so_is_a_test(void **state) {
-  (void)state;
-  struct client c;
-  open_with(&c, "{\"other\":1}");
-  c.between = write_between;
-  writes_between = 1;
-  ask(&c, "PATCH", A, PATCH,
-      "[{\"op\":\"test\",\"path\":\"/other\",\"value\":1},{\"op\":\"add\",\"path\":\"/x\",\"value\":1}]");
+  assert_non_null(strstr(c.body, "\"current\":{\"id\":\"a\",\"n\":7}"));
+  ask(&c, "PUT", A, JSON, "{\"n\":1}");
+  fake_replica_overtake(c.replica, &put_seven, 1);
+  ask(&c, "PATCH", A, PATCH, "[{\"op\":\"test\",\"path\":\"/n\",\"value\":1}]");
   assert_problem(&c, 422, "patch_test_failed");
-  assert_document(&c, "{\"id\":\"a\",\"other\":17}", "\"18\"");
-  client_close(&c);
-}
-
-static void delete_between(struct client *c) {
-  const struct command command = {
-      .type = COMMAND_DELETE, .collection = slice_of("items"), .id = slice_of("a")};
-  fake_replica_write(c->replica, &command);
-}
-
-/* What was deleted is not brought back. */
-static void a_deletion_is_seen(void **state) {
-  (void)state;
-  struct client c;
-  open_with(&c, "{}");
-  c.between = delete_between;
+  fake_replica_overtake(c.replica, &delete_a, 1);
   ask(&c, "PATCH", A, MERGE, "{\"x\":1}");
   assert_problem(&c, 404, "document_not_found");
   client_close(&c);
 }
 
-static void a_key_comes_along_to_each_attempt(void **state) {
-  (void)state;
-  struct client c;
-  open_with(&c, "{\"x\":0}");
-  c.between = write_between;
-  writes_between = 2;
-  ask(&c, "PATCH", A, MERGE KEY, "{\"x\":1}");
-  assert_int_equal(c.status, 200);
-  ask(&c, "PATCH", A, MERGE KEY, "{\"x\":1}");
-  assert_int_equal(c.status, 200);
-  assert_header(&c, "Idempotency-Replayed", "true");
-  client_close(&c);
-}
+/* ---- A crowd of clients at one node ---- */
 
-/* ---- Many at once ---- */
+enum { CROWD = 100 };
+static struct client first, crowd[CROWD];
+static size_t crowd_n, proposals_n; /* clients that have asked, and their commands that were applied */
 
-enum { CALLS = 20, PLACES = 16 };
-
-/* Another client of the same node. */
-static void open_another(struct client *other, const struct client *c) {
-  *other = *c;
-  other->sent = other->answer = other->piece = (struct bytes){0};
-  other->call = (struct api_call){0};
-}
-
-static void close_another(struct client *other) {
-  api_call_close(&other->call);
-  bytes_close(&other->sent);
-  bytes_close(&other->answer);
-  bytes_close(&other->piece);
-}
-
-/* Of another document than `a` has begun to patch, or of the same. */
-static void begin_both(struct client *a, struct client *b, const char *target) {
-  ask_begin(a, "PATCH", A, MERGE, slice_of("{\"x\":1}"));
-  ask_begin(b, "PATCH", target, MERGE, slice_of("{\"y\":2}"));
-  assert_true(ask_on(a) && ask_on(b)); /* the document is read ... */
-  assert_true(ask_on(a) && ask_on(b)); /* ... and patched, by `a` at least */
-}
-
-/* Its proposal is applied, and it is told. */
-static void finish(struct client *c) {
-  struct replica_result result;
-  assert_true(fake_replica_finish(c->replica, REPLICA_APPLIED, &result));
-  assert_int_equal(api_complete(c->api, &c->view, c->replica, &c->call, c, &result, &c->answer),
-                   API_RESPONDED);
-  api_call_close(&c->call);
-}
-
-/* A patch that waits for another to be applied asks for nothing but that, and does not come into the log in
- * vain. */
-static void patches_wait_for_each_other(void **state) {
-  (void)state;
-  struct client a, b;
-  open_with(&a, "{}");
-  open_another(&b, &a);
-  begin_both(&a, &b, A);
-  assert_int_equal(fake_replica_waiting(a.replica), 1);
-  assert_int_equal(b.next, API_WAITING);
-  const struct replica_read *read = fake_replica_read(b.replica);
-  assert_non_null(read);
-  assert_false(read->linearizable);
-  assert_int_equal(read->min_revision, replica_applied(b.replica) + 1);
-  finish(&a);
-  while (ask_on(&b)) continue;
-  ask_end(&b);
-  assert_int_equal(b.status, 200);
-  assert_document(&b, "{\"id\":\"a\",\"x\":1,\"y\":2}", "\"19\"");
-  close_another(&b);
-  client_close(&a);
-}
-
-#define INCREMENT "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1}]"
-
-/* Until it waits for its own proposal, or for somebody else's. */
-static void begin_to_increment(struct client *c, bool in_transaction) {
-  static const char transaction[] = "{\"operations\":[{\"method\":\"post\",\"path\":\"sold\",\"body\":{}},"
-                                    "{\"method\":\"patch\",\"path\":\"items/a\",\"body\":" INCREMENT "}]}";
-  if (in_transaction)
-    ask_begin(c, "POST", "/v1/transactions", JSON, slice_of(transaction));
+static void open_crowd(const char *document) {
+  if (document != NULL)
+    open_with(&first, document);
   else
-    ask_begin(c, "PATCH", A, PATCH, slice_of(INCREMENT));
-  for (int steps = in_transaction ? 3 : 2; steps > 0; steps--) assert_true(ask_on(c));
-  assert_int_equal(c->next, API_WAITING);
+    client_open(&first, LEADER, API_REDIRECT);
+  crowd_n = proposals_n = 0;
 }
 
-/* Or most of them would fail where many clients change one document. */
-static void patches_of_transactions_wait_as_well(void **state) {
-  (void)state;
-  static const bool in_transaction[][2] = {{true, false}, {false, true}, {true, true}};
-  for (size_t i = 0; i < sizeof in_transaction / sizeof in_transaction[0]; i++) {
-    struct client a, b;
-    open_with(&a, "{\"n\":0}");
-    open_another(&b, &a);
-    begin_to_increment(&a, in_transaction[i][0]);
-    begin_to_increment(&b, in_transaction[i][1]);
-    assert_int_equal(fake_replica_waiting(a.replica), 1);
-    finish(&a);
-    while (ask_on(&b)) continue;
-    ask_end(&b);
-    assert_int_equal(b.status, 200);
-    assert_document(&b, "{\"id\":\"a\",\"n\":2}", "\"19\"");
-    close_another(&b);
-    client_close(&a);
+static void close_crowd(void) {
+  for (struct client *c = crowd; c < crowd + crowd_n; c++) {
+    api_call_close(&c->call);
+    bytes_close(&c->sent);
+    bytes_close(&c->answer);
+    bytes_close(&c->piece);
   }
+  client_close(&first);
 }
 
-/* Two that would create the same document: the second counts on. */
-static void so_do_those_that_create(void **state) {
-  (void)state;
-  static const char count[] = "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"from\":0}]";
-  struct client a, b;
-  client_open(&a, LEADER, API_REDIRECT);
-  open_another(&b, &a);
-  ask_begin(&a, "PATCH", A "?create=true", PATCH, slice_of(count));
-  ask_begin(&b, "PATCH", A "?create=true", PATCH, slice_of(count));
-  for (int steps = 2; steps > 0; steps--) assert_true(ask_on(&a) && ask_on(&b));
-  assert_int_equal(fake_replica_waiting(a.replica), 1);
-  assert_int_equal(b.next, API_WAITING);
-  finish(&a);
-  while (ask_on(&b)) continue;
-  ask_end(&b);
-  assert_int_equal(b.status, 200);
-  assert_document(&b, "{\"id\":\"a\",\"n\":2}", "\"18\"");
-  close_another(&b);
-  client_close(&a);
+static struct client *arrive(const char *method, const char *target, const char *headers, const char *body) {
+  struct client *c = &crowd[crowd_n++];
+  *c = first;
+  c->sent = c->answer = c->piece = (struct bytes){0};
+  ask_begin(c, method, target, headers, slice_of(body));
+  return c;
 }
 
-/* The one that waits is told first: what it waits for is there all the same. */
-static void the_order_of_results_does_not_matter(void **state) {
-  (void)state;
-  struct client a, b;
+/* Another client sends a request, which gets its first slice. */
+static struct client *join(const char *method, const char *target, const char *headers, const char *body) {
+  struct client *c = arrive(method, target, headers, body);
+  ask_on(c);
+  return c;
+}
+
+/* Runs all jobs until they wait for the replica, or for their turn. */
+static void work(void) {
+  for (bool any = true; any;) {
+    any = false;
+    for (struct client *c; (c = api_next_woken_job(first.api)) != NULL;) c->next = API_WORKING;
+    for (struct client *c = crowd; c < crowd + crowd_n; c++)
+      if (c->next == API_WORKING) any = ask_on(c);
+  }
+  for (struct client *c = crowd; c < crowd + crowd_n; c++)
+    if (c->next == API_RESPONDED) read_answer(c);
+}
+
+static void deliver(struct replica_result *result) {
+  struct client *c = result->waiter;
+  if (result->waiter == first.replica)
+    store_result_close(&result->store);
+  else
+    c->next = api_complete(c->api, &c->view, c->replica, &c->call, c, result, &c->answer);
+}
+
+/* Ends the reads that wait now. Returns their number. */
+static size_t finish_reads(enum replica_verdict verdict) {
   struct replica_result result;
-  open_with(&a, "{}");
-  open_another(&b, &a);
-  begin_both(&a, &b, A);
-  assert_true(fake_replica_finish(a.replica, REPLICA_APPLIED, &result)); /* not handed over yet */
-  assert_true(ask_on(&b));                                               /* it may read ... */
-  assert_true(ask_on(&b));                                               /* ... and patches at once */
-  assert_int_equal(fake_replica_waiting(b.replica), 1);
-  a.next = api_complete(a.api, &a.view, a.replica, &a.call, &a, &result, &a.answer);
-  assert_int_equal(a.next, API_RESPONDED);
-  while (ask_on(&b)) continue;
-  ask_end(&b);
-  assert_int_equal(b.status, 200);
-  assert_document(&b, "{\"id\":\"a\",\"x\":1,\"y\":2}", "\"19\"");
-  api_call_close(&a.call);
-  close_another(&b);
-  client_close(&a);
+  size_t n = 0;
+  for (; fake_replica_finish_read(first.replica, verdict, &result); n++) deliver(&result);
+  work();
+  return n;
 }
 
-static void patches_of_other_documents_do_not_wait(void **state) {
-  (void)state;
-  struct client a, b;
-  open_with(&a, "{}");
-  ask(&a, "PUT", ITEMS "/b", JSON, "{}");
-  open_another(&b, &a);
-  begin_both(&a, &b, ITEMS "/b");
-  assert_int_equal(fake_replica_waiting(a.replica), 2);
-  while (ask_on(&a)) continue;
-  while (ask_on(&b)) continue;
-  ask_end(&a);
-  ask_end(&b);
-  assert_int_equal(a.status, 200);
-  assert_int_equal(b.status, 200);
-  close_another(&b);
-  client_close(&a);
+/* Ends the proposals that wait now, all in one turn. Returns their number. */
+static size_t finish_proposals(enum replica_verdict verdict) {
+  struct replica_result result;
+  size_t n = 0;
+  for (; fake_replica_finish(first.replica, verdict, &result); n++) deliver(&result);
+  proposals_n += n;
+  work();
+  return n;
 }
 
-/* Nothing is applied any more: it tries from time to time, and gives up after some seconds. */
-static void they_do_not_wait_for_ever(void **state) {
-  (void)state;
-  struct client a, b;
-  unsigned waits = 0;
-  open_with(&a, "{}");
-  open_another(&b, &a);
-  begin_both(&a, &b, A);
-  b.read_verdict = REPLICA_TOO_LATE;
-  while (b.next != API_RESPONDED) {
-    b.view.now_ms += 200;
-    waits += b.next == API_WAITING;
-    assert_true(ask_on(&b));
-  }
-  assert_in_range(waits, 12, 26);
-  read_answer(&b);
-  assert_problem(&b, 409, "write_conflict");
-  while (ask_on(&a)) continue;
-  ask_end(&a);
-  assert_int_equal(a.status, 200);
-  close_another(&b);
-  client_close(&a);
+static void finish_all(void) {
+  work();
+  while (finish_proposals(REPLICA_APPLIED) + finish_reads(REPLICA_READABLE) > 0) continue;
 }
 
-/* Each takes a place while it is calculated, and gives it back however it ends. */
-static void a_few_are_calculated_at_a_time(void **state) {
+static void assert_all_succeeded(void) {
+  for (size_t i = 0; i < crowd_n; i++) assert_in_range(crowd[i].status, 200, 201);
+}
+
+static const struct store_record *stored_a(void) {
+  return store_get(replica_store(first.replica), slice_of("items"), slice_of("a"));
+}
+
+/* ---- Chains ---- */
+
+static void patches_and_transactions_share_one_commit_and_need_no_read(void **state) {
   (void)state;
-  struct client c[CALLS];
-  open_with(&c[0], "{\"x\":[1,2,3]}");
-  for (size_t i = 1; i < CALLS; i++) open_another(&c[i], &c[0]);
-  for (size_t i = 0; i < CALLS; i++) {
-    c[i].budget = 40; /* it takes several slices */
-    ask_begin(&c[i], "PATCH", A, PATCH, slice_of("[{\"op\":\"add\",\"path\":\"/x/0\",\"value\":[0]}]"));
-    assert_true(ask_on(&c[i])); /* the document is read */
-    assert_true(ask_on(&c[i])); /* the patch begins, if there is a place */
-    assert_int_equal(c[i].next, API_WORKING);
+  open_crowd(NULL);
+  join("PATCH", A "?create=true", PATCH, INCREMENT);
+  join("PATCH", A "?create=true", PATCH, INCREMENT);
+  join("PATCH", A, MERGE, "{}"); /* it changes nothing, but still gives a new revision */
+  join("POST", "/v1/transactions", JSON,
+       "{\"operations\":[{\"method\":\"post\",\"path\":\"sold\",\"body\":{}},"
+       "{\"method\":\"patch\",\"path\":\"items/a\",\"body\":" INCREMENT "}]}");
+  const struct client *last = join("PATCH", A, PATCH, INCREMENT);
+  assert_null(fake_replica_read(first.replica));
+  assert_int_equal(finish_proposals(REPLICA_APPLIED), 5);
+  assert_all_succeeded();
+  assert_string_equal(last->body, "{\"id\":\"a\",\"n\":4}");
+  close_crowd();
+}
+
+static void a_patch_builds_on_plain_writes(void **state) {
+  (void)state;
+  static const struct command drop = {.type = COMMAND_DROP, .collection = TEXT("items")};
+  const struct command *const writes[] = {&put_seven, &delete_a, &drop};
+  for (size_t i = 0; i < 3; i++) {
+    open_crowd("{\"n\":100}");
+    fake_replica_propose(first.replica, writes[i]);
+    const struct client *c = join("PATCH", A "?create=true", PATCH, INCREMENT);
+    assert_int_equal(finish_proposals(REPLICA_APPLIED), 2);
+    assert_string_equal(c->body, i == 0 ? "{\"id\":\"a\",\"n\":8}" : "{\"id\":\"a\",\"n\":1}");
+    close_crowd();
   }
-  for (size_t i = PLACES; i < CALLS; i++) {
-    for (int k = 0; k < 50; k++) assert_true(ask_on(&c[i]));
-    assert_int_equal(c[i].next, API_WORKING);
+}
+
+/* Both writes of the batch have the same revision, so it would not show if the second one failed. */
+static void a_batch_is_no_base(void **state) {
+  (void)state;
+  const struct command writes[] = {
+      put_seven, {.type = COMMAND_PUT, .condition = COMMAND_IF_PRESENT, WRITE_A, .body = TEXT("{\"n\":50}")}};
+  open_crowd("{}");
+  fake_replica_propose(first.replica,
+                       &(struct command){.type = COMMAND_BATCH, .operations = writes, .operations_n = 2});
+  const struct client *c = join("PATCH", A, PATCH, INCREMENT);
+  assert_int_equal(fake_replica_waiting(first.replica), 1);
+  finish_all();
+  assert_string_equal(c->body, "{\"id\":\"a\",\"n\":51}");
+  close_crowd();
+}
+
+static void if_match_never_names_a_pending_revision(void **state) {
+  (void)state;
+  open_crowd("{}");
+  join("PATCH", A, PATCH, INCREMENT);
+  join("PATCH", A, PATCH "If-Match: \"18\"\r\n", INCREMENT);
+  assert_int_equal(fake_replica_waiting(first.replica), 1);
+  finish_all(); /* the client may have read that revision at a node that had applied it */
+  assert_all_succeeded();
+  close_crowd();
+}
+
+/* The first patch turns out to be a retry of a write that was not applied yet. */
+static void a_replayed_patch_is_no_base(void **state) {
+  (void)state;
+  open_crowd("{}");
+  struct client *retry = arrive("PATCH", A, PATCH KEY, INCREMENT);
+  struct command original = put_seven;
+  original.once = &retry->call.once;
+  fake_replica_propose(first.replica, &original);
+  work();
+  const struct client *next = join("PATCH", A, PATCH, INCREMENT);
+  assert_int_equal(fake_replica_waiting(first.replica), 3);
+  finish_all();
+  assert_header(retry, "Idempotency-Replayed", "true");
+  assert_string_equal(next->body, "{\"id\":\"a\",\"n\":8}");
+  close_crowd();
+}
+
+/* The chain breaks at its first patch, again and again. */
+static void broken_chains_cost_linear_work(void **state) {
+  (void)state;
+  open_crowd("{}");
+  while (crowd_n < CROWD) join("PATCH", A, PATCH, INCREMENT);
+  for (int round = 0; round < 30; round++) {
+    fake_replica_overtake(first.replica, &put_seven, 1);
+    finish_proposals(REPLICA_APPLIED);
+    finish_reads(REPLICA_READABLE);
   }
-  for (size_t i = 0; i < PLACES; i++) {
-    assert_true(api_cancel(c[i].replica, &c[i].call));
-    api_call_close(&c[i].call);
+  finish_all();
+  assert_all_succeeded();
+  assert_in_range(proposals_n, CROWD, 5 * CROWD);
+  close_crowd();
+}
+
+static void a_chain_is_bounded_in_bytes(void **state) {
+  (void)state;
+  enum { BYTES = 60000, CHAINED = 2 * 1024 * 1024 / BYTES + 1 };
+  char *document = malloc(BYTES);
+  snprintf(document, BYTES, "{\"x\":\"%0*d\"}", BYTES - 20, 0);
+  open_crowd(document);
+  while (crowd_n < CROWD) join("PATCH", A, PATCH, INCREMENT);
+  work();
+  assert_int_equal(fake_replica_waiting(first.replica), CHAINED);
+  assert_true(api_call_bytes(&crowd[CROWD - 1].call) > BYTES); /* its response is counted while it waits */
+  finish_all();
+  assert_all_succeeded();
+  assert_int_equal(proposals_n, CROWD);
+  free(document);
+  close_crowd();
+}
+
+/* ---- Expiry ---- */
+
+#define LIMITER A "?create=true&expires_in=60&renew=false"
+
+static void a_chain_keeps_the_deadline_of_its_pending_base(void **state) {
+  (void)state;
+  open_crowd(NULL);
+  const uint64_t clock_ms = replica_clock_ms(first.replica, first.view.now_ms);
+  join("PATCH", LIMITER, PATCH, INCREMENT);
+  first.view.now_ms += 5000;
+  join("PATCH", LIMITER, PATCH, INCREMENT);
+  join("PATCH", A, PATCH, INCREMENT);
+  assert_int_equal(finish_proposals(REPLICA_APPLIED), 3);
+  assert_all_succeeded();
+  assert_in_range(store_record_expires_ms(stored_a()) - clock_ms, 60000, 61000);
+  close_crowd();
+}
+
+static void a_busy_document_still_expires(void **state) {
+  (void)state;
+  open_crowd(NULL);
+  ask(&first, "PATCH", LIMITER, PATCH, INCREMENT);
+  first.view.now_ms += 61000;
+  struct client *c = join("PATCH", LIMITER, PATCH, INCREMENT);
+  assert_int_equal(fake_replica_waiting(first.replica), 0);
+  fake_replica_write(first.replica, &delete_a);
+  finish_all();
+  assert_int_equal(c->status, 201);
+
+  /* The deletion may be far behind, so a patch waits only a second for it. */
+  first.view.now_ms += 61000;
+  c = join("PATCH", LIMITER, PATCH, INCREMENT);
+  c->view.now_ms += 1000;
+  finish_reads(REPLICA_TOO_LATE);
+  assert_int_equal(finish_proposals(REPLICA_APPLIED), 1);
+  close_crowd();
+}
+
+/* ---- Refusals ---- */
+
+static void a_refusal_waits_for_the_write_that_causes_it(void **state) {
+  (void)state;
+  for (int is_committed = 0; is_committed <= 1; is_committed++) {
+    open_crowd("{\"n\":1}");
+    join("PATCH", A, PATCH, SELL);
+    const struct client *late = join("PATCH", A, PATCH, SELL);
+    assert_true(fake_replica_read(first.replica)->linearizable);
+    for (int i = 0; i < 20; i++) finish_reads(REPLICA_READABLE);
+    assert_int_equal(late->next, API_WAITING);
+    finish_proposals(is_committed ? REPLICA_APPLIED : REPLICA_UNKNOWN);
+    finish_all();
+    assert_int_equal(late->status, is_committed ? 422 : 200);
+    close_crowd();
   }
-  for (size_t i = PLACES; i < CALLS; i++) {
-    while (ask_on(&c[i])) continue;
-    ask_end(&c[i]);
-    assert_int_equal(c[i].status, 200);
+}
+
+/* The read has completed, and the store accepts the patch, but another pending write refuses it. */
+static void a_second_refusal_is_confirmed_too(void **state) {
+  (void)state;
+  open_crowd("{\"n\":0}");
+  const struct client *c = join("PATCH", A, PATCH, SELL);
+  fake_replica_write(first.replica, &put_seven);
+  fake_replica_propose(first.replica, &delete_a);
+  finish_reads(REPLICA_READABLE);
+  assert_int_equal(c->next, API_WAITING);
+  finish_proposals(REPLICA_UNKNOWN);
+  finish_all();
+  assert_string_equal(c->body, "{\"id\":\"a\",\"n\":6}");
+  close_crowd();
+}
+
+/* The read brings what a newer leader has committed: new stock, or this very request. */
+static void a_refusal_waits_for_a_read(void **state) {
+  (void)state;
+  for (int is_retry = 0; is_retry <= 1; is_retry++) {
+    open_crowd("{\"n\":0}");
+    struct client *c = join("PATCH", A, PATCH KEY, SELL);
+    assert_int_equal(c->next, API_WAITING);
+    const struct command sale = {
+        .type = COMMAND_PUT, WRITE_A, .body = TEXT("{\"n\":0}"), .once = &c->call.once};
+    fake_replica_write(first.replica, is_retry ? &sale : &put_seven);
+    finish_all();
+    assert_int_equal(c->status, 200);
+    assert_header(c, "Idempotency-Replayed", is_retry ? "true" : NULL);
+    close_crowd();
   }
-  for (size_t i = 1; i < CALLS; i++) close_another(&c[i]);
-  assert_document(&c[0], "{\"id\":\"a\",\"x\":[[0],[0],[0],[0],1,2,3]}", "\"21\"");
-  client_close(&c[0]);
+}
+
+/* ---- Turns ---- */
+
+#define BOTH                                                                                                 \
+  "{\"operations\":[{\"method\":\"patch\",\"path\":\"items/a\",\"body\":" INCREMENT                          \
+  "},{\"method\":\"patch\",\"path\":\"items/b\",\"body\":" INCREMENT "}]}"
+
+/* Returns a client whose request has its turn, and needs more slices. */
+static struct client *join_slowly(const char *method, const char *target, const char *body) {
+  first.budget = 1;
+  struct client *c = join(method, target, JSON, body);
+  first.budget = 0;
+  while (!c->call.blocks_others) ask_on(c);
+  assert_int_equal(c->next, API_WORKING);
+  return c;
+}
+
+static void a_slow_transaction_over_two_documents_is_not_overtaken(void **state) {
+  (void)state;
+  open_crowd("{}");
+  ask(&first, "PUT", ITEMS "/b", JSON, "{}");
+  const struct client *both = join_slowly("POST", "/v1/transactions", BOTH);
+  assert_int_equal(join("PATCH", A, PATCH, INCREMENT)->next, API_SLEEPING);
+  assert_int_equal(join("POST", "/v1/transactions", JSON, BOTH)->next, API_SLEEPING);
+  assert_int_equal(join("PATCH", ITEMS "/b", PATCH, INCREMENT)->next, API_SLEEPING);
+  assert_int_equal(join("PATCH", ITEMS "/c?create=true", PATCH, INCREMENT)->next, API_WAITING);
+  finish_all();
+  assert_all_succeeded();
+  assert_int_equal(proposals_n, crowd_n);
+  assert_non_null(strstr(both->body, "{\"id\":\"b\",\"n\":1}"));
+  assert_string_equal(crowd[3].body, "{\"id\":\"b\",\"n\":3}");
+  close_crowd();
+}
+
+/* The pending base is refused while the patch is computed, and another write gets its index. */
+static void a_slow_patch_notices_that_its_base_was_replaced(void **state) {
+  (void)state;
+  open_crowd("{}");
+  join("PATCH", A, PATCH, INCREMENT);
+  const struct client *slow = join_slowly("PATCH", A, INCREMENT);
+  struct replica_result result;
+  fake_replica_finish(first.replica, REPLICA_BUSY, &result);
+  deliver(&result);
+  fake_replica_propose(first.replica, &put_seven);
+  finish_all();
+  assert_string_equal(slow->body, "{\"id\":\"a\",\"n\":8}");
+  close_crowd();
+}
+
+static void clients_may_leave_the_queue(void **state) {
+  (void)state;
+  open_crowd("{}");
+  join_slowly("PATCH", A, INCREMENT);
+  for (int i = 0; i < 3; i++) join("PATCH", A, PATCH, INCREMENT);
+  for (int i = 0; i < 3; i++) { /* one from the middle, the first, and the one that was just woken */
+    struct client *c = &crowd[(int[]){2, 0, 1}[i]];
+    assert_true(api_cancel(c->replica, &c->call));
+    c->next = API_RESPONDED;
+  }
+  finish_all();
+  assert_string_equal(crowd[3].body, "{\"id\":\"a\",\"n\":1}");
+  close_crowd();
+}
+
+/* The leader would refuse the proposal. If nothing is applied any more, the patch gives up after 5 s. */
+static void a_patch_waits_while_leadership_is_handed_over(void **state) {
+  (void)state;
+  open_crowd("{}");
+  struct client *c = arrive("PATCH", A, PATCH, INCREMENT);
+  c->view.is_transferring = true;
+  work();
+  for (int i = 0; i < 5; i++) {
+    c->view.now_ms += 1000;
+    assert_int_equal(finish_reads(REPLICA_TOO_LATE), 1);
+  }
+  assert_problem(c, 409, "write_conflict");
+  close_crowd();
+}
+
+static void only_16_patches_are_computed_at_a_time(void **state) {
+  (void)state;
+  enum { PLACES = 16 };
+  char target[64];
+  open_crowd(NULL);
+  for (int i = 0; i <= PLACES; i++) {
+    snprintf(target, sizeof target, ITEMS "/%d?create=true", i);
+    join_slowly("PATCH", target, INCREMENT);
+  }
+  for (int i = 0; i < 100; i++) assert_true(ask_on(&crowd[PLACES]) && crowd[PLACES].next == API_WORKING);
+  assert_true(api_cancel(first.replica, &crowd[0].call));
+  while (ask_on(&crowd[PLACES])) continue;
+  read_answer(&crowd[PLACES]);
+  assert_int_equal(crowd[PLACES].status, 201);
+  close_crowd();
 }
 
 UNIT(patch_races) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(it_is_calculated_again),
-      cmocka_unit_test(what_is_on_its_way_comes_first),
-      cmocka_unit_test(not_for_ever),
-      cmocka_unit_test(a_condition_is_judged_again),
-      cmocka_unit_test(so_is_a_test),
-      cmocka_unit_test(a_deletion_is_seen),
-      cmocka_unit_test(a_key_comes_along_to_each_attempt),
-      cmocka_unit_test(patches_wait_for_each_other),
-      cmocka_unit_test(patches_of_transactions_wait_as_well),
-      cmocka_unit_test(so_do_those_that_create),
-      cmocka_unit_test(the_order_of_results_does_not_matter),
-      cmocka_unit_test(patches_of_other_documents_do_not_wait),
-      cmocka_unit_test(they_do_not_wait_for_ever),
-      cmocka_unit_test(a_few_are_calculated_at_a_time),
+      cmocka_unit_test(a_patch_is_computed_again),
+      cmocka_unit_test(a_patch_gives_up_after_16_attempts),
+      cmocka_unit_test(each_attempt_can_be_refused),
+      cmocka_unit_test(patches_and_transactions_share_one_commit_and_need_no_read),
+      cmocka_unit_test(a_patch_builds_on_plain_writes),
+      cmocka_unit_test(a_batch_is_no_base),
+      cmocka_unit_test(if_match_never_names_a_pending_revision),
+      cmocka_unit_test(a_replayed_patch_is_no_base),
+      cmocka_unit_test(broken_chains_cost_linear_work),
+      cmocka_unit_test(a_chain_is_bounded_in_bytes),
+      cmocka_unit_test(a_chain_keeps_the_deadline_of_its_pending_base),
+      cmocka_unit_test(a_busy_document_still_expires),
+      cmocka_unit_test(a_refusal_waits_for_the_write_that_causes_it),
+      cmocka_unit_test(a_second_refusal_is_confirmed_too),
+      cmocka_unit_test(a_refusal_waits_for_a_read),
+      cmocka_unit_test(a_slow_transaction_over_two_documents_is_not_overtaken),
+      cmocka_unit_test(a_slow_patch_notices_that_its_base_was_replaced),
+      cmocka_unit_test(clients_may_leave_the_queue),
+      cmocka_unit_test(a_patch_waits_while_leadership_is_handed_over),
+      cmocka_unit_test(only_16_patches_are_computed_at_a_time),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,22 +10,18 @@
 
 /* ---- Patches, while others write ---- */
 
-static unsigned writes_between; /* so many of the next slices have another write before them */
-
-/* Another client's write to items/a: {"id":"a","left":N}, with what is left of them. */
-static void write_between(struct client *c) {
-  struct bytes body = {0};
-  if (writes_between == 0) return;
-  bytes_printf(&body, "{\"id\":\"a\",\"left\":%u}", --writes_between);
-  const struct command command = {.type = COMMAND_PUT,
-                                  .collection = slice_of("items"),
-                                  .id = slice_of("a"),
-                                  .body = slice_of_bytes(&body)};
-  fake_replica_write(c->replica, &command);
-  bytes_close(&body);
+/* Another client's write to items/a overtakes the next proposals. */
+static void overtake(struct client *c, unsigned times) {
+  static struct command command;
+  command = (struct command){.type = COMMAND_PUT,
+                             .collection = slice_of("items"),
+                             .id = slice_of("a"),
+                             .body = slice_of("{\"id\":\"a\",\"left\":0}")};
+  fake_replica_overtake(c->replica, &command, times);
 }
 
 #define PATCH_A "{\"method\":\"patch\",\"path\":\"items/a\",\"body\":{\"x\":1}}"
+#define PATCH_B "{\"method\":\"patch\",\"path\":\"items/b\",\"body\":{\"x\":1}}"
 
 /* A patch is for the document as it is when it takes effect: it is calculated again when that has changed. */
 static void a_patch_is_calculated_again(void **state) {
@@ -33,10 +29,8 @@ static void a_patch_is_calculated_again(void **state) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{}");
-  c.between = write_between;
-  writes_between = 5; /* one of them before the operations are read */
+  overtake(&c, 5);
   transact(&c, PUT_NEW "," PATCH_A);
-  assert_int_equal(writes_between, 0);
   assert_int_equal(c.status, 200);
   assert_non_null(strstr(c.body, "{\"id\":\"a\",\"left\":0,\"x\":1}"));
   client_close(&c);
@@ -47,12 +41,9 @@ static void not_for_ever(void **state) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{}");
-  c.between = write_between;
-  writes_between = 100;
+  overtake(&c, 100);
   transact(&c, PUT_NEW "," PATCH_A);
   assert_problem(&c, 409, "write_conflict");
-  assert_int_equal(writes_between, 100 - 17); /* before the operations were read, and each patch calculated */
-  c.between = NULL;
   assert_none(&c, ITEMS "/new");
   client_close(&c);
 }
@@ -62,10 +53,9 @@ static void a_condition_is_judged_again(void **state) {
   (void)state;
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
-  put(&c, ITEMS "/a", "{}"); /* 17, then 18 before the first slice */
-  c.between = write_between;
-  writes_between = 2;
-  transact(&c, "{\"method\":\"patch\",\"path\":\"items/a\",\"if_match\":\"18\",\"body\":{\"x\":1}}");
+  put(&c, ITEMS "/a", "{}"); /* 17 */
+  overtake(&c, 2);
+  transact(&c, "{\"method\":\"patch\",\"path\":\"items/a\",\"if_match\":\"17\",\"body\":{\"x\":1}}");
   assert_failed(&c, 0, 412, "precondition_failed");
   assert_non_null(strstr(c.body, "\"current\":{\"id\":\"a\",\"left\":0}"));
   client_close(&c);
@@ -192,11 +182,11 @@ static void outcomes_that_are_not_known(void **state) {
   transact(&c, PUT_NEW "," PATCH_A);
   assert_problem(&c, 503, "busy");
   c.verdict = REPLICA_APPLIED;
-  c.read_verdict = REPLICA_TOO_LATE;
-  transact(&c, PUT_NEW "," PATCH_A);
+  c.read_verdict = REPLICA_TOO_LATE; /* only a refusal needs a read */
+  transact(&c, PUT_NEW "," PATCH_B);
   assert_problem(&c, 504, "read_timed_out");
   c.read_verdict = REPLICA_BUSY;
-  transact(&c, PUT_NEW "," PATCH_A);
+  transact(&c, PUT_NEW "," PATCH_B);
   assert_problem(&c, 503, "busy");
   assert_int_equal(store_documents(replica_store(c.replica)), 1);
   client_close(&c);
@@ -302,17 +292,96 @@ static void a_key_waits_for_the_outcome(void **state) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   put(&c, ITEMS "/a", "{}");
-  c.between = write_between;
-  writes_between = 100;
+  overtake(&c, 100);
   transact_once(&c, "k", PATCH_A);
   assert_problem(&c, 409, "write_conflict");
-  writes_between = 2;
+  overtake(&c, 2);
   transact_once(&c, "k", PATCH_A);
   assert_int_equal(c.status, 200);
   assert_header(&c, "Idempotency-Replayed", NULL);
   transact_once(&c, "k", PATCH_A);
   assert_int_equal(c.status, 200);
   assert_header(&c, "Idempotency-Replayed", "true");
+  client_close(&c);
+}
+
+/* ---- create, renew and keep ---- */
+
+#define COUNT_A(fields)                                                                                      \
+  "{\"method\":\"patch\",\"path\":\"items/a\"," fields                                                       \
+  ",\"body\":[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"from\":0}]}"
+
+static uint64_t deadline_of_a(const struct client *c) {
+  return store_record_expires_ms(store_get(replica_store(c->replica), slice_of("items"), slice_of("a")));
+}
+
+static void a_patch_may_create(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  transact(&c, COUNT_A("\"create\":false"));
+  assert_failed(&c, 0, 404, "document_not_found");
+  transact(&c, COUNT_A("\"create\":true"));
+  assert_non_null(strstr(c.body, "\"status\":201"));
+  transact(&c, COUNT_A("\"create\":true"));
+  assert_document(&c, ITEMS "/a", "\"18\"", "{\"id\":\"a\",\"n\":2}");
+  client_close(&c);
+}
+
+/* The store remembers the lost race under the key, but the client must never get that outcome. */
+static void a_lost_race_to_create_decides_nothing(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  overtake(&c, 1);
+  for (int i = 0; i < 2; i++) {
+    transact_once(&c, "k", PUT_NEW "," COUNT_A("\"create\":true"));
+    assert_int_equal(c.status, 200);
+    assert_header(&c, "Idempotency-Replayed", i == 0 ? NULL : "true");
+  }
+  assert_document(&c, ITEMS "/a", "\"19\"", "{\"id\":\"a\",\"left\":0,\"n\":1}");
+  client_close(&c);
+}
+
+static void the_deadline_can_be_kept(void **state) {
+  (void)state;
+  static const char limit[] = COUNT_A("\"create\":true,\"expires_in\":60,\"renew\":false");
+  static const char keep[] = "{\"method\":\"put\",\"path\":\"items/a\",\"expires_in\":\"keep\",\"body\":{}}";
+  static const char once[] =
+      "{\"method\":\"put\",\"path\":\"items/a\",\"expires_in\":9,\"renew\":false,\"body\":{}}";
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  transact(&c, keep);
+  assert_failed(&c, 0, 404, "document_not_found");
+  transact(&c, limit);
+  const uint64_t deadline_ms = deadline_of_a(&c);
+  assert_int_not_equal(deadline_ms, 0);
+  for (size_t i = 0; i < 3; i++) {
+    c.view.now_ms += 1000;
+    transact(&c, (const char *[]){limit, keep, once}[i]);
+    assert_int_equal(c.status, 200);
+    assert_int_equal(deadline_of_a(&c), deadline_ms);
+  }
+  transact(&c, COUNT_A("\"expires_in\":60,\"renew\":true"));
+  assert_int_equal(deadline_of_a(&c), deadline_ms + 3000);
+  client_close(&c);
+}
+
+static void misplaced_options_are_rejected(void **state) {
+  (void)state;
+  static const char *const operations[] = {
+      COUNT_A("\"create\":1"),
+      COUNT_A("\"renew\":false"),
+      COUNT_A("\"expires_in\":9,\"renew\":\"no\""),
+      "{\"method\":\"put\",\"path\":\"items/a\",\"create\":true,\"body\":{}}",
+      "{\"method\":\"post\",\"path\":\"items\",\"expires_in\":\"keep\",\"body\":{}}",
+      "{\"method\":\"delete\",\"path\":\"items/a\",\"renew\":false}"};
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  for (size_t i = 0; i < sizeof operations / sizeof *operations; i++) {
+    transact(&c, operations[i]);
+    assert_problem(&c, 400, "invalid_transaction");
+  }
   client_close(&c);
 }
 
@@ -330,6 +399,10 @@ UNIT(transaction_patches) {
       cmocka_unit_test(a_key_makes_it_take_effect_once),
       cmocka_unit_test(a_key_remembers_what_failed),
       cmocka_unit_test(a_key_waits_for_the_outcome),
+      cmocka_unit_test(a_patch_may_create),
+      cmocka_unit_test(a_lost_race_to_create_decides_nothing),
+      cmocka_unit_test(the_deadline_can_be_kept),
+      cmocka_unit_test(misplaced_options_are_rejected),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -301,9 +301,8 @@ static void lost_leadership_leaves_the_outcome_unknown(void **state) {
   depose(r, 5);
   take(r, waiter(0), REPLICA_UNKNOWN);
   take(r, waiter(1), REPLICA_UNKNOWN);
-  assert_no_result(r);
+  take(r, waiter(2), REPLICA_NOT_LEADER); /* at once: it might have built on the lost ones */
   assert_null(flush(r));
-  take(r, waiter(2), REPLICA_NOT_LEADER);
   assert_int_equal(replica_waiting(r), 0);
 
   /* The next leader kept the first and replaced the second: nobody is told again. */
