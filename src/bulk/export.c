@@ -17,6 +17,8 @@
 #include "bulk/backup.h"
 #include "bulk/bulk.h"
 #include "query/scan.h"
+#include "store/unique.h"
+#include "write/index.h"
 
 enum {
   DOCUMENT_UNITS = 256,                  /* cost of finding the next document */
@@ -163,6 +165,7 @@ static void append_head(struct export *e, struct bytes *out) {
   bytes_printf(out, "{\"coracle_backup\":%d", e->version);
   field_u64(out, "revision", e->revision);
   field_u64(out, "documents", e->documents);
+  if (e->version > BACKUP_VERSION_TOKENS && e->token != NULL) field_bool(out, "tokens", true);
   if (e->grant->collections.n > 0) {
     field_bool(out, "partial", true);
     field_text(out, "rights_of", e->grant->name);
@@ -271,9 +274,12 @@ enum api_action backup_get(struct exchange *x) {
                : store_index_at(store, 0, &index) ? BACKUP_VERSION_INDEXES
                                                   : 1;
   for (size_t i = 0; store_index_at(store, i, &index); i++) {
-    if (!access_sees(x, index.collection)) continue;
+    const struct store_unique unique = store_find_unique(store, index.collection, index.member);
+    if (!access_sees(x, index.collection) || unique.is_provisional) continue;
+    if (unique.enforced != UNIQUE_NONE) e->version = BACKUP_VERSION_UNIQUE;
     bytes_append_string(&e->indexes, "{");
     field_string(&e->indexes, "collection", index.collection);
+    field_uniqueness(&e->indexes, unique.enforced);
     field_string(&e->indexes, "index", index.member);
     bytes_append_string(&e->indexes, "}\n");
   }

@@ -92,6 +92,8 @@ CONSTANTS = {
     "Digits of a number in `group`, `sum` or `avg`": ("DECIMAL_DIGITS_MAX", 1),
     "Values of `containsAny` that an index looks up": ("CONTAINED_MAX", 1),
     "Bytes at the start of a document in which an index finds a field": ("LOOKED_AT_BYTES", 1),
+    "Values of a document in a [unique index](unique.md)": ("UNIQUE_VALUES_MAX", 1),
+    "Seconds that a `PUT` waits for an index to become unique": ("CHECK_WAIT_MS", 1000),
     "Fields of an index": ("INDEX_FIELDS_MAX", 1),
     "Elements of an array that an index holds": ("INDEX_ELEMENTS_MAX", 1),
     "Bytes of a value that an index tells apart": ("VALUE_KEY_BYTES_MAX", 1, 2),  # a key adds two bytes to its value

@@ -34,6 +34,7 @@ def leads(terminal):
         ("import-export.md", 8),
         ("consistency.md", 2),
         ("cluster-api.md", 6),
+        ("unique.md", 8),
         ("locks.md", 8),
     ],
 )

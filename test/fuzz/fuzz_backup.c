@@ -31,6 +31,7 @@ static void write_line(struct fuzz_input *in, struct bytes *out) {
                                       "{\"collection\":\"c\",\"text\":\"\"}",
                                       "{\"collection\":\"c\",\"document\":}",
                                       "{\"collection\":\"c\"}",
+                                      "{\"collection\":\"empty\",\"unique\":true,\"index\":\"a,b\"}",
                                       "{\"coracle_backup\":1}",
                                       "{\"end\":true}",
                                       "{}",

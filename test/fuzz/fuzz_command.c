@@ -37,8 +37,12 @@ static void put_document_command(struct bytes *b, struct fuzz_input *in) {
   put_u8(b, (uint8_t)('a' + how / 2 % 2));
   put_u16(b, how >= 250 ? fuzz_u16(in) : 1);
   put_u8(b, (uint8_t)('0' + how / 4 % 4));
-  for (uint8_t n = how % 2 == 0 || how >= 240 ? fuzz_byte(in) % 8 + 1 : 0; n > 0; n--)
-    put_u8(b, fuzz_byte(in));
+  if (how % 2 == 1 && how < 240) return;
+  /* A body has bytes that need not be JSON, often where an index looks for its values. */
+  static const char *const beginnings[] = {"", "{\"a\":1,", "{\"a\":", "{\"b\":\"\",\"a\":[1,"};
+  const uint8_t body = fuzz_byte(in);
+  bytes_append_string(b, beginnings[body / 8 % 4]);
+  for (uint8_t n = body % 8 + 1; n > 0; n--) put_u8(b, fuzz_byte(in));
 }
 
 static void put_several(struct bytes *b, struct fuzz_input *in, uint8_t type) {
@@ -54,9 +58,16 @@ static void put_several(struct bytes *b, struct fuzz_input *in, uint8_t type) {
 }
 
 static void put_index_command(struct bytes *b, struct fuzz_input *in) {
-  static const char *const members[] = {"a", "a.b", "/a/0", "a..b", "/~2", "0", "b", "\xc3\xa9"};
+  static const char *const members[] = {"a", "a.b", "/a/0", "a..b", "/~2", "a,b", "a.*", "\xc3\xa9"};
   const uint8_t how = fuzz_byte(in);
-  put_u8(b, how % 4 == 0 ? COMMAND_REMOVE_INDEX : COMMAND_DECLARE_INDEX);
+  static const uint8_t types[] = {COMMAND_REMOVE_INDEX, COMMAND_DECLARE_INDEX, COMMAND_DECLARE_UNIQUE,
+                                  COMMAND_CHECK_UNIQUE};
+  put_u8(b, types[how % 4]);
+  if (how % 4 >= 2) {
+    const uint8_t step = fuzz_byte(in);
+    put_u8(b, step >= 240 ? fuzz_byte(in) : UNIQUE_EXACT + step % 2);
+    put_u16(b, step / 2 % 4);
+  }
   put_u8(b, how >= 240 ? fuzz_byte(in) : 1);
   put_u8(b, (uint8_t)('a' + how / 4 % 2));
   bytes_append_string(b, members[how / 8 % 8]);

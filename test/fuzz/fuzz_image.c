@@ -22,7 +22,8 @@ static const uint8_t hash_key[STORE_HASH_KEY_BYTES] = {5};
 struct made {
   struct bytes parts;
   uint64_t documents, bytes, keys, low, high;
-  bool has_clock; /* and documents that expire */
+  bool has_clock;      /* and documents that expire */
+  size_t unique_bytes; /* of the first part, if there are unique indexes */
 };
 
 static void add_hash(struct made *m, XXH128_hash_t hash) {
@@ -40,7 +41,9 @@ static void put_document(struct made *m, struct fuzz_input *in) {
   const size_t collection_n = lengths % 4, id_n = lengths / 4 % 4, body_n = lengths / 16;
   put_name(&data, in, collection_n);
   put_name(&data, in, id_n);
-  for (size_t i = 0; i < body_n; i++) put_u8(&data, fuzz_byte(in));
+  const size_t fixed_n = m->unique_bytes > 0 && body_n > 5 ? 5 : 0;
+  bytes_append(&data, "{\"a\":", fixed_n);
+  for (size_t i = fixed_n; i < body_n; i++) put_u8(&data, fuzz_byte(in));
   const bool expires = m->has_clock && fuzz_byte(in) % 2 == 0;
   if (expires) put_u64(&data, fuzz_byte(in));
   put_u64(&head, fuzz_byte(in));
@@ -60,9 +63,9 @@ static void put_key(struct made *m, struct fuzz_input *in) {
   const size_t at = m->parts.n;
   for (unsigned i = 0; i < 3 * COMMAND_DIGEST_BYTES; i++) put_u8(&m->parts, i % 16 == 0 ? fuzz_byte(in) : 0);
   put_u64(&m->parts, fuzz_byte(in));
-  const uint8_t outcome = fuzz_byte(in) % 12;
+  const uint8_t outcome = fuzz_byte(in) % 15;
   put_u8(&m->parts, outcome);
-  put_u8(&m->parts, outcome == STORE_REFUSED ? fuzz_byte(in) % 8 : 0);
+  put_u8(&m->parts, outcome == STORE_REFUSED ? fuzz_byte(in) % 15 : 0);
   put_u16(&m->parts, outcome == STORE_REFUSED ? fuzz_byte(in) : 0);
   add_hash(m, XXH3_128bits(m->parts.data + at, m->parts.n - at));
   m->keys++;
@@ -75,6 +78,27 @@ static void put_clock(struct made *m, struct fuzz_input *in) {
   add_hash(m, XXH3_128bits(m->parts.data + at, m->parts.n - at));
 }
 
+/* Before all others: no clock, no protocol version, and an index of the collection a that is unique. */
+static void put_unique_indexes(struct made *m, struct fuzz_input *in) {
+  static const char index[] = "\1\1aa";
+  for (unsigned i = 0; i < 3; i++) put_u64(&m->parts, 0);
+  put_u8(&m->parts, 1);
+  bytes_append_string(&m->parts, index);
+  add_hash(m, XXH3_128bits(index, strlen(index)));
+  for (unsigned n = 1 + fuzz_byte(in) % 2; n > 0; n--) {
+    const size_t at = m->parts.n;
+    const uint8_t how = fuzz_byte(in), cursor_n = how / 64;
+    bytes_append_string(&m->parts, index);
+    put_u8(&m->parts, how % 4);
+    put_u8(&m->parts, how / 4 % 3);
+    put_u64(&m->parts, cursor_n > 0 ? fuzz_byte(in) : 0);
+    put_u16(&m->parts, cursor_n);
+    put_name(&m->parts, in, cursor_n);
+    add_hash(m, XXH3_128bits(m->parts.data + at, m->parts.n - at));
+  }
+  m->unique_bytes = m->parts.n;
+}
+
 static void fit_header(struct bytes *image) {
   if (image->n < IMAGE_HEADER_BYTES) return;
   const uint64_t tag = XXH3_64bits(image->data, IMAGE_HEADER_BYTES - 8);
@@ -83,14 +107,16 @@ static void fit_header(struct bytes *image) {
 
 static void put_image(struct bytes *image, const struct made *m, uint8_t revision) {
   bytes_append_string(image, "CRCI");
-  put_u32(image, m->has_clock ? IMAGE_VERSION_EXPIRY : IMAGE_VERSION);
+  put_u32(image, m->unique_bytes > 0 ? IMAGE_VERSION_UNIQUE
+                 : m->has_clock      ? IMAGE_VERSION_EXPIRY
+                                     : IMAGE_VERSION);
   put_u64(image, revision);
   put_u64(image, m->documents);
   put_u64(image, m->bytes);
   put_u64(image, m->low);
   put_u64(image, m->high);
   put_u32(image, (uint32_t)m->keys);
-  put_u32(image, m->has_clock ? 8 : 0);
+  put_u32(image, m->has_clock ? 8 : (uint32_t)m->unique_bytes);
   put_u64(image, 0);
   fit_header(image);
   bytes_append_slice(image, slice_of_bytes(&m->parts));
@@ -114,6 +140,7 @@ static void describe(struct bytes *image, struct fuzz_input *in) {
   struct made m = {0};
   const uint8_t revision = fuzz_byte(in), documents = fuzz_byte(in), keys = fuzz_byte(in) % PARTS_MAX;
   m.has_clock = documents >= 128;
+  if (documents / PARTS_MAX == 2) put_unique_indexes(&m, in);
   for (uint8_t i = 0; i < documents % PARTS_MAX && in->at < in->end; i++) put_document(&m, in);
   for (uint8_t i = 0; i < keys && in->at < in->end; i++) put_key(&m, in);
   if (m.has_clock) put_clock(&m, in);
