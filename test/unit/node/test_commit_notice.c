@@ -40,6 +40,8 @@ static void a_reader_gets_changes_at_once(void **state) {
   assert_true(is_waiting(w, follower));
   assert_false(is_waiting(w, other));
   assert_change_comes_at_once(w, &reader, "/v1/collections/c/a");
+  assert_true(replica_applied(world_node(w, other)->replica) <
+              replica_applied(world_node(w, follower)->replica));
 
   world_cut(w, world_leader(w), follower);
   world_run(w, 2000);
