@@ -406,6 +406,33 @@ static void tokens_share_the_indexes(void **state) {
   node_free(node);
 }
 
+/* Each small patch has a response of a megabyte. Patches wait until there is memory for it. */
+static void patches_of_a_large_document_wait_for_memory(void **state) {
+  enum { CLIENTS = 40 };
+  struct connection *patchers[CLIENTS];
+  int answered_n = 0;
+  (void)state;
+  start_shared(CONNECTIONS_MAX);
+  for (int i = 0; i < CLIENTS; i++) {
+    patchers[i] = come();
+    patchers[i]->reads = false;
+    patchers[i]->is_cut = true;
+  }
+  end_turn();
+  for (int i = 0; i < CLIENTS; i++)
+    tell(NODE_RECEIVED, patchers[i]->stream,
+         HEAD("PATCH /v1/collections/blog/large", JSON "Content-Length: 2\r\n" WITH(BLOG)) "{}");
+  for (int i = 0; i < 20; i++) settle();
+  for (int i = 0; i < CLIENTS; i++) answered_n += patchers[i]->answers_n;
+  assert_in_range(answered_n, 1, BOUND / BODY_BYTES);
+  for (int i = 0; i < CLIENTS; i++) patchers[i]->reads = true;
+  for (int i = 0; i < CLIENTS; i++) {
+    for (int turns = 0; turns < 100 && patchers[i]->answers_n == 0; turns++) settle();
+    assert_int_equal(patchers[i]->status, 200);
+  }
+  node_free(node);
+}
+
 UNIT(accounts) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(memory_has_one_bound),
@@ -422,6 +449,7 @@ UNIT(accounts) {
       cmocka_unit_test(streams_without_a_token_give_way),
       cmocka_unit_test(tokens_share_the_long_requests),
       cmocka_unit_test(tokens_share_the_indexes),
+      cmocka_unit_test(patches_of_a_large_document_wait_for_memory),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

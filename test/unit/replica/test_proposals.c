@@ -604,6 +604,116 @@ static void a_batch_that_gathers_goes_before_a_transfer(void **state) {
   replica_free(r);
 }
 
+/* ---- Commands that build on pending ones ---- */
+
+static struct document_version newest(struct replica *r, const char *id) {
+  return replica_newest_version(r, slice_of("notes"), slice_of(id));
+}
+
+static struct command patch_command(struct replica *r, const char *id, const char *body) {
+  struct command command = put_command("notes", id, body);
+  command.condition = COMMAND_IF_BASE;
+  command.revision = newest(r, id).revision;
+  return command;
+}
+
+static void propose(struct replica *r, struct command command) {
+  replica_propose(r, entry_of(&command), 0, NULL);
+}
+
+static void commit(struct replica *r) {
+  flush(r);
+  persist(r);
+}
+
+static void the_newest_version_follows_the_proposals(void **state) {
+  (void)state;
+  struct replica *r = roomy_founder();
+  char id[16];
+  propose(r, put_command("notes", "a", "1"));
+  flush(r);
+  propose(r, patch_command(r, "a", "22"));
+  struct command stale = patch_command(r, "a", "stale");
+  stale.revision--;
+  const struct command writes[] = {put_command("notes", "b", "1"), stale};
+  propose(r, stale);
+  propose(r, (struct command){.type = COMMAND_TRANSACTION, .operations = writes, .operations_n = 2});
+  for (int i = 0; i < 600; i++) { /* the table grows */
+    snprintf(id, sizeof id, "%d", i);
+    propose(r, put_command("notes", id, "1"));
+  }
+  assert_true(slice_is(newest(r, "a").body, "22") && newest(r, "a").patches_bytes == 2);
+  assert_true(newest(r, "0").is_pending && !newest(r, "b").is_pending);
+  persist(r);
+  assert_true(newest(r, "a").is_pending);
+
+  propose(r, drop_command("notes"));
+  propose(r, put_command("notes", "b", "3"));
+  assert_true(newest(r, "a").is_pending && newest(r, "a").revision == 0);
+  assert_true(slice_is(newest(r, "b").body, "3"));
+  commit(r);
+  replica_begin_turn(r);
+  assert_false(newest(r, "a").is_pending || newest(r, "b").is_pending);
+  assert_int_equal(newest(r, "b").revision, replica_applied(r));
+  replica_free(r);
+}
+
+/* A configuration takes the index that the first queued command was to get. */
+static void bases_follow_the_indexes_that_entries_really_get(void **state) {
+  (void)state;
+  struct replica *r = founder();
+  propose(r, put_command("notes", "b", "1"));
+  flush(r);
+  propose(r, put_command("notes", "a", "1"));
+  propose(r, patch_command(r, "a", "2"));
+  const struct command writes[] = {patch_command(r, "a", "3"), patch_command(r, "b", "2")};
+  propose(r, (struct command){.type = COMMAND_TRANSACTION, .operations = writes, .operations_n = 2});
+  struct coracle_raft_configuration next = *coracle_raft_latest_configuration(replica_raft(r));
+  next.members[next.members_n++] = (struct coracle_raft_member){.id = OTHER};
+  step(r, (struct coracle_raft_event){.type = CORACLE_RAFT_CONF_CHANGE, .configuration = &next});
+  propose(r, patch_command(r, "a", "4"));
+  commit(r);
+  assert_body(r, "a", "4");
+  assert_body(r, "b", "2");
+  replica_free(r);
+}
+
+static void refused_and_lost_proposals_are_no_bases(void **state) {
+  (void)state;
+  struct replica *r = founder();
+  propose(r, put_command("notes", "a", "1"));
+  flush(r);
+  propose(r, patch_command(r, "a", "2"));
+  assert_true(slice_is(newest(r, "a").body, "2"));
+  replica_refuse(r);
+  assert_true(slice_is(newest(r, "a").body, "1"));
+  depose(r, 5);
+  assert_false(newest(r, "a").is_pending);
+  replica_free(r);
+}
+
+/* The head of the chain has no effect, since its key is known. The rest is still pending, but bound to fail.
+ */
+static void a_broken_chain_is_no_base(void **state) {
+  (void)state;
+  static const struct command_once once = {.key = {1}};
+  struct replica *r = founder();
+  struct command keyed = put_command("notes", "a", "1");
+  keyed.once = &once;
+  propose(r, keyed);
+  commit(r);
+  propose(r, keyed);
+  flush(r);
+  propose(r, patch_command(r, "a", "2"));
+  assert_true(slice_is(newest(r, "a").body, "2"));
+  persist(r);
+  assert_false(newest(r, "a").is_pending);
+  propose(r, patch_command(r, "a", "3"));
+  commit(r);
+  assert_body(r, "a", "3");
+  replica_free(r);
+}
+
 UNIT(proposals) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_turn_is_one_batch),
@@ -626,6 +736,10 @@ UNIT(proposals) {
       cmocka_unit_test(a_turn_applies_no_more_than_it_may),
       cmocka_unit_test(a_turn_applies_at_least_one),
       cmocka_unit_test(what_is_not_applied_yet_is_unknown_to_who_leads_no_more),
+      cmocka_unit_test(the_newest_version_follows_the_proposals),
+      cmocka_unit_test(bases_follow_the_indexes_that_entries_really_get),
+      cmocka_unit_test(refused_and_lost_proposals_are_no_bases),
+      cmocka_unit_test(a_broken_chain_is_no_base),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
