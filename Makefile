@@ -11,7 +11,7 @@ MODULE = $(ROOM)
 TORTURES = processes once sale locks power sim
 PYTHON_BENCHES = absence abuse backup drop export failover groups lists restart rolling streams tls tokens
 C_BENCHES = snapshot turns units
-BENCHES = $(sort busy compare distance page $(PYTHON_BENCHES) $(C_BENCHES))
+BENCHES = $(sort busy compare distance page static $(PYTHON_BENCHES) $(C_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -25,7 +25,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program demo build install uninstall package everything check test test-all test-release \
   test-asan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
-  $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; ARGS=--once exits after the tour'
@@ -33,10 +33,12 @@ help:
 	@echo 'make install       installs them below PREFIX=/usr/local; packagers can set DESTDIR'
 	@echo 'make uninstall     removes them from the same PREFIX; the data and the secret stay'
 	@echo 'make package       builds a Debian package, $(BUILD)/package/coracle_*.deb'
+	@echo 'make dist          builds archives, packages and images for any Linux in $(BUILD)/dist; CHECK=no skips their tests'
 	@echo 'make check         runs the unit tests of one module of src/, in seconds: MODULE=raft'
 	@echo 'make test          runs every kind of test once, in a few minutes'
 	@echo 'make test-all      also runs the long tests and the models, and some tests under sanitizers'
 	@echo 'make test-clients  tests with third-party clients, test suites, proxies and Chromium'
+	@echo 'make test-dist     runs the tests of `make dist` again'
 	@echo 'make lint          runs clang-tidy, shellcheck and flake8, except on the files in test/lint/older_files.txt'
 	@echo 'make asan          runs all tests with the address and undefined-behaviour sanitizers'
 	@echo 'make tsan          runs the tests with processes and threads under ThreadSanitizer'
@@ -101,6 +103,25 @@ package: build
 	@sh cmake/setup.sh package
 	cd $(BUILD)/release && cpack -G DEB -B ../package
 	@ls -l $(BUILD)/package/*.deb
+
+# Static programs with musl. Their libraries take minutes, so they are kept, and `make clean` leaves them.
+ARCHITECTURES = amd64 arm64
+LIBRARIES = $(BUILD)/libraries
+CHECK = yes
+dist:
+	@sh cmake/setup.sh dist
+	JOBS=$(JOBS) packaging/dist/dist.sh $(BUILD) $(LIBRARIES) $(ARCHITECTURES)
+	@test $(CHECK) = no || $(MAKE) --no-print-directory test-dist
+
+# The process tests look for their checker beside the program.
+STATIC = $(abspath $(BUILD))/static-$(shell dpkg --print-architecture)
+HAS_STATIC = test -x $(STATIC)/coracle || { echo "There is no static program for this machine. Run: make dist"; exit 2; }
+test-dist: $(BUILD)/release/CTestTestfile.cmake | setup-all
+	@$(HAS_STATIC)
+	cmake --build $(BUILD)/release --target coracle-linearize
+	ln -sf ../release/coracle-linearize $(STATIC)/
+	CORACLE_TESTED=$(STATIC)/coracle $(CTEST) --test-dir $(BUILD)/release -L cluster
+	test/dist/run.sh $(BUILD)
 
 demo: build
 	@$(CORACLE) demo $(ARGS)
@@ -238,6 +259,11 @@ bench-busy bench-compare bench-distance: $(BUILD)/release/CTestTestfile.cmake | 
 	cmake --build $(BUILD)/release --target coracle coracle-ceiling
 	$(BENCH_PYTHON) test/bench/compare.py $(CORACLE) $(BUILD)/release/coracle-ceiling $(PARTS) $(ARGS)
 
+bench-static:
+	@$(HAS_STATIC)
+	@$(MAKE) --no-print-directory bench-compare CORACLE=$(STATIC)/coracle ARGS="--beside ordinary=$(CORACLE) \
+	  --without ceiling,redis,etcd --only writes,reads,lists,changes,import --connections 1,64 $(ARGS)"
+
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
 
@@ -255,4 +281,5 @@ format:
 	clang-format -i $$(find src include test docs/examples -name '*.[ch]')
 
 clean:
-	rm -rf $(BUILD)/release $(BUILD)/debug $(BUILD)/asan $(BUILD)/tsan $(BUILD)/jitter $(BUILD)/fuzz $(BUILD)/coverage $(BUILD)/mutants
+	rm -rf $(BUILD)/release $(BUILD)/debug $(BUILD)/asan $(BUILD)/tsan $(BUILD)/jitter $(BUILD)/fuzz $(BUILD)/coverage $(BUILD)/mutants \
+	  $(BUILD)/static-* $(BUILD)/dist

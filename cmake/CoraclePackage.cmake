@@ -1,6 +1,7 @@
 # The Debian package: `cpack -G DEB` in the folder of a build, or `make package`. It has the component `program` of what
 # is installed, below /usr and /etc. dpkg-shlibdeps finds the libraries, so the package is for the Debian that it is
-# built on. The scripts are in packaging/debian/.
+# built on. That of the static program needs no library, and fits any Debian or Ubuntu. The scripts are in
+# packaging/debian/.
 
 set(CPACK_PACKAGE_NAME coracle)
 set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
@@ -22,11 +23,17 @@ set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_PRIORITY optional)
-set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 # What makes the user. The small one first: systemd has the other, so it is taken only where there is no systemd.
-# And OpenSSL, which shlibdeps does not see, since it is loaded at run time.
-string(REGEX MATCH "^[0-9]+" ssl "${libssl_VERSION}")
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "systemd-standalone-sysusers | systemd-sysusers, libssl${ssl} | libssl${ssl}t64")
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "systemd-standalone-sysusers | systemd-sysusers")
+if(CORACLE_STATIC)
+  string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS " | systemd") # older releases have no other name for it
+  get_filename_component(CPACK_DEBIAN_PACKAGE_ARCHITECTURE ${CORACLE_STATIC} NAME)
+else()
+  set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+  # shlibdeps does not see OpenSSL, since it is loaded at run time.
+  string(REGEX MATCH "^[0-9]+" ssl "${libssl_VERSION}")
+  string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS ", libssl${ssl} | libssl${ssl}t64")
+endif()
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA
   ${PROJECT_SOURCE_DIR}/packaging/debian/conffiles
@@ -36,7 +43,7 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA
 
 # Debian 12 has llhttp as sources, which the program contains then: its licence comes along.
 set(CPACK_CORACLE_LICENSES ${PROJECT_SOURCE_DIR}/LICENSE)
-if(TARGET llhttp AND EXISTS /usr/share/doc/node-llhttp/copyright)
+if(TARGET llhttp AND NOT CORACLE_STATIC AND EXISTS /usr/share/doc/node-llhttp/copyright)
   list(APPEND CPACK_CORACLE_LICENSES /usr/share/doc/node-llhttp/copyright)
 endif()
 set(CPACK_PRE_BUILD_SCRIPTS ${PROJECT_SOURCE_DIR}/cmake/DebianFiles.cmake)

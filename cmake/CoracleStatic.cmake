@@ -12,8 +12,19 @@ add_custom_command(OUTPUT ${tables}
   DEPENDS ${dist}/iconv_tables.py
   COMMENT "Writing the tables of encodings"
   VERBATIM)
-target_sources(coracle PRIVATE ${dist}/iconv.c ${tables})
+add_custom_target(coracle_iconv_tables DEPENDS ${tables})
+add_dependencies(coracle coracle_iconv_tables)
+target_sources(coracle PRIVATE ${dist}/iconv.c)
 target_link_options(coracle PRIVATE LINKER:--wrap=iconv_open,--wrap=iconv,--wrap=iconv_close)
+
+# These options keep the compiler from calling memcpy() in memcpy().
+add_library(coracle_strings OBJECT ${dist}/strings.c)
+target_compile_options(coracle_strings PRIVATE -fno-stack-protector -fno-builtin -fno-tree-loop-distribute-patterns)
+coracle_warnings(coracle_strings)
+target_link_libraries(coracle PRIVATE coracle_strings)
+target_link_options(coracle PRIVATE LINKER:--wrap=memcpy,--wrap=memmove,--wrap=memcmp)
+
+install(DIRECTORY ${CORACLE_STATIC}/licenses DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
 
 # musl would give a thread 128 KiB of stack, where glibc gives it 8 MiB.
 target_link_options(coracle PRIVATE LINKER:--gc-sections,-z,stack-size=0x800000)

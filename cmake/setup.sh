@@ -5,6 +5,9 @@
 #     setup.sh tests      that, and what `make test` needs
 #     setup.sh all        that, and what `make test-all`, the benchmarks and the models need
 #     setup.sh package    what `make package` needs beside
+#     setup.sh static     to build the static program for this machine's processor
+#     setup.sh dist       that, and what `make dist` needs for the other processor
+#     setup.sh images     what the checks of `make dist` read container images with
 #     setup.sh debian     what makes minimal systems, to try that package on
 #     setup.sh lint       the linters
 #     setup.sh clients    for `make test-clients`; content with any Node.js that is new enough
@@ -14,7 +17,8 @@
 #
 # Prints what is missing, asks first on a terminal (not with YES=1), and installs it with apt-get, through sudo where
 # the user is not root. Says nothing and takes no time when nothing is missing. On a system without apt it prints
-# the list and exits 1; SETUP=no leaves it all out, for those who brought the packages themselves.
+# the list, with the commands for Fedora and Alpine, and exits 1; SETUP=no leaves it all out, for those who brought
+# the packages themselves.
 set -eu
 
 # One line per need: the package, or the names that it has in one release of Debian or another.
@@ -63,6 +67,30 @@ package='
 file
 dpkg-dev
 '
+static='
+gcc
+make
+cmake
+ninja-build
+pkg-config pkgconf
+autoconf
+automake
+libtool
+dpkg-dev
+debian-archive-keyring
+python3
+'
+# On each of the two processors, the package gcc has that processor's compiler.
+cross=gcc-aarch64-linux-gnu
+if [ "$(uname -m)" = aarch64 ]; then cross=gcc-x86-64-linux-gnu; fi
+dist=$static$cross'
+qemu-user
+git
+'
+images='
+skopeo
+umoci
+'
 debian=$package'
 debootstrap
 git
@@ -99,6 +127,9 @@ program) needs=$program ;;
 tests) needs=$program$tests ;;
 all) needs=$program$tests$all ;;
 package) needs=$package ;;
+static) needs=$static ;;
+dist) needs=$dist ;;
+images) needs=$images ;;
 debian) needs=$debian ;;
 lint) needs=$lint ;;
 clients)
@@ -109,7 +140,7 @@ clients)
   ;;
 old) needs=$old ;;
 *)
-  echo "usage: setup.sh program | tests | all | package | debian | lint | clients | old" >&2
+  echo "usage: setup.sh program | tests | all | package | static | dist | images | debian | lint | clients | old" >&2
   exit 2
   ;;
 esac
@@ -126,7 +157,20 @@ fi
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
   echo "This system has no apt. Coracle needs, in the names of Debian:" >&2
   echo "$needs" | sed -n 's/^\([^ ][^ ]*\).*/  \1/p' >&2
-  echo "Install them in your own way, then go on with SETUP=no: make demo SETUP=no" >&2
+  case $what in
+  program | tests | all)
+    cat >&2 <<END
+To build the program on Fedora:
+  sudo dnf install gcc make cmake ninja-build pkgconf-pkg-config libuv-devel jansson-devel llhttp-devel \\
+    libsodium-devel xxhash-devel utf8proc-devel openssl-devel curl
+On Alpine, as root:
+  apk add build-base linux-headers cmake samurai pkgconf libuv-dev jansson-dev llhttp-dev \\
+    libsodium-dev xxhash-dev utf8proc-dev openssl-dev curl
+Install them, then continue with SETUP=no: make demo SETUP=no
+END
+    ;;
+  *) echo "This target needs Debian. packaging/containers/Containerfile builds the static program anywhere." >&2 ;;
+  esac
   exit 1
 fi
 

@@ -1,7 +1,7 @@
 # Three nodes on one host, each with a volume of its own, as ports 8001, 8002 and 8003 of that host:
 #
-#     docker build -t coracle -f packaging/containers/Containerfile .
-#     (umask 077; echo "CORACLE_SECRET=$(docker run --rm coracle coracle secret generate)" > packaging/containers/.env)
+#     docker build -t localhost/coracle -f packaging/containers/Containerfile .
+#     (umask 077; echo "CORACLE_SECRET=$(docker run --rm localhost/coracle coracle secret generate)" > packaging/containers/.env)
 #     docker compose -f packaging/containers/compose.yaml up --detach
 #     curl http://127.0.0.1:8001/v1/cluster
 #
@@ -16,7 +16,7 @@
 # In a container of its own, coracle takes its token from the file that CORACLE_TOKEN_FILE names, such as a secret of Compose.
 
 x-node: &node
-  image: coracle
+  image: localhost/coracle
   restart: unless-stopped
   stop_grace_period: 30s
   secrets: [coracle]

@@ -1,7 +1,8 @@
 # Three nodes on three hosts of a Kubernetes cluster, each with a volume of its own. The secret comes first, and is made
-# once; the image is that of the Containerfile, from a registry of yours:
+# once; the image is that of the Containerfile: push it to a registry of yours, and name it below.
+# This file needs Kubernetes 1.30 or later.
 #
-#     kubectl create secret generic coracle --from-literal=secret="$(docker run --rm coracle coracle secret generate)"
+#     kubectl create secret generic coracle --from-literal=secret="$(docker run --rm localhost/coracle coracle secret generate)"
 #     kubectl apply -f packaging/containers/kubernetes.yaml
 #
 # Clients use http://coracle-client:8001, or a certain node: http://coracle-0.coracle:8001. All pods may read and change
@@ -73,7 +74,8 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: coracle
-          image: coracle
+          image: localhost/coracle
+          imagePullPolicy: IfNotPresent
           args:
             - coracle
             - serve
@@ -94,7 +96,7 @@ spec:
           # A pod that ends gets new connections until all hosts have heard of it; a node that ends refuses them.
           lifecycle:
             preStop:
-              exec: {command: [sleep, "5"]}
+              sleep: {seconds: 5}
           # The port opens when the data was read; until then nothing else is asked.
           startupProbe:
             httpGet: {path: /livez, port: http}

@@ -48,6 +48,8 @@ unpack_binaries() {
   cp -RL "$work/usr/share/llhttp" "$work/usr/share/include" "$root/usr/share"
   cp "$work/usr/share/doc/musl-dev/copyright" "$root/licenses/musl"
   cp "$work/usr/share/doc/node-llhttp/copyright" "$root/licenses/llhttp"
+  # Debian's files refer to this one for the text of OpenSSL's licence.
+  cp /usr/share/common-licenses/Apache-2.0 "$sources/versions.txt" "$root/licenses"
 }
 
 with_cmake() {

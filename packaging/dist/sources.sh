@@ -9,7 +9,7 @@ set -eu
 
 # The libraries are those of Debian 12, on any machine: these versions are the tested ones, and only that release has
 # llhttp as C. musl is Debian 13's, whose resolver also takes long answers. Debian's build of it is used as it is.
-libraries='jansson libsodium libuv1 mimalloc openssl utf8proc xxhash'
+libraries='jansson libsodium libuv1 openssl utf8proc xxhash'
 binaries='node-llhttp/bookworm linux-libc-dev/trixie musl-dev:amd64/trixie musl-dev:arm64/trixie'
 
 mkdir -p "$1/sources"
@@ -42,20 +42,30 @@ ${security:+deb-src [$key] $security bookworm-security main}
 deb [$key arch=amd64,arm64] $mirror trixie main
 END
 
-# own apt-get|apt-cache ARGUMENT...
-own() {
-  program=$1
-  shift
-  "$program" -o Dir::Etc::SourceList="$PWD/apt/sources.list" -o Dir::Etc::SourceParts="$PWD/apt/none" \
-    -o Dir::State::Lists="$PWD/apt/lists" -o Dir::State::Status=/dev/null -o Dir::Cache="$PWD/apt" \
-    -o Dir::Cache::pkgcache=pkgcache.bin -o APT::Architecture=amd64 -o APT::Architectures=amd64,arm64 \
-    -o Acquire::Languages=none -o Acquire::GzipIndexes=false -o APT::Sandbox::User="$(id -un)" "$@"
-}
+# The machine's settings stay in force, such as a proxy. Its hooks are for its own lists.
+cat >apt/config <<END
+#clear APT::Update;
+#clear APT::Architectures;
+Dir::Etc::SourceList "$PWD/apt/sources.list";
+Dir::Etc::SourceParts "$PWD/apt/none";
+Dir::Etc::Preferences "/dev/null";
+Dir::Etc::PreferencesParts "$PWD/apt/none";
+Dir::State::Lists "$PWD/apt/lists";
+Dir::State::Status "/dev/null";
+Dir::Cache "$PWD/apt";
+Dir::Cache::pkgcache "pkgcache.bin";
+APT::Architecture "amd64";
+APT::Architectures { "amd64"; "arm64"; };
+APT::Default-Release "";
+APT::Sandbox::User "$(id -un)";
+Acquire::Languages "none";
+Acquire::GzipIndexes "false";
+END
 
 # Takes the newest version that the mirrors really have. Their lists are sometimes ahead of their files.
 fetch_source() {
-  for version in $(own apt-cache showsrc --only-source "$1" | sed -n 's/^Version: //p' | sort -urV); do
-    if own apt-get -qq source --download-only --only-source "$1=$version" >/dev/null; then
+  for version in $(apt-cache -c apt/config showsrc --only-source "$1" | sed -n 's/^Version: //p' | sort -urV); do
+    if apt-get -c apt/config -qq source --download-only --only-source "$1=$version" >/dev/null; then
       echo "$1 $version" >>apt/versions.txt
       return
     fi
@@ -67,12 +77,12 @@ fetch_source() {
 }
 
 echo "Fetching the sources of the libraries from Debian"
-own apt-get -qq update --error-on=any
+apt-get -c apt/config -qq update --error-on=any
 for library in $libraries; do
   fetch_source "$library"
 done
 # shellcheck disable=SC2086 # one argument per word
-own apt-get -qq download $binaries
+apt-get -c apt/config -qq download $binaries
 for package in *.deb; do
   dpkg-deb --show --showformat="\${Package} \${Version}\n" "$package"
 done | LC_ALL=C sort -u - apt/versions.txt >versions.txt

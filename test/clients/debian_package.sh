@@ -71,16 +71,9 @@ for release in ${RELEASES:-bookworm trixie}; do
   cp "$folder/$release.deb" "$root/packages/new.deb"
   cp "$folder/$release-old.deb" "$root/packages/old.deb"
   cp "$here/in_debian.sh" "$root/packages/"
-  # shellcheck disable=SC2016 # the page's own
-  sed -n '/^```sh debian$/,/^```$/{/^```/!p}' "$source/docs/operations.md" >"$root/packages/manual.sh"
   run_in "$root" bash /packages/in_debian.sh install
   run_alone_in "$root" bash /packages/in_debian.sh use
-  run_in "$root" bash /packages/in_debian.sh systemd
-  boot "$root"
-  if [ ! -e "$root/packages/fine" ]; then
-    cat "$folder/boot.log" "$root/packages/result" >&2
-    exit 1
-  fi
+  check_service "$root"
   if [ "$release" != bookworm ]; then # its docker-compose is of version 1, which has no secrets from variables
     cp "$source/packaging/containers/compose.yaml" "$here/compose.sh" "$root/packages/"
     run_in "$root" sh /packages/compose.sh /packages/compose.yaml

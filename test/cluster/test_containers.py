@@ -34,10 +34,10 @@ SELECTOR = {"matchLabels": LABELS}
 PROBE = {"httpGet": {"path": "/.*", "port": NAME}, "periodSeconds": int, "timeoutSeconds": int, "failureThreshold": int}
 AFFINITY = {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": TEXT, "labelSelector": SELECTOR}]}
 CONTAINER = {
-    "name": NAME, "image": TEXT, "args": [TEXT],
+    "name": NAME, "image": TEXT, "imagePullPolicy": "Always|IfNotPresent|Never", "args": [TEXT],
     "env": [{"name": r"\w+", "value": TEXT, "valueFrom": {"fieldRef": {"fieldPath": r"metadata\.name"}}}],
     "ports": [{"name": "[a-z]{1,15}", "containerPort": int, "protocol": "TCP|UDP"}],
-    "lifecycle": {"preStop": {"exec": {"command": [TEXT]}}},
+    "lifecycle": {"preStop": {"sleep": {"seconds": int}}},
     "startupProbe": PROBE, "livenessProbe": PROBE, "readinessProbe": PROBE,
     "resources": {"requests": {str: QUANTITY}, "limits": {str: QUANTITY}},
     "securityContext": {"allowPrivilegeEscalation": bool, "readOnlyRootFilesystem": bool,
@@ -49,7 +49,7 @@ POD = {
     "affinity": {"podAntiAffinity": AFFINITY},
     "securityContext": {"runAsNonRoot": bool, "runAsUser": int, "runAsGroup": int, "fsGroup": int,
                         "seccompProfile": {"type": "RuntimeDefault"}},
-    "containers": [CONTAINER],
+    "initContainers": [CONTAINER], "containers": [CONTAINER],
     "volumes": [{"name": NAME, "secret": {"secretName": NAME, "defaultMode": int},
                  "persistentVolumeClaim": {"claimName": NAME}}],
 }  # fmt: skip
@@ -123,7 +123,7 @@ class Container(Node):
             lines.append(f"mkdir -p {Path(path).parent}; printf %s {shlex.quote(text)} >{path}")
             lines.append(f"chgrp {USER} {path}; chmod {mode:o} {path}")
         lines.append("mount -t tmpfs -o ro tmpfs /tmp; cd /; PATH=/usr/bin:/bin")  # the tests' own PATH is in /tmp
-        lines.append(f'exec setpriv --reuid {USER} --regid {USER} --clear-groups env -i PATH=/run:/usr/bin:/bin "$@"')
+        lines.append(f'exec setpriv --reuid {USER} --regid {USER} --clear-groups env -i "$@"')
         variables = [f"{name}={value}" for name, value in self.variables.items()]
         script = ["unshare", "--mount", "sh", "-c", "\n".join(lines), "sh"]
         return [*hosts.entering(self.place.namespace), *script, *variables, *words]
@@ -162,6 +162,7 @@ def image():
     text = (CONTAINERS / "Containerfile").read_text().replace("\\\n", " ").rpartition("\nFROM ")[2]
     (command,), (health,) = (re.findall(f"^{word} ?(.*)$", text, re.M) for word in ("CMD", "HEALTHCHECK .* CMD"))
     variables = dict(word.split("=", 1) for word in shlex.split(re.search("^ENV (.*)$", text, re.M)[1]))
+    variables["PATH"] = "/run"  # where Container puts the program; the image has no other
     return json.loads(command), variables, json.loads(health), re.search("^VOLUME (.*)$", text, re.M)[1]
 
 
@@ -223,8 +224,7 @@ def test_compose(run_all):
 
 
 def test_kubernetes(run_all):
-    """Goal: the objects fit each other, their nodes become a cluster, all probes are answered, and what runs before a
-    pod ends is there."""
+    """Goal: the objects fit each other, their nodes become a cluster, and all probes are answered."""
     specs = objects("kubernetes.yaml")
     ((name, spec),) = ((name, spec) for (kind, name), spec in specs.items() if kind == "StatefulSet")
     domain, pod, labels = spec["serviceName"], spec["template"]["spec"], spec["template"]["metadata"]["labels"]
@@ -258,9 +258,7 @@ def test_kubernetes(run_all):
         for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
             asked = container[probe]["httpGet"]
             assert ports[asked["port"]] == node.port and node.get(asked["path"]).status == 200, probe
-        program, seconds = container["lifecycle"]["preStop"]["exec"]["command"]
-        assert int(seconds) < pod["terminationGracePeriodSeconds"] / 2
-        node.run([program, "0"])
+    assert container["lifecycle"]["preStop"]["sleep"]["seconds"] < pod["terminationGracePeriodSeconds"] / 2
     check_backup(nodes)
 
 
@@ -269,7 +267,7 @@ def check_backup(nodes):
     (token,) = type_commands("kubernetes-backup.yaml", nodes)
     specs = objects("kubernetes-backup.yaml")
     pod = specs["CronJob", "coracle-backup"]["jobTemplate"]["spec"]["template"]["spec"]
-    (container,) = pod["containers"]
+    (container,), (rename,) = pod["initContainers"], pod["containers"]
     volumes = {volume["name"]: volume for volume in pod["volumes"]}
     (data, claim), (path, secret) = ((m["mountPath"], volumes[m["name"]]) for m in container["volumeMounts"])
     assert ("PersistentVolumeClaim", claim["persistentVolumeClaim"]["claimName"]) in specs
@@ -279,5 +277,9 @@ def check_backup(nodes):
     folder = nodes[0].folder.parent / "backup"
     job = Container(folder, nodes[0].place, "backup", "backup", container["args"], variables, data, files)
     job.run(job.words)
+    assert rename["volumeMounts"] == container["volumeMounts"][:1]
+    job.variables = {"PATH": "/usr/bin:/bin"}
+    job.run(rename["args"])
     (saved,) = (job.folder / "volume").iterdir()
+    assert re.fullmatch(r"all-[1-7]\.ndjson", saved.name)
     assert '"id":"oar"' in saved.read_text() and saved.read_text().endswith('{"end":true,"documents":1}\n')

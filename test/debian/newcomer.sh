@@ -18,14 +18,7 @@ release=$2
 . "$source/test/debian/systems.sh"
 
 system=$folder/$release-newcomer
-copy_system "$release" "$system"
-git -c safe.directory="$source" -C "$source" bundle create --quiet "$system/srv/coracle.bundle" HEAD
-run_in "$system" sh -ec '
-  apt-get -qq update
-  apt-get -qq install --no-install-recommends git make sudo >/dev/null
-  chmod 644 /srv/coracle.bundle
-  useradd --create-home newcomer
-  echo "newcomer ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/newcomer'
+copy_system_for_users "$release" "$system" newcomer
 
 status=0
 times=

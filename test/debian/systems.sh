@@ -54,6 +54,19 @@ boot() {
   find "$group" -depth -type d -exec rmdir {} \;
 }
 
+# check_service ROOT: installs systemd there, and tries ROOT/packages/new.deb as a service, from installing to purging.
+check_service() {
+  cp "$source/test/clients/in_debian.sh" "$1/packages/"
+  # shellcheck disable=SC2016 # the page's own
+  sed -n '/^```sh debian$/,/^```$/{/^```/!p}' "$source/docs/operations.md" >"$1/packages/manual.sh"
+  run_in "$1" bash /packages/in_debian.sh systemd
+  boot "$1"
+  if [ ! -e "$1/packages/fine" ]; then
+    cat "$folder/boot.log" "$1/packages/result" >&2
+    exit 1
+  fi
+}
+
 # copy_system RELEASE ROOT: a minimal system, as if it had just been installed.
 copy_system() {
   if [ ! -e "$folder/$1.complete" ]; then
@@ -69,4 +82,22 @@ copy_system() {
   cp -a "$folder/$1" "$2"
   cp /etc/resolv.conf "$2/etc/"
   printf '127.0.0.1 localhost %s\n::1 localhost\n' "$(uname -n)" >"$2/etc/hosts"
+}
+
+# copy_system_for_users RELEASE ROOT USER...: the same with git, make and ordinary users who may use sudo. They can clone
+# the last commit from /srv/coracle.bundle.
+copy_system_for_users() {
+  copy_system "$1" "$2"
+  root=$2
+  shift 2
+  git -c safe.directory="$source" -C "$source" bundle create --quiet "$root/srv/coracle.bundle" HEAD
+  # shellcheck disable=SC2016 # for the inner shell
+  run_in "$root" sh -ec '
+    apt-get -qq update
+    apt-get -qq install --no-install-recommends git make sudo >/dev/null
+    chmod 644 /srv/coracle.bundle
+    for user; do
+      useradd --create-home "$user"
+      echo "$user ALL=(ALL) NOPASSWD: ALL" >"/etc/sudoers.d/$user"
+    done' sh "$@"
 }

@@ -172,7 +172,7 @@ def test_services_set_options_that_there_are(stage):
 def test_the_containerfile(stage):
     """Goal: it copies what there is, and its variables are options."""
     text = (CONTAINERS / "Containerfile").read_text().replace("\\\n", " ")
-    for line in re.findall("^COPY (.*)$", text, re.M):
+    for line in re.findall("^COPY (?!--from)(.*)$", text, re.M):
         assert [name for name in line.split()[:-1] if not (SOURCE / name).exists()] == []
     (line,) = re.findall("^ENV (.*)$", text, re.M)
     check_values(of_variables(word.split("=", 1) for word in shlex.split(line)))

@@ -99,6 +99,13 @@ def test_the_commit_is_known(source, tmp_path):
     assert commit_in(source) == f"{commit}-modified"
 
 
+def test_without_apt_the_packages_of_other_systems_are_named(tmp_path):
+    for program in ("cat", "sed", "uname"):
+        (tmp_path / program).symlink_to(shutil.which(program))
+    printed = run(shutil.which("sh"), SOURCE / "cmake/setup.sh", "program", status=1, PATH=str(tmp_path), SETUP="")
+    assert re.search(r"dnf install .*libuv-devel.*apk add .*libuv-dev .*make demo SETUP=no", printed, re.S)
+
+
 # ---- Installing
 
 
