@@ -91,7 +91,7 @@ static struct store_record *make_record(const struct store *store, const struct 
 static size_t prepare(struct store *store, struct step *steps, size_t n, uint64_t revision) {
   struct unique_change changes[COMMAND_TRANSACTION_MAX];
   struct store_operation violation;
-  assert(n > 0);
+  changes[0] = (struct unique_change){0}; /* gcc cannot see that n is at least 1 */
   for (size_t i = 0; i < n; i++) {
     if (steps[i].command.type == COMMAND_PUT) steps[i].record = make_record(store, &steps[i], revision);
     changes[i] = (struct unique_change){steps[i].hash, steps[i].current, steps[i].record};
