@@ -279,7 +279,7 @@ class Run:
             self.plain.declare([field])
             for skew, query in queries.items():
                 ms = self.medians_ms(self.checked(query, {"both": self.indexed, "one": self.plain}))
-                cells[skew] += [ms["one"], self.plain.plan(query)["page"]["method"]]
+                cells[skew] += [ms["one"], ms["both"], self.plain.plan(query)["page"]["method"]]
                 ratios[skew] = max(ratios[skew], ms["both"] / ms["one"])
             self.plain.remove([field])
         rows: list[Row] = []
@@ -288,7 +288,9 @@ class Run:
             rows.append([skew, ms["both"], plan, *cells[skew], ratios[skew], ms["MongoDB"], ms["SQLite"]])
         self.indexed.remove(["stage"])  # a collection has eight indexes at most
         self.declared.remove((self.indexed, "stage"))
-        head = ["data", "both indexes", "plan", "only stage", "plan", "only created", "plan", "both / the better"]
+        head = ["data", "both indexes", "plan"]
+        head += [text for field in SKEWED_FIELDS for text in (f"only {field}", "both meanwhile", "plan")]
+        head += ["both / the better"]
         print_table("Skewed data, stage:eq=…&sort=-created&count=false, in ms:", [*head, "MongoDB", "SQLite"], rows)
 
     def compound(self) -> None:
