@@ -23,15 +23,15 @@ struct crowd_state {
   bool exists, expires;
   uint64_t value; /* the field "v" */
   uint64_t sum;   /* of the values of all increments since the last PUT, so that a wrong base shows */
-  int64_t left;   /* items in stock */
+  int64_t left;   /* items in stock; for a job, how often it may still be claimed */
 };
 
 enum crowd_method { CROWD_PUT, CROWD_POST, CROWD_DELETE, CROWD_MERGE, CROWD_INCREMENT };
 
-/* What a request does to one document. */
+/* What a request does to one document, or to each that its filter finds. */
 struct crowd_write {
   enum crowd_method method;
-  int document;
+  int document; /* by filter: the last one that it changed */
   uint64_t value;
   int amount;          /* PUT, POST: the new "left"; INCREMENT: added to it, with a minimum of 0 */
   uint64_t tested;     /* INCREMENT: a test operation wants this "v"; 0: there is none */
@@ -39,16 +39,26 @@ struct crowd_write {
   bool creates;        /* MERGE, INCREMENT: a missing document counts as empty */
   unsigned expires_in; /* seconds; 0: not given */
 
-  bool is_rejected; /* the client was told that it has no effect */
+  bool is_over;     /* the client was told that it has no effect, or no further one */
+  unsigned changed; /* a bit for each document that it has written */
   uint64_t index;   /* of the entry in which it took effect; 0: none so far */
 };
 
-enum crowd_form { CROWD_SINGLE, CROWD_TRANSACTION, CROWD_IMPORT, CROWD_DROP };
+enum crowd_form {
+  CROWD_SINGLE,
+  CROWD_TRANSACTION,
+  CROWD_IMPORT,
+  CROWD_DROP,
+  CROWD_BY_FILTER,
+  CROWD_DECLARE_INDEX,
+  CROWD_REMOVE_INDEX
+};
 
 struct crowd_request {
   enum crowd_form form;
   struct crowd_write writes[CROWD_WRITES_MAX];
   size_t writes_n;
+  unsigned limit; /* CROWD_BY_FILTER: 0 means all */
   bool has_key;
   bool is_in_doubt;                 /* an earlier try may have taken effect, or may yet */
   uint64_t first_index, last_index; /* the commit index when it was first sent, and last */

@@ -6,6 +6,8 @@
  *   - A success names the entry in which the write took effect, and shows the document of that entry.
  *   - A rejection is true of a committed state between the request and the response. The write then never
  *     takes effect.
+ *   - A change by filter writes only documents that match, each once, and no more than its limit. It counts
+ *     them correctly, and misses none that matched all the time.
  *   - Contention alone is no reason for a rejection. */
 #include "crowd.h"
 
@@ -68,6 +70,14 @@ static struct crowd_state expected_state(const struct crowd_write *write, struct
   return after;
 }
 
+static bool matches_filter(enum crowd_method method, struct crowd_state state) {
+  return state.exists && (method == CROWD_DELETE ? state.left == 0 : state.left >= 1);
+}
+
+static unsigned changed_count(const struct crowd_write *write) {
+  return (unsigned)__builtin_popcount(write->changed);
+}
+
 void crowd_check_change(void *sim, const struct model_change *change) {
   struct sim *s = sim;
   struct crowd *crowd = s->crowd;
@@ -83,6 +93,9 @@ void crowd_check_change(void *sim, const struct model_change *change) {
   const bool is_with_base = crowd->applied_us[document] == s->world->now_us;
   *(struct crowd_state *)queue_push(&crowd->states[document]) = after;
   crowd->applied_us[document] = s->world->now_us;
+  if (!after.exists && change->is_in_batch && !before.expires && !matches_filter(CROWD_DELETE, before))
+    world_fail(s->world, "v %" PRIu64 " is deleted at %" PRIu64 " by a filter that it does not match",
+               before.value, change->index);
   if (!after.exists) return;
 
   const uint64_t *position = ledger_get(&crowd->writes, after.value);
@@ -91,16 +104,22 @@ void crowd_check_change(void *sim, const struct model_change *change) {
   struct crowd_write *write = &r->writes[after.value - r->writes[0].value];
   const struct crowd_state expected = expected_state(write, before);
   const char *wrong = expected_problem(write, before);
-  if (write->is_rejected) wrong = "its client was told that it failed";
+  if (write->is_over) wrong = "its client was told otherwise";
+  if (r->form == CROWD_BY_FILTER && !matches_filter(write->method, before))
+    wrong = "the filter does not match";
+  if (r->limit > 0 && changed_count(write) == r->limit) wrong = "the limit was reached";
   if (wrong == NULL && (after.sum != expected.sum || after.left != expected.left))
     wrong = "it was computed from another document";
   if (wrong == NULL && after.expires != expected.expires) wrong = "its expiry is wrong";
   if (wrong != NULL)
     world_fail(s->world, "v %" PRIu64 " must not follow v %" PRIu64 " at %" PRIu64 ": %s: %.*s", after.value,
                before.value, change->index, wrong, (int)change->body.n, change->body.at);
-  WORLD_CHECK(s->world, write->document == document);
+  WORLD_CHECK(s->world, write->document == document || r->form == CROWD_BY_FILTER);
+  write->document = document;
+  write->changed |= 1u << document;
   write->index = change->index;
   s->counts[COUNT_CROWD_WRITES]++;
+  s->counts[r->limit == 1 ? COUNT_CLAIMS : COUNT_BY_FILTER] += r->form == CROWD_BY_FILTER;
   /* A patch that is committed together with its base was computed from a proposal. */
   s->counts[COUNT_CHAINED] += is_patch(write) && is_with_base;
 }
@@ -157,7 +176,7 @@ static void expect_no_effect(struct sim *s, const struct crowd_request *r, struc
   if (write->index != 0)
     world_fail(s->world, "v %" PRIu64 " is rejected, but took effect at %" PRIu64, write->value,
                write->index);
-  write->is_rejected = true;
+  write->is_over = true;
 }
 
 /* Each line succeeds or fails alone. The lines of a merge may be answered out of order. */
@@ -174,6 +193,42 @@ static void check_import(struct sim *s, struct crowd_request *r, struct outcome 
     else
       expect_no_effect(s, r, &r->writes[line - 1]);
   }
+}
+
+static void check_none_missed(struct sim *s, const struct crowd_write *write, const struct outcome *outcome) {
+  for (int document = 0; document < CROWD_DOCUMENTS; document++) {
+    uint64_t index = outcome->from;
+    while (index <= outcome->until &&
+           matches_filter(write->method, crowd_state_at(s->crowd, document, index)))
+      index++;
+    if (index > outcome->until && (write->changed >> document & 1) == 0)
+      world_fail(s->world, "v %" PRIu64 " misses d%d, which matched from %" PRIu64 " to %" PRIu64,
+                 write->value, document, outcome->from, outcome->until);
+  }
+}
+
+/* The response counts the documents that were changed. It may be cut short, or replay a claim whose document
+ * has changed since. */
+static void check_by_filter(struct sim *s, struct crowd_request *r, int status,
+                            const struct outcome *outcome) {
+  struct crowd_write *write = &r->writes[0];
+  const uint64_t changed =
+      has_code(outcome->text, "document_changed") ? 1 : (uint64_t)number_in(outcome->text, "\"changed\":");
+  /* "changed":0 is not remembered, so an earlier try may take effect later. */
+  const bool may_differ =
+      r->is_in_doubt && changed == 0 && (write->index == 0 || write->index > outcome->from);
+  if (write->method != CROWD_DELETE && changed != changed_count(write) && !may_differ)
+    world_fail(s->world, "v %" PRIu64 " has changed %u documents, but is told: %s", write->value,
+               changed_count(write), outcome->text.at);
+  write->is_over = !may_differ;
+  if (status != 200) return;
+  if (r->limit == 1 && changed == 1) {
+    check_success(s, write, outcome);
+    WORLD_CHECK(s->world,
+                shows_state(outcome->text, crowd_state_at(s->crowd, write->document, write->index)));
+  }
+  /* A claim may pass over documents that have a write under way. */
+  if (r->limit == 0 || (r->limit > 1 && changed < r->limit)) check_none_missed(s, write, outcome);
 }
 
 static uint64_t header_number(const struct answer_seen *answer, const char *name) {
@@ -195,14 +250,23 @@ enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
   if (status == 504 || answer_is(answer, "idempotency_key_in_flight")) return CROWD_UNKNOWN;
   if (answer_is(answer, "write_conflict"))
     world_fail(s->world, "v %" PRIu64 " gets write_conflict under mere contention", r->writes[0].value);
+  if (r->form == CROWD_BY_FILTER &&
+      (status == 200 || answer_is(answer, "change_incomplete") || answer_is(answer, "document_changed"))) {
+    check_by_filter(s, r, status, &outcome);
+    return CROWD_DECIDED;
+  }
   for (size_t i = 0; status >= 300 && i < r->writes_n; i++) expect_no_effect(s, r, &r->writes[i]);
   if (status == 307 || status == 403 || status == 503 || status == 507 ||
       answer_is(answer, "cluster_too_old"))
     return CROWD_UNAVAILABLE;
   WORLD_CHECK(s->world, outcome.until <= crowd_commit_index(s) && (r->has_key || !is_replay));
 
-  if (r->form == CROWD_DROP) {
-    WORLD_CHECK(s->world, status == 204);
+  if (r->form == CROWD_BY_FILTER) {
+    world_fail(s->world, "a change by filter is rejected: %s", outcome.text.at);
+  } else if (r->form == CROWD_DROP || r->form == CROWD_REMOVE_INDEX) {
+    WORLD_CHECK(s->world, status == 204 || answer_is(answer, "index_not_found"));
+  } else if (r->form == CROWD_DECLARE_INDEX) {
+    WORLD_CHECK(s->world, status == 200 || status == 201);
   } else if (r->form == CROWD_IMPORT) {
     WORLD_CHECK(s->world, status == 200);
     check_import(s, r, outcome);

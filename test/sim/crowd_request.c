@@ -58,9 +58,35 @@ static void draw_stock(struct sim *s, struct crowd_request *r) {
   }
 }
 
+/* A claim takes a job from "left":1 to 0. Other patches by filter leave the documents matching, so that a
+ * second visit would show. Deletions by filter remove finished jobs. */
+static void draw_job(struct sim *s, struct crowd_request *r) {
+  const int document = (int)sim_dice(s, CROWD_DOCUMENTS);
+  const uint64_t kind = sim_dice(s, 100);
+  if (kind < 40) {
+    r->form = CROWD_BY_FILTER;
+    r->limit = 1;
+    add_write(s, r, CROWD_INCREMENT, 0)->amount = -1;
+  } else if (kind < 52) {
+    r->form = CROWD_BY_FILTER;
+    r->limit = happens(s, 50) ? 2 : 0;
+    add_write(s, r, happens(s, 50) ? CROWD_INCREMENT : CROWD_DELETE, 0);
+  } else if (kind < 80) {
+    add_write(s, r, CROWD_PUT, document)->amount = 1;
+  } else if (kind < 92) {
+    add_write(s, r, CROWD_INCREMENT, document)->amount = (int)sim_dice(s, 3) - 1;
+  } else if (kind < 98) {
+    add_write(s, r, CROWD_DELETE, document);
+  } else {
+    r->form = kind == 98 ? CROWD_DROP : happens(s, 70) ? CROWD_DECLARE_INDEX : CROWD_REMOVE_INDEX;
+  }
+}
+
 void crowd_draw(struct sim *s, struct crowd_request *r) {
-  draw_stock(s, r);
-  r->has_key = (r->form == CROWD_SINGLE || r->form == CROWD_TRANSACTION) && happens(s, s->plan.keyed_percent);
+  if (s->plan.workload == WORKLOAD_STOCK) draw_stock(s, r);
+  if (s->plan.workload == WORKLOAD_JOBS) draw_job(s, r);
+  r->has_key = (r->form == CROWD_SINGLE || r->form == CROWD_TRANSACTION || r->limit == 1) &&
+               happens(s, s->plan.keyed_percent);
 }
 
 /* ---- HTTP ---- */
@@ -139,6 +165,19 @@ void crowd_send(struct client *client, const struct crowd_request *r) {
   case CROWD_DROP:
     method = "DELETE";
     bytes_append_string(&target, CROWD_COLLECTION);
+    break;
+  case CROWD_BY_FILTER:
+    method = methods[first->method];
+    bytes_printf(&target,
+                 CROWD_COLLECTION "?left:%s%s&limit=", first->method == CROWD_DELETE ? "eq=0" : "gte=1",
+                 first->value % 2 == 0 ? "&sort=sum" : "");
+    bytes_append_string(&target, r->limit == 0 ? "all" : r->limit == 1 ? "1" : "2");
+    append_body(&body, first);
+    break;
+  case CROWD_DECLARE_INDEX:
+  case CROWD_REMOVE_INDEX:
+    method = r->form == CROWD_DECLARE_INDEX ? "PUT" : "DELETE";
+    bytes_append_string(&target, CROWD_COLLECTION "/indexes/left");
     break;
   }
   if (r->has_key) bytes_printf(&headers, "Idempotency-Key: \"crowd-%" PRIu64 "\"\r\n", first->value);

@@ -206,7 +206,8 @@ enum workload workload_of_seed(uint64_t seed) {
 }
 
 const char *workload_name(enum workload workload) {
-  static const char *const names[WORKLOADS_N] = {[WORKLOAD_MIXED] = "mixed", [WORKLOAD_STOCK] = "stock"};
+  static const char *const names[WORKLOADS_N] = {
+      [WORKLOAD_MIXED] = "mixed", [WORKLOAD_STOCK] = "stock", [WORKLOAD_JOBS] = "jobs"};
   return names[workload];
 }
 

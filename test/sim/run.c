@@ -59,6 +59,7 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
                                         .tls = s->plan.tls,
                                         .one_cluster = true,
                                         .values_once = true,
+                                        .deletes_by_filter = workload == WORKLOAD_JOBS,
                                         .token = s->plan.tokens ? SIM_TOKEN : NULL,
                                         .disk_us = s->plan.disk_us,
                                         .compact_bytes = s->plan.compact_bytes,

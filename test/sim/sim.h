@@ -70,6 +70,7 @@ enum fault {
 enum workload {
   WORKLOAD_MIXED, /* reads and writes of every kind, readers of changes, locks and tokens */
   WORKLOAD_STOCK, /* patches and transactions on one or two documents */
+  WORKLOAD_JOBS,  /* claims, changes and deletions by filter, beside edits */
   WORKLOADS_N,
 };
 
@@ -167,6 +168,8 @@ enum count {
   COUNT_CROWD_WRITES,
   COUNT_CHAINED, /* patches that were committed together with their base */
   COUNT_CROWD_REJECTIONS,
+  COUNT_CLAIMS,
+  COUNT_BY_FILTER, /* documents that were patched by filter, claims aside */
   COUNTS_N,
 };
 

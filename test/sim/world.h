@@ -61,6 +61,7 @@ struct world_options {
   uint32_t expect;   /* voters before writes are taken, as in node_options; 0: all nodes, or ... */
   bool untold;       /* ... nodes are told nothing of it */
   bool values_once;  /* the test's clients never write a value twice: no command that does may take effect */
+  bool deletes_by_filter; /* they do, so a deletion in a batch need not be an expiry */
   unsigned older;    /* a bit for each node that speaks as one of the release before */
   uint64_t older_protocol; /* the version of those nodes; 0: PROTOCOL_EXPIRY */
   bool founded_by_older; /* as in node_options; world_new() sets it if any node is older */

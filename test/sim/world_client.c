@@ -114,6 +114,7 @@ static void check(struct client *client, const struct asked *asked, const struct
     return;                                        /* a transaction names none, or one several times */
   if (strstr(target, "/indexes/") != NULL) return; /* nor has an index a revision */
   if (strstr(target, "existing=") != NULL) return; /* an import has many */
+  if (strstr(target, "limit=") != NULL) return;    /* so has a change by filter */
   WORLD_CHECK(w, tag != NULL && tag[0] == '"');
   check_acknowledged(w, asked->cluster, strtoull(tag + 1, NULL, 10));
   if (answer_header(answer, "Idempotency-Replayed") != NULL) return; /* it says what, and no more */

@@ -114,9 +114,13 @@ static void touch(struct world *w, struct model *m, size_t at, uint64_t index) {
   if (collection_is_tokens(slice_of_bytes(&document->collection))) bytes_append_slice(&version->token, body);
   *(size_t *)queue_push(&m->touched) = at;
   *ledger_put(&m->effects, index) = 1;
-  if (w->observe != NULL)
-    w->observe(w->observer, &(struct model_change){index, slice_of_bytes(&document->collection),
-                                                   slice_of_bytes(&document->id), body, document->expires});
+  const struct model_change change = {.index = index,
+                                      .collection = slice_of_bytes(&document->collection),
+                                      .id = slice_of_bytes(&document->id),
+                                      .body = body,
+                                      .expires = document->expires,
+                                      .is_in_batch = m->applying == COMMAND_BATCH};
+  if (w->observe != NULL) w->observe(w->observer, &change);
 }
 
 static bool exists(const struct model_document *document) {
@@ -199,10 +203,11 @@ static void note_expiry(struct world *w, struct model *m, struct model_document 
       .revision = document->revision};
 }
 
-/* Only the leader deletes in a batch, and on this condition. */
+/* The leader deletes expired documents in a batch. */
 static void check_expired(struct world *w, struct model *m, uint64_t index, const struct command *c) {
   const struct model_document *document = find(m, c);
   if (!w->options.values_once || c->type != COMMAND_DELETE || judge(m, c) != STORE_DELETED) return;
+  if (!document->expires && w->options.deletes_by_filter) return;
   if (!document->expires)
     world_fail(w, "%.*s is deleted at %" PRIu64 " as if it expired", (int)c->id.n, c->id.at, index);
   if (w->now_us < document->stays_us)
@@ -326,6 +331,7 @@ void model_apply(struct world *w, struct model *m, const struct coracle_raft_ent
       command.shared_key != NULL ? ledger_get(&m->key_places, digest_hash(command.shared_key)) : NULL;
   const struct store_key *first = place != NULL ? queue_at(&m->keys, (size_t)*place - 1) : NULL;
   if (first != NULL && memcmp(first->once.request, key.once.request, COMMAND_DIGEST_BYTES) == 0) return;
+  m->applying = command.type;
   key.outcome = apply(w, m, entry->index, &command, &key);
   if (has_key && key.outcome != STORE_BASE_MOVED) remember(w, m, &key);
 }

@@ -22,11 +22,13 @@ struct model_change {
   struct slice collection, id;
   struct slice body; /* empty: it was deleted */
   bool expires;
+  bool is_in_batch;
 };
 
 /* All zero but for the queues: of a cluster in which nothing was committed. */
 struct model {
   uint64_t applied;         /* index of the last entry that it has */
+  enum command_type applying; /* the type of its command */
   struct queue documents;   /* of struct model_document, in the order of their first being */
   struct ledger places;     /* of a document's name: where it stands in that queue, from 1 */
   uint64_t documents_n;     /* those that exist */
