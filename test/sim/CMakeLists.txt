@@ -30,7 +30,8 @@ add_library(coracle_world STATIC
   world_record.c
   world_room.c
   world_stream.c
-  world_trial.c)
+  world_trial.c
+  world_unique.c)
 target_include_directories(coracle_world PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(coracle_world PUBLIC
   coracle_fake_files Coracle::node Coracle::http Coracle::join Coracle::replica Coracle::disk Coracle::peers

@@ -77,7 +77,7 @@ static void aborted(int number) {
 __attribute__((noreturn)) static void usage(void) {
   fprintf(stderr,
           "usage: coracle-sim --seed N [--hash | --datagrams] | --seeds A..B | --first N | --minutes M\n"
-          "                   [--jobs N] [--keep-going] [--workload mixed|stock|jobs]\n");
+          "                   [--jobs N] [--keep-going] [--workload mixed|stock|jobs|signups]\n");
   exit(EXIT_USAGE);
 }
 
@@ -156,9 +156,13 @@ static void print_counts(const uint64_t counts[COUNTS_N]) {
   printf("tokens: %" PRIu64 " changes; of their guests' requests %" PRIu64 " admitted, %" PRIu64 " refused\n",
          counts[COUNT_TOKENS_CHANGED], counts[COUNT_ADMITTED], counts[COUNT_REFUSED]);
   printf("crowd: %" PRIu64 " writes, %" PRIu64 " of them patches committed with their base; %" PRIu64
-         " rejections; %" PRIu64 " claims, %" PRIu64 " other patches by filter\n",
-         counts[COUNT_CROWD_WRITES], counts[COUNT_CHAINED], counts[COUNT_CROWD_REJECTIONS],
-         counts[COUNT_CLAIMS], counts[COUNT_BY_FILTER]);
+         " rejections\n",
+         counts[COUNT_CROWD_WRITES], counts[COUNT_CHAINED], counts[COUNT_CROWD_REJECTIONS]);
+  printf("by filter: %" PRIu64 " claims, %" PRIu64 " other patches\n", counts[COUNT_CLAIMS],
+         counts[COUNT_BY_FILTER]);
+  printf("unique indexes: %" PRIu64 " declared, %" PRIu64 " failed on duplicates; %" PRIu64
+         " writes not unique\n",
+         counts[COUNT_DECLARED], counts[COUNT_DUPLICATES], counts[COUNT_NOT_UNIQUE]);
 }
 
 static void run_seed(const struct arguments *a, uint64_t seed, struct sim_result *result) {

@@ -47,7 +47,7 @@ static struct crowd_request *new_request(struct sim *s) {
   struct crowd *crowd = s->crowd;
   struct crowd_request *r = memory_zalloc(sizeof *r);
   *(struct crowd_request **)queue_push(&crowd->requests) = r;
-  r->first_index = crowd_commit_index(s);
+  r->first_index = crowd_model(s)->applied;
   crowd_draw(s, r);
   for (const struct crowd_write *write = r->writes; write < r->writes + r->writes_n; write++) {
     *ledger_put(&crowd->writes, write->value) = crowd->requests.n;
@@ -69,7 +69,7 @@ static void send_request(struct sim *s, struct crowd_client *c) {
     c->is_open = true;
   }
   if (c->request == NULL) c->request = new_request(s);
-  c->request->last_index = crowd_commit_index(s);
+  c->request->last_index = crowd_model(s)->applied;
   crowd_send(&c->client, c->request);
   c->is_waiting = true;
   c->sent_ms = now_ms;

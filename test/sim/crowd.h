@@ -23,6 +23,7 @@ struct crowd_state {
   bool exists, expires;
   uint64_t value; /* the field "v" */
   uint64_t sum;   /* of the values of all increments since the last PUT, so that a wrong base shows */
+  char email;     /* an address is one letter; 0: none */
   int64_t left;   /* items in stock; for a job, how often it may still be claimed */
 };
 
@@ -34,6 +35,7 @@ struct crowd_write {
   int document; /* by filter: the last one that it changed */
   uint64_t value;
   int amount;          /* PUT, POST: the new "left"; INCREMENT: added to it, with a minimum of 0 */
+  char email;          /* PUT, POST, MERGE: the new address; 0: none is given */
   uint64_t tested;     /* INCREMENT: a test operation wants this "v"; 0: there is none */
   uint64_t if_match;   /* a revision; 0: no condition */
   bool creates;        /* MERGE, INCREMENT: a missing document counts as empty */
@@ -58,6 +60,8 @@ struct crowd_request {
   enum crowd_form form;
   struct crowd_write writes[CROWD_WRITES_MAX];
   size_t writes_n;
+  const char *field;      /* of the index that is declared or removed */
+  enum uniqueness unique; /* CROWD_DECLARE_INDEX */
   unsigned limit; /* CROWD_BY_FILTER: 0 means all */
   bool has_key;
   bool is_in_doubt;                 /* an earlier try may have taken effect, or may yet */
@@ -89,7 +93,8 @@ void crowd_draw(struct sim *, struct crowd_request *);
 void crowd_send(struct client *, const struct crowd_request *);
 
 /* crowd_check.c */
-uint64_t crowd_commit_index(struct sim *);
+/* Returns the model of the established cluster. Its `applied` is the commit index. */
+const struct model *crowd_model(struct sim *);
 /* Returns the document as it was after the entry at `index`. */
 struct crowd_state crowd_state_at(const struct crowd *, int document, uint64_t index);
 /* The world's observer; `sim` is the struct sim. */

@@ -8,17 +8,23 @@
  *     takes effect.
  *   - A change by filter writes only documents that match, each once, and no more than its limit. It counts
  *     them correctly, and misses none that matched all the time.
+ *   - A write is not unique only if another document has its address. A declaration succeeds only if the
+ * index is enforced, and fails only on duplicates. world_unique.c checks the index itself.
  *   - Contention alone is no reason for a rejection. */
 #include "crowd.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Returns the number behind the first `before` in the text, or 0. */
-static int64_t number_in(struct slice text, const char *before) {
+/* Returns what follows the first `before` in the JSON text, or "". */
+static const char *text_after(struct slice text, const char *before) {
   const char *at = text.n > 0 ? memmem(text.at, text.n, before, strlen(before)) : NULL;
-  return at != NULL ? strtoll(at + strlen(before), NULL, 10)
-                    : 0; /* JSON has a character behind each number */
+  return at != NULL ? at + strlen(before) : "";
+}
+
+static int64_t number_in(struct slice text, const char *before) {
+  return strtoll(text_after(text, before), NULL, 10);
 }
 
 static bool has_code(struct slice text, const char *code) {
@@ -31,12 +37,12 @@ static bool has_code(struct slice text, const char *code) {
 
 /* ---- Committed states ---- */
 
-uint64_t crowd_commit_index(struct sim *s) {
+const struct model *crowd_model(struct sim *s) {
   uint8_t cluster[CLUSTER_ID_BYTES];
-  if (!sim_main(s, cluster)) return 0;
+  WORLD_CHECK(s->world, sim_main(s, cluster));
   const struct cluster_record *record = record_of(s->world, cluster);
   WORLD_CHECK(s->world, record->model.applied == record->committed.n); /* plan.c sees to that */
-  return record->committed.n;
+  return &record->model;
 }
 
 struct crowd_state crowd_state_at(const struct crowd *crowd, int document, uint64_t index) {
@@ -65,6 +71,7 @@ static const char *expected_problem(const struct crowd_write *write, struct crow
 static struct crowd_state expected_state(const struct crowd_write *write, struct crowd_state before) {
   struct crowd_state after = is_patch(write) ? before : (struct crowd_state){0};
   after.expires |= write->expires_in != 0;
+  if (write->email != 0) after.email = write->email;
   after.left += write->amount;
   if (write->method != CROWD_MERGE) after.sum += write->value;
   return after;
@@ -89,6 +96,7 @@ void crowd_check_change(void *sim, const struct model_change *change) {
                                     .expires = change->expires,
                                     .value = (uint64_t)number_in(change->body, "\"v\":"),
                                     .sum = (uint64_t)number_in(change->body, "\"sum\":"),
+                                    .email = *text_after(change->body, "\"email\":\""),
                                     .left = number_in(change->body, "\"left\":")};
   const bool is_with_base = crowd->applied_us[document] == s->world->now_us;
   *(struct crowd_state *)queue_push(&crowd->states[document]) = after;
@@ -108,7 +116,8 @@ void crowd_check_change(void *sim, const struct model_change *change) {
   if (r->form == CROWD_BY_FILTER && !matches_filter(write->method, before))
     wrong = "the filter does not match";
   if (r->limit > 0 && changed_count(write) == r->limit) wrong = "the limit was reached";
-  if (wrong == NULL && (after.sum != expected.sum || after.left != expected.left))
+  if (wrong == NULL &&
+      (after.sum != expected.sum || after.left != expected.left || after.email != expected.email))
     wrong = "it was computed from another document";
   if (wrong == NULL && after.expires != expected.expires) wrong = "its expiry is wrong";
   if (wrong != NULL)
@@ -155,13 +164,32 @@ static bool shows_state(struct slice text, struct crowd_state state) {
                         number_in(text, "\"left\":") == state.left);
 }
 
-static void check_rejection(struct sim *s, const struct crowd_write *write, const struct outcome *outcome) {
+/* Returns true if the document that the response names, or else any other, has the write's address after the
+ * entry at `index`. A transaction is evaluated by its end. */
+static bool is_address_taken(struct sim *s, const struct crowd_request *r, const struct crowd_write *write,
+                             struct slice text, uint64_t index) {
+  const char *named = text_after(text, "\"other_id\":\"d");
+  const char address = expected_state(write, crowd_state_at(s->crowd, write->document, index)).email;
+  for (int document = 0; document < CROWD_DOCUMENTS && address != 0; document++) {
+    struct crowd_state state = crowd_state_at(s->crowd, document, index);
+    if (document == write->document || (*named != '\0' && *named - '0' != document)) continue;
+    for (size_t i = 0; r->form == CROWD_TRANSACTION && i < r->writes_n; i++)
+      if (r->writes[i].document == document) state = expected_state(&r->writes[i], state);
+    if (tolower(state.email) == tolower(address)) return true;
+  }
+  return false;
+}
+
+static void check_rejection(struct sim *s, const struct crowd_request *r, const struct crowd_write *write,
+                            const struct outcome *outcome) {
   /* Once an earlier try has taken effect, the response must be its replay. */
   const uint64_t until = write->index != 0 ? smaller_of(outcome->until, write->index - 1) : outcome->until;
   s->counts[COUNT_CROWD_REJECTIONS]++;
+  s->counts[COUNT_NOT_UNIQUE] += has_code(outcome->text, "not_unique");
   for (uint64_t index = outcome->from; index <= until; index++) {
     const struct crowd_state state = crowd_state_at(s->crowd, write->document, index);
     const char *code = expected_problem(write, state);
+    if (code == NULL && is_address_taken(s, r, write, outcome->text, index)) code = "not_unique";
     if (code != NULL && has_code(outcome->text, code) && shows_state(outcome->text, state)) return;
   }
   world_fail(s->world,
@@ -192,6 +220,7 @@ static void check_import(struct sim *s, struct crowd_request *r, struct outcome 
       check_success(s, &r->writes[line - 1], &outcome);
     else
       expect_no_effect(s, r, &r->writes[line - 1]);
+    if (has_code(outcome.text, "not_unique")) check_rejection(s, r, &r->writes[line - 1], &outcome);
   }
 }
 
@@ -231,6 +260,30 @@ static void check_by_filter(struct sim *s, struct crowd_request *r, int status,
   if (r->limit == 0 || (r->limit > 1 && changed < r->limit)) check_none_missed(s, write, outcome);
 }
 
+static bool has_duplicates(const struct crowd *crowd, enum uniqueness kind, uint64_t index) {
+  for (int i = 0; i < CROWD_DOCUMENTS; i++)
+    for (int k = 0; k < i; k++) {
+      const char a = crowd_state_at(crowd, i, index).email, b = crowd_state_at(crowd, k, index).email;
+      if (a != 0 && (kind == UNIQUE_CASELESS ? tolower(a) == tolower(b) : a == b)) return true;
+    }
+  return false;
+}
+
+static void check_declaration(struct sim *s, enum uniqueness kind, int status,
+                              const struct outcome *outcome) {
+  if (has_code(outcome->text, "write_conflict")) return; /* the index was removed meanwhile */
+  s->counts[COUNT_DECLARED] += status == 201;
+  s->counts[COUNT_DUPLICATES] += status == 409;
+  for (uint64_t index = outcome->from; index <= outcome->until; index++) {
+    const uint64_t *enforced = ledger_get(&crowd_model(s)->unique.history, index);
+    if (status < 300 && enforced != NULL && *enforced == kind) return;
+    if (has_code(outcome->text, "not_unique") && has_duplicates(s->crowd, kind, index)) return;
+  }
+  world_fail(s->world,
+             "no committed state from %" PRIu64 " to %" PRIu64 " explains the response to a declaration: %s",
+             outcome->from, outcome->until, outcome->text.at);
+}
+
 static uint64_t header_number(const struct answer_seen *answer, const char *name) {
   const char *value = answer_header(answer, name);
   return value != NULL ? strtoull(value + (*value == '"'), NULL, 10) : 0;
@@ -246,9 +299,9 @@ enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
       .text = slice_of_bytes(&answer->body),
       .revision = header_number(answer, "ETag"),
       .from = is_replay ? r->first_index : r->last_index,
-      .until = r->form == CROWD_IMPORT ? crowd_commit_index(s) : header_number(answer, "Coracle-Revision")};
+      .until = r->form == CROWD_IMPORT ? crowd_model(s)->applied : header_number(answer, "Coracle-Revision")};
   if (status == 504 || answer_is(answer, "idempotency_key_in_flight")) return CROWD_UNKNOWN;
-  if (answer_is(answer, "write_conflict"))
+  if (answer_is(answer, "write_conflict") && r->unique == UNIQUE_NONE)
     world_fail(s->world, "v %" PRIu64 " gets write_conflict under mere contention", r->writes[0].value);
   if (r->form == CROWD_BY_FILTER &&
       (status == 200 || answer_is(answer, "change_incomplete") || answer_is(answer, "document_changed"))) {
@@ -259,12 +312,14 @@ enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
   if (status == 307 || status == 403 || status == 503 || status == 507 ||
       answer_is(answer, "cluster_too_old"))
     return CROWD_UNAVAILABLE;
-  WORLD_CHECK(s->world, outcome.until <= crowd_commit_index(s) && (r->has_key || !is_replay));
+  WORLD_CHECK(s->world, outcome.until <= crowd_model(s)->applied && (r->has_key || !is_replay));
 
   if (r->form == CROWD_BY_FILTER) {
     world_fail(s->world, "a change by filter is rejected: %s", outcome.text.at);
   } else if (r->form == CROWD_DROP || r->form == CROWD_REMOVE_INDEX) {
     WORLD_CHECK(s->world, status == 204 || answer_is(answer, "index_not_found"));
+  } else if (r->unique != UNIQUE_NONE) {
+    check_declaration(s, r->unique, status, &outcome);
   } else if (r->form == CROWD_DECLARE_INDEX) {
     WORLD_CHECK(s->world, status == 200 || status == 201);
   } else if (r->form == CROWD_IMPORT) {
@@ -274,7 +329,7 @@ enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
     const size_t failed =
         r->form == CROWD_TRANSACTION ? (size_t)number_in(outcome.text, "\"operation\":") : 0;
     WORLD_CHECK(s->world, failed < r->writes_n);
-    check_rejection(s, &r->writes[failed], &outcome);
+    check_rejection(s, r, &r->writes[failed], &outcome);
   } else {
     const char *result = outcome.text.at;
     for (const struct crowd_write *write = r->writes; write < r->writes + r->writes_n; write++) {

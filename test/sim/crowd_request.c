@@ -2,6 +2,7 @@
 #include "crowd.h"
 #include "faults.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 
 /* ---- Drawing ---- */
@@ -78,13 +79,63 @@ static void draw_job(struct sim *s, struct crowd_request *r) {
   } else if (kind < 98) {
     add_write(s, r, CROWD_DELETE, document);
   } else {
+    r->field = "left";
     r->form = kind == 98 ? CROWD_DROP : happens(s, 70) ? CROWD_DECLARE_INDEX : CROWD_REMOVE_INDEX;
+  }
+}
+
+/* Addresses are often taken while the index is unique, and seldom otherwise, so that most declarations
+ * succeed. */
+static void draw_signup_write(struct sim *s, struct crowd_request *r, enum crowd_method method,
+                              int document) {
+  enum { ADDRESSES = 16 };
+  const struct model_unique *unique = &crowd_model(s)->unique;
+  const bool may_be_taken =
+      happens(s, unique->enforced != UNIQUE_NONE || unique->checking != UNIQUE_NONE ? 70 : 10);
+  struct crowd_write *write = add_write(s, r, method, document);
+  write->creates = method == CROWD_MERGE && r->form != CROWD_TRANSACTION;
+  if (method == CROWD_DELETE || method == CROWD_INCREMENT || happens(s, 10)) return;
+  for (bool is_taken = true; is_taken;) {
+    write->email = (char)((happens(s, 20) ? 'A' : 'a') + sim_dice(s, ADDRESSES));
+    is_taken = false;
+    for (int other = 0; other < CROWD_DOCUMENTS && !may_be_taken; other++)
+      is_taken |= tolower(crowd_state_at(s->crowd, other, r->first_index).email) == tolower(write->email);
+  }
+}
+
+static void draw_signup(struct sim *s, struct crowd_request *r) {
+  static const enum crowd_method methods[] = {CROWD_PUT,   CROWD_PUT,   CROWD_POST,     CROWD_DELETE,
+                                              CROWD_MERGE, CROWD_MERGE, CROWD_INCREMENT};
+  enum { METHODS_N = sizeof methods / sizeof *methods };
+  const int document = (int)sim_dice(s, CROWD_DOCUMENTS),
+            other = (document + 1 + (int)sim_dice(s, CROWD_DOCUMENTS - 1)) % CROWD_DOCUMENTS;
+  const enum crowd_method either = happens(s, 50) ? CROWD_PUT : CROWD_MERGE;
+  const uint64_t kind = sim_dice(s, 100);
+  if (kind < 60) {
+    draw_signup_write(s, r, methods[sim_dice(s, METHODS_N)], document);
+  } else if (kind < 72) {
+    r->form = CROWD_TRANSACTION;
+    draw_signup_write(s, r, methods[sim_dice(s, METHODS_N)], document);
+    draw_signup_write(s, r, methods[sim_dice(s, METHODS_N)], other);
+  } else if (kind < 82) { /* a swap */
+    r->form = CROWD_TRANSACTION;
+    add_write(s, r, either, document)->email = crowd_state_at(s->crowd, other, r->first_index).email;
+    add_write(s, r, either, other)->email = crowd_state_at(s->crowd, document, r->first_index).email;
+  } else if (kind < 92) {
+    r->form = CROWD_IMPORT;
+    draw_signup_write(s, r, either, document);
+    draw_signup_write(s, r, either, happens(s, 30) ? document : other);
+  } else {
+    r->form = happens(s, 5) ? CROWD_DROP : happens(s, 75) ? CROWD_DECLARE_INDEX : CROWD_REMOVE_INDEX;
+    r->field = "email";
+    if (r->form == CROWD_DECLARE_INDEX) r->unique = (enum uniqueness)sim_dice(s, UNIQUE_CASELESS + 1);
   }
 }
 
 void crowd_draw(struct sim *s, struct crowd_request *r) {
   if (s->plan.workload == WORKLOAD_STOCK) draw_stock(s, r);
   if (s->plan.workload == WORKLOAD_JOBS) draw_job(s, r);
+  if (s->plan.workload == WORKLOAD_SIGNUPS) draw_signup(s, r);
   r->has_key = (r->form == CROWD_SINGLE || r->form == CROWD_TRANSACTION || r->limit == 1) &&
                happens(s, s->plan.keyed_percent);
 }
@@ -95,6 +146,7 @@ static void append_body(struct bytes *out, const struct crowd_write *write) {
   if (write->method == CROWD_DELETE) return;
   if (write->method != CROWD_INCREMENT) {
     bytes_printf(out, "{\"v\":%" PRIu64 ",\"id\":\"d%d\"", write->value, write->document);
+    if (write->email != 0) bytes_printf(out, ",\"email\":\"%c\"", write->email);
     if (write->method != CROWD_MERGE)
       bytes_printf(out, ",\"sum\":%" PRIu64 ",\"left\":%d", write->value, write->amount);
     bytes_append_string(out, "}");
@@ -177,7 +229,9 @@ void crowd_send(struct client *client, const struct crowd_request *r) {
   case CROWD_DECLARE_INDEX:
   case CROWD_REMOVE_INDEX:
     method = r->form == CROWD_DECLARE_INDEX ? "PUT" : "DELETE";
-    bytes_append_string(&target, CROWD_COLLECTION "/indexes/left");
+    bytes_printf(&target, CROWD_COLLECTION "/indexes/%s", r->field);
+    if (r->unique != UNIQUE_NONE)
+      bytes_printf(&target, "?unique=%s", r->unique == UNIQUE_EXACT ? "true" : "caseless");
     break;
   }
   if (r->has_key) bytes_printf(&headers, "Idempotency-Key: \"crowd-%" PRIu64 "\"\r\n", first->value);

@@ -195,6 +195,9 @@ static void draw_crowd(struct plan *plan, struct random *random) {
   if (!plan->durable) plan->compact_bytes = plan->every_ms[FAULT_SENDER] = 0;
   if (one_in(random, 2)) plan->follower_writes = API_FORWARD_WRITES;
   for (int i = 0; i < plan->nodes; i++) plan->drift_ppm[i] /= TAMED;
+  if (plan->workload != WORKLOAD_SIGNUPS) return;
+  plan->older = 0;
+  if (!one_in(random, 4)) plan->operations_per_turn = 1; /* a declaration then takes several steps */
 }
 
 /* Tests and mutants name low seeds, so those keep the mixed workload. Of the others, half have a crowd. */
@@ -206,8 +209,10 @@ enum workload workload_of_seed(uint64_t seed) {
 }
 
 const char *workload_name(enum workload workload) {
-  static const char *const names[WORKLOADS_N] = {
-      [WORKLOAD_MIXED] = "mixed", [WORKLOAD_STOCK] = "stock", [WORKLOAD_JOBS] = "jobs"};
+  static const char *const names[WORKLOADS_N] = {[WORKLOAD_MIXED] = "mixed",
+                                                 [WORKLOAD_STOCK] = "stock",
+                                                 [WORKLOAD_JOBS] = "jobs",
+                                                 [WORKLOAD_SIGNUPS] = "signups"};
   return names[workload];
 }
 

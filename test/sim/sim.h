@@ -68,9 +68,10 @@ enum fault {
 
 /* What the clients of a seed do. Each workload but the first is run by the crowd. */
 enum workload {
-  WORKLOAD_MIXED, /* reads and writes of every kind, readers of changes, locks and tokens */
-  WORKLOAD_STOCK, /* patches and transactions on one or two documents */
-  WORKLOAD_JOBS,  /* claims, changes and deletions by filter, beside edits */
+  WORKLOAD_MIXED,   /* reads and writes of every kind, readers of changes, locks and tokens */
+  WORKLOAD_STOCK,   /* patches and transactions on one or two documents */
+  WORKLOAD_JOBS,    /* claims, changes and deletions by filter, beside edits */
+  WORKLOAD_SIGNUPS, /* few addresses, and a unique index that comes and goes */
   WORKLOADS_N,
 };
 
@@ -168,6 +169,9 @@ enum count {
   COUNT_CROWD_WRITES,
   COUNT_CHAINED, /* patches that were committed together with their base */
   COUNT_CROWD_REJECTIONS,
+  COUNT_NOT_UNIQUE,
+  COUNT_DECLARED,   /* unique indexes */
+  COUNT_DUPLICATES, /* declarations that found some */
   COUNT_CLAIMS,
   COUNT_BY_FILTER, /* documents that were patched by filter, claims aside */
   COUNTS_N,

@@ -13,6 +13,7 @@
  *   world_check.c     what must be true after every turn
  *   world_record.c    what must be true over all that has happened in a cluster
  *   world_model.c     ... and of its documents
+ *   world_unique.c    ... and of its unique index
  *   world_durable.c   ... and of its disks
  *   world_ask.c       questions to all nodes
  *   world_client.c    HTTP from outside */

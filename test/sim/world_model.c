@@ -60,6 +60,7 @@ void model_close(struct model *m) {
   ledger_close(&m->key_places);
   ledger_close(&m->values);
   ledger_close(&m->effects);
+  ledger_close(&m->unique.history);
 }
 
 /* ---- Documents ---- */
@@ -102,6 +103,18 @@ uint64_t model_body_hash(struct slice body) {
   return hash_bytes(1, body.at, body.n);
 }
 
+bool model_last_change(const struct model *m, size_t number, struct model_change *change) {
+  const struct model_document *document = queue_at(&m->documents, number);
+  if (document == NULL) return false;
+  const struct version *last = queue_at(&document->versions, document->versions.n - 1);
+  *change = (struct model_change){.index = last->index,
+                                  .collection = slice_of_bytes(&document->collection),
+                                  .id = slice_of_bytes(&document->id),
+                                  .body = slice_of_bytes(&document->body),
+                                  .expires = document->expires};
+  return true;
+}
+
 /* The command at that index has changed it. */
 static void touch(struct world *w, struct model *m, size_t at, uint64_t index) {
   struct model_document *document = queue_at(&m->documents, at);
@@ -114,12 +127,9 @@ static void touch(struct world *w, struct model *m, size_t at, uint64_t index) {
   if (collection_is_tokens(slice_of_bytes(&document->collection))) bytes_append_slice(&version->token, body);
   *(size_t *)queue_push(&m->touched) = at;
   *ledger_put(&m->effects, index) = 1;
-  const struct model_change change = {.index = index,
-                                      .collection = slice_of_bytes(&document->collection),
-                                      .id = slice_of_bytes(&document->id),
-                                      .body = body,
-                                      .expires = document->expires,
-                                      .is_in_batch = m->applying == COMMAND_BATCH};
+  struct model_change change;
+  model_last_change(m, at, &change);
+  change.is_in_batch = m->applying == COMMAND_BATCH;
   if (w->observe != NULL) w->observe(w->observer, &change);
 }
 
@@ -241,6 +251,7 @@ static void carry_out(struct world *w, struct model *m, uint64_t index, const st
 static enum store_outcome apply_one(struct world *w, struct model *m, uint64_t index,
                                     const struct command *c) {
   const enum store_outcome outcome = judge(m, c);
+  if (changes(outcome) && model_unique_rejects(m, c, 1, 0)) return STORE_NOT_UNIQUE;
   if (changes(outcome)) carry_out(w, m, index, c);
   return outcome;
 }
@@ -249,7 +260,7 @@ static enum store_outcome apply_batch(struct world *w, struct model *m, uint64_t
                                       const struct command *c) {
   struct slice left = c->encoded_operations;
   for (struct command operation; command_next(&left, &operation);) {
-    if (c->type == COMMAND_BATCH) check_expired(w, m, index, &operation);
+    check_expired(w, m, index, &operation);
     apply_one(w, m, index, &operation);
   }
   return STORE_DONE;
@@ -260,17 +271,26 @@ static enum store_outcome apply_batch(struct world *w, struct model *m, uint64_t
 static enum store_outcome apply_transaction(struct world *w, struct model *m, uint64_t index,
                                             const struct command *c, struct store_key *key) {
   struct slice left = c->encoded_operations;
-  struct command operation;
+  struct command operations[COMMAND_TRANSACTION_MAX];
+  const size_t n = c->operations_n;
   bool moved = false;
-  for (uint16_t i = 0; command_next(&left, &operation); i++) {
-    const enum store_outcome outcome = judge(m, &operation);
+  for (uint16_t i = 0; i < n && command_next(&left, &operations[i]); i++) {
+    const enum store_outcome outcome = judge(m, &operations[i]);
     if (outcome == STORE_BASE_MOVED) moved = true;
     if (changes(outcome) || outcome == STORE_BASE_MOVED) continue;
     key->failed = i;
     key->failed_outcome = outcome;
     return STORE_REFUSED;
   }
-  return moved ? STORE_BASE_MOVED : apply_batch(w, m, index, c);
+  if (moved) return STORE_BASE_MOVED;
+  for (uint16_t i = 0; i < n; i++) {
+    if (!model_unique_rejects(m, operations, n, i)) continue;
+    key->failed = i;
+    key->failed_outcome = STORE_NOT_UNIQUE;
+    return STORE_REFUSED;
+  }
+  for (size_t i = 0; i < n; i++) carry_out(w, m, index, &operations[i]);
+  return STORE_DONE;
 }
 
 static enum store_outcome apply_drop(struct world *w, struct model *m, uint64_t index,
@@ -299,6 +319,11 @@ static enum store_outcome apply(struct world *w, struct model *m, uint64_t index
     return apply_batch(w, m, index, c);
   case COMMAND_DROP:
     return apply_drop(w, m, index, c);
+  case COMMAND_DECLARE_UNIQUE:
+  case COMMAND_CHECK_UNIQUE:
+  case COMMAND_REMOVE_INDEX:
+    model_unique_apply(w, m, c);
+    return STORE_DONE;
   default:
     return STORE_DONE; /* the others change no document */
   }
@@ -322,6 +347,7 @@ void model_apply(struct world *w, struct model *m, const struct coracle_raft_ent
   bool has_key;
   WORLD_CHECK(w, entry->index == m->applied + 1);
   m->applied = entry->index;
+  if (m->unique.enforced != UNIQUE_NONE) *ledger_put(&m->unique.history, m->applied) = m->unique.enforced;
   if (entry->type != CORACLE_RAFT_COMMAND) return;
   if (command_decode(entry->data, entry->bytes, &command, &key.once, &has_key) != 0)
     world_fail(w, "what was committed at %" PRIu64 " is no command", entry->index);
@@ -393,6 +419,7 @@ void model_compare(struct world *w, int node, struct model *m, const struct stor
     compare_document(w, node, m, queue_at(&m->documents, *at), store);
   for (; m->compared_keys_n < m->keys.n; m->compared_keys_n++)
     compare_key(w, node, m, queue_at(&m->keys, m->compared_keys_n), store);
+  model_unique_compare(w, node, m, store);
   if (store_documents(store) != m->documents_n)
     world_fail(w, "%c has %" PRIu64 " documents at %" PRIu64 ", and there must be %" PRIu64, 'a' + node,
                store_documents(store), m->applied, m->documents_n);

@@ -25,6 +25,15 @@ struct model_change {
   bool is_in_batch;
 };
 
+/* The unique index, as in store/unique.h. */
+struct model_unique {
+  char collection[COLLECTION_BYTES_MAX + 1], field[MEMBER_BYTES_MAX + 1];
+  enum uniqueness enforced, checking;
+  uint64_t since;                         /* index of the entry that began the check */
+  char cursor[DOCUMENT_ID_BYTES_MAX + 1]; /* the last id that the check has passed */
+  struct ledger history;                  /* of an index: the kind enforced after that entry, if any */
+};
+
 /* All zero but for the queues: of a cluster in which nothing was committed. */
 struct model {
   uint64_t applied;         /* index of the last entry that it has */
@@ -32,6 +41,7 @@ struct model {
   struct queue documents;   /* of struct model_document, in the order of their first being */
   struct ledger places;     /* of a document's name: where it stands in that queue, from 1 */
   uint64_t documents_n;     /* those that exist */
+  struct model_unique unique;
   struct queue keys;        /* of struct store_key, oldest first */
   struct ledger key_places; /* of a key's digest: where it stands in that queue, from 1 */
   struct ledger values;     /* of a document and the value that was written to it: the index of the command */
@@ -53,6 +63,17 @@ void model_apply(struct world *, struct model *, const struct coracle_raft_entry
 void model_compare(struct world *, int node, struct model *, const struct store *);
 /* The command of that index changed something. */
 bool model_took_effect(const struct model *, uint64_t index);
+
+/* Gets the last change of the document with that number, from 0 on. Returns false if there are not that many.
+ */
+bool model_last_change(const struct model *, size_t number, struct model_change *);
+
+/* world_unique.c */
+/* Returns true if write `i` of n that take effect together would repeat a value. */
+bool model_unique_rejects(const struct model *, const struct command *writes, size_t n, size_t i);
+/* Applies a command that declares, checks or removes an index. */
+void model_unique_apply(struct world *, struct model *, const struct command *);
+void model_unique_compare(struct world *, int node, const struct model *, const struct store *);
 
 /* A document as it was at some revision. */
 struct model_look {
