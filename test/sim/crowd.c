@@ -108,13 +108,14 @@ static void poll_response(struct sim *s, struct crowd_client *c) {
 /* ---- Rushes ---- */
 
 static void begin_rush(struct sim *s) {
-  static const enum fault faults[] = {FAULT_KILL, FAULT_PAUSE, FAULT_PARTITION, FAULT_TRANSFER, FAULT_CUT};
+  static const enum fault faults[] = {FAULT_KILL, FAULT_PAUSE,  FAULT_PARTITION, FAULT_TRANSFER,
+                                      FAULT_CUT,  FAULT_RESIZE, FAULT_REMOVE,    FAULT_FULL};
   const uint64_t now_ms = world_now_ms(s->world);
   s->crowd->rush_ms = now_ms + sim_wait_ms(s, s->plan.rush_ms);
   for (int i = 0; i < CROWD_CLIENTS; i++)
     s->crowd->clients[i].requests_left = 1 + (unsigned)sim_dice(s, RUSH_REQUESTS_MAX);
   const enum fault fault = faults[sim_dice(s, sizeof faults / sizeof *faults)];
-  if (s->plan.every_ms[fault] > 0 && happens(s, 30))
+  if (s->plan.every_ms[fault] > 0 && happens(s, 50))
     s->fault_ms[fault] = now_ms + 1 + sim_dice(s, 5 + 5 * s->plan.disk_us / 1000);
 }
 
