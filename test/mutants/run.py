@@ -9,7 +9,7 @@
 A mutant is a text in this folder. It says, a line each:
 
     Pitfall: the bug, in a few words, and where it was seen
-    Look: scenario NAME | unit NAME | sim    where to look for it, at least one; all are tried, in this order
+    Look: scenario NAME | unit NAME | sim [WORKLOAD]    where to look, at least one; all are tried, in this order
 
 and then what to change, as often as needed:
 
@@ -183,19 +183,20 @@ def look_at_unit(copy, name):
     return f"`{name}`" + (f", {failed.group(1)}" if failed else "")
 
 
-def run_seeds(copy, last):
-    return run_test([copy.build / "coracle-sim", "--first", last, "--jobs", JOBS], SIM_LIMIT_S)
+def run_seeds(copy, workload, last):
+    return run_test([copy.build / "coracle-sim", "--workload", workload, "--first", last, "--jobs", JOBS], SIM_LIMIT_S)
 
 
-def look_at_sim(copy):
+def look_at_sim(copy, workload="mixed"):
     """The lowest seed that fails, whichever of several processes was the first to find one."""
     seed, last = None, SEEDS
-    while last > 0 and (done := run_seeds(copy, last)).returncode != 0:
+    while last > 0 and (done := run_seeds(copy, workload, last)).returncode != 0:
         if done.returncode == HANGS:
             return "sim: it hangs"
         seed, text = int(re.search(r"FAILED: seed (\d+)", done.stdout).group(1)), done.stdout
         last = seed - 1
-    return f"sim, seed {seed}" + what_failed(text) if seed else None
+    name = "" if workload == "mixed" else f" of {workload}"
+    return f"sim, seed {seed}{name}" + what_failed(text) if seed else None
 
 
 def what_failed(text):
