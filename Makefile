@@ -9,7 +9,7 @@ NAME =
 MODULE = $(ROOM)
 
 TORTURES = processes once sale locks power sim
-PYTHON_BENCHES = absence abuse backup drop export failover groups lists restart rolling streams tls tokens
+PYTHON_BENCHES = absence abuse backup change drop export failover groups lists restart rolling streams tls tokens
 C_BENCHES = snapshot turns units
 BENCHES = $(sort busy compare distance page static $(PYTHON_BENCHES) $(C_BENCHES))
 

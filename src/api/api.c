@@ -320,6 +320,7 @@ enum api_action api_request(struct api *api, const struct api_view *view, struct
   call->lacks_token = access == ACCESS_GRANTED && route->need != NEED_NOTHING && api->grants.tokens_n > 0 &&
                       call->grant == api->grants.anyone && !request_is_forwarded(request);
   if (!is_well_formed(&x)) return API_RESPONDED;
+  if (call->forwards_alone) call->is_shared = false;
 
   /* The request is valid. Call its endpoint if this node is the right one for it. */
   enum api_action action;
@@ -402,7 +403,10 @@ void api_abandoned(struct api *api, const struct api_view *view, const struct ap
                    struct bytes *out) {
   struct response r = response_new(api, view, call, out);
   r.keep_alive = false;
-  respond_not_leader(&r);
+  if (call->changed_n > 0)
+    respond_change_interrupted(&r, call);
+  else
+    respond_not_leader(&r);
 }
 
 size_t api_call_bytes(const struct api_call *call) {

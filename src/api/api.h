@@ -110,6 +110,7 @@ struct api_call {
   struct bytes advice; /* why a list was costly, for the log if it was also slow; owned */
   bool is_shared;      /* the request came over a follower's shared connection, which must stay open */
   bool is_pipelined;   /* set by the caller: the leader must finish the requests forwarded before this one */
+  bool forwards_alone; /* set by a route's check: a follower forwards this long write on a new connection */
   bool keep_alive;
   bool head_only;
   bool http_1_0;
@@ -119,6 +120,7 @@ struct api_call {
   bool is_watching;    /* the request waits for changes, and may never end by itself */
   bool blocks_others;  /* other requests wait for this job, so the caller must not hold it back */
   bool must_finish;    /* set by the caller to make a watching request end with the changes that it has */
+  uint64_t changed_n;  /* documents that a change by filter has written; it must not be restarted then */
   size_t units;        /* work done outside api_step_job(), in its units; the caller charges it to the turn */
   uint64_t give_up_ms; /* the time at which the request stops waiting for a leader; 0 if it does not wait */
 

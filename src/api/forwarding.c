@@ -78,6 +78,19 @@ enum api_action respond_outcome_unknown(const struct response *r) {
   return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
 }
 
+enum api_action respond_change_interrupted(const struct response *r, const struct api_call *call) {
+  struct bytes body = {0};
+  problem_begin_body(
+      &body, PROBLEM_OUTCOME_UNKNOWN,
+      "The change was interrupted, because the node is stopping or no longer leads, or the token "
+      "has lost its right. At least %" PRIu64 " documents were changed, and others may be. Read "
+      "them to find out before you try again.",
+      call->changed_n);
+  field_text(&body, "outcome", "unknown");
+  field_u64(&body, "changed", call->changed_n);
+  return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
+}
+
 /* ---- Redirecting, forwarding or rejecting a write on a follower ---- */
 
 /* Returns true if the client can probably follow a redirect to the leader's own address. Web pages, which
@@ -295,15 +308,19 @@ bool api_forward_can_retry(int status, struct slice body, bool sent_before) {
 /* Returns true if the leader's response to a resent write also shows whether the first attempt took effect. A
  * 5xx does not, because the leader has not checked the first attempt. Nor does a 4xx to a patch, unless it is
  * marked as a replay. The leader rejects a patch before logging it, so the idempotency key stays unused and
- * the first attempt may still succeed. */
+ * the first attempt may still succeed. The same holds for a claim that has found no document. */
 bool api_forward_outcome_is_known(const struct api_call *call, struct slice response) {
-  static const char version[] = "HTTP/1.1 ", replayed[] = "\r\nIdempotency-Replayed: ";
+  static const char version[] = "HTTP/1.1 ",
+                    replayed[] = "\r\nIdempotency-Replayed: ", unchanged[] = "\r\n\r\n{\"changed\":0";
   enum { VERSION_BYTES = sizeof version - 1 };
   if (response.n <= VERSION_BYTES) return true;
   const char first_digit = response.at[VERSION_BYTES];
   const bool may_skip_log =
       call->route == NULL || call->route->method == HTTP_PATCH_ || call->route->flags & ROUTE_READS_FIRST;
   if (first_digit == '5') return false;
+  if (call->route != NULL && call->route->flags & ROUTE_READS_FIRST &&
+      memmem(response.at, response.n, unchanged, sizeof unchanged - 1) != NULL)
+    return false;
   return first_digit != '4' || !may_skip_log ||
          memmem(response.at, response.n, replayed, sizeof replayed - 1) != NULL;
 }

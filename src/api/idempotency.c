@@ -111,8 +111,7 @@ void idempotency_add_key_to_command(struct exchange *x, struct command *command)
   command->shared_key = command->once != NULL ? set_idempotency_key_hash(x) : NULL;
 }
 
-/* Returns true, and fills in the original outcome, if the request's idempotency key is in the store. */
-static bool find_original_outcome(struct exchange *x, struct store_result *first) {
+bool idempotency_find_outcome(struct exchange *x, struct store_result *first) {
   *first = (struct store_result){0};
   return idempotency_get_key_and_hash(x->call) != NULL &&
          store_replay_outcome(replica_store(x->replica), &x->call->once, set_idempotency_key_hash(x), first);
@@ -166,7 +165,7 @@ void idempotency_rekey_after_conflict(struct exchange *x,
                                       const void *context) {
   uint8_t *key = x->call->shared_key, next[COMMAND_DIGEST_BYTES];
   struct store_result first;
-  while (find_original_outcome(x, &first) && is_conflict(&first, context)) {
+  while (idempotency_find_outcome(x, &first) && is_conflict(&first, context)) {
     crypto_generichash(next, sizeof next, key, sizeof next, NULL, 0);
     memcpy(key, next, sizeof next);
   }
@@ -236,5 +235,5 @@ bool replay_response_if_retry(const struct response *a, const struct api_call *c
 
 bool replay_response_if_key_known(struct exchange *x) {
   struct store_result first;
-  return find_original_outcome(x, &first) && replay_response_if_retry(&x->response, x->call, &first);
+  return idempotency_find_outcome(x, &first) && replay_response_if_retry(&x->response, x->call, &first);
 }

@@ -93,7 +93,9 @@ static enum api_action end_unauthorized_job(struct exchange *x, struct job *job)
   job->is_denied = true;
   x->call->body_bytes_max = 0;
   if (job->proposals_n > 0) return API_WAITING;
-  if (!job->abandoned) access_end(x);
+  if (job->abandoned) return API_RESPONDED;
+  if (x->call->changed_n > 0 && !x->call->streams) return respond_change_interrupted(&x->response, x->call);
+  access_end(x);
   return API_RESPONDED;
 }
 

@@ -66,6 +66,8 @@ struct store_record;
   X(IDEMPOTENCY_KEY_IN_FLIGHT, 409, "idempotency_key_in_flight",                                             \
     "A request with this idempotency key is in progress")                                                    \
   X(WRITE_CONFLICT, 409, "write_conflict", "The write conflicts with concurrent writes")                     \
+  X(CHANGE_INCOMPLETE, 409, "change_incomplete", "The change by filter has stopped part of the way")         \
+  X(DOCUMENT_CHANGED, 409, "document_changed", "The claimed document has changed since the first request")   \
   X(TRANSACTION_FAILED, 409, "transaction_failed", "An operation failed, so the transaction had no effect")  \
   X(PRECONDITION_FAILED, 412, "precondition_failed", "The precondition does not hold")                       \
   X(DOCUMENT_TOO_LARGE, 413, "document_too_large", "The document is too large")                              \

@@ -24,6 +24,8 @@ bool try_wait_for_leader(struct exchange *, enum api_action *action);
 enum api_action respond_not_leader(const struct response *);
 /* Responds with 504 to a write that was proposed or forwarded, and may or may not have taken effect. */
 enum api_action respond_outcome_unknown(const struct response *);
+/* The same for a change by filter, with the number of documents that it is known to have changed. */
+enum api_action respond_change_interrupted(const struct response *, const struct api_call *);
 
 /* ---- Preconditions: preconditions.c ----
  *
@@ -82,6 +84,8 @@ const struct command_once *idempotency_get_key_and_hash(const struct api_call *)
 bool idempotency_require_no_key(struct exchange *, const char *detail);
 /* Removes the request's idempotency key from the table of keys in flight, when the request ends. */
 void idempotency_release_key(struct api_call *);
+/* Returns true, and fills in the original outcome, if the request's idempotency key is in the store. */
+bool idempotency_find_outcome(struct exchange *, struct store_result *first);
 /* If the idempotency key was used before, responds with the original outcome or a 422, and returns true. */
 bool replay_response_if_key_known(struct exchange *);
 /* If `result` marks a retry or a misused key, responds with the original outcome or 422, and returns true. */

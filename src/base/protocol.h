@@ -39,7 +39,9 @@ enum {
   PROTOCOL_PIPELINE_MARKS = 10, /* a follower marks the forwarded requests whose order matters */
   PROTOCOL_CSV_IMPORT = 10,     /* a node accepts an import in CSV */
   PROTOCOL_UNIQUE = 10,         /* commands and snapshots hold unique indexes */
-  PROTOCOL_WAITING_REPORTS = 10,      /* a follower reports whether its clients wait for commits */
+  PROTOCOL_WAITING_REPORTS = 10, /* a follower reports whether its clients wait for commits */
+  PROTOCOL_KEPT_EXPIRY = 10, /* a PUT can set a time to live only for a new document, or only replace one */
+  PROTOCOL_FILTERED_WRITES = 10,      /* a leader patches and deletes documents by filter */
   PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader accepts larger headers in forwarded requests */
 
   PROTOCOL_VERSION = 10, /* the protocol version of this build */

@@ -336,6 +336,7 @@ static bool take_back(struct clients *c, struct call *call, const struct replica
   const bool is_refused =
       result->verdict == REPLICA_NOT_LEADER || (result->verdict == REPLICA_BUSY && c->view->is_transferring);
   if (client == NULL || !call->is_write || !is_refused || call->body_streams || call->begun) return false;
+  if (call->api.changed_n > 0) return false;
   if (call->request != NULL) return resend_later(c, call);
   if (!client->has_request || client->taken_back || list_last(&client->calls) != &call->link) return false;
   client->is_proven = call->api.is_proven; /* the nonce of its proof is used up */

@@ -189,7 +189,7 @@ static void take_request(struct clients *c, struct client *client) {
       marks_pipelined_requests(client) && http_request_header(request, HTTP_CORACLE_PIPELINED).at == NULL;
   /* All unanswered requests are of one kind, and an upgrade begins when there are none. */
   const bool may_begin = first == NULL || (client->unsent_n == 0 && !request->upgrade &&
-                                           (is_independent || client->jobs_n == 0) &&
+                                           first->relay == NULL && (is_independent || client->jobs_n == 0) &&
                                            first->is_write == is_write && accounts_may_pipeline(c, client));
   if (!list_is_linked(&client->put_off)) client->rank = rank_of(c, client);
   client->deferred = !may_begin || turn_is_spent(c, client);
@@ -223,16 +223,22 @@ static void take_request(struct clients *c, struct client *client) {
   client->is_proven = false;
   accounts_begin_call(c, call);
   if (call->api.is_shared) share(client);
-  if (call->body_streams) client->is_shared = false;
+  if (call->body_streams || call->api.forwards_alone) client->is_shared = false;
   call_tell(c, call);
   turn_spend(c, call, REQUEST_UNITS, call->answer.n);
   client->has_request = true;
   if (call->api.lacks_token && action != API_LEADERLESS) tokenless_note(c, client);
 
-  const bool is_import = action == API_FORWARD && call->body_streams;
-  if (is_import && relay_begin(c, call, request)) return;
-  /* The leader opens another connection when its last spare one is used, so an import can wait for it. */
-  const bool awaits_relay = is_import && c->view->leader != NULL && c->view->leader_token == NULL &&
+  const bool needs_relay = action == API_FORWARD && (call->body_streams || call->api.forwards_alone);
+  if (needs_relay && !call->body_streams && first != NULL) { /* it must not overtake the earlier writes */
+    client->deferred = true;
+    client->is_proven = call->api.is_proven;
+    call_free(c, call);
+    return;
+  }
+  if (needs_relay && relay_begin(c, call, request)) return;
+  /* The leader opens another connection when its last spare one is used, so the request can wait for it. */
+  const bool awaits_relay = needs_relay && c->view->leader != NULL && c->view->leader_token == NULL &&
                             c->relays_n < RELAYS_MAX && c->outbox->now_ms < call->api.give_up_ms;
   if (action == API_LEADERLESS || awaits_relay) {
     client->deferred = client->was_leaderless = true;
@@ -247,7 +253,7 @@ static void take_request(struct clients *c, struct client *client) {
   if (action == API_FORWARD) {
     call->came_ms = arrival.ms;
     call->give_up_ms = call->api.give_up_ms;
-    if (is_import || !forward_submit(c, call, request)) {
+    if (needs_relay || !forward_submit(c, call, request)) {
       forward_fail(c, call);
       call_done(call);
     }

@@ -9,7 +9,7 @@
  *
  * An import has a connection of its own. Its body goes to the leader as it comes, and the leader's answer
  * comes back likewise. Nothing is gathered: a side that is ahead by RELAYED_BYTES_MAX is not read until the
- * other has followed.
+ * other has followed. A write that may take long (api_call.forwards_alone) gets such a connection too.
  *
  * The leader opens these connections, sealed, and always one more than are in use. To an older leader this
  * node connects itself.
@@ -254,7 +254,9 @@ bool relay_begin(struct clients *c, struct call *call, const struct http_request
   call->api.streams = true;
   call->api.body_bytes_max = RELAYED_BYTES_MAX;
   call->api.keep_alive = head->keep_alive; /* its body is read to its end */
-  if (f->connected) relay_send(c, f);
+  f->has_all = call->api.body_ended = !head->streams;
+  if (f->connected) outbox_stream_touch(c->outbox, f->stream);
+  relay_send(c, f);
   return true;
 }
 

@@ -127,10 +127,16 @@ enum api_action document_delete(struct exchange *x) {
   return propose_write(x, &command);
 }
 
+/* A DELETE of a collection that has a limit never drops the collection, whatever else it has or lacks. */
+static bool deletes_by_filter(const struct exchange *x) {
+  return parameter_is_given(x, "limit");
+}
+
 /* Rejects an unknown parameter in the DELETE of a collection. It is probably meant as a filter, so the error
  * must never advise removing it: the request would then delete all documents. */
 static bool reject_collection_delete_filter(struct exchange *x, struct slice name, struct slice value) {
   (void)value;
+  if (deletes_by_filter(x)) return true; /* collection_drop_validate() checks the parameters */
   const struct slice id = http_request_parameter(x->request, "id");
   struct bytes path = {0};
   response_append_document_path(&x->response, x->collection, id.n > 0 ? id : slice_of("ID"), &path);
@@ -140,12 +146,13 @@ static bool reject_collection_delete_filter(struct exchange *x, struct slice nam
                     "of %.*s. To delete one document, send DELETE to %.*s.",
                     (int)x->collection.n, x->collection.at, (int)path.n, (const char *)path.data);
   else
-    respond_problem(&x->response, PROBLEM_INVALID_PARAMETER,
-                    "Nothing was deleted: this request would delete all documents of %.*s, because it "
-                    "ignores %.*s. To delete only some documents, DELETE each at %.*s, or use a transaction. "
-                    "To find their ids, use GET /v1/collections/%.*s?FIELD:eq=VALUE&fields=id",
-                    (int)x->collection.n, x->collection.at, (int)name.n, name.at, (int)path.n,
-                    (const char *)path.data, (int)x->collection.n, x->collection.at);
+    respond_problem(
+        &x->response, PROBLEM_INVALID_PARAMETER,
+        "Nothing was deleted: this request would delete all documents of %.*s, because it "
+        "ignores %.*s. To delete the documents that match a filter, add a limit, as in DELETE "
+        "/v1/collections/%.*s?FIELD:eq=VALUE&limit=all. To delete one document, send DELETE to %.*s.",
+        (int)x->collection.n, x->collection.at, (int)name.n, name.at, (int)x->collection.n, x->collection.at,
+        (int)path.n, (const char *)path.data);
   bytes_close(&path);
   return false;
 }
@@ -155,16 +162,30 @@ const struct parameter drop_parameters[] = {
     {0},
 };
 
-/* Rejects a collection DELETE with a body, even "": the client may have meant to name the ids to delete. */
 bool collection_drop_validate(struct exchange *x) {
-  return (body_is_blank(x) && !slice_is(json_trim(x->body), "\"\"")) ||
-         reject_request(
-             x, PROBLEM_INVALID_ID,
-             "DELETE does not accept a body, so nothing was deleted. To drop the whole collection, leave the "
-             "body out. To delete only some documents, DELETE each at its own URL, or use a transaction.");
+  static const struct parameter *const tables[] = {wait_parameters, change_parameters, order_parameters,
+                                                   filter_parameters, NULL};
+  /* Even the body "" is rejected: the client may have meant to name the ids to delete. */
+  if (!body_is_blank(x) || slice_is(json_trim(x->body), "\"\""))
+    return reject_request(
+        x, PROBLEM_INVALID_ID,
+        "DELETE does not accept a body, so nothing was deleted. To drop the whole collection, leave the "
+        "body out. To delete only some documents, put a filter into the URL, as in ?id:in=1,2&limit=all.");
+  if (x->request->parameters_n == 0 && x->request->target.n > x->request->path.n)
+    return reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "Nothing was deleted: the URL has a ? but no filter. Add a filter and a limit, as in "
+        "?FIELD:eq=VALUE&limit=all. To drop the whole collection, leave out the ?.");
+  if (!deletes_by_filter(x)) return true;
+  struct exchange filtered = *x;
+  struct route route = *x->route;
+  route.parameters = tables;
+  filtered.route = &route;
+  return parameters_check(&filtered) && filtered_write_validate(x);
 }
 
 enum api_action collection_drop(struct exchange *x) {
+  if (deletes_by_filter(x)) return filtered_write(x);
   const struct command command = {.type = COMMAND_DROP, .collection = x->collection};
   if (!preconditions_require_none(
           x, "A collection has no ETag; leave If-Match and If-None-Match out, or delete documents one "

@@ -15,6 +15,11 @@ extern const struct parameter drop_parameters[];
 endpoint document_patch, transaction_post;
 extern const struct parameter patch_parameters[];
 
+/* PATCH and DELETE by filter: filtered_writes.c */
+endpoint filtered_write;
+bool filtered_write_validate(struct exchange *);
+extern const struct parameter change_parameters[];
+
 /* Lists of collections and of documents: lists.c */
 endpoint collections_get, collection_get;
 

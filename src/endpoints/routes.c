@@ -18,6 +18,7 @@
 
 #define TYPE_JSON "application/json"
 #define TYPE_MERGE_PATCH "application/merge-patch+json"
+#define TYPES_PATCH TYPE_MERGE_PATCH ", application/json-patch+json, " TYPE_JSON
 
 static const struct route routes[] = {
     {PATH_DOCUMENT, HTTP_GET_, BY_READER, NEED_READ, document_get, TAKES(READ_PARAMETERS),
@@ -25,8 +26,7 @@ static const struct route routes[] = {
     {PATH_DOCUMENT, HTTP_PUT_, BY_WRITER, NEED_WRITE, document_put, TAKES(wait_parameters, expiry_parameters),
      .body_types = TYPE_JSON},
     {PATH_DOCUMENT, HTTP_PATCH_, BY_WRITER, NEED_WRITE, document_patch,
-     TAKES(wait_parameters, expiry_parameters, patch_parameters),
-     .body_types = TYPE_MERGE_PATCH ", application/json-patch+json, " TYPE_JSON},
+     TAKES(wait_parameters, expiry_parameters, patch_parameters), .body_types = TYPES_PATCH},
     {PATH_DOCUMENT, HTTP_DELETE_, BY_WRITER, NEED_WRITE, document_delete, TAKES(wait_parameters),
      .flags = ROUTE_IGNORES_BODY, .check = document_delete_validate},
     {PATH_COLLECTIONS, HTTP_GET_, BY_READER, NEED_READ, collections_get,
@@ -39,8 +39,11 @@ static const struct route routes[] = {
     {PATH_COLLECTION, HTTP_POST_, BY_WRITER, NEED_WRITE, document_post,
      TAKES(wait_parameters, expiry_parameters, import_parameters, csv_parameters),
      .body_types = TYPE_JSON ", " API_STREAMED_TYPES, .check = document_post_validate},
+    {PATH_COLLECTION, HTTP_PATCH_, BY_WRITER, NEED_WRITE, filtered_write,
+     TAKES(wait_parameters, expiry_parameters, change_parameters, order_parameters, filter_parameters),
+     .body_types = TYPES_PATCH, .flags = ROUTE_READS_FIRST, .check = filtered_write_validate},
     {PATH_COLLECTION, HTTP_DELETE_, BY_WRITER, NEED_WRITE, collection_drop,
-     TAKES(wait_parameters, drop_parameters), .check = collection_drop_validate},
+     TAKES(wait_parameters, drop_parameters), .flags = ROUTE_READS_FIRST, .check = collection_drop_validate},
 
     {PATH_INDEX, HTTP_GET_, BY_READER, NEED_READ, index_get, TAKES(READ_PARAMETERS), .produces = MEDIA_JSON,
      .flags = ROUTE_ANY_ID, .check = index_path_validate},

@@ -235,6 +235,11 @@ enum scan_result scan_next(struct scan *scan, size_t *budget) {
   return SCAN_MORE;
 }
 
+void scan_want_more(struct scan *scan, uint64_t n) {
+  scan->first += n;
+  begin_pass(scan, SCAN_LOOKS, scan->source, false);
+}
+
 size_t scan_memory_bytes(const struct scan *scan) {
   size_t bytes = scan->best.capacity * sizeof(struct ranked);
   for (size_t i = 0; i < scan->plan.sources_n; i++)

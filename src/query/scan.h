@@ -71,6 +71,8 @@ enum scan_result {
   SCAN_END,
 };
 enum scan_result scan_next(struct scan *, size_t *budget);
+/* Continues a scan that has ended after goal->first matches, with up to `n` more from the same view. */
+void scan_want_more(struct scan *, uint64_t n);
 /* Returns the bytes that the scan has allocated, not counting struct scan itself. */
 size_t scan_memory_bytes(const struct scan *);
 /* Ends the scan. Returns its snapshot of the store for the caller to free, since that can be slow. */

@@ -54,7 +54,7 @@ uint64_t command_protocol(const struct command *c) {
   uint64_t version = at_least(types[c->type].protocol, c->protocol);
   if (c->lasts_ms != 0) version = at_least(version, PROTOCOL_EXPIRY);
   if (c->lasts_ms & COMMAND_LASTS_IF_NEW && c->lasts_ms != COMMAND_LASTS_AS_BEFORE)
-    version = at_least(version, PROTOCOL_RAISE);
+    version = at_least(version, PROTOCOL_KEPT_EXPIRY);
   if (collection_is_tokens(c->collection)) version = at_least(version, PROTOCOL_TOKENS);
   if (c->shared_key != NULL) version = at_least(version, PROTOCOL_SCOPED_KEYS);
   for (size_t i = 0; i < c->operations_n; i++)

@@ -21,9 +21,9 @@ bool patch_check_is_merge(struct slice patch, const char *override_hint, struct 
       {"\"$unset\"", "null for the field: {\"name\":null}"},
       {"\"$inc\"", "[{\"op\":\"increment\",\"path\":\"/count\",\"value\":1}]"},
       {"\"$push\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
-      {"\"$addToSet\"", "[{\"op\":\"add\",\"path\":\"/list/-\",\"value\":\"New\"}]"},
+      {"\"$addToSet\"", "[{\"op\":\"include\",\"path\":\"/list\",\"value\":\"New\"}]"},
       {"\"$pop\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
-      {"\"$pull\"", "[{\"op\":\"remove\",\"path\":\"/list/0\"}]"},
+      {"\"$pull\"", "[{\"op\":\"exclude\",\"path\":\"/list\",\"value\":\"Old\"}]"},
       {"\"$rename\"", "[{\"op\":\"move\",\"from\":\"/old\",\"path\":\"/new\"}]"},
   };
   struct json_cursor cursor = json_open(patch);

@@ -328,7 +328,7 @@ ANYWHERE = [
     Row("options of a document", "OPTIONS", DOCUMENT, 204,
         expected={"allow": "GET, HEAD, OPTIONS, PUT, PATCH, DELETE"}),
     Row("options of a collection", "OPTIONS", COLLECTION, 204,
-        expected={"allow": "GET, HEAD, OPTIONS, POST, DELETE"}),
+        expected={"allow": "GET, HEAD, OPTIONS, POST, PATCH, DELETE"}),
 ]  # fmt: skip
 
 CLUSTER = [

@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import random
+import re
 import threading
 from urllib.parse import unquote
 
@@ -317,6 +318,31 @@ def test_patches_while_no_upgraded_node_leads(make_cluster):
         assert refused.code in ("invalid_patch", "patch_not_applicable")  # the first version has no increment
         assert node.request("PATCH", CREATED, COUNT, PATCH).code == "invalid_parameter"
     assert list(wait_same(cluster.nodes).values())[0][0] == b'{"id":"a"}'
+
+
+@pytest.mark.parametrize("leading", [OLD_BINARY, BINARY], ids=["old", "new"])
+def test_changes_by_filter_while_some_are_upgraded(make_cluster, leading):
+    """Goal: changes by filter work between new nodes, and old followers apply them. Any other way is rejected, by a
+    new node with the old node's name, and never drops the collection."""
+    cluster, leader = start_mixed(make_cluster, leading, OLD_BINARY)
+    items = "/v1/collections/items"
+    for node in cluster.nodes:
+        assert leader.put("b", '{"n":1}').status in (200, 201)
+        answers = [
+            node.request("PATCH", f"{items}?n:eq=1&limit=1", '{"n":2}', {"Idempotency-Key": node.name}),
+            node.request("PATCH", f"{items}?n:eq=2&limit=all", '[{"op":"include","path":"/tags","value":1}]'),
+            node.request("DELETE", f"{items}?tags:contains=1&limit=all"),
+        ]
+        kept = [node.request("PUT", f"{COUNTED}?expires_in={time}", "{}") for time in ("keep", "9&renew=false")]
+        if node.binary == OLD_BINARY:
+            assert [answer.status for answer in answers + kept] == [405, 405, 400, 400, 400]
+            continue
+        if leading == BINARY:
+            assert [answer.json()["changed"] for answer in answers] == [1, 1, 1]
+        old = cluster.nodes[1] if leading == BINARY else leader
+        for answer in kept if leading == BINARY else answers + kept:
+            assert answer.code == "cluster_too_old" and re.search(rf"[:,] {old.name}\b", answer.json()["detail"])
+    assert len(wait_same(cluster.nodes)) == (1 if leading == BINARY else 2)
 
 
 @pytest.mark.parametrize("leading", [OLD_BINARY, BINARY])

@@ -31,6 +31,7 @@ WRITES = {  # some write of each kind: method, path, body
     "PATCH": lambda body="{}", name="d": ("PATCH", f"{COLLECTION}/{name}", body),
     "DELETE": lambda body=None, name="d": ("DELETE", f"{COLLECTION}/{name}", None),
     "drop": lambda body=None, name=None: ("DELETE", "/v1/collections/empty", None),
+    "claim": lambda body="{}", name="PATCH": ("PATCH", f"{COLLECTION}?id:in=d,PATCH&limit=1", body),
     "transaction": lambda body="{}", name="d": ("POST", TRANSACTIONS, TRANSACTION % (name, body)),
 }
 WRITES_WITHOUT_KEYS = {
@@ -155,7 +156,7 @@ def test_too_large(make_cluster):
     limits = ["--max-document-bytes", "1500", "--max-data-bytes", "4000"]
     node = make_cluster(1, limits).start().wait_leader()
     assert node.put("d", '{"v":"%s"}' % ("x" * 1000), "statuses").status == 201
-    for write in ("POST", "PUT", "PATCH", "transaction"):
+    for write in ("POST", "PUT", "PATCH", "claim", "transaction"):
         answer = node.request(*WRITES[write](BIG))
         assert answer.status == 413, (write, answer)
     restored = node.request("POST", ALL + "?existing=replace", BACKUP % BIG, NDJSON)
@@ -170,6 +171,7 @@ def test_too_large(make_cluster):
         body = '{"z":"%s"}' % ("x" * 300) if write == "PATCH" else half
         answer = node.request(*WRITES[write](body, name))
         assert (answer.status, answer.code) == (507, "store_full"), (write, answer)
+    assert node.request(*WRITES["claim"]('{"z":"%s"}' % ("x" * 300))).code == "store_full"
     restored = node.request("POST", ALL + "?existing=replace", BACKUP % half, NDJSON)
     assert (restored.status, restored.code) == (507, "store_full")
     assert node.request("DELETE", DOCUMENT).status == 204

@@ -36,6 +36,7 @@ def leads(terminal):
         ("cluster-api.md", 6),
         ("unique.md", 8),
         ("locks.md", 8),
+        ("recipes.md", 25),
     ],
 )
 def test_page(tmp_path, page, least):

@@ -93,7 +93,7 @@ static void options_tells_them_too(void **state) {
   client_open(&c, LEADERLESS, API_REDIRECT);
   ask(&c, "OPTIONS", ITEMS, NULL, NULL);
   assert_header(&c, "Accept-Post", POSTED);
-  assert_header(&c, "Accept-Patch", NULL);
+  assert_header(&c, "Accept-Patch", PATCHES);
   ask(&c, "OPTIONS", ITEMS "/a", NULL, NULL);
   assert_header(&c, "Accept-Patch", PATCHES);
   assert_header(&c, "Accept-Post", NULL);
@@ -329,7 +329,7 @@ static const struct {
     {"DELETE", ITEMS "?name:eq=Ada", NULL, NULL, 400, "would delete all documents of items"},
     {"DELETE", ITEMS "?prefix=a", NULL, NULL, 400, "would delete all documents of items"},
     {"DELETE", ITEMS "?recurse", NULL, NULL, 400, "would delete all documents of items"},
-    {"DELETE", ITEMS "?limit=1", NULL, NULL, 400, "would delete all documents of items"},
+    {"DELETE", ITEMS "?limit=1", NULL, NULL, 400, "the request has no filter"},
     /* As other stores have conditions and times. */
     {"PUT", ITEMS "/a?cas=17", JSON, "{}", 400, "If-Match: \\\"REVISION\\\""},
     {"PUT", ITEMS "/a?rev=17", JSON, "{}", 400, "If-Match: \\\"REVISION\\\""},

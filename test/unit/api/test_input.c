@@ -272,7 +272,7 @@ static void methods_that_are_not_there(void **state) {
       {"/v1/cluster", "GET, HEAD, OPTIONS", {"PUT"}},
       {"/v1/replication", "GET, HEAD, OPTIONS", {"PUT"}},
       {"/v1/collections", "GET, HEAD, OPTIONS, POST", {"PUT", "DELETE"}},
-      {ITEMS, "GET, HEAD, OPTIONS, POST, DELETE", {"PUT", "PATCH", "TRACE"}},
+      {ITEMS, "GET, HEAD, OPTIONS, POST, PATCH, DELETE", {"PUT", "TRACE"}},
       {ITEMS "/a", "GET, HEAD, OPTIONS, PUT, PATCH, DELETE", {"POST", "PROPFIND"}},
       {"/openapi.json", "GET, HEAD, OPTIONS", {"PUT"}},
       {"/v1/transactions", "OPTIONS, POST", {"GET", "HEAD", "PUT", "DELETE"}},

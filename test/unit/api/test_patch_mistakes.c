@@ -85,7 +85,7 @@ static void mistakes_in_plain_json_get_advice(void **state) {
   } rows[] = {
       {REMOVE("/tags", "'new'"), "[{'op':'exclude','path':'/tags','value':'new'}]", "['old',{"},
       {REMOVE("/tags", "{'k':[1.0]}"), "[{'op':'exclude','path':'/tags','value':{'k':[1.0]}}]", "'new','']"},
-      {REMOVE("/tags", "''"), "'/tags/3'", NULL},
+      {REMOVE("/tags", "''"), "'op':'exclude'", NULL},
       {REMOVE("/tags", "'gone'"), "The given value was not found at the path.", NULL},
       {REMOVE("/tags", "['new']"), "The given value was not found at the path.", NULL},
       {REMOVE("/tags/0", "'new'"), "The given value was not found at the path.", NULL},
@@ -97,7 +97,7 @@ static void mistakes_in_plain_json_get_advice(void **state) {
       {"{'home':{'geo.lat':5}}", "{'home':{'geo':{'lat':5}}}", "'geo':{'lat':5}"},
       {"{'tags.0':'x'}", "[{'op':'replace','path':'/tags/0','value':'x'}]", "['x','new'"},
       {"{'tags[2].k':null}", "[{'op':'remove','path':'/tags/2/k'}]", "'new',{},"},
-      {"{'$addToSet':{'tags':'x'}}", "/list/-", NULL},
+      {"{'$addToSet':{'tags':'x'}}", "'op':'include'", NULL},
   };
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
     for (int way = 0; way < WAYS; way++) assert_rejected(way, JSON, rows[i].patch, rows[i].advice);

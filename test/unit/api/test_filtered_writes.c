@@ -1,0 +1,291 @@
+/* Goal: PATCH and DELETE by filter change exactly the documents that match when they are written, say how far
+ * they came, and never take a doubtful request for a wider one. */
+#include <stdio.h>
+
+#include "patch_case.h"
+#include "unit.h"
+
+#define READY ITEMS "?state:eq=ready"
+#define CLAIM READY "&sort=due&limit=1"
+#define RUN "{\"state\":\"running\"}"
+#define COUNT "[{\"op\":\"increment\",\"path\":\"/due\",\"value\":1000}]"
+
+static struct command put_of(const char *id, const char *body) {
+  return (struct command){
+      .type = COMMAND_PUT, .collection = slice_of("items"), .id = slice_of(id), .body = slice_of(body)};
+}
+
+static void put(struct client *c, const char *id, const char *body) {
+  const struct command command = put_of(id, body);
+  fake_replica_write(c->replica, &command);
+}
+
+/* The jobs have the ids j0, j1, ..., and the last is due first. */
+static void open_with_jobs(struct client *c, int n) {
+  client_open(c, LEADER, API_REDIRECT);
+  for (int i = 0; i < n; i++) {
+    char id[16], body[80];
+    snprintf(id, sizeof id, "j%d", i);
+    snprintf(body, sizeof body, "{\"id\":\"%s\",\"state\":\"ready\",\"due\":%d}", id, n - i);
+    put(c, id, body);
+  }
+}
+
+static void expect(struct client *c, const char *method, const char *target, const char *headers,
+                   const char *body, int status, const char *part) {
+  ask(c, method, target, headers, body);
+  if (c->status != status || strstr(c->body, part) == NULL)
+    fail_msg("%s %s: %d %s", method, target, c->status, c->body);
+}
+
+static void assert_count(struct client *c, const char *target, const char *n) {
+  ask(c, "GET", target, NULL, NULL);
+  assert_header(c, "X-Total-Count", n);
+}
+
+/* Begins a request, and runs it until it has proposed a write. */
+static void run_to_proposal(struct client *c, const char *method, const char *target, const char *headers,
+                            const char *body) {
+  ask_begin(c, method, target, headers, body != NULL ? slice_of(body) : (struct slice){0});
+  while (fake_replica_waiting(c->replica) == 0) assert_true(ask_on(c));
+}
+
+/* Begins a request on `jobs` jobs, and stops one tiny slice before it proposes. A trial run finds that slice.
+ */
+static void open_and_prepare(struct client *c, int jobs, const char *method, const char *target,
+                             const char *headers, const char *body) {
+  open_with_jobs(c, jobs);
+  c->budget = 1;
+  run_to_proposal(c, method, target, headers, body);
+  const size_t slices = c->slices;
+  while (ask_on(c)) continue;
+  ask_end(c);
+  client_close(c);
+  open_with_jobs(c, jobs);
+  c->budget = 1;
+  ask_begin(c, method, target, headers, body != NULL ? slice_of(body) : (struct slice){0});
+  while (c->slices < slices - 1) assert_true(ask_on(c));
+}
+
+static void run_to_end(struct client *c) {
+  while (ask_on(c)) continue;
+  ask_end(c);
+}
+
+static void matches_are_changed_up_to_the_limit(void **state) {
+  (void)state;
+  struct client c;
+  open_with_jobs(&c, 600);
+  c.budget = 100;
+  expect(&c, "PATCH", READY "&sort=due&limit=2&fields=id", JSON, RUN, 200,
+         "{\"changed\":2,\"documents\":[{\"id\":\"j599\"},{\"id\":\"j598\"}]}");
+  expect(&c, "DELETE", READY "&due:lte=3&limit=9&fields=due", NULL, NULL, 200,
+         "{\"changed\":1,\"documents\":[{\"due\":3}]}");
+  expect(&c, "PATCH", READY "&limit=300", JSON "Prefer: return=minimal\r\n", RUN, 200, "{\"changed\":300}");
+  expect(&c, "DELETE", READY "&limit=all", NULL, NULL, 200, "{\"changed\":297}");
+  expect(&c, "DELETE", READY "&limit=1", NULL, NULL, 200, "{\"changed\":0,\"documents\":[]}");
+  assert_true(c.was_read);
+  assert_count(&c, ITEMS, "302");
+  client_close(&c);
+}
+
+/* The patch moves each document to the end of the order, and leaves it matching. */
+static void each_document_is_patched_once(void **state) {
+  (void)state;
+  struct client c;
+  open_with_jobs(&c, 600);
+  expect(&c, "PATCH", READY "&sort=due&limit=all", JSON, COUNT, 200, "{\"changed\":600}");
+  assert_count(&c, ITEMS "?due:gt=1000&due:lte=1600", "600");
+  client_close(&c);
+  open_with_jobs(&c, 17000); /* more than one view's matches */
+  expect(&c, "PATCH", READY "&limit=all", JSON, COUNT, 200, "{\"changed\":17000}");
+  client_close(&c);
+}
+
+static void doubtful_requests_change_nothing(void **state) {
+  (void)state;
+  static const char *const queries[] = {
+      "",
+      "&",
+      "limit=all",
+      "limit=",
+      "limit=0",
+      "limit=all&q=",
+      "limit=all&q=%20",
+      "limit=all&sort=due",
+      "state:eq=ready",
+      "state:eq=ready&limit",
+      "state:eq=ready&Limit=all",
+      "state=ready&limit=all",
+      "state:equals=ready&limit=all",
+      "state:eq=ready&q=&limit=all",
+      "state:eq=ready&q=%22%22&limit=all",
+      "state:ne=&limit=all",
+      "state:contains=&limit=all",
+      "state:prefix&limit=all",
+      "state:notIn=,&limit=all",
+      "where=state:gte=&limit=all",
+      "state:eq=ready&limit=all&explain=true",
+      "state:eq=ready&limit=1&offset=1",
+      "state:eq=ready&limit=1&after=j0",
+      "state:eq=ready&limit=all&_limit=1",
+      "state:eq=ready&limit=all&_sort=due",
+      "state:eq=ready&limit=1&limit=all",
+      "state:eq=ready&limit=all&fields=due",
+      "state:eq=ready&limit=all&group=due",
+      "state:eq=ready&limit=all&dry_run=true",
+      "state:eq=ready&limit=all&consistency=stale",
+  };
+  struct client c;
+  open_with_jobs(&c, 3);
+  for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+    char target[160];
+    snprintf(target, sizeof target, ITEMS "?%s", queries[i]);
+    expect(&c, "DELETE", target, NULL, NULL, 400, "invalid_parameter");
+    expect(&c, "PATCH", target, JSON, RUN, 400, "invalid_parameter");
+  }
+  expect(&c, "DELETE", READY "&limit=all", JSON, "[\"j1\"]", 400, "body");
+  expect(&c, "DELETE", READY "&limit=all&expires_in=5", NULL, NULL, 400, "invalid_parameter");
+  expect(&c, "DELETE", READY "&limit=all", "If-Match: *\r\n", NULL, 400, "invalid_precondition");
+  expect(&c, "DELETE", READY "&limit=2", KEY, NULL, 400, "invalid_idempotency_key");
+  expect(&c, "PATCH", READY "&limit=all", JSON, "{\"$set\":{}}", 400, "invalid_patch");
+  assert_count(&c, READY, "3");
+  client_close(&c);
+
+  client_open(&c, FOLLOWER, API_REDIRECT);
+  c.members[1].level = PROTOCOL_HTTPS;
+  expect(&c, "DELETE", READY "&limit=all", NULL, NULL, 409, "The leader, b,");
+  client_close(&c);
+}
+
+static void a_changed_document_is_evaluated_again(void **state) {
+  (void)state;
+  static const char *const targets[] = {READY "&limit=3&fields=id,n", READY "&sort=-due&limit=3&fields=id,n"};
+  for (size_t i = 0; i < 4; i++) {
+    struct client c;
+    open_and_prepare(&c, 6, i < 2 ? "PATCH" : "DELETE", targets[i % 2], JSON, i < 2 ? RUN : NULL);
+    put(&c, "j0", "{\"id\":\"j0\",\"state\":\"held\"}");
+    put(&c, "j1", "{\"id\":\"j1\",\"state\":\"ready\",\"n\":1}");
+    fake_replica_write(
+        c.replica,
+        &(struct command){.type = COMMAND_DELETE, .collection = slice_of("items"), .id = slice_of("j2")});
+    run_to_end(&c);
+    assert_string_equal(
+        c.body, "{\"changed\":3,\"documents\":[{\"id\":\"j1\",\"n\":1},{\"id\":\"j3\"},{\"id\":\"j4\"}]}");
+    assert_count(&c, ITEMS, i < 2 ? "5" : "2");
+    client_close(&c);
+  }
+}
+
+static void a_failure_names_the_document_and_the_count(void **state) {
+  (void)state;
+  struct client c;
+  open_with_jobs(&c, 300);
+  put(&c, "last", "{\"id\":\"last\",\"state\":\"ready\",\"due\":\"soon\"}");
+  expect(&c, "PATCH", READY "&id:gt=j9&limit=all", JSON, COUNT, 422, "\"id\":\"last\",\"changed\":0}");
+  expect(&c, "PATCH", READY "&id=last&limit=1", JSON, COUNT, 422, "\"id\":\"last\",\"changed\":0}");
+  assert_true(c.was_read);
+  expect(&c, "PATCH", READY "&limit=all", JSON, COUNT, 409, "\"id\":\"last\",\"changed\":256}");
+  assert_problem(&c, 409, "change_incomplete");
+  assert_non_null(strstr(c.body, "patch_not_applicable"));
+  assert_count(&c, ITEMS "?due:gt=1000&id:ne=last", "256");
+  client_close(&c);
+}
+
+/* A client repeats a request after 503, so a change that has begun must never get that status. */
+static void a_lost_leadership_tells_the_count(void **state) {
+  (void)state;
+  static const enum replica_verdict verdicts[] = {REPLICA_UNKNOWN, REPLICA_NOT_LEADER, REPLICA_BUSY};
+  for (size_t i = 0; i < 3; i++) {
+    struct client c;
+    open_with_jobs(&c, 300);
+    run_to_proposal(&c, "PATCH", READY "&limit=all", JSON, RUN);
+    ask_on(&c);
+    c.verdict = verdicts[i];
+    while (ask_on(&c)) c.view.now_ms += 100;
+    ask_end(&c);
+    assert_problem(&c, i == 0 ? 504 : 409, i == 0 ? "outcome_unknown" : "change_incomplete");
+    assert_non_null(strstr(c.body, "\"changed\":256"));
+    client_close(&c);
+  }
+}
+
+static void a_patch_keeps_the_expiry_unless_asked(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  ask(&c, "PUT", A "?expires_in=30", JSON, "{}");
+  expect(&c, "PATCH", ITEMS "?id=a&limit=all", JSON, RUN, 200, "");
+  expect(&c, "PATCH", ITEMS "?id=a&limit=1&expires_in=5&renew=false", JSON, RUN, 200, "");
+  assert_header(&c, "Coracle-Expires-In", "30");
+  expect(&c, "PATCH", ITEMS "?id=a&limit=1&expires_in=5", JSON, RUN, 200, "");
+  assert_header(&c, "Coracle-Expires-In", "5");
+  client_close(&c);
+}
+
+static void a_claim_passes_over_pending_writes(void **state) {
+  (void)state;
+  struct client c;
+  struct replica_result other;
+  const struct command pending = put_of("j2", "{\"id\":\"j2\",\"state\":\"ready\",\"due\":0}");
+  open_with_jobs(&c, 3);
+  fake_replica_propose(c.replica, &pending);
+  ask_begin(&c, "PATCH", CLAIM, JSON, slice_of(RUN));
+  while (fake_replica_waiting(c.replica) == 1) assert_true(ask_on(&c));
+  assert_true(fake_replica_finish(c.replica, REPLICA_APPLIED, &other));
+  store_result_close(&other.store);
+  run_to_end(&c);
+  assert_non_null(strstr(c.body, "\"j1\""));
+  assert_false(c.was_read);
+  client_close(&c);
+}
+
+static void a_claim_is_replayed_while_its_document_is_unchanged(void **state) {
+  (void)state;
+  static const char *const ids[] = {"j", "sixteen-letters!", "sixteen-letters!b"};
+  for (size_t i = 0; i < 3; i++) {
+    struct client c;
+    open_with_jobs(&c, 2);
+    put(&c, "sixteen-letters!a", "{}");
+    put(&c, ids[i], "{\"state\":\"ready\",\"due\":0}");
+    expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 200, ids[i]);
+    expect(&c, "PATCH", CLAIM "&wait_ms=9", JSON KEY, RUN, 200, ids[i]);
+    assert_header(&c, "Idempotency-Replayed", "true");
+    expect(&c, "PATCH", READY "&limit=1", JSON KEY, RUN, 422, "idempotency_key_reused");
+    put(&c, ids[i], "{}");
+    expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 409, "document_changed");
+    assert_count(&c, READY, "2");
+    client_close(&c);
+  }
+}
+
+static void a_lost_race_is_not_replayed(void **state) {
+  (void)state;
+  for (int deletes = 0; deletes < 2; deletes++) {
+    const char *method = deletes ? "DELETE" : "PATCH", *body = deletes ? NULL : RUN;
+    struct client c;
+    open_and_prepare(&c, 3, method, CLAIM, JSON KEY, body);
+    put(&c, "j2", RUN);
+    run_to_end(&c);
+    assert_non_null(strstr(c.body, "\"j1\""));
+    expect(&c, method, CLAIM, JSON KEY, body, 200, deletes ? "{\"changed\":1}" : "\"j1\"");
+    assert_count(&c, READY, "1");
+    client_close(&c);
+  }
+}
+
+UNIT(filtered_writes) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(matches_are_changed_up_to_the_limit),
+      cmocka_unit_test(each_document_is_patched_once),
+      cmocka_unit_test(doubtful_requests_change_nothing),
+      cmocka_unit_test(a_changed_document_is_evaluated_again),
+      cmocka_unit_test(a_failure_names_the_document_and_the_count),
+      cmocka_unit_test(a_lost_leadership_tells_the_count),
+      cmocka_unit_test(a_patch_keeps_the_expiry_unless_asked),
+      cmocka_unit_test(a_claim_passes_over_pending_writes),
+      cmocka_unit_test(a_claim_is_replayed_while_its_document_is_unchanged),
+      cmocka_unit_test(a_lost_race_is_not_replayed),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
