@@ -8,8 +8,8 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale locks power sim
-PYTHON_BENCHES = absence abuse backup change drop export failover groups lists restart rolling streams tls tokens
+TORTURES = processes once sale unique locks power sim
+PYTHON_BENCHES = absence abuse backup change drop export failover groups lists restart rolling streams tls tokens unique
 C_BENCHES = snapshot turns units
 BENCHES = $(sort busy compare distance page static $(PYTHON_BENCHES) $(C_BENCHES))
 
@@ -237,6 +237,11 @@ torture-sale: KILLS = 50
 torture-sale: CLIENTS = 256
 torture-sale: everything
 	CORACLE_SALE='$(ITEMS) $(CLIENTS) $(KILLS)' $(CLUSTER_TEST) test/cluster/test_sale.py
+
+torture-unique: KILLS = 20
+torture-unique: everything
+	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_UNIQUE_CLIENTS=64 CORACLE_UNIQUE_ADDRESSES=1000 \
+	  $(CLUSTER_TEST) test/cluster/test_unique.py -k sign_ups
 
 torture-locks: KILLS = 20
 torture-locks: everything

@@ -113,6 +113,8 @@ static const char *advice_for_foreign(struct slice name) {
            "write only if it exists.";
   if (header_has_item(slice_of("ttl,expires,lease"), name))
     return "For a time to live, use expires_in=SECONDS.";
+  if (header_has_item(slice_of("unique,caseless"), name))
+    return "To keep values unique, PUT /v1/collections/NAME/indexes/FIELD?unique=true, or ?unique=caseless.";
   return NULL;
 }
 

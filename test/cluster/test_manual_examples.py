@@ -34,7 +34,7 @@ def leads(terminal):
         ("import-export.md", 8),
         ("consistency.md", 2),
         ("cluster-api.md", 6),
-        ("unique.md", 8),
+        ("unique.md", 7),
         ("locks.md", 8),
         ("recipes.md", 25),
     ],
