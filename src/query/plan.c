@@ -6,7 +6,7 @@
 
 /* A cost of 1 is the cost of reading one document during a full scan of the collection. */
 enum {
-  INDEX_WEIGHT = 2, /* cost of reading one through an index; it is less if the index follows the ids */
+  INDEX_WEIGHT = 3, /* cost of reading one through an index: 1 to 2 in a range, and 3 on a walk in order */
   RANGE_WEIGHT = 4, /* cost of starting to read a range */
   CONTAINS_MAX = 4, /* number of `contains` filters that are considered for one index */
 };

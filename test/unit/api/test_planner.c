@@ -139,7 +139,7 @@ static void a_walk_that_finds_too_little_changes_over(void **state) {
                       "{\"page\":{\"method\":\"index\",\"index\":\"archived\",\"candidates\":700},"
                       "\"abandoned\":{\"method\":\"walk\",\"index\":\"created\",\"candidates\":7000},"
                       "\"count\":{\"method\":\"ranks\",\"index\":\"archived\",\"candidates\":700},"
-                      "\"examined\":1402,\"returned\":20,"
+                      "\"examined\":1401,\"returned\":20,"
                       "\"advice\":\"PUT /v1/collections/orders/indexes/archived,created\"}");
   /* In the order of ids the scan has given matches already, and must not repeat them. */
   struct bytes early = {0};
