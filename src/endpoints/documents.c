@@ -136,7 +136,7 @@ static bool deletes_by_filter(const struct exchange *x) {
  * must never advise removing it: the request would then delete all documents. */
 static bool reject_collection_delete_filter(struct exchange *x, struct slice name, struct slice value) {
   (void)value;
-  if (deletes_by_filter(x)) return true; /* collection_drop_validate() checks the parameters */
+  if (deletes_by_filter(x) || slice_is(name, "wait_ms")) return true;
   const struct slice id = http_request_parameter(x->request, "id");
   struct bytes path = {0};
   response_append_document_path(&x->response, x->collection, id.n > 0 ? id : slice_of("ID"), &path);
@@ -157,14 +157,14 @@ static bool reject_collection_delete_filter(struct exchange *x, struct slice nam
   return false;
 }
 
+/* This table comes first in its route, and sees every parameter. collection_drop_validate() then checks the
+ * parameters against the other tables. */
 const struct parameter drop_parameters[] = {
     {"*", .read = reject_collection_delete_filter},
     {0},
 };
 
 bool collection_drop_validate(struct exchange *x) {
-  static const struct parameter *const tables[] = {wait_parameters, change_parameters, order_parameters,
-                                                   filter_parameters, NULL};
   /* Even the body "" is rejected: the client may have meant to name the ids to delete. */
   if (!body_is_blank(x) || slice_is(json_trim(x->body), "\"\""))
     return reject_request(
@@ -176,12 +176,12 @@ bool collection_drop_validate(struct exchange *x) {
         x, PROBLEM_INVALID_PARAMETER,
         "Nothing was deleted: the URL has a ? but no filter. Add a filter and a limit, as in "
         "?FIELD:eq=VALUE&limit=all. To drop the whole collection, leave out the ?.");
-  if (!deletes_by_filter(x)) return true;
-  struct exchange filtered = *x;
-  struct route route = *x->route;
-  route.parameters = tables;
-  filtered.route = &route;
-  return parameters_check(&filtered) && filtered_write_validate(x);
+  struct route without_guard = *x->route;
+  without_guard.parameters++;
+  x->route = &without_guard;
+  const bool is_valid = parameters_check(x);
+  x->route = x->call->route;
+  return is_valid && (!deletes_by_filter(x) || filtered_write_validate(x));
 }
 
 enum api_action collection_drop(struct exchange *x) {

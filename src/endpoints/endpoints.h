@@ -18,7 +18,6 @@ extern const struct parameter patch_parameters[];
 /* PATCH and DELETE by filter: filtered_writes.c */
 endpoint filtered_write;
 bool filtered_write_validate(struct exchange *);
-extern const struct parameter change_parameters[];
 
 /* Lists of collections and of documents: lists.c */
 endpoint collections_get, collection_get;
@@ -52,7 +51,8 @@ endpoint openapi_get, page_get, page_file_get;
 
 enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* lists in these formats are streamed, not paged */
 
-extern const struct parameter paging_parameters[], order_parameters[], filter_parameters[];
+extern const struct parameter paging_parameters[], order_parameters[], change_parameters[],
+    filter_parameters[];
 
 /* The parsed query of a list request. It exists only if the request filters, sorts or selects fields. */
 struct list_parameters {

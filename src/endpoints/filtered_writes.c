@@ -37,17 +37,6 @@ static const struct endpoint_state_type claims_n_type = {.bytes = sizeof(size_t)
 
 /* ---- Validating the request ---- */
 
-static bool read_limit(struct exchange *x, struct slice name, struct slice value) {
-  uint64_t limit;
-  return slice_is(value, "all") || (slice_to_u64(value, &limit) && limit >= 1) ||
-         parameter_reject_value(x, name, value, "a number from 1 on, or all");
-}
-
-const struct parameter change_parameters[] = {
-    {"limit", .read = read_limit},
-    {0},
-};
-
 static bool is_filter(struct slice name) {
   return memchr(name.at, ':', name.n) != NULL || slice_is(name, "id") || slice_is(name, "where") ||
          slice_is(name, "q");

@@ -235,6 +235,20 @@ const struct parameter order_parameters[] = {
     {0},
 };
 
+static bool read_change_limit(struct exchange *x, struct slice name, struct slice value) {
+  uint64_t limit;
+  return slice_is(value, "all") || (slice_to_u64(value, &limit) && limit >= 1) ||
+         parameter_reject_value(x, name, value, "a number from 1 on, or all");
+}
+
+/* PATCH and DELETE by filter take these instead of the parameters for paging and order. */
+const struct parameter change_parameters[] = {
+    {"limit", .read = read_change_limit},
+    {"sort", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},
+    {"with", PARAMETER_LIST, .allowed = "revision,expires_in", .read = read_with},
+    {0},
+};
+
 /* The entry "*" matches every parameter name, so a route must list this table last. */
 const struct parameter filter_parameters[] = {
     {"fields", PARAMETER_LIST, .allowed = "price,name", .read = read_list_option},

@@ -40,10 +40,11 @@ static const struct route routes[] = {
      TAKES(wait_parameters, expiry_parameters, import_parameters, csv_parameters),
      .body_types = TYPE_JSON ", " API_STREAMED_TYPES, .check = document_post_validate},
     {PATH_COLLECTION, HTTP_PATCH_, BY_WRITER, NEED_WRITE, filtered_write,
-     TAKES(wait_parameters, expiry_parameters, change_parameters, order_parameters, filter_parameters),
+     TAKES(wait_parameters, expiry_parameters, change_parameters, filter_parameters),
      .body_types = TYPES_PATCH, .flags = ROUTE_READS_FIRST, .check = filtered_write_validate},
     {PATH_COLLECTION, HTTP_DELETE_, BY_WRITER, NEED_WRITE, collection_drop,
-     TAKES(wait_parameters, drop_parameters), .flags = ROUTE_READS_FIRST, .check = collection_drop_validate},
+     TAKES(drop_parameters, wait_parameters, change_parameters, filter_parameters),
+     .flags = ROUTE_READS_FIRST, .check = collection_drop_validate},
 
     {PATH_INDEX, HTTP_GET_, BY_READER, NEED_READ, index_get, TAKES(READ_PARAMETERS), .produces = MEDIA_JSON,
      .flags = ROUTE_ANY_ID, .check = index_path_validate},
