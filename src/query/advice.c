@@ -75,6 +75,24 @@ static void choose_index_fields(const struct scan *scan, struct fields *fields) 
   for (size_t i = 0; i < query->keys_n; i++) add_field(fields, &paths[query->keys[i].path]);
 }
 
+/* Alternatives need an index each. Chooses the first field that has none, unless one of them cannot have any.
+ */
+static void choose_field_of_alternative(const struct scan *scan, struct fields *fields) {
+  const struct query *query = &scan->selection->query;
+  struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
+  const size_t n = store_view_field_indexes(scan->view, scan->collection, indexes);
+  const struct json_path *lacking = NULL;
+  for (const struct condition *c = query->others; c < query->others + query->others_n; c++) {
+    const struct json_path *path = &query->paths.paths[c->path];
+    if (!c->is_alternative) continue;
+    if (c->rest.n > 0 || (c->op != OPERATOR_CONTAINS && ranges_of_condition(c) == 0)) return;
+    size_t i = 0;
+    while (i < n && !json_path_equal(&indexes[i].fields[0], path)) i++;
+    if (i == n && lacking == NULL) lacking = path;
+  }
+  if (lacking != NULL) add_field(fields, lacking);
+}
+
 /* Returns true if the scan has used an index on just these fields, in any order. */
 static bool scan_used_index_on(const struct scan *scan, const struct fields *fields) {
   struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
@@ -100,7 +118,8 @@ bool advise_index(const struct scan *scan, const struct store *store, struct byt
     name->n = 0;
     if (scan->source->type == SOURCE_WORDS) return false;
   }
-  choose_index_fields(scan, &fields);
+  if (query->conditions_n == 0) choose_field_of_alternative(scan, &fields);
+  if (fields.n == 0) choose_index_fields(scan, &fields);
   if (fields.n == 0 || scan_used_index_on(scan, &fields)) return false;
   for (size_t i = 0; i < fields.n; i++) {
     if (i > 0) bytes_append_string(name, ",");

@@ -209,6 +209,22 @@ static void filters_reach_into_arrays_and_fields(void **state) {
   client_close(&c);
 }
 
+static void advice_leads_to_an_index_for_each_alternative(void **state) {
+  (void)state;
+  static const char *const plans[] = {"indexes/team\"", "indexes/tags\"", "\"examined\":2,\"returned\":1"};
+  struct client c;
+  open_with(&c, "{'id':1,'team':'x','tags':['p']}\n");
+  for (size_t first = 0; first < 50; first++) put_numbers(&c, first, 1, "0");
+  for (size_t i = 0; i < 3; i++) {
+    get(&c, "team:prefix:or=x&tags:containsAny:or=p,q&count=false&explain=true", NULL);
+    if (strstr(c.body, plans[i]) == NULL) fail_msg("%s", c.body);
+    ask(&c, "PUT", i == 0 ? ITEMS "/indexes/team" : ITEMS "/indexes/tags", NULL, NULL);
+  }
+  expect(&c, "team:eq=x&group=tags", "[{'group':{'tags':'p'},'count':1}]");
+  assert_header(&c, "Server-Timing", "examined;desc=1, index;desc=\"team\"");
+  client_close(&c);
+}
+
 static void lists_show_the_time_to_live(void **state) {
   (void)state;
   struct client c;
@@ -231,6 +247,7 @@ UNIT(groups) {
       cmocka_unit_test(limits_hold),
       cmocka_unit_test(wrong_requests_are_told_the_right_form),
       cmocka_unit_test(filters_reach_into_arrays_and_fields),
+      cmocka_unit_test(advice_leads_to_an_index_for_each_alternative),
       cmocka_unit_test(lists_show_the_time_to_live),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,8 +1,8 @@
 /* Goal: an index never changes an answer. Method: two nodes get the same random documents and writes, and one
  * has random indexes. Both answer the same random lists, page by page, while writes go on between the pages
  * and between the slices of a page. Ranges of ids need no index, so they are compared with a twin field. Both
- * nodes reject documents by their bytes (json/sieve.c), so lists are also compared with a twin collection,
- * whose documents have an escape and are therefore always read in full.
+ * nodes reject documents by their bytes (json/sieve.c), so some lists are also compared with
+ * documents that are too long for that.
  *
  * CORACLE_TEST_SEEDS=N runs the seeds from 1 to N, and CORACLE_TEST_SEED=N runs one seed. */
 #include <inttypes.h>
@@ -429,30 +429,26 @@ static void compare_id_with_twin(struct world *w, struct bytes *target) {
   assert_same_documents(w, text_of(target));
 }
 
-/* Copies the documents to the twin collection, each with an escape that changes no answer. */
+/* Copies some documents to the collection "twins" of both nodes. On the plain node, white space makes each
+ * too long for the sieve. */
 static void make_twins(struct world *w) {
-  struct client *c = &w->readers[PLAIN];
-  struct bytes lines = {0};
-  ask(c, "GET", ITEMS, LINES, NULL);
-  for (const char *at = c->body, *end; (end = strchr(at, '\n')) != NULL; at = end + 1)
-    bytes_printf(&lines, "%.*s,\"\\/\":0}\n", (int)(end - at - 1), at);
-  ask(c, "POST", TWINS, "Content-Type: application/x-ndjson\r\n", text_of(&lines));
-  assert_int_equal(c->status, 200);
-  bytes_close(&lines);
+  ask(&w->readers[PLAIN], "GET", ITEMS "?limit=150", LINES, NULL);
+  for (size_t i = 0; i < NODES; i++) {
+    struct bytes lines = {0};
+    for (const char *at = w->readers[PLAIN].body, *end; (end = strchr(at, '\n')) != NULL; at = end + 1)
+      bytes_printf(&lines, "%.*s%*s}\n", (int)(end - at - 1), at, i == PLAIN ? 4096 : 0, "");
+    ask(&w->writers[i], "POST", TWINS, "Content-Type: application/x-ndjson\r\n", text_of(&lines));
+    assert_int_equal(w->writers[i].status, 200);
+    bytes_close(&lines);
+  }
 }
 
-static void compare_with_twins(struct world *w) {
-  struct bytes filters = {0};
-  add_filters(w, &filters);
-  for (size_t i = 0; i < NODES; i++) {
-    struct bytes target = {0};
-    bytes_printf(&target, "%s?limit=1000&fields=id%s", i == PLAIN ? TWINS : ITEMS, text_of(&filters));
-    w->readers[i].budget = 0;
-    ask(&w->readers[i], "GET", text_of(&target), NULL, NULL);
-    bytes_close(&target);
-  }
-  assert_same_documents(w, text_of(&filters));
-  bytes_close(&filters);
+static void compare_twins(struct world *w) {
+  struct bytes target = {0};
+  bytes_append_string(&target, TWINS "?limit=1000&fields=id");
+  add_filters(w, &target);
+  compare_answers(w, text_of(&target), NULL, 0);
+  bytes_close(&target);
 }
 
 /* ---- A run ---- */
@@ -511,8 +507,8 @@ static void run_seed(uint64_t seed) {
       compare_pages(w, &target);
     bytes_close(&target);
   }
-  make_twins(w); /* last, because the nodes now count different revisions */
-  for (size_t i = 0; i < TWIN_LISTS; i++) compare_with_twins(w);
+  make_twins(w); /* last, since the nodes then count different revisions */
+  for (size_t i = 0; i < TWIN_LISTS; i++) compare_twins(w);
   if (w->pages_by_index * 20 < w->pages)
     fail_msg("seed %" PRIu64 ": only %zu of %zu pages used an index", seed, w->pages_by_index, w->pages);
   close_world(w);
