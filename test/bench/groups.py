@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from measure import ClusterMaker, Failure, in_turns, parser_of, run_benchmark
+from measure import ClusterMaker, Failure, ask, in_turns, parser_of, run_benchmark
 
 from orders import ORDERS, Coracle, SQLite, column, write_orders
 
@@ -38,7 +38,7 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
     for parameters, value, tables, condition in QUERIES:
 
         def ask_coracle() -> Groups:
-            rows = coracle.request("GET", f"{ORDERS}?{parameters}&sum=total").json()
+            rows = ask(coracle.leader, "GET", f"{ORDERS}?{parameters}&sum=total")
             return [(*row["group"].values(), row["count"], round(row["sum"]["total"] * 100)) for row in rows]
 
         def ask_sqlite() -> Groups:
@@ -47,11 +47,10 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
 
         times_ms: dict[Callable[[], Groups], list[float]] = {ask_coracle: [], ask_sqlite: []}
         results = []
-        coracle.reconnect()
-        for ask in in_turns(list(times_ms), options.rounds):
+        for contestant in in_turns(list(times_ms), options.rounds):
             begin = time.perf_counter()
-            results.append(ask())
-            times_ms[ask].append((time.perf_counter() - begin) * 1000)
+            results.append(contestant())
+            times_ms[contestant].append((time.perf_counter() - begin) * 1000)
         if any(result != results[0] for result in results):
             raise Failure(f"the results of {parameters} differ")
         ours, theirs = (statistics.median(times) for times in times_ms.values())
