@@ -38,6 +38,7 @@ static bool validate_declaration(struct exchange *x) {
         "A unique index has 1 to %d different fields, separated by commas, such as email or "
         "team,number. The index of words (*) cannot be unique.",
         INDEX_FIELDS_MAX);
+  x->call->forwards_alone = true; /* other forwarded writes must not wait for the check */
   return require_leader_version(x, PROTOCOL_UNIQUE, "unique indexes");
 }
 
@@ -123,7 +124,7 @@ enum api_action indexes_get(struct exchange *x) {
  * A request first does a linearizable read. If there is nothing to change, it responds without writing a log
  * entry, because nodes of old versions cannot read entries about indexes. */
 
-/* A follower waits 30 s for the response to a request that it has forwarded. */
+/* Many clients and proxies give up after 30 s, and would not tell that the check continues. */
 enum { CHECK_WAIT_MS = 20000 };
 
 struct index_change {

@@ -5,7 +5,7 @@
 #include "store/unique.h"
 
 enum {
-  STEP_WORK = 4096, /* about 2,000 small documents, which take a millisecond */
+  STEP_WORK = 2048, /* about 1,000 small documents, which take a millisecond */
   RETRY_MS = 250,   /* after a step that was not applied; a step too many does no harm */
 };
 

@@ -50,6 +50,7 @@ static void evaluate(const struct store *store, struct step *step) {
   const struct command *c = &step->command;
   step->record = NULL;
   step->hash = table_hash(&store->table, c->collection, c->id);
+  unique_indexes_prefetch(store, c->collection, step->hash);
   step->current = store_find(store, step->hash, c->collection, c->id);
   if (c->lasts_ms == COMMAND_LASTS_KEEP && !keeps_deadline(store, step)) {
     step->outcome = STORE_NOT_FOUND;

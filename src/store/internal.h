@@ -90,6 +90,8 @@ uint64_t table_hash(const struct table *, struct slice collection, struct slice 
 /* NULL when there is none. */
 struct store_record *table_find(const struct table *, uint64_t hash, struct slice collection,
                                 struct slice id);
+/* Begins to load the memory that a search for this hash reads first. */
+void table_prefetch(const struct table *, uint64_t hash);
 /* Returns an item with this hash for which matches() is true, or NULL. */
 void *table_search(const struct table *, uint64_t hash, bool (*matches)(const void *item, const void *wanted),
                    const void *wanted);
@@ -254,6 +256,8 @@ struct unique_change {
   uint64_t hash; /* table_hash() of the collection and id */
   struct store_record *old, *record;
 };
+/* Speeds up a change of the document with this table_hash() that follows soon. */
+void unique_indexes_prefetch(const struct store *, struct slice collection, uint64_t hash);
 /* Updates the tables for n changes that take effect together, and returns n. The caller must then make the
  * changes. If an index rejects one, this changes nothing, fills in *violation, and returns its position. */
 MUST_CHECK size_t unique_indexes_apply(struct store *, const struct unique_change *, size_t n,

@@ -92,6 +92,11 @@ static void resize(struct table_part *part) {
 
 /* ---- Records ---- */
 
+void table_prefetch(const struct table *t, uint64_t hash) {
+  const struct table_part *part = &t->parts[part_of(hash)];
+  if (part->records > 0) __builtin_prefetch(&part->entries[home_of(part, (uint16_t)hash)]);
+}
+
 static inline void *search(const struct table *t, uint64_t hash, bool (*matches)(const void *, const void *),
                            const void *wanted) {
   const struct table_part *part = &t->parts[part_of(hash)];

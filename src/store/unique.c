@@ -85,6 +85,7 @@ static void claim_link(struct unique_index *u, uint64_t hash, struct claim *clai
 }
 
 static void claim_unlink(struct unique_index *u, uint64_t hash, struct claim *claim) {
+  for (size_t i = 0; i < claim->n; i++) table_prefetch(u->table, claim->values[i].low);
   table_remove(u->table, hash, claim);
   for (size_t i = 0; i < claim->n; i++) table_remove(u->table, claim->values[i].low, claim);
   u->bytes -= memory_for_values(claim->n);
@@ -110,6 +111,7 @@ static bool claim_values(struct store *store, struct unique_index *u, uint64_t h
                          struct store_operation *violation) {
   struct unique_values values;
   *claimed = NULL;
+  table_prefetch(u->table, hash);
   store->indexes.work += cost_of_parsing(document);
   if (!unique_values_find(&values, u->declaration, u->kind, store->table.hash_key,
                           store_record_body(document))) {
@@ -119,6 +121,7 @@ static bool claim_values(struct store *store, struct unique_index *u, uint64_t h
   }
   if (values.n == 0) return true;
   store->indexes.work += values.n;
+  for (size_t i = 0; i < values.n; i++) table_prefetch(u->table, values.all[i].low);
 
   struct claim *claim = slab_alloc(SLAB_DOCUMENTS, claim_bytes(values.n));
   *claim = (struct claim){.document = document, .capacity = (uint8_t)values.n};
@@ -159,8 +162,10 @@ static void release_old_values(struct store *store, const struct unique_change *
     if (!is_on_collection(u, store_record_collection(change->old))) continue;
     struct claim *claim = table_search(u->table, change->hash, claim_is_of_document, change->old);
     if (claim == NULL && !is_unchecked(u, change->old)) continue;
-    if (claim != NULL) claim_unlink(u, change->hash, claim);
-    if (claim != NULL) store->indexes.work += claim->n;
+    if (claim != NULL) {
+      claim_unlink(u, change->hash, claim);
+      store->indexes.work += claim->n;
+    }
     add_to_journal(m, (struct journal_entry){u, change->hash, claim, .is_added = false});
   }
 }
@@ -179,6 +184,11 @@ static bool claim_new_values(struct store *store, const struct unique_change *ch
     add_to_journal(m, (struct journal_entry){u, change->hash, claim, .is_added = true});
   }
   return true;
+}
+
+void unique_indexes_prefetch(const struct store *store, struct slice collection, uint64_t hash) {
+  for (size_t i = 0; i < store->unique.n; i++)
+    if (is_on_collection(&store->unique.all[i], collection)) table_prefetch(store->unique.all[i].table, hash);
 }
 
 size_t unique_indexes_apply(struct store *store, const struct unique_change *changes, size_t n,

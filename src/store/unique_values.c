@@ -105,7 +105,8 @@ static struct digest digest_value(struct walk *w, struct slice value) {
   const char type = value.at[0];
   if (type == '"') return digest_string(w, value);
   if (type != '[' && type != '{') {
-    const bool is_number = json_type(value) == JSON_NUMBER && is_valid_json(w, value);
+    const bool is_number =
+        json_is_integer(value) || (json_type(value) == JSON_NUMBER && is_valid_json(w, value));
     return is_number ? digest_number(w, value) : digest_bytes(w, '?', value.at, value.n);
   }
 
