@@ -78,7 +78,7 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
         rates[collection].append(load.requests / load.seconds)
     ratios = [unique / plain for unique, plain in zip(rates["unique"], rates["plain"])]
     print(
-        f"  PUTs a second at {CONNECTIONS} connections: {statistics.median(rates['unique']):.0f} with the unique index, "
+        f"  PUTs a second at {CONNECTIONS} connections: {statistics.median(rates['unique']):.0f} with the index, "
         f"{statistics.median(rates['plain']):.0f} without any; ratio {statistics.median(ratios):.2f} "
         f"({min(ratios):.2f} to {max(ratios):.2f} in {options.rounds} rounds)"
     )
