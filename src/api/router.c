@@ -135,7 +135,8 @@ bool api_call_get_route(const struct api_call *call, const char **method, const 
 }
 
 bool api_call_should_be_fast(const struct api_call *call) {
-  if (call->route == NULL || call->streams || call->read.min_revision != 0) return false;
+  if (call->route == NULL || call->streams || call->forwards_alone || call->read.min_revision != 0)
+    return false;
   return call->route->responder == BY_READER || call->route->responder == BY_WRITER;
 }
 

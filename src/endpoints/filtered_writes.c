@@ -215,9 +215,9 @@ static enum api_action fail(struct exchange *x, struct change *c, const struct s
   }
   if (changed_n > 0) {
     problem_begin_body(&body, problem,
-                       "The change has stopped after %" PRIu64 " documents, which stay changed. The field "
+                       "The change has stopped after %" PRIu64 " document%s, and is not undone. The field "
                        "\"problem\" has the reason.",
-                       changed_n);
+                       changed_n, changed_n == 1 ? "" : "s");
     field_name(&body, "problem");
   }
   error_append_json(error, &body);

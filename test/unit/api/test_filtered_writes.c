@@ -231,7 +231,7 @@ static void a_claim_passes_over_pending_writes(void **state) {
   open_with_jobs(&c, 3);
   fake_replica_propose(c.replica, &pending);
   ask_begin(&c, "PATCH", CLAIM, JSON, slice_of(RUN));
-  while (fake_replica_waiting(c.replica) == 1) assert_true(ask_on(&c));
+  while (fake_replica_waiting(c.replica) == 1) assert_true(ask_on(&c) && c.slices < 10);
   assert_true(fake_replica_finish(c.replica, REPLICA_APPLIED, &other));
   store_result_close(&other.store);
   run_to_end(&c);
