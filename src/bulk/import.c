@@ -8,7 +8,8 @@
  *
  * With existing=merge each line is a merge patch of the document with its id, or of an empty one. As with a
  * PATCH, the result is proposed on the condition that the document is still the one that it was calculated
- * from. If another write came first, the line is merged again for a later batch.
+ * from. If another write came first, the line is merged again for a later batch. If that fails too, the
+ * document is busy: the line then takes its turn among the patches, and gets a batch of its own.
  *
  * When this node ceases to lead, no further line is tried. Else a later line could be stored behind a gap
  * that the client does not know of yet. */
@@ -24,6 +25,7 @@
 #include "bulk/backup.h"
 #include "bulk/bulk.h"
 #include "write/patch.h"
+#include "write/turns.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
 
@@ -144,6 +146,7 @@ struct import {
   struct bytes id, change;   /* its document's id, and the line; owned */
   struct store_record *base; /* the document before; a reference; NULL: it was not read yet, or is none */
   struct patcher patcher;
+  struct turn turn; /* requested only for a busy document */
 
   struct bytes again;  /* lines that have to be merged again, each behind a struct merge_again; owned */
   size_t again_offset; /* of the next one */
@@ -284,6 +287,7 @@ static void begin_merging(struct import *i, struct slice id, struct slice change
 
 static void end_merging(struct import *i) {
   patcher_close(&i->patcher);
+  turn_end(&i->turn);
   store_record_unref(i->base);
   i->base = NULL;
   i->is_merging = false;
@@ -404,6 +408,9 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   case REPLICA_APPLIED:
     respond_batch(x, i, &of->store, NULL);
     return API_WORKING;
+  case REPLICA_READABLE:
+  case REPLICA_TOO_LATE:
+    return API_WORKING; /* from merge_into_busy_document() */
   case REPLICA_UNKNOWN:
     i->is_over = true;
     error_set(&error, PROBLEM_OUTCOME_UNKNOWN,
@@ -460,6 +467,18 @@ static enum api_action finish(struct exchange *x, struct import *i) {
   return response_end_stream(&x->response);
 }
 
+/* Holds new patches of the document back until the pending ones are applied, and the line is proposed. */
+static enum api_action merge_into_busy_document(struct exchange *x, struct import *i, size_t *budget) {
+  const struct slice collection = slice_of_bytes(&i->collection), id = slice_of_bytes(&i->id);
+  if (i->batch.puts_n > 0) return propose(x, i);
+  if (!turn_is_requested(&i->turn)) turn_request(&i->turn, x, collection, id);
+  if (!turn_has_come(&i->turn)) return API_SLEEPING;
+  if (replica_newest_version(x->replica, collection, id).patches_n > 0)
+    return job_await_next_entry(x, &i->job, PATCH_WAIT_MS);
+  merge(x, i, budget);
+  return i->batch.puts_n > 0 ? propose(x, i) : API_WORKING;
+}
+
 /* Takes lines until the batch has to go into the log, the budget or the body is used up, or enough of the
  * answer waits to be sent. */
 static enum api_action take_lines(struct exchange *x, struct import *i, size_t *budget) {
@@ -478,6 +497,7 @@ static enum api_action take_lines(struct exchange *x, struct import *i, size_t *
     if (i->is_merging) {
       /* A client that reads no results must not stop in the middle of a patch, for which others wait. */
       if (x->response.out->n > before) break;
+      if (i->attempts >= 2) return merge_into_busy_document(x, i, budget);
       /* Of two lines for one document the second is merged into the result of the first. */
       for (size_t l = 0; l < i->batch.lines_n; l++)
         if (i->batch.lines[l].is_put &&

@@ -26,8 +26,7 @@
 #include "write/turns.h"
 
 enum {
-  OPERATION_UNITS = 1024, /* cost of parsing one operation, as bytes of JSON parsed */
-  PATCH_WAIT_MS = 1000,   /* longest single wait for the next log entry, and for a document to expire */
+  OPERATION_UNITS = 1024,            /* cost of parsing one operation, as bytes of JSON parsed */
   CHAIN_BYTES_MAX = 2 * 1024 * 1024, /* a patch waits while its document's pending patches are this large */
 };
 

@@ -12,7 +12,10 @@
 #include "api/exchange.h"
 #include "json/patch.h"
 
-enum { PATCH_ATTEMPTS_MAX = 16 }; /* after this many conflicts with other writes, a patch fails with 409 */
+enum {
+  PATCH_ATTEMPTS_MAX = 16, /* after this many conflicts with other writes, a patch fails with 409 */
+  PATCH_WAIT_MS = 1000,    /* longest single wait for the next log entry, and for a document to expire */
+};
 
 /* Validates the body of a PATCH, and finds the kind of patch. *is_plain says that it was sent as plain
  * application/json; call json_patch_reject_mistakes() then. Returns false if it has rejected the request. */

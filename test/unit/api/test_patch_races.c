@@ -88,6 +88,7 @@ static void close_crowd(void) {
 static struct client *arrive(const char *method, const char *target, const char *headers, const char *body) {
   struct client *c = &crowd[crowd_n++];
   *c = first;
+  c->status = 0;
   c->sent = c->answer = c->piece = (struct bytes){0};
   ask_begin(c, method, target, headers, slice_of(body));
   return c;
@@ -109,7 +110,7 @@ static void work(void) {
       if (c->next == API_WORKING) any = ask_on(c);
   }
   for (struct client *c = crowd; c < crowd + crowd_n; c++)
-    if (c->next == API_RESPONDED) read_answer(c);
+    if (c->next == API_RESPONDED && c->status == 0) read_answer(c);
 }
 
 static void deliver(struct replica_result *result) {
@@ -397,6 +398,24 @@ static void a_slow_patch_notices_that_its_base_was_replaced(void **state) {
   close_crowd();
 }
 
+/* The import has lost twice. New patches then wait behind it, and it waits for the pending one. */
+static void a_merging_import_takes_its_turn(void **state) {
+  (void)state;
+  open_crowd("{}");
+  fake_replica_overtake(first.replica, &put_seven, 2);
+  struct client *import = arrive("POST", ITEMS "?existing=merge", "Content-Type: " API_STREAMED_TYPE "\r\n",
+                                 "{\"id\":\"a\",\"x\":1}\n");
+  while (replica_applied(first.replica) < 17 + 4) assert_true(ask_on(import));
+  join("PATCH", A, PATCH, INCREMENT);
+  work();
+  const struct client *last = join("PATCH", A, PATCH, INCREMENT);
+  assert_int_equal(last->next, API_SLEEPING);
+  finish_all();
+  assert_int_equal(proposals_n, 3);
+  assert_string_equal(last->body, "{\"id\":\"a\",\"n\":9,\"x\":1}");
+  close_crowd();
+}
+
 static void clients_may_leave_the_queue(void **state) {
   (void)state;
   open_crowd("{}");
@@ -463,6 +482,7 @@ UNIT(patch_races) {
       cmocka_unit_test(a_refusal_waits_for_a_read),
       cmocka_unit_test(a_slow_transaction_over_two_documents_is_not_overtaken),
       cmocka_unit_test(a_slow_patch_notices_that_its_base_was_replaced),
+      cmocka_unit_test(a_merging_import_takes_its_turn),
       cmocka_unit_test(clients_may_leave_the_queue),
       cmocka_unit_test(a_patch_waits_while_leadership_is_handed_over),
       cmocka_unit_test(only_16_patches_are_computed_at_a_time),
