@@ -465,10 +465,13 @@ static void settle_buffers(struct clients *c, struct client *client) {
   }
   settle_end(c, client);
 
-  /* A silent client that waits for a leader or for changes is read, to see when it goes. */
+  /* A silent client that waits for a leader or for changes is read, to see when it goes. So is one that waits
+   * for a patch or a transaction: to stop and start reading would take two system calls for each. */
   const struct call *first = client_first_call(client);
+  const bool awaits_write = first != NULL && first->is_write && first->is_job && !first->body_streams;
   const bool is_heard =
-      (list_is_linked(&client->leaderless) || (first != NULL && first->api.is_watching)) && stream->in.n == 0;
+      (list_is_linked(&client->leaderless) || awaits_write || (first != NULL && first->api.is_watching)) &&
+      stream->in.n == 0;
   const bool pauses = !may_take_more(c, client) && !client->last_request && !is_heard;
   if (!stream->closing && pauses != stream->paused) {
     client->progress_ms = c->outbox->now_ms;
