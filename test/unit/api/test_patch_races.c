@@ -361,7 +361,7 @@ static struct client *join_slowly(const char *method, const char *target, const 
   first.budget = 1;
   struct client *c = join(method, target, JSON, body);
   first.budget = 0;
-  while (!c->call.blocks_others) ask_on(c);
+  while (!c->call.blocks_others) assert_true(ask_on(c));
   assert_int_equal(c->next, API_WORKING);
   return c;
 }

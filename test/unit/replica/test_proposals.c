@@ -664,8 +664,9 @@ static void bases_follow_the_indexes_that_entries_really_get(void **state) {
   struct replica *r = founder();
   propose(r, put_command("notes", "b", "1"));
   flush(r);
+  propose(r, put_command("notes", "c", "1"));
+  propose(r, patch_command(r, "c", "2"));
   propose(r, put_command("notes", "a", "1"));
-  propose(r, patch_command(r, "a", "2"));
   const struct command writes[] = {patch_command(r, "a", "3"), patch_command(r, "b", "2")};
   propose(r, (struct command){.type = COMMAND_TRANSACTION, .operations = writes, .operations_n = 2});
   struct coracle_raft_configuration next = *coracle_raft_latest_configuration(replica_raft(r));
@@ -674,6 +675,7 @@ static void bases_follow_the_indexes_that_entries_really_get(void **state) {
   propose(r, patch_command(r, "a", "4"));
   commit(r);
   assert_body(r, "a", "4");
+  assert_body(r, "c", "2");
   assert_body(r, "b", "2");
   replica_free(r);
 }
