@@ -389,13 +389,13 @@ static enum api_action propose(struct exchange *x, struct change *c) {
 
 /* Counts the documents that were written. The others stay in the batch, and are tried again. */
 static enum api_action handle_outcomes(struct exchange *x, struct change *c,
-                                       const struct store_operation *operations) {
+                                       const struct store_operation *operations, size_t operations_n) {
   const struct store_record *failed = NULL;
   struct error error;
   size_t kept_n = 0;
   for (size_t i = 0; i < c->batch_n; i++) {
     struct candidate candidate = c->batch[i];
-    const bool was_proposed = i < c->ready_n;
+    const bool was_proposed = i < operations_n;
     if (was_proposed && outcome_http_status(operations[i].outcome) < 400) {
       x->call->changed_n++;
       if (c->contested != NULL) end_turn(c);
@@ -437,11 +437,11 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
       error_set(&error, PROBLEM_BUSY, "The leader accepts no more writes at the moment.");
     return fail(x, c, NULL, &error);
   }
-  if (!is_claim(c)) return handle_outcomes(x, c, stored->operations);
+  if (!is_claim(c)) return handle_outcomes(x, c, stored->operations, stored->operations_n);
   if (stored->replayed || stored->outcome == STORE_KEY_REUSED) return begin_claim_attempt(x, c);
   if (has_lost_race(stored->outcome) && ++c->attempts < PATCH_ATTEMPTS_MAX) return begin_claim_attempt(x, c);
   c->batch[0].attempts = PATCH_ATTEMPTS_MAX - 1;
-  return handle_outcomes(x, c, &(struct store_operation){stored->outcome, stored->record});
+  return handle_outcomes(x, c, &(struct store_operation){stored->outcome, stored->record}, 1);
 }
 
 /* ---- Preparing a candidate ---- */

@@ -84,5 +84,5 @@ def measure(make_cluster: ClusterMaker, options: argparse.Namespace) -> None:
 
 
 if __name__ == "__main__":
-    defaults = {"jobs": 100_000, "workers": 32, "documents": 1_000_000, "rounds": 3, "seconds": 1.5}
+    defaults = {"jobs": 100_000, "workers": 32, "documents": 1_000_000, "rounds": 3, "seconds": 1.0}
     run_benchmark(measure, parser_of(__doc__, only="claims,patch", **defaults).parse_args())

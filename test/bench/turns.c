@@ -352,6 +352,16 @@ static void search_large(struct bench *b) {
   ask(b, "GET /v1/collections/many?q=x&a:contains=1&sort=a.499000&fields=a.499000", (struct slice){0}, 200);
 }
 
+static void change_by_filter(struct bench *b) {
+  ask(b, "PATCH /v1/collections/d?id:exists=true&limit=all", slice_of("{\"changed\":true}"), 200);
+  ask(b, "DELETE /v1/collections/d?changed:eq=true&sort=-price&limit=1000", (struct slice){0}, 200);
+}
+
+static void change_large_by_filter(struct bench *b) {
+  ask(b, "PATCH /v1/collections/many?a:exists=true&limit=2",
+      slice_of("[{\"op\":\"include\",\"path\":\"/a\",\"value\":\"x\"}]"), 200);
+}
+
 /* ---- Many small requests ---- */
 
 /* From each client so many, one behind the other, all at once. */
@@ -592,6 +602,8 @@ static const struct kind kinds[] = {
     {"a JSON patch of 4096 that moves all", put_members, patch_moves},
     {"a merge patch of a megabyte", put_members, patch_merges},
     {"a transaction of 128 operations, a megabyte", NULL, transact},
+    {"a change by filter of up to 200,000 documents", fill_second, change_by_filter},
+    {"a change by filter of large documents", put_many, change_large_by_filter},
     {"dropping up to 200,000 documents", fill_second, empty_second},
 };
 

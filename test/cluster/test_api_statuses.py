@@ -31,7 +31,7 @@ WRITES = {  # some write of each kind: method, path, body
     "PATCH": lambda body="{}", name="d": ("PATCH", f"{COLLECTION}/{name}", body),
     "DELETE": lambda body=None, name="d": ("DELETE", f"{COLLECTION}/{name}", None),
     "drop": lambda body=None, name=None: ("DELETE", "/v1/collections/empty", None),
-    "claim": lambda body="{}", name="PATCH": ("PATCH", f"{COLLECTION}?id:in=d,PATCH&limit=1", body),
+    "claim": lambda body="{}", name="d": ("PATCH", f"{COLLECTION}?id={name}&limit=1", body),
     "transaction": lambda body="{}", name="d": ("POST", TRANSACTIONS, TRANSACTION % (name, body)),
 }
 WRITES_WITHOUT_KEYS = {
@@ -183,7 +183,8 @@ def test_followers_that_hang(make_cluster):
     was proposed has an unknown outcome when the leader gives up."""
     cluster = make_cluster(3).start()
     leader, followers = cluster.wait_formed()
-    leader.put("PATCH", "{}", "statuses")
+    for name in ("PATCH", "claim"):
+        leader.put(name, "{}", "statuses")
     seen = {write: set() for write in ALL_WRITES}
 
     def hammer(write, answers):

@@ -67,6 +67,7 @@ NEEDS = {
     "POST /v1/collections": ("write", "?existing=replace", BACKUP, NDJSON),
     "GET /v1/collections/{collection}": ("read", "", None, None),
     "POST /v1/collections/{collection}": ("write", "", '{"n":1}', JSON),
+    "PATCH /v1/collections/{collection}": ("write", "?n:eq=0&limit=all", '{"n":2}', MERGE),
     "DELETE /v1/collections/{collection}": ("write", "", None, None),
     "GET /v1/collections/{collection}/indexes/{member}": ("read", "", None, None),
     "PUT /v1/collections/{collection}/indexes/{member}": ("write", "", None, None),
