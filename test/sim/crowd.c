@@ -174,4 +174,5 @@ void crowd_end(struct sim *s) {
   }
   crowd->is_calm = false;
   dismiss_clients(crowd);
+  WORLD_UNTIL(s->world, crowd_model(s)->unique.checking == UNIQUE_NONE, CALM_MS);
 }
