@@ -157,6 +157,8 @@ void crowd_end(struct sim *s) {
   const uint64_t end_ms = world_now_ms(s->world) + CALM_MS;
   if (crowd == NULL) return;
   dismiss_clients(crowd);
+  if (has_main(s)) /* the check of a unique index continues without a client */
+    WORLD_UNTIL(s->world, crowd_model(s)->unique.checking == UNIQUE_NONE, CALM_MS);
   crowd->is_calm = true;
   for (int i = 0; i < CROWD_CLIENTS; i++) crowd->clients[i].requests_left = CALM_REQUESTS;
   for (bool is_done = false; !is_done;) {
@@ -174,5 +176,4 @@ void crowd_end(struct sim *s) {
   }
   crowd->is_calm = false;
   dismiss_clients(crowd);
-  WORLD_UNTIL(s->world, crowd_model(s)->unique.checking == UNIQUE_NONE, CALM_MS);
 }

@@ -107,7 +107,8 @@ static void draw_signup(struct sim *s, struct crowd_request *r) {
   static const enum crowd_method methods[] = {CROWD_PUT,   CROWD_PUT,   CROWD_POST,     CROWD_DELETE,
                                               CROWD_MERGE, CROWD_MERGE, CROWD_INCREMENT};
   enum { METHODS_N = sizeof methods / sizeof *methods };
-  const int document = (int)sim_dice(s, CROWD_DOCUMENTS),
+  /* One document is busy, so that patches build on writes that will turn out not to be unique. */
+  const int document = happens(s, 50) ? CROWD_DOCUMENTS / 2 : (int)sim_dice(s, CROWD_DOCUMENTS),
             other = (document + 1 + (int)sim_dice(s, CROWD_DOCUMENTS - 1)) % CROWD_DOCUMENTS;
   const enum crowd_method either = happens(s, 50) ? CROWD_PUT : CROWD_MERGE;
   const uint64_t kind = sim_dice(s, 100);
@@ -124,7 +125,7 @@ static void draw_signup(struct sim *s, struct crowd_request *r) {
   } else if (kind < 92) {
     r->form = CROWD_IMPORT;
     draw_signup_write(s, r, either, document);
-    draw_signup_write(s, r, either, happens(s, 30) ? document : other);
+    draw_signup_write(s, r, either, happens(s, 50) ? document : other);
   } else {
     r->form = happens(s, 5) ? CROWD_DROP : happens(s, 75) ? CROWD_DECLARE_INDEX : CROWD_REMOVE_INDEX;
     r->field = "email";
