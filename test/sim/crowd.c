@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "faults.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum { RUSH_REQUESTS_MAX = 6, RETRY_MS = 50, PATIENCE_MS = 3000 };
@@ -150,15 +151,27 @@ static void dismiss_clients(struct crowd *crowd) {
   }
 }
 
+/* Returns when TCP will have delivered all that was sent so far. After a partition, that may take seconds. */
+static uint64_t streams_delivered_ms(struct world *w) {
+  uint64_t last_us = w->now_us;
+  for (struct list_link *at = list_first(&w->connections); at != NULL; at = list_next(&w->connections, at)) {
+    const struct pipe *pipes = CONTAINER_OF(at, struct world_connection, link)->to;
+    for (int side = 0; side < 2; side++)
+      if (pipes[side].last_arrival_us > last_us) last_us = pipes[side].last_arrival_us;
+  }
+  return last_us / 1000;
+}
+
 /* All clients keep sending until the slowest has had its responses. No request may starve meanwhile. */
 void crowd_end(struct sim *s) {
   enum { CALM_REQUESTS = 10, CALM_MS = 20000, OVERTAKEN_MAX = 25 * CROWD_CLIENTS };
   struct crowd *crowd = s->crowd;
-  const uint64_t end_ms = world_now_ms(s->world) + CALM_MS;
   if (crowd == NULL) return;
   dismiss_clients(crowd);
+  sim_pass(s, streams_delivered_ms(s->world) - world_now_ms(s->world));
   if (has_main(s)) /* the check of a unique index continues without a client */
     WORLD_UNTIL(s->world, crowd_model(s)->unique.checking == UNIQUE_NONE, CALM_MS);
+  const uint64_t end_ms = world_now_ms(s->world) + CALM_MS;
   crowd->is_calm = true;
   for (int i = 0; i < CROWD_CLIENTS; i++) crowd->clients[i].requests_left = CALM_REQUESTS;
   for (bool is_done = false; !is_done;) {
@@ -166,10 +179,9 @@ void crowd_end(struct sim *s) {
     is_done = true;
     for (const struct crowd_client *c = crowd->clients; c < crowd->clients + CROWD_CLIENTS; c++) {
       is_done = is_done && c->requests_left == 0;
-      if (c->is_waiting && c->request->form != CROWD_IMPORT &&
-          s->counts[COUNT_CROWD_WRITES] - c->sent_writes > OVERTAKEN_MAX)
-        world_fail(s->world, "a request to %c starves: %d other writes have passed it", 'a' + c->client.node,
-                   OVERTAKEN_MAX);
+      if (c->is_waiting && s->counts[COUNT_CROWD_WRITES] - c->sent_writes > OVERTAKEN_MAX)
+        world_fail(s->world, "v %" PRIu64 " starves at %c: %d other writes have passed it",
+                   c->request->writes[0].value, 'a' + c->client.node, OVERTAKEN_MAX);
     }
     if (world_now_ms(s->world) >= end_ms)
       world_fail(s->world, "%d ms after all was healed the crowd still lacks responses", CALM_MS);
