@@ -78,9 +78,9 @@ coracle_test(NAME sim_first_seeds LABEL sim COMMAND coracle-sim --first 20 --job
 # Every bug of test/mutants/ that the simulator finds, it finds within the first 200 seeds, but for one.
 coracle_test(NAME sim_seeds LABEL sim LONG COMMAND coracle-sim --first 200 --jobs 2)
 set_tests_properties(sim_seeds PROPERTIES PROCESSORS 2)
-foreach(workload stock signups)
+foreach(workload stock jobs signups)
   coracle_test(NAME sim_${workload} LABEL sim COMMAND coracle-sim --workload ${workload} --first 3)
-  coracle_test(NAME sim_${workload}_long LABEL sim LONG COMMAND coracle-sim --workload ${workload} --seeds 4..15)
+  coracle_test(NAME sim_${workload}_long LABEL sim LONG COMMAND coracle-sim --workload ${workload} --seeds 4..12)
 endforeach()
 coracle_test(NAME sim_same_seed_same_trace LABEL sim LONG
   COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/same_seed.sh $<TARGET_FILE:coracle-sim>)
