@@ -179,7 +179,8 @@ void crowd_end(struct sim *s) {
     is_done = true;
     for (const struct crowd_client *c = crowd->clients; c < crowd->clients + CROWD_CLIENTS; c++) {
       is_done = is_done && c->requests_left == 0;
-      if (c->is_waiting && s->counts[COUNT_CROWD_WRITES] - c->sent_writes > OVERTAKEN_MAX)
+      if (c->is_waiting && c->request->form != CROWD_IMPORT &&
+          s->counts[COUNT_CROWD_WRITES] - c->sent_writes > OVERTAKEN_MAX)
         world_fail(s->world, "v %" PRIu64 " starves at %c: %d other writes have passed it",
                    c->request->writes[0].value, 'a' + c->client.node, OVERTAKEN_MAX);
     }

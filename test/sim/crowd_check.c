@@ -10,7 +10,7 @@
  *     them correctly, and misses none that matched all the time.
  *   - A write is not unique only if another document has its address. A declaration succeeds only if the
  * index is enforced, and fails only on duplicates. world_unique.c checks the index itself.
- *   - Contention alone is no reason for a rejection. */
+ *   - Contention alone is no reason to reject a patch or a transaction. A merging import may lose to PUTs. */
 #include "crowd.h"
 
 #include <ctype.h>
@@ -301,7 +301,7 @@ enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
       .from = is_replay ? r->first_index : r->last_index,
       .until = r->form == CROWD_IMPORT ? crowd_model(s)->applied : header_number(answer, "Coracle-Revision")};
   if (status == 504 || answer_is(answer, "idempotency_key_in_flight")) return CROWD_UNKNOWN;
-  if (answer_is(answer, "write_conflict") && r->unique == UNIQUE_NONE)
+  if (answer_is(answer, "write_conflict") && r->unique == UNIQUE_NONE && r->form != CROWD_IMPORT)
     world_fail(s->world, "v %" PRIu64 " gets write_conflict under mere contention: %s", r->writes[0].value,
                outcome.text.at);
   if (r->form == CROWD_BY_FILTER &&
