@@ -459,6 +459,9 @@ void writes_close(struct peers *, uint64_t peer);
 void writes_close_former(struct peers *, uint64_t peer, const uint8_t *token);
 /* Closes the streams to followers that are not open yet: this node does not lead any more. */
 void writes_close_unopened(struct peers *);
+/* Closes the follower's spare stream when its replication stream opens anew. The follower may have closed its
+ * end during a partition, and TCP may take minutes to say so. */
+void writes_close_unused(struct peers *, uint64_t peer);
 
 /* ---- messages.c ---- */
 

@@ -241,6 +241,7 @@ static enum frame_verdict receive_follower_hello(struct peers *p, struct link *l
   if (memcmp(hello.cluster, join_cluster(p->join), CLUSTER_ID_BYTES) != 0) return VERDICT_REFUSED;
   link->state = LINK_OPEN;
   link->opened_ms = p->outbox->now_ms;
+  writes_close_unused(p, link->peer);
   p->writes_due = true;
   for (struct link *other = NULL; (other = link_next(&p->links, other)) != NULL;)
     if (other != link && is_to(other, link->peer)) outbox_stream_close(p->outbox, other->stream);

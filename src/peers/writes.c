@@ -167,6 +167,11 @@ void writes_close_former(struct peers *p, uint64_t peer, const uint8_t *token) {
       outbox_stream_close(p->outbox, link->stream);
 }
 
+void writes_close_unused(struct peers *p, uint64_t peer) {
+  for (const struct link *link = NULL; (link = link_next(&p->writes, link)) != NULL;)
+    if (link->peer == peer && !link->is_used) outbox_stream_close(p->outbox, link->stream);
+}
+
 void writes_close_unopened(struct peers *p) {
   for (const struct link *link = NULL; (link = link_next(&p->writes, link)) != NULL;)
     if (link->state != LINK_OPEN && link->stream->kind == STREAM_FOLLOWER)
