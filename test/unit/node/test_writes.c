@@ -125,11 +125,30 @@ static void what_nobody_has_sealed_ends_it(void **state) {
   world_free(b.world);
 }
 
+/* With whole nodes. The follower closes its spare stream during a partition, and the leader does not hear
+ * that. */
+static void a_leader_that_returns_offers_a_new_stream(void **state) {
+  (void)state;
+  struct world *w = world_new_formed(&(struct world_options){.seed = 1, .nodes = 3, .durable = true});
+  const int first = world_leader(w), second = (first + 1) % 3, follower = (first + 2) % 3;
+  WORLD_UNTIL(w, node_can_forward(world_node(w, follower)), 1000);
+  world_block(w, first, follower, false, true);
+  world_block(w, follower, first, false, true);
+  assert_true(world_transfer(w, first, second));
+  world_run(w, 50000);
+  world_unblock_all(w);
+  assert_true(world_transfer(w, second, first));
+  WORLD_UNTIL(w, world_leader(w) == first && world_is_formed(w), 2000);
+  WORLD_UNTIL(w, node_can_forward(world_node(w, follower)), 1000);
+  world_free(w);
+}
+
 UNIT(writes) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_write_waits_for_the_stream_and_is_answered),
       cmocka_unit_test(only_the_leader_gets_writes),
       cmocka_unit_test(what_nobody_has_sealed_ends_it),
+      cmocka_unit_test(a_leader_that_returns_offers_a_new_stream),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
