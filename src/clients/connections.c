@@ -174,6 +174,12 @@ void client_head_answered(struct clients *c, struct call *call) {
   end_head_check(c, call);
 }
 
+void call_count_job(struct call *call) {
+  if (call->is_job || call->api.job == NULL) return;
+  call->is_job = true;
+  call->client->jobs_n++;
+}
+
 /* Older followers do not mark pipelined requests, so all their requests keep their order. */
 static bool marks_pipelined_requests(const struct client *client) {
   return client->is_follower && client->stream->peer_level >= PROTOCOL_PIPELINE_MARKS;
@@ -269,8 +275,7 @@ static void take_request(struct clients *c, struct client *client) {
     list_append(&c->upgraded, &client->put_off);
     return;
   } else {
-    call->is_job = call->api.job != NULL;
-    client->jobs_n += call->is_job;
+    call_count_job(call);
     call_went_on(call, action);
     call_wake(c, call);
   }

@@ -379,6 +379,15 @@ bool resend_later(struct clients *c, struct call *call) {
   return true;
 }
 
+/* Returns true if an earlier request of the connection is a job, which may not have proposed its write yet.
+ */
+static bool follows_job(const struct call *call) {
+  struct list *calls = &call->client->calls;
+  for (struct list_link *at = list_first(calls); at != &call->link; at = list_next(calls, at))
+    if (CONTAINER_OF(at, struct call, link)->api.job != NULL) return true;
+  return false;
+}
+
 /* Gives the request to api/ once more. When its time is up, it gets the answer of a request that does not
  * wait. */
 static void submit_again(struct clients *c, struct call *call) {
@@ -388,6 +397,10 @@ static void submit_again(struct clients *c, struct call *call) {
   if (is_late && call->in_doubt) {
     forward_fail(c, call);
     call_complete(c, call);
+    return;
+  }
+  if (!is_late && follows_job(call)) { /* this node leads now, and keeps the order of a pipeline */
+    link_unsent(c, call, c->outbox->now_ms + RESEND_MS);
     return;
   }
   const struct api_arrival arrival = {.ms = is_late ? 0 : call->came_ms,
@@ -409,6 +422,7 @@ static void submit_again(struct clients *c, struct call *call) {
     return;
   }
   if (action != API_FORWARD) {
+    call_count_job(call);
     call_went_on(call, action);
   } else if (is_late) {
     forward_fail(c, call);

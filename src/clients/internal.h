@@ -274,6 +274,8 @@ static inline void unlink_if_linked(struct list_link *link) {
 /* connections.c */
 /* Does all that the connection can do now: after an answer, or when output has left. */
 void client_continue(struct clients *, struct client *);
+/* If the call has begun as a job, counts it in client->jobs_n, so that later requests wait for it. */
+void call_count_job(struct call *);
 /* Answers were put out. `idle`: no call is left. */
 void client_answered(struct clients *, struct client *, bool idle);
 /* When a client that waits so, from now on, has waited for too long. */

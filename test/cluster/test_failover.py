@@ -168,3 +168,21 @@ def test_a_deposed_leader_that_wakes_answers_nothing_old(trio):
                 old.resume()
                 answers = [old.get("/v1/collections/items/x"), before.answer(), waiting.answer()]
         assert all(a.json()["n"] == number if a.status == 200 else a.status in (503, 504) for a in answers), answers
+
+
+def test_a_pipeline_keeps_its_order_when_its_follower_takes_over(make_cluster):
+    """Goal: a follower that has forwarded a PATCH and a PUT, and then leads itself, applies them in that order."""
+    cluster = make_cluster(3, ["--follower-writes", "forward"]).start()
+    leader, followers = cluster.wait_formed()
+    for follower in followers:
+        assert follower.put(follower.name, "{}").status == 201
+    leader.pause()
+    with followers[0].connect() as first, followers[1].connect() as second:
+        for follower, connection in zip(followers, (first, second)):
+            for method in ("PATCH", "PUT"):
+                key = {"Idempotency-Key": f"{follower.name}-{method}"}
+                connection.send(request_bytes(method, f"/v1/collections/items/{follower.name}", "{}", key))
+        for connection in (first, second):
+            patched, replaced = connection.answer(), connection.answer()
+            assert (patched.status, replaced.status) == (200, 200) and patched.revision < replaced.revision
+    leader.kill()
