@@ -9,7 +9,7 @@
  * With existing=merge each line is a merge patch of the document with its id, or of an empty one. As with a
  * PATCH, the result is proposed on the condition that the document is still the one that it was calculated
  * from. If another write came first, the line is merged again for a later batch. If that fails too, the
- * document is busy: the line then takes its turn among the patches, and gets a batch of its own.
+ * document is busy: the line then waits for its latch, as a patch does, and gets a batch of its own.
  *
  * When this node ceases to lead, no further line is tried. Else a later line could be stored behind a gap
  * that the client does not know of yet. */
@@ -24,8 +24,8 @@
 #include "base/memory.h"
 #include "bulk/backup.h"
 #include "bulk/bulk.h"
+#include "write/latches.h"
 #include "write/patch.h"
-#include "write/turns.h"
 
 enum { BODY_AHEAD_BYTES = 64 * 1024 }; /* that may wait behind a line of the greatest length */
 
@@ -146,7 +146,7 @@ struct import {
   struct bytes id, change;   /* its document's id, and the line; owned */
   struct store_record *base; /* the document before; a reference; NULL: it was not read yet, or is none */
   struct patcher patcher;
-  struct turn turn; /* requested only for a busy document */
+  struct latches latches; /* requested only for a busy document */
 
   struct bytes again;  /* lines that have to be merged again, each behind a struct merge_again; owned */
   size_t again_offset; /* of the next one */
@@ -287,7 +287,7 @@ static void begin_merging(struct import *i, struct slice id, struct slice change
 
 static void end_merging(struct import *i) {
   patcher_close(&i->patcher);
-  turn_end(&i->turn);
+  latches_release(&i->latches);
   store_record_unref(i->base);
   i->base = NULL;
   i->is_merging = false;
@@ -471,8 +471,8 @@ static enum api_action finish(struct exchange *x, struct import *i) {
 static enum api_action merge_into_busy_document(struct exchange *x, struct import *i, size_t *budget) {
   const struct slice collection = slice_of_bytes(&i->collection), id = slice_of_bytes(&i->id);
   if (i->batch.puts_n > 0) return propose(x, i);
-  if (!turn_is_requested(&i->turn)) turn_request(&i->turn, x, collection, id);
-  if (!turn_has_come(&i->turn)) return API_SLEEPING;
+  if (!latches_are_requested(&i->latches)) latches_request(&i->latches, x, collection, id);
+  if (!latches_are_granted(&i->latches)) return API_SLEEPING;
   if (replica_newest_version(x->replica, collection, id).patches_n > 0)
     return job_await_next_entry(x, &i->job, PATCH_WAIT_MS);
   merge(x, i, budget);

@@ -171,11 +171,6 @@ bool collection_drop_validate(struct exchange *x) {
         x, PROBLEM_INVALID_ID,
         "DELETE does not accept a body, so nothing was deleted. To drop the whole collection, leave the "
         "body out. To delete only some documents, put a filter into the URL, as in ?id:in=1,2&limit=all.");
-  if (x->request->parameters_n == 0 && x->request->target.n > x->request->path.n)
-    return reject_request(
-        x, PROBLEM_INVALID_PARAMETER,
-        "Nothing was deleted: the URL has a ? but no filter. Add a filter and a limit, as in "
-        "?FIELD:eq=VALUE&limit=all. To drop the whole collection, leave out the ?.");
   struct route without_guard = *x->route;
   without_guard.parameters++;
   x->route = &without_guard;

@@ -5,8 +5,9 @@
  * evaluated again, so no edit is lost and no deleted document comes back. Followers see only ordinary
  * commands.
  *
- * A claim passes over documents that have a pending write, so concurrent workers get different documents. A
- * claim that succeeds needs no read, because its condition is checked in the log. Any other response, and any
+ * A claim skips documents that have a pending write, so concurrent workers get different documents. If only
+ * such documents match, it waits a few times, and then competes for them as a larger change does. A claim
+ * that succeeds needs no read, because its condition is checked in the log. Any other response, and any
  * larger change, comes after a linearizable read. */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -19,8 +20,8 @@
 #include "endpoints/endpoints.h"
 #include "query/scan.h"
 #include "write/document.h"
+#include "write/latches.h"
 #include "write/patch.h"
-#include "write/turns.h"
 
 enum {
   CHANGE_LISTED_MAX = 1000,          /* up to this limit, the response has the changed documents */
@@ -28,8 +29,8 @@ enum {
   VIEW_BYTES_MAX = 16 * 1024 * 1024, /* an unsorted scan takes a new view after so many bytes of matches */
   DOCUMENT_UNITS = 256,              /* cost of looking a document up and of its command */
   ENTRY_WAIT_MS = 200,               /* longest single wait for the next log entry */
-  RACES_BEFORE_TURN = 2, /* after so many lost races for a document, its other patches are held back */
-  CLAIM_WAITS_MAX = 4,   /* number of such waits for documents that a claim has passed over */
+  RACES_BEFORE_LATCH = 2,            /* after so many lost races for a document, the change takes its latch */
+  CLAIM_WAITS_MAX = 4, /* after so many waits for pending writes, a claim no longer skips documents */
 };
 
 static const struct concurrency_limit change_slots = {64, "changes by filter"};
@@ -131,7 +132,7 @@ struct change {
 
   size_t *claims_n;           /* in a claim, the node's number of running claims; otherwise NULL */
   unsigned attempts, waits;   /* races that the claim has lost, and its waits for pending writes */
-  bool has_passed_over;       /* this attempt has skipped a match that has a pending write */
+  bool has_skipped;           /* this attempt has skipped a match that has a pending write */
   struct store_result replay; /* the outcome of the original request with this idempotency key */
 
   struct scan scan;
@@ -141,7 +142,7 @@ struct change {
   struct bytes after; /* the id after which an unsorted scan or a replay's search continues; owned */
 
   enum preparation preparation;   /* of batch[ready_n] */
-  struct turn turn;               /* among the patches of `contested` */
+  struct latches latches;         /* the latch of `contested` */
   struct store_record *contested; /* a reference to a version of batch[0], or NULL */
   struct judge judge;
   struct patcher patcher;
@@ -161,6 +162,10 @@ static bool is_claim(const struct change *c) {
   return c->claims_n != NULL;
 }
 
+static bool skips_pending_writes(const struct change *c) {
+  return is_claim(c) && c->waits < CLAIM_WAITS_MAX;
+}
+
 static bool is_delete(const struct change *c) {
   return c->patch.n == 0;
 }
@@ -169,8 +174,8 @@ static bool has_lost_race(enum store_outcome outcome) {
   return outcome == STORE_BASE_MOVED || outcome == STORE_PRECONDITION_FAILED;
 }
 
-static void end_turn(struct change *c) {
-  turn_end(&c->turn);
+static void release_latch(struct change *c) {
+  latches_release(&c->latches);
   store_record_unref(c->contested);
   c->contested = NULL;
 }
@@ -188,6 +193,7 @@ static void unprepare_batch(struct change *c) {
 }
 
 static void discard_candidates(struct replica *replica, struct change *c) {
+  release_latch(c);
   unprepare_batch(c);
   while (c->batch_n > 0) store_record_unref(c->batch[--c->batch_n].record);
   close_scan(replica, c);
@@ -326,7 +332,7 @@ static bool was_lost_race(const struct store_result *first, const void *context)
 /* Starts a claim from the first match, or replays it if its idempotency key is in the store. */
 static enum api_action begin_claim_attempt(struct exchange *x, struct change *c) {
   discard_candidates(x->replica, c);
-  c->is_exhausted = c->has_passed_over = false;
+  c->is_exhausted = c->has_skipped = false;
   c->after.n = 0;
   idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   if (!idempotency_find_outcome(x, &c->replay)) return API_WORKING;
@@ -366,14 +372,13 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     write->lasts_ms = patched_document_ttl(c->lasts_ms, true, candidate->record->expires);
     growth_bytes += write_store_growth_bytes(x, write);
   }
-  if (is_claim(c)) {
-    const struct slice id = store_record_id(c->batch[0].record);
+  if (is_claim(c)) set_note(x->call, store_record_id(c->batch[0].record));
+  if (skips_pending_writes(c)) {
     /* Another claim may have taken the document while this one waited for its next slice. */
-    if (replica_has_pending_write(x->replica, collection, id)) {
+    if (replica_has_pending_write(x->replica, collection, writes[0].id)) {
       unprepare_batch(c);
       return API_WORKING;
     }
-    set_note(x->call, id);
     close_scan(x->replica, c);
   }
   if (!leader_can_write(x->view, &error)) return fail(x, c, NULL, &error);
@@ -398,7 +403,7 @@ static enum api_action handle_outcomes(struct exchange *x, struct change *c,
     const bool was_proposed = i < operations_n;
     if (was_proposed && outcome_http_status(operations[i].outcome) < 400) {
       x->call->changed_n++;
-      if (c->contested != NULL) end_turn(c);
+      if (c->contested != NULL) release_latch(c);
       if (c->documents != NULL)
         c->documents[c->documents_n++] =
             store_record_ref(is_delete(c) ? candidate.record : operations[i].record);
@@ -439,8 +444,11 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   }
   if (!is_claim(c)) return handle_outcomes(x, c, stored->operations, stored->operations_n);
   if (stored->replayed || stored->outcome == STORE_KEY_REUSED) return begin_claim_attempt(x, c);
-  if (has_lost_race(stored->outcome) && ++c->attempts < PATCH_ATTEMPTS_MAX) return begin_claim_attempt(x, c);
-  c->batch[0].attempts = PATCH_ATTEMPTS_MAX - 1;
+  if (has_lost_race(stored->outcome)) {
+    if (skips_pending_writes(c) && ++c->attempts < PATCH_ATTEMPTS_MAX) return begin_claim_attempt(x, c);
+    if (skips_pending_writes(c)) c->batch[0].attempts = PATCH_ATTEMPTS_MAX - 1;
+    idempotency_rekey_after_conflict(x, was_lost_race, NULL);
+  }
   return handle_outcomes(x, c, &(struct store_operation){stored->outcome, stored->record}, 1);
 }
 
@@ -448,7 +456,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 
 static enum api_action drop_candidate(struct change *c) {
   struct candidate *candidate = &c->batch[c->ready_n];
-  end_turn(c);
+  release_latch(c);
   store_record_unref(candidate->record);
   c->batch_n--;
   memmove(candidate, candidate + 1, (c->batch_n - c->ready_n) * sizeof *candidate);
@@ -491,8 +499,8 @@ static enum api_action update_candidate(struct exchange *x, struct change *c,
   struct candidate *candidate = &c->batch[c->ready_n];
   const struct slice collection = slice_of_bytes(&c->collection), id = store_record_id(matched);
   budget_spend(budget, DOCUMENT_UNITS);
-  if (is_claim(c) && replica_has_pending_write(x->replica, collection, id)) {
-    c->has_passed_over = true;
+  if (skips_pending_writes(c) && replica_has_pending_write(x->replica, collection, id)) {
+    c->has_skipped = true;
     return drop_candidate(c);
   }
   struct store_record *current = store_get(replica_store(x->replica), collection, id);
@@ -576,12 +584,12 @@ static enum api_action find_candidate(struct exchange *x, struct change *c, size
 
 static enum api_action change_documents(struct exchange *x, struct change *c, size_t *budget) {
   /* A document that is patched all the time always has a pending write, which would win every race. */
-  if (c->batch_n > 0 && c->batch[0].attempts >= RACES_BEFORE_TURN) {
+  if (c->batch_n > 0 && c->batch[0].attempts >= RACES_BEFORE_LATCH) {
     if (c->contested == NULL) {
       c->contested = store_record_ref(c->batch[0].record);
-      turn_request(&c->turn, x, slice_of_bytes(&c->collection), store_record_id(c->contested));
+      latches_request(&c->latches, x, slice_of_bytes(&c->collection), store_record_id(c->contested));
     }
-    if (!turn_has_come(&c->turn)) return API_SLEEPING;
+    if (!latches_are_granted(&c->latches)) return API_SLEEPING;
     if (c->ready_n == 1) return propose(x, c);
   }
   if (c->ready_n < c->batch_n) return prepare_candidate(x, c, budget);
@@ -591,7 +599,10 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
   if (is_claim(c) && x->call->changed_n == 0) {
     if (!c->is_current) return await(x, c, AWAITED_READ);
     /* A pending write need not be another claim, so its document may still match afterwards. */
-    if (c->has_passed_over && c->waits++ < CLAIM_WAITS_MAX) return await(x, c, AWAITED_ENTRY);
+    if (c->has_skipped) {
+      c->waits++;
+      return await(x, c, AWAITED_ENTRY);
+    }
   }
   return begin_response(x, c);
 }
@@ -613,7 +624,6 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
 static void release(struct job *job) {
   struct change *c = CONTAINER_OF(job, struct change, job);
   struct bytes *const buffers[] = {&c->collection, &c->patch, &c->after, &c->patched, &c->text, &c->body};
-  end_turn(c);
   discard_candidates(job->replica, c);
   if (is_claim(c)) --*c->claims_n;
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);

@@ -22,8 +22,8 @@
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
 #include "write/document.h"
+#include "write/latches.h"
 #include "write/patch.h"
-#include "write/turns.h"
 
 enum {
   OPERATION_UNITS = 1024,            /* cost of parsing one operation, as bytes of JSON parsed */
@@ -47,7 +47,7 @@ struct operation {
 
 enum stage {
   STAGE_PARSING,    /* reads the operations of a transaction */
-  STAGE_BUILDING,   /* waits for its turn, and patches the newest versions of the documents */
+  STAGE_BUILDING,   /* waits for its latches, and patches the newest versions of the documents */
   STAGE_PROPOSED,   /* waits for the outcome */
   STAGE_CONFIRMING, /* checks a refusal against the stored documents */
 };
@@ -59,7 +59,7 @@ struct transaction {
   bool is_transaction;     /* false for a PATCH, which has one operation */
   struct json_cursor left; /* the operations that are not parsed yet */
   uint64_t began_ms;       /* when the request arrived */
-  struct turn turn;        /* requested only in STAGE_BUILDING */
+  struct latches latches;  /* requested only in STAGE_BUILDING */
   size_t reserved_bytes;   /* expected size of the patched documents */
   unsigned attempts;       /* how often the job has had to start again */
   bool has_read;           /* a linearizable read has completed since the request arrived */
@@ -377,7 +377,7 @@ static bool may_refuse(const struct transaction *c) {
 
 static enum api_action confirm_refusal(struct exchange *x, struct transaction *c) {
   end_attempt(c);
-  turn_end(&c->turn);
+  latches_release(&c->latches);
   c->stage = STAGE_CONFIRMING;
   return c->has_read ? API_WORKING : job_await_linearizable_read(x, &c->job);
 }
@@ -432,21 +432,21 @@ static bool must_wait_for_base(const struct exchange *x, const struct transactio
          x->view->now_ms < c->began_ms + PATCH_WAIT_MS;
 }
 
-/* Returns true if the write that refused the last attempt may still be applied. */
-static bool must_wait_for_refuser(struct exchange *x, const struct transaction *c) {
+/* Returns true if the pending write on which the last attempt has failed may still be applied. */
+static bool must_wait_for_pending_base(struct exchange *x, const struct transaction *c) {
   for (size_t i = 0; i < c->operations_n && replica_applied(x->replica) < c->pending_index; i++)
     if (c->operations[i].is_patch && newest_version(x, &c->operations[i]).is_pending) return true;
   return false;
 }
 
-/* Joins the queues of the patched documents. A job in a queue is never held back for lack of memory, so it
- * counts the size of its results now. */
-static void request_turn(struct exchange *x, struct transaction *c) {
+/* Requests the latches of the patched documents. From then on the job is never held back for lack of
+ * memory, so it counts the size of its results now. */
+static void request_latches(struct exchange *x, struct transaction *c) {
   size_t bytes = 0;
   for (size_t i = 0; i < c->operations_n; i++) {
     const struct operation *op = &c->operations[i];
     if (!op->is_patch) continue;
-    turn_request(&c->turn, x, op->command.collection, op->command.id);
+    latches_request(&c->latches, x, op->command.collection, op->command.id);
     bytes += newest_version(x, op).body.n;
   }
   c->reserved_bytes = smaller_of(bytes, CORACLE_RAFT_ENTRY_BYTES_MAX);
@@ -465,13 +465,13 @@ static enum api_action begin_attempt(struct exchange *x, struct transaction *c) 
   struct error error;
   idempotency_rekey_after_conflict(x, has_lost_race_to_create, c);
   if (replay_response_if_key_known(x)) return API_RESPONDED;
-  if (builds && !turn_is_requested(&c->turn)) request_turn(x, c);
-  if (!turn_has_come(&c->turn)) return API_SLEEPING;
+  if (builds && !latches_are_requested(&c->latches)) request_latches(x, c);
+  if (!latches_are_granted(&c->latches)) return API_SLEEPING;
 
   const struct api_view *view = x->view;
   bool waits = builds
                    ? view->is_transferring || (view->role == CORACLE_RAFT_LEADER && !view->committed_own_term)
-                   : must_wait_for_refuser(x, c);
+                   : must_wait_for_pending_base(x, c);
   if (!waits) c->pending_index = 0;
   for (size_t i = 0; i < c->operations_n && !waits; i++) {
     struct operation *op = &c->operations[i];
@@ -555,7 +555,7 @@ static enum api_action propose(struct exchange *x, struct transaction *c) {
   const enum api_action action =
       job_propose(x, &c->job, c->is_transaction ? &transaction : &operations[0], growth_bytes);
   end_attempt(c);
-  turn_end(&c->turn);
+  latches_release(&c->latches);
   return action;
 }
 
@@ -671,7 +671,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
 
 static void release(struct job *job) {
   struct transaction *c = CONTAINER_OF(job, struct transaction, job);
-  turn_end(&c->turn);
+  latches_release(&c->latches);
   end_attempt(c);
   for (size_t i = 0; i < c->operations_n; i++) {
     bytes_close(&c->operations[i].names);

@@ -52,9 +52,11 @@ def test_busy_documents_get_their_patch(nodes):
         try:
             wait_until("they are at work", lambda: rounds)
             answer = leader.request("PATCH", f"{JOBS}?state:eq=ready&limit=all", '{"state":"held"}')
+            claims = [leader.request("PATCH", f"{JOBS}?id=job{n}&limit=1", "{}").json()["changed"] for n in range(5)]
         finally:
             done.set()
     assert answer.json() == {"changed": 20} and not any(client.exception() for client in clients)
+    assert claims == 5 * [1]
     assert count(leader, f"{JOBS}?state:eq=held&n:eq={3 * len(rounds)}") == 20
 
 

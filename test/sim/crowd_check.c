@@ -256,8 +256,7 @@ static void check_by_filter(struct sim *s, struct crowd_request *r, int status,
     WORLD_CHECK(s->world,
                 shows_state(outcome->text, crowd_state_at(s->crowd, write->document, write->index)));
   }
-  /* A claim may pass over documents that have a write under way. */
-  if (r->limit == 0 || (r->limit > 1 && changed < r->limit)) check_none_missed(s, write, outcome);
+  if (r->limit == 0 || changed < r->limit) check_none_missed(s, write, outcome);
 }
 
 static bool has_duplicates(const struct crowd *crowd, enum uniqueness kind, uint64_t index) {

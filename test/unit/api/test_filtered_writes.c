@@ -105,8 +105,6 @@ static void each_document_is_patched_once(void **state) {
 static void doubtful_requests_change_nothing(void **state) {
   (void)state;
   static const char *const queries[] = {
-      "",
-      "&",
       "limit=all",
       "limit=",
       "limit=0",
@@ -149,7 +147,10 @@ static void doubtful_requests_change_nothing(void **state) {
   expect(&c, "DELETE", READY "&limit=all", "If-Match: *\r\n", NULL, 400, "invalid_precondition");
   expect(&c, "DELETE", READY "&limit=2", KEY, NULL, 400, "invalid_idempotency_key");
   expect(&c, "PATCH", READY "&limit=all", JSON, "{\"$set\":{}}", 400, "invalid_patch");
+  expect(&c, "PATCH", ITEMS "?", JSON, RUN, 400, "invalid_parameter");
   assert_count(&c, READY, "3");
+  expect(&c, "DELETE", ITEMS "?", NULL, NULL, 204, ""); /* an empty query is no query, so this is a drop */
+  assert_count(&c, ITEMS, "0");
   client_close(&c);
 
   client_open(&c, FOLLOWER, API_REDIRECT);
@@ -223,7 +224,7 @@ static void a_patch_keeps_the_expiry_unless_asked(void **state) {
   client_close(&c);
 }
 
-static void a_claim_passes_over_pending_writes(void **state) {
+static void a_claim_skips_pending_writes(void **state) {
   (void)state;
   struct client c;
   struct replica_result other;
@@ -238,6 +239,31 @@ static void a_claim_passes_over_pending_writes(void **state) {
   assert_non_null(strstr(c.body, "\"j1\""));
   assert_false(c.was_read);
   client_close(&c);
+}
+
+/* The only match has a pending write whenever the claim looks, and the first attempts to change it lose. */
+static void a_claim_gets_a_busy_document(void **state) {
+  (void)state;
+  const struct command heartbeat = put_of("j0", "{\"id\":\"j0\",\"state\":\"ready\"}");
+  for (int deletes = 0; deletes < 2; deletes++) {
+    const char *method = deletes ? "DELETE" : "PATCH", *body = deletes ? NULL : RUN;
+    struct client c;
+    struct replica_result other;
+    open_with_jobs(&c, 1);
+    ask_begin(&c, method, CLAIM, JSON KEY, body != NULL ? slice_of(body) : (struct slice){0});
+    for (int heartbeats = 0; c.next != API_RESPONDED && heartbeats < 9; heartbeats++) {
+      fake_replica_propose(c.replica, &heartbeat);
+      while (c.next == API_WORKING) ask_on(&c);
+      assert_true(fake_replica_finish(c.replica, REPLICA_APPLIED, &other));
+      store_result_close(&other.store);
+      ask_on(&c);
+    }
+    run_to_end(&c);
+    assert_non_null(strstr(c.body, "\"changed\":1"));
+    expect(&c, method, CLAIM, JSON KEY, body, 200, "\"changed\":1");
+    assert_header(&c, "Idempotency-Replayed", "true");
+    client_close(&c);
+  }
 }
 
 static void a_claim_is_replayed_while_its_document_is_unchanged(void **state) {
@@ -283,7 +309,8 @@ UNIT(filtered_writes) {
       cmocka_unit_test(a_failure_names_the_document_and_the_count),
       cmocka_unit_test(a_lost_leadership_tells_the_count),
       cmocka_unit_test(a_patch_keeps_the_expiry_unless_asked),
-      cmocka_unit_test(a_claim_passes_over_pending_writes),
+      cmocka_unit_test(a_claim_skips_pending_writes),
+      cmocka_unit_test(a_claim_gets_a_busy_document),
       cmocka_unit_test(a_claim_is_replayed_while_its_document_is_unchanged),
       cmocka_unit_test(a_lost_race_is_not_replayed),
   };
