@@ -195,7 +195,7 @@ static bool read_operation_body(struct exchange *x, struct slice value, enum met
     op->kind = json_type(value) == JSON_ARRAY ? JSON_PATCH : JSON_MERGE_PATCH;
     if (json_type(value) == JSON_ARRAY) return true;
     if (json_type(value) == JSON_OBJECT)
-      return patch_check_is_merge(value, "add the field with a JSON patch", error);
+      return patch_check_is_merge(value, false, "add the field with a JSON patch", error);
     return error_set(error, PROBLEM_INVALID_TRANSACTION,
                      "The body of a patch must be an object (a merge patch) or an array (a JSON patch).");
   }

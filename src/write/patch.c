@@ -9,7 +9,8 @@
 
 /* ---- The request ---- */
 
-bool patch_check_is_merge(struct slice patch, const char *override_hint, struct error *error) {
+bool patch_check_is_merge(struct slice patch, bool is_by_filter, const char *override_hint,
+                          struct error *error) {
   enum { INSPECTED_MAX = 8 }; /* number of fields to inspect; other kinds of patches have few */
   static const char *const operations[] = {"\"add\"",  "\"remove\"", "\"replace\"",  "\"move\"",
                                            "\"copy\"", "\"test\"",   "\"increment\""};
@@ -33,6 +34,9 @@ bool patch_check_is_merge(struct slice patch, const char *override_hint, struct 
     const bool is_op = slice_is(name, "\"op\"");
     for (size_t o = 0; is_op && o < sizeof operations / sizeof *operations; o++)
       has_op = has_op || slice_is(value, operations[o]);
+    /* For a single document, 0.1.0 took these two as values of a field "op", and that stays so. */
+    if (is_op && is_by_filter)
+      has_op = has_op || slice_is(value, "\"include\"") || slice_is(value, "\"exclude\"");
     has_path = has_path || (slice_is(name, "\"path\"") && value.n > 1 && value.at[1] == '/');
     for (size_t u = 0; u < sizeof updates / sizeof *updates; u++)
       if (slice_is(name, updates[u].name))
@@ -60,7 +64,7 @@ bool patch_read_body(struct exchange *x, enum json_patch_kind *kind, bool *is_pl
                              (*is_plain && json_type(patch) == JSON_ARRAY);
   *kind = is_json_patch ? JSON_PATCH : JSON_MERGE_PATCH;
   if (!*is_plain || json_type(patch) != JSON_OBJECT ||
-      patch_check_is_merge(patch, "send Content-Type: application/merge-patch+json", &error))
+      patch_check_is_merge(patch, x->id.n == 0, "send Content-Type: application/merge-patch+json", &error))
     return true;
   respond_error(&x->response, &error);
   return false;

@@ -147,6 +147,8 @@ static void doubtful_requests_change_nothing(void **state) {
   expect(&c, "DELETE", READY "&limit=all", "If-Match: *\r\n", NULL, 400, "invalid_precondition");
   expect(&c, "DELETE", READY "&limit=2", KEY, NULL, 400, "invalid_idempotency_key");
   expect(&c, "PATCH", READY "&limit=all", JSON, "{\"$set\":{}}", 400, "invalid_patch");
+  expect(&c, "PATCH", READY "&limit=all", JSON, "{\"op\":\"include\",\"path\":\"/tags\",\"value\":1}", 400,
+         "inside an array");
   expect(&c, "PATCH", ITEMS "?", JSON, RUN, 400, "invalid_parameter");
   assert_count(&c, READY, "3");
   expect(&c, "DELETE", ITEMS "?", NULL, NULL, 204, ""); /* an empty query is no query, so this is a drop */
