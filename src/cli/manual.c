@@ -172,13 +172,15 @@ static const char *value_name(const struct option *option) {
 void manual_page(const struct option_command *command, struct bytes *out) {
   struct bytes words = {0};
   bytes_printf(out, ".SH SYNOPSIS\n\\fBcoracle %s\\fR", command->name);
+  static const char any_options[] = " [\\fB\\-\\-\\fIOPTION\\fR \\fIVALUE\\fR]...";
+  if (command->runs_program) bytes_append_string(out, any_options);
   options_words(command, &words);
   if (words.n > 0) bytes_append_string(out, " \\fI");
   if (words.n > 0) append_text(out, (struct slice){(const char *)words.data + 1, words.n - 1});
   if (words.n > 0) bytes_append_string(out, "\\fR");
   bytes_close(&words);
   bytes_printf(out, "%s\n.SH DESCRIPTION\n",
-               command->options_n > 0 ? " [\\fB\\-\\-\\fIOPTION\\fR \\fIVALUE\\fR]..." : "");
+               command->options_n > 0 && !command->runs_program ? any_options : "");
   append_prose(out, command->summary);
   for (size_t i = 0; i < command->actions_n; i++) {
     const char *rest = command->actions[i].rest;

@@ -307,6 +307,19 @@ static bool take_argument(const struct option_command *command, const char *argu
   return false;
 }
 
+/* Adds an argument of a command that takes several. */
+static bool add_argument(const struct option_command *command, const char *argument,
+                         struct option_arguments *arguments, struct bytes *error) {
+  if (*argument != '\0' && arguments->n < command->arguments_max) {
+    arguments->at[arguments->n++] = argument;
+    return true;
+  }
+  bytes_append_string(error, *argument == '\0' ? "empty argument " : "unexpected argument ");
+  options_show(argument, error);
+  bytes_printf(error, "; usage: coracle %s %s", command->name, command->argument);
+  return false;
+}
+
 /* Reads the option at argv[*at] and moves *at behind it and its value. */
 static bool read_option(const struct option_command *command, int argc, char **argv, int *at, bool *given,
                         void *values, struct bytes *error) {
@@ -358,14 +371,24 @@ enum options_outcome options_parse(const struct option_command *command, int arg
     (void)is_valid;
   }
 
+  struct option_arguments *arguments =
+      command->arguments_max > 0 ? (void *)((char *)values + command->argument_offset) : NULL;
   for (int at = 1; at < argc;) {
     const char *argument = argv[at];
+    if (arguments != NULL && strcmp(argument, "--") == 0) {
+      if (command->runs_program) arguments->program = argv + at + 1;
+      while (!command->runs_program && ++at < argc)
+        if (!add_argument(command, argv[at], arguments, error)) return OPTIONS_BAD;
+      break;
+    }
     if (strcmp(argument, "--help") == 0 || strcmp(argument, "-h") == 0) {
       error->n = 0;
       return OPTIONS_HELP;
     }
     if (argument[0] == '-' && argument[1] != '\0') {
       if (!read_option(command, argc, argv, &at, given, values, error)) return OPTIONS_BAD;
+    } else if (arguments != NULL) {
+      if (!add_argument(command, argv[at++], arguments, error)) return OPTIONS_BAD;
     } else {
       if (!(awaits_action ? take_action : take_argument)(command, argument, values, error))
         return OPTIONS_BAD;
@@ -373,7 +396,7 @@ enum options_outcome options_parse(const struct option_command *command, int arg
       at++;
     }
   }
-  if (command->argument != NULL && command->argument[0] != '[' &&
+  if (arguments == NULL && command->argument != NULL && command->argument[0] != '[' &&
       *(const char *const *)((const char *)values + command->argument_offset) == NULL) {
     bytes_printf(error, "%s is missing; see 'coracle %s --help'", command->argument, command->name);
     return OPTIONS_BAD;
@@ -383,6 +406,7 @@ enum options_outcome options_parse(const struct option_command *command, int arg
     char variable[ENVIRONMENT_BYTES_MAX];
     environment_name(&command->options[i], variable);
     const char *value = getenv(variable);
+    if (command->options[i].has_no_variable) continue;
     if (given[i] || value == NULL || *value == '\0') continue; /* an empty variable counts as not set */
     if (!options_set(&command->options[i], value, variable, values, error)) return OPTIONS_BAD;
   }
@@ -541,7 +565,7 @@ void options_describe(const struct option *option, struct bytes *text) {
     bytes_append(text, ".", 1);
   }
   environment_name(option, variable);
-  bytes_printf(text, " Environment: %s.", variable);
+  if (!option->has_no_variable) bytes_printf(text, " Environment: %s.", variable);
 }
 
 void options_words(const struct option_command *command, struct bytes *out) {
@@ -553,8 +577,10 @@ void options_words(const struct option_command *command, struct bytes *out) {
 
 void options_help(const struct option_command *command, struct bytes *out) {
   bytes_printf(out, "usage: coracle %s", command->name);
-  options_words(command, out);
-  bytes_append_string(out, " [--OPTION VALUE]...\n\n");
+  if (!command->runs_program) options_words(command, out);
+  bytes_append_string(out, " [--OPTION VALUE]...");
+  if (command->runs_program) options_words(command, out);
+  bytes_append_string(out, "\n\n");
   append_wrapped(out, command->summary, 0);
   for (size_t i = 0; i < command->actions_n; i++) {
     const struct option_action *action = &command->actions[i];

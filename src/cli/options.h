@@ -38,6 +38,7 @@ struct option {
   const char *help;    /* one or two sentences */
   /* A further rule for a value that parsed: NULL when it is fine, else what is wrong: "is not ...". */
   const char *(*refuse)(const void *field);
+  bool has_no_variable; /* the option says what one command does, so the environment must not set it */
 };
 
 /* Each row of a table begins with one of these, which set what all options of that kind have in common: a
@@ -65,6 +66,15 @@ struct option_action {
   const char *help; /* one or two sentences */
 };
 
+enum { OPTION_ARGUMENTS_MAX = 64 };
+
+/* The arguments of a command that takes several. None is empty. */
+struct option_arguments {
+  const char *at[OPTION_ARGUMENTS_MAX];
+  size_t n;
+  char **program; /* with `runs_program`: the words after "--", ending with NULL; NULL without "--" */
+};
+
 struct option_command {
   const char *name;    /* "serve" */
   const char *summary; /* one or two sentences */
@@ -79,6 +89,9 @@ struct option_command {
   const char *argument; /* "DATA", "[NAME]" */
   size_t argument_offset;
   bool takes_dash; /* "-" is an argument too: standard input or output */
+  /* If this is not 0, the field is a struct option_arguments, and "--" ends the options. */
+  size_t arguments_max;
+  bool runs_program; /* the words after "--" are a program and its arguments */
   /* Checks rules between options. False: `why` gets the text behind "coracle serve: ". */
   bool (*check)(const void *values, struct bytes *why);
   /* Prints why an option is bad, in place of a line on stderr. NULL: the line it is. */

@@ -17,17 +17,52 @@ enum {
 
 static const char CLUSTER_PATH[] = "/v1/cluster";
 
+/* Parses addresses with commas between them. Returns their number, or 0 if the list is not valid. */
+static size_t parse_nodes(const char *list, char nodes[CLIENT_NODES_MAX][HTTP_NODE_MAX]) {
+  for (size_t n = 0; n < CLIENT_NODES_MAX; list++) {
+    char one[HTTP_NODE_MAX];
+    const size_t length = strcspn(list, ",");
+    snprintf(one, sizeof one, "%.*s", (int)length, list);
+    if (length >= sizeof one || !http_node_read(one, nodes[n++])) return 0;
+    list += length;
+    if (*list == '\0') return n;
+  }
+  return 0;
+}
+
 const char *client_validate_node_option(const void *field) {
-  char node[HTTP_NODE_MAX];
-  return http_node_read(*(const char *const *)field, node)
+  char nodes[CLIENT_NODES_MAX][HTTP_NODE_MAX];
+  const char *list = *(const char *const *)field;
+  if (strchr(list, ',') != NULL && parse_nodes(list, nodes) == 0)
+    return "is not a list of up to 16 hosts with ports, such as db1:8001,db2:8001";
+  return parse_nodes(list, nodes) > 0
              ? NULL
              : "is not a host and a port, such as 127.0.0.1:8001, [::1]:8001 or https://a.example:8001";
 }
 
-void client_open(struct client *client, const char *command, const struct client_options *options) {
-  *client = (struct client){.command = command, .http = http_client_new(options->ca)};
-  (void)http_node_read(options->node, client->node); /* cannot fail: the option was validated */
+static void use_node(struct client *client, size_t at) {
+  client->node_at = at;
+  memcpy(client->node, client->nodes[at], sizeof client->node);
   memcpy(client->current, client->node, sizeof client->current);
+}
+
+void client_next_node(struct client *client) {
+  use_node(client, (client->node_at + 1) % client->nodes_n);
+}
+
+void client_choose_node(struct client *client) {
+  const struct http_client_call call = {.method = "GET", .url = CLUSTER_PATH, .timeout_ms = READ_TIMEOUT_MS};
+  for (size_t i = 0; client->nodes_n > 1 && i < client->nodes_n; i++) {
+    if (client_send(client, call) || client->reply.status != 0) break;
+    client_next_node(client);
+  }
+  client->error[0] = '\0';
+}
+
+void client_open(struct client *client, const char *command, const struct client_options *options) {
+  *client = (struct client){.command = command, .options = options, .http = http_client_new(options->ca)};
+  client->nodes_n = parse_nodes(options->node, client->nodes); /* not 0: the option was validated */
+  use_node(client, 0);
   credentials_open(&client->credentials, options->secret_file);
 }
 
@@ -42,6 +77,7 @@ int client_run_subcommand(const struct option_command *command, int argc, char *
   const int status = options_read(command, argc, argv, options);
   if (status != OPTIONS_GO_ON) return status;
   client_open(&client, command->name, options);
+  client_choose_node(&client);
   const bool is_done = run(&client, options) && client_flush_stdout(&client);
   if (!is_done) client_print_error(&client);
   client_close(&client);
@@ -135,7 +171,7 @@ static bool is_same_host_and_port(const char *node, const struct http_url *url) 
 
 /* Returns true if credentials may be sent to the redirect target: a member of the same cluster, or the same
  * host over TLS. A proxy in front of the cluster may redirect elsewhere, such as to a login page. */
-static bool may_send_credentials(struct client *client, const struct http_url *next) {
+static bool may_send_credentials(struct client *client, const struct http_url *next, long timeout_ms) {
   struct http_url previous;
   if (!credentials_exist(&client->credentials) || is_same_host_and_port(client->current, next)) return true;
   if (next->is_encrypted && parse_node_address(client->current, &previous) &&
@@ -146,8 +182,10 @@ static bool may_send_credentials(struct client *client, const struct http_url *n
   struct http_client_reply reply = {0};
   struct cluster_view view = {0};
   http_node_url(client->current, CLUSTER_PATH, &url);
-  const struct http_client_call call = {
-      .method = "GET", .url = (const char *)url.data, .timeout_ms = READ_TIMEOUT_MS};
+  const struct http_client_call call = {.method = "GET",
+                                        .url = (const char *)url.data,
+                                        .timeout_ms =
+                                            timeout_ms < READ_TIMEOUT_MS ? timeout_ms : READ_TIMEOUT_MS};
   credentials_ask(&client->credentials, client->http, &call, &reply);
   const bool has_view = reply.status == 200 && cluster_view_parse(&view, slice_of_bytes(&reply.body)) == 0;
   bool is_member = has_view && is_same_host_and_port(view.leader_url, next);
@@ -159,21 +197,13 @@ static bool may_send_credentials(struct client *client, const struct http_url *n
   return is_member;
 }
 
-static bool send_request(struct client *client, const char *method, const char *path, const char *json,
-                         const struct http_client_stream *stream) {
+bool client_send(struct client *client, struct http_client_call call) {
   struct http_client_reply *reply = &client->reply;
-  const bool is_read = strcmp(method, "GET") == 0 && stream == NULL;
   bool is_final = false;
   struct bytes url = {0};
-  http_node_url(client->current, path, &url);
+  http_node_url(client->current, call.url, &url);
   for (int redirects = 0; !is_final; redirects++) {
-    const struct http_client_call call = {
-        .method = method,
-        .url = (const char *)url.data,
-        .json = json,
-        .timeout_ms = is_read ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS,
-        .stream = stream,
-    };
+    call.url = (const char *)url.data;
     credentials_ask(&client->credentials, client->http, &call, reply);
 
     /* Only 307 and 308 preserve the method and the body (RFC 9110, 15.4). */
@@ -203,7 +233,7 @@ static bool send_request(struct client *client, const char *method, const char *
           client->current, node, node);
       break;
     }
-    if (!may_send_credentials(client, &next)) {
+    if (!may_send_credentials(client, &next, call.timeout_ms)) {
       client_fail(
           client,
           "%s redirected the request to %s, which is not a member of its cluster, so your credentials were "
@@ -228,12 +258,16 @@ static bool send_request(struct client *client, const char *method, const char *
 }
 
 bool client_request(struct client *client, const char *method, const char *path, const char *json) {
-  return send_request(client, method, path, json, NULL);
+  const long timeout_ms = strcmp(method, "GET") == 0 ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS;
+  return client_send(client, (struct http_client_call){
+                                 .method = method, .url = path, .json = json, .timeout_ms = timeout_ms});
 }
 
 bool client_request_streamed(struct client *client, const char *method, const char *path,
                              const struct http_client_stream *stream) {
-  return send_request(client, method, path, NULL, stream);
+  return client_send(client,
+                     (struct http_client_call){
+                         .method = method, .url = path, .timeout_ms = WRITE_TIMEOUT_MS, .stream = stream});
 }
 
 bool client_request_cluster_view(struct client *client, const char *method, const char *path,

@@ -16,6 +16,8 @@
 #include "client/credentials.h"
 #include "client/transport.h"
 
+enum { CLIENT_NODES_MAX = 16 }; /* addresses in --node */
+
 enum client_output { CLIENT_TEXT, CLIENT_JSON };
 
 /* The options of all subcommands that talk to a cluster. Each embeds this struct as the field `client`. */
@@ -26,25 +28,25 @@ struct client_options {
 };
 
 /* The option table rows for struct client_options; `type` is the subcommand's struct of options. */
-#define CLIENT_OPTIONS(type)                                                                                 \
+#define CLIENT_OPTIONS(type) CLIENT_CONNECTION_OPTIONS(type), CLIENT_OPTION_OUTPUT(type, client.output)
+#define CLIENT_CONNECTION_OPTIONS(type)                                                                      \
   {                                                                                                          \
       TEXT_OPTION("node", "HOST:PORT", offsetof(type, client.node)),                                         \
       .initial = "127.0.0.1:8001",                                                                           \
-      .max = HTTP_NODE_MAX - 1,                                                                              \
+      .max = CLIENT_NODES_MAX * HTTP_NODE_MAX - 1,                                                           \
       .allowed = "a name or an IP address, and a port, such as 127.0.0.1:8001, [::1]:8001 or "               \
                  "https://a.example:8001",                                                                   \
       .refuse = client_validate_node_option,                                                                 \
-      .help = "The HTTP address of any node of the cluster. Prefix it with https:// to use TLS.",            \
+      .help = "The HTTP address of any node of the cluster. Prefix it with https:// to use TLS. "            \
+              "Several addresses, separated by commas, are tried in turn.",                                  \
   },                                                                                                         \
-      CLIENT_OPTION_CA(type, client.ca),                                                                     \
-      {                                                                                                      \
-          PATH_OPTION("secret-file", "PATH", offsetof(type, client.secret_file)),                            \
-          .initial_help = "/etc/coracle/secret, or ~/.config/coracle/secret",                                \
-          .help = "The file with the cluster secret, which authenticates this command with full access. "    \
-                  "The secret is not used if the environment variable CORACLE_TOKEN or CORACLE_TOKEN_FILE "  \
-                  "gives a token.",                                                                          \
-      },                                                                                                     \
-      CLIENT_OPTION_OUTPUT(type, client.output)
+      CLIENT_OPTION_CA(type, client.ca), {                                                                   \
+    PATH_OPTION("secret-file", "PATH", offsetof(type, client.secret_file)),                                  \
+        .initial_help = "/etc/coracle/secret, or ~/.config/coracle/secret",                                  \
+        .help = "The file with the cluster secret, which authenticates this command with full access. "      \
+                "The secret is not used if the environment variable CORACLE_TOKEN or CORACLE_TOKEN_FILE "    \
+                "gives a token.",                                                                            \
+  }
 #define CLIENT_OPTION_CA(type, member)                                                                       \
   {                                                                                                          \
     PATH_OPTION("ca", "FILE", offsetof(type, member)),                                                       \
@@ -63,7 +65,10 @@ const char *client_validate_node_option(const void *field);
 
 struct client {
   const char *command;             /* the subcommand's name, which prefixes error messages */
-  char node[HTTP_NODE_MAX];        /* the address that the user gave */
+  const struct client_options *options;
+  char nodes[CLIENT_NODES_MAX][HTTP_NODE_MAX]; /* the addresses that the user gave */
+  size_t nodes_n, node_at;
+  char node[HTTP_NODE_MAX];        /* nodes[node_at], the one in use */
   char current[HTTP_NODE_MAX];     /* the address that the next request goes to */
   char unreachable[HTTP_NODE_MAX]; /* the address of a leader that this host could not reach, or empty */
   struct credentials credentials;
@@ -77,7 +82,7 @@ struct client {
 int client_run_subcommand(const struct option_command *, int argc, char **argv, void *options,
                           bool (*run)(struct client *, const void *options));
 
-/* Initialises the client. The strings in the options must outlive it. */
+/* Initialises the client. The options must outlive it. */
 void client_open(struct client *, const char *command, const struct client_options *);
 void client_close(struct client *);
 
@@ -92,6 +97,14 @@ bool client_request_streamed(struct client *, const char *method, const char *pa
 /* Like client_request(), but parses the response into *view. The caller closes it, even after an error. */
 bool client_request_cluster_view(struct client *, const char *method, const char *path, const char *json,
                                  struct cluster_view *);
+
+/* Sends one request as client_request() does, with the caller's headers and timeout. `call.url` is a path. */
+bool client_send(struct client *, struct http_client_call call);
+
+/* Directs later requests to the next address of --node. */
+void client_next_node(struct client *);
+/* Directs later requests to the first address of --node that responds. A single address is not tested. */
+void client_choose_node(struct client *);
 
 /* Directs later requests to the leader if it is reachable, and fetches the cluster's status from the node in
  * use. Fails only if no node responds. The caller closes *view (which may be NULL), even after an error. */

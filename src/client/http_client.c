@@ -37,6 +37,7 @@ struct http_client {
   size_t sent_n;     /* bytes of head and body that the transport has taken */
   bool deaf;         /* the server takes no more of the request; it may have answered already */
   bool reused;       /* the connection stayed open from an earlier request */
+  bool was_sent;     /* a connection was open for this request, so the server may have it */
   bool answered;     /* some bytes of an answer have come */
   bool has_more;     /* the stream has more to send */
   int status;        /* of a reply whose body is streamed; 0 before */
@@ -67,6 +68,7 @@ void http_client_free(struct http_client *client) {
 
 void http_client_reply_close(struct http_client_reply *reply) {
   bytes_close(&reply->body);
+  bytes_close(&reply->link);
   *reply = (struct http_client_reply){0};
 }
 
@@ -88,6 +90,7 @@ __attribute__((format(printf, 2, 3))) static void fail(struct http_client *clien
 static void begin_exchange(struct http_client *client) {
   const struct http_client_stream *stream = client->call->stream;
   client->stage = EXCHANGING;
+  client->was_sent = true;
   client->sent_n = 0;
   client->deaf = client->answered = false;
   client->has_more = stream != NULL && stream->type != NULL;
@@ -97,7 +100,9 @@ static void begin_exchange(struct http_client *client) {
 
 /* Ends the request since there is no connection. */
 static void fail_to_connect(struct http_client *client) {
+  const bool is_unsent = client->stage == CONNECTING && !client->was_sent;
   fail(client, "%s", client->transport.why);
+  client->reply->is_unsent = is_unsent;
   client->reply->unresolved = client->transport.is_unresolved;
   client->reply->says_remedy = client->transport.says_remedy;
 }
@@ -132,6 +137,7 @@ void http_client_start(struct http_client *client, const struct http_client_call
   if (client->stage == CONNECTING || client->stage == EXCHANGING) disconnect(client);
   client->stage = IDLE;
   http_client_reply_close(reply);
+  client->was_sent = false;
   client->call = call;
   client->reply = reply;
   client->deadline_ms = clock_now_ms() + (uint64_t)call->timeout_ms;
@@ -156,6 +162,7 @@ void http_client_start(struct http_client *client, const struct http_client_call
   if (call->json != NULL)
     bytes_printf(head, "Content-Type: application/json\r\nContent-Length: %zu\r\n", client->body_n);
   if (call->authorization != NULL) bytes_printf(head, "Authorization: %s\r\n", call->authorization);
+  if (call->headers != NULL) bytes_append_string(head, call->headers);
   if (stream != NULL && stream->accept != NULL) bytes_printf(head, "Accept: %s\r\n", stream->accept);
   if (sends_stream) bytes_printf(head, "Content-Type: %s\r\nTransfer-Encoding: chunked\r\n", stream->type);
   bytes_append_string(head, "\r\n");
@@ -235,6 +242,7 @@ static void keep_fields(struct http_client_reply *reply, struct slice head) {
     const struct slice value = {colon + 2, (size_t)(end - colon) - 2};
     if (slice_is_caseless(name, "ETag")) copy_text(reply->etag, sizeof reply->etag, value);
     if (slice_is_caseless(name, "Location")) copy_text(reply->location, sizeof reply->location, value);
+    if (slice_is_caseless(name, "Link")) bytes_append_slice(&reply->link, value);
     if (slice_is_caseless(name, "WWW-Authenticate")) copy_nonce(reply, value);
     if (slice_is_caseless(name, "Coracle-Revision") && !slice_to_u64(value, &reply->revision))
       reply->revision = 0;

@@ -45,6 +45,7 @@ struct http_client_call {
   const char *url;
   const char *json;          /* the body, sent as application/json; NULL: none */
   const char *authorization; /* the value of that header, without a line end; NULL: none */
+  const char *headers;       /* further header lines, each with its CR LF; NULL: none */
   long timeout_ms;           /* for the whole exchange; with a stream, for each step that moves it on */
   const struct http_client_stream *stream; /* NULL: the bodies fit into memory */
 };
@@ -53,12 +54,14 @@ struct http_client_call {
 struct http_client_reply {
   int status;                          /* 0: there was no answer, and `error` says why */
   bool unresolved;                     /* there was none because the host's name has no address here */
+  bool is_unsent;                      /* there was none, and the server has not got the request */
   bool says_remedy;                    /* there was none, and `error` says what to do */
   char reason[64];                     /* "Created" */
   char etag[HTTP_CLIENT_TEXT_MAX];     /* empty when the reply has no such field */
   char location[HTTP_CLIENT_TEXT_MAX]; /* as sent: a path or a whole URL */
   char nonce[HTTP_CLIENT_NONCE_MAX];   /* of a 401, for a proof (http/authorization.h); empty without */
   uint64_t revision;                   /* Coracle-Revision; 0 without */
+  struct bytes link;                   /* owned; the Link header */
   struct bytes body;                   /* owned */
   char error[HTTP_CLIENT_ERROR_MAX];
 };

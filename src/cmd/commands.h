@@ -11,6 +11,7 @@
 #define COMMANDS(X)                                                                                          \
   X(serve, "run one node")                                                                                   \
   X(demo, "run a guided demo of a three-node cluster on this host")                                          \
+  X(lock, "run a command while holding a lock")                                                              \
   X(status, "show a cluster's health")                                                                       \
   X(doctor, "check this host for problems that would stop a node")                                           \
   X(members, "list the members of a cluster")                                                                \

@@ -244,14 +244,16 @@ int status_command(int argc, char **argv) {
   struct status_options options = {0};
   struct observation seen = {0};
   struct screen_text text = {0};
-  char node[HTTP_NODE_MAX];
+  struct client client;
   int status = options_read(&command, argc, argv, &options);
   if (status != OPTIONS_GO_ON) return status;
 
   credentials_open(&seen.credentials, options.client.secret_file);
   seen.ca = options.client.ca;
-  (void)http_node_read(options.client.node, node); /* succeeds, as when the options were read */
-  know(&seen, node);
+  client_open(&client, command.name, &options.client);
+  client_choose_node(&client);
+  know(&seen, client.node);
+  client_close(&client);
   look(&seen, -1);
   if (seen.health.view == NULL) {
     fprintf(stderr, "coracle status: %s\n%s", seen.survey.nodes[0].fault,

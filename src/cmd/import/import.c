@@ -566,6 +566,7 @@ int import_command(int argc, char **argv) {
   status = 1;
   setlocale(LC_CTYPE, "C.UTF-8"); /* for the width of letters in the preview */
   client_open(&import.client, COMMAND.name, &import.options.client);
+  client_choose_node(&import.client);
   import.reading.csv = import.options.csv;
   import.reading.documents = import.options.documents;
   import.asks = !import.options.yes && strcmp(import.options.file, "-") != 0 && isatty(STDIN_FILENO) &&

@@ -1,0 +1,54 @@
+/* Requests that survive the loss of a node: they are repeated at the other addresses of --node.
+ *
+ *     const struct http_client_call call = {.method = "GET", .url = path, .timeout_ms = RETRY_ATTEMPT_MS};
+ *     if (retry_request(client, call, 30000) == OUTCOME_MISSING) ...
+ *
+ * A write must be safe to repeat, as it is with an Idempotency-Key. */
+#ifndef CORACLE_CLIENT_RETRY_H
+#define CORACLE_CLIENT_RETRY_H
+
+#include "client/client.h"
+
+enum {
+  RETRY_ATTEMPT_MS = 8000, /* a node answers within five seconds even during an election, unless it hangs */
+  RETRY_KEY_BYTES = 33,    /* with the NUL */
+};
+
+/* The values are exit statuses, so they must not change. Unless a request is done, client->error says why. */
+enum outcome {
+  OUTCOME_DONE = 0,
+  OUTCOME_FAILED = 1,
+  OUTCOME_INVALID = 2,     /* the request is wrong */
+  OUTCOME_MISSING = 3,     /* the document does not exist */
+  OUTCOME_CONFLICT = 4,    /* a condition does not hold, or a unique index rejects the document */
+  OUTCOME_UNAVAILABLE = 5, /* no node has served the request in time; a write may have taken effect */
+  OUTCOME_DENIED = 6,      /* the token is missing or has expired, or lacks the right */
+};
+
+/* The option table row for the time that a command retries. The field is a uint64_t. */
+#define RETRY_OPTION(type, member)                                                                           \
+  {                                                                                                          \
+    NUMBER_OPTION("timeout", "SECONDS", offsetof(type, member)),                                             \
+        .initial = "30", .min = 1, .max = 86400,                                                             \
+        .help = "How long to retry a request while the cluster is unavailable.",                             \
+  }
+
+/* Sends the request until a node serves or rejects it, for up to `total_ms`. `call.url` is a path, and
+ * `call.timeout_ms` limits each attempt. The last response is in client->reply. */
+enum outcome retry_request(struct client *, struct http_client_call call, uint64_t total_ms);
+
+/* The state of a series of attempts, for callers whose request changes between them. */
+struct retry {
+  uint64_t until_ms; /* by clock_now_ms() */
+  size_t failures_n; /* attempts so far */
+  size_t unusable_n; /* the last attempts that waiting cannot help, as with a wrong certificate */
+};
+
+/* Evaluates a failed client_send(). Returns true, after a pause, if the caller should try again. Otherwise it
+ * sets *outcome. */
+bool retry_after_failure(struct client *, struct retry *, enum outcome *outcome);
+
+/* Makes a random idempotency key. */
+void retry_make_key(char key[RETRY_KEY_BYTES]);
+
+#endif

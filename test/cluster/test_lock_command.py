@@ -1,0 +1,141 @@
+"""`coracle lock`: the command runs only while the lock is held, whatever happens to the nodes or to `coracle lock`."""
+
+import json
+import os
+import signal
+from pathlib import Path
+
+import pytest
+from client import DEADLINE_S, wait_until
+from fake_node import problem
+from process import begin, free_port, run
+from terminal import Terminal
+
+TAKEN, LOST, UNAVAILABLE, FAILED = 121, 122, 123, 125
+# It survives SIGTERM, as its child does. It prints the ids of its guard and of that child.
+STUBBORN = "trap '' TERM; sleep 60 & trap 'echo TERM' TERM; echo $PPID $!; while :; do wait; done"
+
+
+@pytest.fixture(scope="module")
+def nodes(shared_trio):
+    """The first address is of a node that is down."""
+    return ",".join([f"127.0.0.1:{free_port()}", *(node.address for node in shared_trio.nodes)])
+
+
+@pytest.fixture
+def hold(tmp_path, nodes):
+    """hold(name, script, options) starts a script under a lock, and returns the process and its first line."""
+    started = []
+
+    def start(name, script, *options, node=nodes):
+        started.append(begin(tmp_path, "lock", name, "--node", node, *options, "--", "sh", "-c", script))
+        return started[-1], started[-1].stdout.readline().split()
+
+    yield start
+    for process in started:
+        process.kill()
+        process.communicate(timeout=DEADLINE_S)
+
+
+def is_running(pid):
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+def document(cluster, name):
+    return cluster.nodes[0].get(f"/v1/collections/locks/{name}")
+
+
+def test_status_input_and_fencing_token(tmp_path, nodes, shared_trio):
+    def lock(*command, **settings):
+        return run(tmp_path, "lock", "a/b%", "--wait", 0, "--", *command, CORACLE_NODE=nodes, **settings)
+
+    first = lock("sh", "-c", "cat; echo $CORACLE_FENCING_TOKEN; exit 7", input="1", status=7)
+    second = lock("sh", "-c", "echo 1$CORACLE_FENCING_TOKEN; kill -USR1 $$", status=128 + signal.SIGUSR1)
+    assert 0 < int(first.stdout[1:]) < int(second.stdout[1:]) and first.stderr == second.stderr == ""
+    assert "cannot run no-such-program" in lock("no-such-program", status=127).stderr
+    assert "COMMAND is missing" in lock(status=2).stderr
+    assert document(shared_trio, "a%2Fb%25").status == 404
+
+
+def test_holders_take_turns(tmp_path, nodes):
+    script = "mkdir inside && echo $CORACLE_FENCING_TOKEN >>tokens && sleep 0.05 && rmdir inside"
+    jobs = [begin(tmp_path, "lock", "turns", "--node", nodes, "--", "sh", "-c", script) for _ in range(3)]
+    assert [(job.communicate(timeout=DEADLINE_S), job.returncode) for job in jobs] == [(("", ""), 0)] * 3
+    tokens = [int(line) for line in (tmp_path / "tokens").read_text().split()]
+    assert len(tokens) == 3 and tokens == sorted(set(tokens))
+
+
+def test_a_signal_is_forwarded_and_the_group_is_ended(tmp_path, nodes, hold, shared_trio):
+    holder, (child,) = hold("signal", "sleep 60 & trap 'exit 9' HUP; echo $!; wait")
+    refused = run(tmp_path, "lock", "signal", "--wait", 0, "--node", nodes, "--", "echo", "ran", status=TAKEN)
+    assert (refused.stdout, refused.stderr) == ("", "coracle lock: the lock signal is taken\n")
+    # This changes the ETag, as a renewal does whose response is lost.
+    assert shared_trio.wait_leader().request("PATCH", "/v1/collections/locks/signal", "{}").status == 200
+    holder.send_signal(signal.SIGHUP)
+    assert holder.wait(DEADLINE_S) == 9 and not is_running(child)
+    assert document(shared_trio, "signal").status == 404
+
+
+def test_children_do_not_outlive_the_lock(hold):
+    holder, (child,) = hold("children", "sleep 60 & echo $!")
+    assert holder.wait(DEADLINE_S) == 0 and not is_running(child)
+
+
+def test_it_renews_until_the_lock_is_replaced(hold, shared_trio):
+    holder, (_, child) = hold("replaced", STUBBORN, "--seconds", 2)
+    first = document(shared_trio, "replaced").headers["etag"]
+    wait_until("it renews", lambda: document(shared_trio, "replaced").headers["etag"] != first)
+    shared_trio.wait_leader().put("replaced", '{"holder": "other"}', collection="locks")
+    out, err = holder.communicate(timeout=DEADLINE_S)
+    assert (holder.returncode, out) == (LOST, "TERM\n") and "deleted or replaced" in err and not is_running(child)
+    assert json.loads(document(shared_trio, "replaced").body)["holder"] == "other"
+
+
+@pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP])
+def test_the_command_ends_before_the_next_begins(tmp_path, nodes, hold, fault):
+    holder, (_, child) = hold(fault.name, STUBBORN, "--seconds", 2)
+    holder.send_signal(fault)
+    run(tmp_path, "lock", fault.name, "--node", nodes, "--", "test", "!", "-e", f"/proc/{child}", status=0)
+    holder.send_signal(signal.SIGCONT)
+    assert holder.communicate(timeout=DEADLINE_S)[0] == "TERM\n"
+    assert holder.returncode == (LOST if fault == signal.SIGSTOP else -signal.SIGKILL)
+
+
+def test_the_guard_is_killed(hold):
+    holder, (guard, child) = hold("guard", STUBBORN)
+    os.kill(int(guard), signal.SIGKILL)
+    assert holder.wait(DEADLINE_S) == FAILED
+    wait_until("the command is gone", lambda: not is_running(child))
+
+
+def test_a_node_hangs(hold, shared_trio):
+    """The holder's only node stops without closing a connection."""
+    leader = shared_trio.wait_leader()
+    holder, (_, child) = hold("hangs", STUBBORN, "--seconds", 2, node=leader.address)
+    leader.send_signal(signal.SIGSTOP)
+    try:
+        out, err = holder.communicate(timeout=DEADLINE_S)
+    finally:
+        leader.send_signal(signal.SIGCONT)
+    assert (holder.returncode, out) == (LOST, "TERM\n") and "timed out" in err and not is_running(child)
+    shared_trio.wait_formed()
+
+
+def test_no_cluster_and_no_right(tmp_path, fake_node):
+    words = ["lock", "a", "--wait", 0, "--timeout", 1, "--", "echo", "ran"]
+    assert run(tmp_path, *words, CORACLE_NODE=f"127.0.0.1:{free_port()}", status=UNAVAILABLE).stdout == ""
+    node = fake_node("a")
+    node.replies["PUT", "/v1/collections/locks/a?expires_in=30"] = problem(403, "not_allowed", "No.")
+    assert run(tmp_path, *words, CORACLE_NODE=node.address, status=FAILED).stdout == ""
+
+
+def test_the_command_can_read_the_terminal(tmp_path, nodes):
+    script = "echo ready; read -r line; echo got $line; read -r line"
+    terminal = Terminal(tmp_path, "lock", "keys", "--node", nodes, "--", "sh", "-c", script)
+    terminal.wait("ready")
+    os.write(terminal.fd, b"this\n")
+    terminal.wait("got this")
+    assert terminal.end(b"\x03")[0] == 128 + signal.SIGINT
