@@ -1,0 +1,357 @@
+// The interface of Coracle's JavaScript client. docs/sdk.md is its manual.
+
+/** A client of one cluster. Make one, and share it. */
+export class Coracle {
+  /** A node is `HOST:PORT` or a URL. In a web page, `''` is the page's own origin. */
+  constructor(nodes: string | readonly string[], options?: ClientOptions);
+  token: ClientOptions['token'];
+  collection<T extends object = Untyped>(name: string): Collection<T>;
+  queue<Data = any>(name: string): Queue<Data>;
+  /** Sends the writes that `build` has collected, all or none, and returns the result of `build`. */
+  transaction<R>(build: (tx: Transaction) => R, options?: Abortable): Promise<Awaited<R>>;
+  /** Waits for the lock, renews it while `work` runs, and releases it. Throws `lock_lost` if it was lost meanwhile. */
+  lock<R>(name: string, options: LockOptions, work: (lock: Lock) => R): Promise<Awaited<R>>;
+  /** Sends any request of the HTTP API, with failover and retries. Throws unless it succeeds. */
+  request(method: string, path: string, options?: RequestOptions): Promise<Reply>;
+}
+
+export interface ClientOptions {
+  /** The default is `CORACLE_TOKEN` of the environment. A function is called before each attempt. */
+  token?: string | null | (() => string | null | undefined | Promise<string | null | undefined>);
+  /** No further attempt begins after this time. The default is 30. */
+  retrySeconds?: number;
+  /** How long to wait for one node. The default is 8. */
+  attemptSeconds?: number;
+}
+
+export interface Abortable {
+  /** Ends the call with the signal's reason. A write that is under way may still take effect. */
+  signal?: AbortSignal;
+}
+
+export interface RequestOptions extends Abortable, Omit<ClientOptions, 'token'> {
+  body?: unknown;
+  headers?: Record<string, string>;
+  /** How to repeat a write that may have taken effect: with an idempotency key (the default), without, or never. */
+  retry?: 'key' | 'plain' | 'never';
+}
+
+export interface Reply {
+  status: number;
+  headers: Headers;
+  /** The parsed JSON. The response to a repeated write may have none. */
+  body: any;
+}
+
+// ---- Errors ----
+
+export interface Problem {
+  code: string;
+  detail: string;
+  status?: number;
+  /** The error of the operation at which a transaction, or a change by filter, has failed. */
+  problem?: Problem;
+  [field: string]: any;
+}
+
+export class CoracleError extends Error {
+  constructor(problem: Problem, options?: { cause?: unknown });
+  /** A code of the API, or `unavailable`, `unexpected_response`, `lock_held`, `lock_lost` or `job_lost`. */
+  code: string;
+  status: number | undefined;
+  /** The whole response, with fields such as `other_id`. */
+  problem: Problem;
+  /** After `precondition_failed` or `document_exists`, the revision of `problem.current`. */
+  revision?: number;
+  /** The write may have taken effect, or may still do so. */
+  outcomeUnknown: boolean;
+}
+
+/** The stored documents do not allow the write, or a lock or a job belongs to another client. */
+export class Conflict extends CoracleError {}
+/** No node has completed the request in time. */
+export class Unavailable extends CoracleError {}
+
+// ---- Documents ----
+
+/** A decimal number that a `number` would round. It is written back with all its digits; arithmetic rounds it. */
+export class ExactNumber extends Number {
+  constructor(text: string);
+  readonly text: string;
+}
+
+export type Numeric = number | bigint | ExactNumber;
+type Untyped = Record<string, any>;
+export type Id = string | number | bigint;
+/** A document as it is read. It always has an id. */
+export type Stored<T> = T & { id: 'id' extends keyof T ? NonNullable<T['id' & keyof T]> : string };
+/** A document as it is written. It may lack its id. */
+export type Draft<T> = { [K in keyof T as K extends 'id' ? never : K]: T[K] } & { id?: Stored<T>['id'] };
+
+export interface Conditions {
+  /** Write only if the document has this revision. */
+  ifRevision?: number;
+  /** Write only if the document does not exist. */
+  ifMissing?: boolean;
+}
+
+export interface PutOptions extends Conditions {
+  /** The time to live in seconds. Without it, `put` makes a document permanent, and `patch` keeps its time. */
+  expiresIn?: number | 'keep';
+  /** With `false`, only a new document gets `expiresIn`. */
+  renew?: boolean;
+}
+
+export interface PatchOptions extends PutOptions {
+  /** Patch an empty document if there is none. */
+  create?: boolean;
+}
+
+export interface Collection<T> {
+  readonly name: string;
+  get(id: Id, options?: Abortable): Promise<Stored<T> | undefined>;
+  /** Like `get`, with the revision for `ifRevision`. */
+  read(id: Id, options?: Abortable): Promise<{ document: Stored<T>; revision: number } | undefined>;
+  /** Stores a new document. The cluster makes an id if it has none. */
+  add(document: Draft<T>, options?: { expiresIn?: number } & Abortable): Promise<Stored<T>>;
+  put(id: Id, document: Draft<T>, options?: PutOptions & Abortable): Promise<Stored<T>>;
+  /** Returns the patched document. It is `undefined` if the response was lost and that version is gone already. */
+  patch(id: Id, changes: Patch<T>, options?: PatchOptions & Abortable): Promise<Stored<T> | undefined>;
+  /** Replaces the document by the result of `change`, which runs again if another write came in between. */
+  update(id: Id, change: (old: Stored<T>) => Draft<T> | Promise<Draft<T>>, options?: Abortable): Promise<Stored<T>>;
+  /** Returns whether the document existed. */
+  delete(id: Id, options?: Pick<Conditions, 'ifRevision'> & Abortable): Promise<boolean>;
+
+  /** All matching documents. Pages are fetched as they are needed. */
+  list(filter?: Filter<T>, options?: ListOptions<T>): List<Stored<T>>;
+  count(filter?: Filter<T>, options?: Search<T> & Abortable): Promise<number>;
+  groups(filter: Filter<T>, options: GroupOptions<T>): Promise<Group[]>;
+  /** Calls `show` with all matching documents in the order of their ids, now and after each change. */
+  live(
+    filter: Filter<T>,
+    show: (documents: Stored<T>[], revisions: Map<string, number>) => void,
+    options?: Search<T> & Pick<ListOptions<T>, 'fields'> & TaskOptions,
+  ): Task;
+
+  /** Returns the number of changed documents. This is no transaction, and it is not repeated after a lost response. */
+  patchAll(filter: Filter<T>, changes: Patch<T>, options?: ChangeAllOptions<T>): Promise<number>;
+  /** Like `patchAll`. An empty filter is an error. */
+  deleteAll(filter: Filter<T>, options?: ChangeAllOptions<T>): Promise<number>;
+  drop(options?: Abortable): Promise<void>;
+  /** Declares an index, unless it exists. `'*'` is the index of words. */
+  index(fields: Some<Field<T> | '*'>, options?: { unique?: boolean | 'caseless' } & Abortable): Promise<void>;
+}
+
+// ---- Patches ----
+
+declare const changes: unique symbol;
+/** An atomic change of a field whose type is `V`. */
+export interface Change<V> {
+  readonly [changes]: V;
+}
+
+export interface Bounds {
+  min?: Numeric;
+  max?: Numeric;
+  /** The value of a missing field. The default is 0. */
+  from?: Numeric;
+}
+
+export function increment(value?: Numeric, bounds?: Bounds): Change<'number'>;
+/** Appends the value to an array, unless it is there. */
+export function include<const V>(value: V): Change<V[]>;
+/** Removes the value from an array. */
+export function exclude<const V>(value: V): Change<V[]>;
+
+/** New values of fields, where `null` removes a field and objects are merged; or the operations of a JSON patch. */
+export type Patch<T> = Merge<T> | readonly { op: string; path: string; [field: string]: unknown }[];
+type Merge<T> = { [K in keyof T]?: NewValue<NonNullable<T[K]>> | null };
+type NewValue<V> = V extends Numeric ? V | Change<'number'>
+  : V extends readonly (infer Element)[] ? V | Change<Element[]>
+  : V extends object ? Merge<V>
+  : V;
+
+// ---- Lists ----
+
+type Some<V> = V | readonly V[];
+type Name<T> = (keyof T & string) | 'id';
+/** A path such as `address.city` or `comments.*.by`, of which only the first name is checked; or a JSON pointer. */
+type Path<T> = `${Name<T>}.${string}` | `/${string}`;
+export type Field<T> = Name<T> | Path<T>;
+type Order<T> = Some<Field<T> | `-${Field<T>}`>;
+type Operand<V> = unknown extends V ? string | Numeric | boolean | null | Date
+  : V extends Numeric ? Numeric
+  : V extends string ? string | Date
+  : Extract<V, boolean | null>;
+type Part<V> = unknown extends V ? Operand<V> : V extends readonly (infer Element)[] ? Operand<Element> : string;
+
+export interface Operators<V> {
+  eq?: Operand<V>;
+  ne?: Operand<V>;
+  lt?: Operand<V>;
+  lte?: Operand<V>;
+  gt?: Operand<V>;
+  gte?: Operand<V>;
+  in?: readonly Operand<V>[];
+  notIn?: readonly Operand<V>[];
+  contains?: Part<V>;
+  notContains?: Part<V>;
+  containsAny?: readonly Part<V>[];
+  prefix?: string;
+  startsWith?: string;
+  endsWith?: string;
+  exists?: boolean;
+}
+
+type Condition<V> = Operand<V> | Operators<V>;
+type ByField<T> = { [K in keyof Stored<T>]?: Condition<Stored<T>[K]> } & { [P in Path<T>]?: Condition<unknown> };
+/** All conditions must hold, and one of `$or`. A value that is `undefined` throws a TypeError. */
+export type Filter<T> = string extends keyof T ? Record<string, unknown>
+  : ByField<T> & { $or?: readonly ByField<T>[] };
+
+export interface Search<T> {
+  /** Words that must all occur. */
+  q?: string;
+  /** The fields in which to look for them. */
+  search?: Some<Field<T>>;
+}
+
+export interface ListOptions<T> extends Search<T>, Abortable {
+  sort?: Order<T>;
+  /** The default is all documents. */
+  limit?: number;
+  offset?: number;
+  /** Return only these fields. The documents' type does not show that. */
+  fields?: Some<Field<T>>;
+}
+
+export interface List<D> extends AsyncIterable<D> {
+  toArray(): Promise<D[]>;
+}
+
+export interface GroupOptions<T> extends Search<T>, Abortable {
+  /** `'created:10'` uses the first ten characters. */
+  by?: Some<Field<T> | `${Field<T>}:${number}`>;
+  sum?: Some<Field<T>>;
+  min?: Some<Field<T>>;
+  max?: Some<Field<T>>;
+  avg?: Some<Field<T>>;
+  /** Columns, such as `'-count'` or `'sum.billed'`. */
+  sort?: Some<string>;
+  limit?: number;
+}
+
+/** Of the totals, a group has only those that were asked for. */
+export interface Group {
+  group: Record<string, any>;
+  count: number;
+  sum: Record<string, Numeric>;
+  min: Record<string, Numeric | string | null>;
+  max: Record<string, Numeric | string | null>;
+  avg: Record<string, number | null>;
+}
+
+export interface ChangeAllOptions<T> extends Pick<ListOptions<T>, 'sort' | 'signal'> {
+  limit?: number | 'all';
+  /** How long to wait for the response. The default is 300. */
+  timeoutSeconds?: number;
+}
+
+export interface TaskOptions extends Abortable {
+  /** The task continues after an error. The default is `console.error`. */
+  onError?: (error: any) => void;
+}
+
+/** Work in the background. */
+export interface Task {
+  /** Resolves when the task has stopped. Rejects if the cluster finds its requests malformed. */
+  done: Promise<void>;
+  /** A worker ends its current job first. */
+  stop(): Promise<void>;
+}
+
+// ---- Transactions ----
+
+/** With a collection in place of its name, the document's type is checked. */
+type Target<T> = string | Collection<T>;
+type Given<T> = [T][T extends unknown ? 0 : never]; // keeps a wrong document from changing what T is taken to be
+
+export interface Transaction {
+  /** Returns the document's id. */
+  add<T = Untyped>(to: Target<T>, document: Given<Draft<T>>, options?: { expiresIn?: number }): Stored<T>['id'];
+  put<T = Untyped>(to: Target<T>, id: Id, document: Given<Draft<T>>, options?: PutOptions): void;
+  patch<T = Untyped>(to: Target<T>, id: Id, changes: Given<Patch<T>>, options?: PatchOptions): void;
+  delete(from: Target<any>, id: Id, options?: Pick<Conditions, 'ifRevision'>): void;
+  queue<Data = any>(name: string): { push(data: Data, options?: PushOptions): string };
+  /** The transaction fails with `lock_lost` unless the lock is still held. */
+  holding(lock: Lock): void;
+}
+
+// ---- Locks ----
+
+export interface LockOptions extends Abortable {
+  /** The time to live: a dead holder keeps the lock for so long. The default is 30. */
+  seconds?: number;
+  /** Throw `lock_held` after this time. The default is to wait for ever, also while the cluster is down. */
+  waitSeconds?: number;
+}
+
+export interface Lock {
+  /** The fencing token. It is greater than those of all earlier holders. */
+  readonly token: number;
+  /** Aborted when the lock is lost, which leaves a fifth of `seconds` to stop; and with the signal of the options. */
+  readonly signal: AbortSignal;
+  readonly held: boolean;
+}
+
+// ---- Queues ----
+
+export interface Queue<Data> {
+  /** The jobs that are not finished. */
+  readonly jobs: Collection<StoredJob<Data>>;
+  /** Returns the job's id. */
+  push(data: Data, options?: PushOptions & Abortable): Promise<string>;
+  /** Starts a worker, which runs one job at a time. A job is finished when `handler` returns, and fails if it throws. */
+  work(handler: Handler<Data>, options?: WorkOptions): Task;
+}
+
+export type Handler<Data> = (data: Data, job: Job<Data>) => unknown;
+
+export interface PushOptions {
+  /** While a job with this id exists, a push throws a Conflict. */
+  id?: string;
+  delaySeconds?: number;
+}
+
+export interface WorkOptions extends Abortable {
+  /** How often a job is tried. The default is 5. */
+  tries?: number;
+  /** A worker counts as dead when it was silent for so long. The default is 30. */
+  seconds?: number;
+  /** Gets the errors of jobs, and of the worker itself. The default is `console.error`. */
+  onError?: (error: any, job?: Job<any>) => void;
+}
+
+export interface Job<Data> {
+  readonly id: string;
+  readonly data: Data;
+  /** This is 1 in the first try. */
+  readonly tries: number;
+  /** Aborted when the worker has lost contact, so that the job may go to another. */
+  readonly signal: AbortSignal;
+  /** Finishes the job in one transaction with these writes. Throws `job_lost` if it is no longer this worker's. */
+  finish(build?: (tx: Transaction) => unknown): Promise<void>;
+}
+
+export interface StoredJob<Data> {
+  id: string;
+  data: Data;
+  state: 'ready' | 'running' | 'failed';
+  /** In milliseconds since 1970. */
+  due: number;
+  tries: number;
+  worker?: string;
+  error?: string;
+}
+
+export {};

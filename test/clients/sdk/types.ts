@@ -1,0 +1,76 @@
+// A program for tsc, which is never run. Each line after @ts-expect-error is a mistake that the types must catch.
+
+import { Conflict, Coracle, exclude, include, increment } from '../../../sdk/js/coracle.js';
+
+interface Ticket {
+  subject: string;
+  team: string;
+  status?: 'open' | 'waiting' | 'closed';
+  created?: string;
+  tags?: string[];
+  replies?: number;
+  billed?: number;
+  address?: { city: string; zip: string };
+}
+declare const subject: string, team: string, to: string;
+declare function show(what: Ticket | Ticket[]): void;
+declare function send(mail: { to: string }): Promise<void>;
+declare function run(signal: AbortSignal, token: number): Promise<number>;
+
+const db = new Coracle(['db1:8001', 'db2:8001', 'db3:8001']);
+const tickets = db.collection<Ticket>('tickets');
+await db.collection('users').index('email', { unique: 'caseless' });
+const ticket = await tickets.add({ subject, team });
+await tickets.update(ticket.id, (t) => ({ ...t, status: 'closed' }));
+await tickets.patch(ticket.id, { tags: include('vip'), replies: increment(1), address: { city: 'Oslo' }, billed: null });
+const open = { team, status: { in: ['open', 'waiting'] } };
+for await (const t of tickets.list(open, { sort: '-created' })) show(t);
+await tickets.groups(open, { by: 'created:10', sum: 'billed' });
+await tickets.count({ 'address.city': 'Oslo', created: { gte: new Date() }, $or: [{ team }, { tags: { contains: 'a' } }] });
+await db.transaction((tx) => {
+  tx.add('tickets', ticket);
+  tx.patch(tickets, ticket.id, { tags: exclude('vip') });
+  tx.patch('counters', 1, { n: increment(1) });
+  tx.queue('mail').push({ to });
+});
+db.queue('mail').work(send, { tries: 5 });
+const result: number = await db.lock('scheduler', { seconds: 30 }, async ({ signal, token }) => run(signal, token));
+tickets.live(open, show);
+await db.collection('any').patch(result, { n: increment(1), a: { b: 1 } });
+await db.collection('any').list({ n: { lt: 1 } }, { sort: '-n' }).toArray();
+await tickets.delete(1).catch((error) => error instanceof Conflict && error.code);
+
+// @ts-expect-error
+await tickets.add({ subject, team, taem: team });
+// @ts-expect-error
+await tickets.add({ subject });
+// @ts-expect-error
+ticket.subjcet;
+// @ts-expect-error
+(await tickets.get(1)).subject;
+// @ts-expect-error
+tickets.list({ stauts: 'open' });
+// @ts-expect-error
+tickets.list({ status: 1 });
+// @ts-expect-error
+tickets.list({ replies: { gt: 'many' } });
+// @ts-expect-error
+tickets.list({ replies: { greater: 1 } });
+// @ts-expect-error
+tickets.list({ 'adress.city': 'Oslo' });
+// @ts-expect-error
+tickets.list({}, { sort: '-craeted' });
+// @ts-expect-error
+await tickets.groups({}, { by: 'team', sum: 'biled' });
+// @ts-expect-error
+await tickets.patch(1, { subject: increment(1) });
+// @ts-expect-error
+await tickets.patch(1, { tags: include(5) });
+// @ts-expect-error
+await tickets.patch(1, { address: { ctiy: 'Oslo' } });
+// @ts-expect-error
+await tickets.put(1, ticket, { expires: 5 });
+// @ts-expect-error
+await db.transaction((tx) => tx.add(tickets, { subject }));
+// @ts-expect-error
+await db.queue<{ to: string }>('mail').push({ too: to });
