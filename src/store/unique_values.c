@@ -2,7 +2,8 @@
  *
  * These rules decide what the log's commands do, so they must never change, and must not depend on the host.
  * That is why this file has its own walk over the JSON, and folds ASCII letters only. The walk accepts any
- * bytes, because version 0.1.0 could store corrupt documents.
+ * bytes, because version 0.1.0 could store corrupt documents. It cannot pause, so it only moves forward: its
+ * time does not grow with the depth of a value.
  *
  * A digest is SipHash-2-4 with 128 bits, under the store's secret key. Nodes have different keys, but agree
  * on which values are equal: nobody can aim at a collision, and among a billion values its chance is 2^-69.
@@ -18,6 +19,7 @@ _Static_assert((int)STORE_HASH_KEY_BYTES == (int)crypto_shorthash_siphashx24_KEY
 struct walk {
   const uint8_t *key;
   bool is_caseless;
+  struct slice rest;  /* the part of the document that is not read yet */
   struct bytes *text; /* scratch space */
   size_t seen;        /* values so far, including nulls and the values inside of others */
   struct digest found[UNIQUE_VALUES_MAX];
@@ -26,22 +28,40 @@ struct walk {
 
 /* ---- Reading JSON ---- */
 
-/* Returns the part of an object or array behind its opening bracket. */
-static struct slice inside_of(struct slice container) {
-  return (struct slice){container.at + 1, container.n - 1};
+static void skip_byte(struct walk *w) {
+  w->rest = (struct slice){w->rest.at + 1, w->rest.n - 1};
 }
 
-/* Takes the next name or value off the front of *rest. Returns false at the closing bracket. */
-static bool take_token(struct slice *rest, struct slice *token) {
-  const char *at = rest->at, *end = at + rest->n;
+/* Moves to the next name or value. At the end of an object or array, it moves past the closing bracket and
+ * returns false. */
+static bool has_token(struct walk *w) {
+  for (; w->rest.n > 0; skip_byte(w)) {
+    const char c = w->rest.at[0];
+    if (c == ']' || c == '}') {
+      skip_byte(w);
+      return false;
+    }
+    if ((uint8_t)c > ' ' && c != ',' && c != ':') return true;
+  }
+  return false;
+}
+
+/* Reads the name or the whole value that has_token() has found. */
+static struct slice take_token(struct walk *w) {
+  const char *begin = w->rest.at, *at = begin, *end = at + w->rest.n;
   struct json_skip skip = {0};
-  while (at < end && ((uint8_t)*at <= ' ' || *at == ',' || *at == ':')) at++;
-  const char *begin = at;
   json_skip(&skip, &at, end);
   if (at > end) at = end;
-  *token = (struct slice){begin, (size_t)(at - begin)};
-  *rest = (struct slice){at, (size_t)(end - at)};
-  return token->n > 0;
+  w->rest = (struct slice){at, (size_t)(end - at)};
+  return (struct slice){begin, (size_t)(at - begin)};
+}
+
+/* Moves to the next value in an object or array, and reads its name if it is in an object. */
+static bool has_item(struct walk *w, bool is_object, struct slice *name) {
+  if (!has_token(w)) return false;
+  if (!is_object) return true;
+  *name = take_token(w);
+  return has_token(w);
 }
 
 static bool is_valid_json(const struct walk *w, struct slice token) {
@@ -101,20 +121,22 @@ static struct digest digest_number(struct walk *w, struct slice token) {
   return digest_bytes(w, '0', key, n);
 }
 
-static struct digest digest_value(struct walk *w, struct slice value) {
-  const char type = value.at[0];
-  if (type == '"') return digest_string(w, value);
+/* Reads the next value. */
+static struct digest digest_value(struct walk *w) {
+  const char type = w->rest.at[0];
+  if (type == '"') return digest_string(w, take_token(w));
   if (type != '[' && type != '{') {
+    const struct slice value = take_token(w);
     const bool is_number =
         json_is_integer(value) || (json_type(value) == JSON_NUMBER && is_valid_json(w, value));
     return is_number ? digest_number(w, value) : digest_bytes(w, '?', value.at, value.n);
   }
 
   struct digest all = {0};
-  struct slice rest = inside_of(value), name = {0}, item;
-  while ((type == '[' || take_token(&rest, &name)) && take_token(&rest, &item) &&
-         ++w->seen <= UNIQUE_VALUES_MAX) {
-    const struct digest digest = digest_value(w, item);
+  struct slice name = {0};
+  skip_byte(w);
+  while (has_item(w, type == '{', &name) && ++w->seen <= UNIQUE_VALUES_MAX) {
+    const struct digest digest = digest_value(w);
     if (type == '[') {
       all = digest_pair(w, all, digest);
       continue;
@@ -129,30 +151,43 @@ static struct digest digest_value(struct walk *w, struct slice value) {
 
 /* ---- The values of a field, and of an index ---- */
 
-static void add_value(struct walk *w, struct slice value) {
-  if (++w->seen > UNIQUE_VALUES_MAX || slice_is(value, "null")) return;
-  const struct digest digest = digest_value(w, value);
+static void add_value(struct walk *w) {
+  if (++w->seen > UNIQUE_VALUES_MAX) return;
+  if (w->rest.at[0] == 'n') { /* null is no value */
+    take_token(w);
+    return;
+  }
+  const struct digest digest = digest_value(w);
   w->found[w->found_n++] = digest;
 }
 
-/* Adds the values to which the path leads from `value`, beginning with its step number `depth`. */
-static void follow_path(struct walk *w, struct slice value, const struct json_path *path, size_t depth) {
-  const bool is_array = value.at[0] == '[', is_end = depth == path->n;
-  struct slice rest = inside_of(value), name, item;
-  if (is_end && !is_array) {
-    add_value(w, value);
-  } else if (is_array) {
-    for (size_t i = 0; w->seen <= UNIQUE_VALUES_MAX && take_token(&rest, &item); i++) {
-      if (is_end)
-        add_value(w, item);
-      else if (path->steps[depth].index == i || slice_is(path->steps[depth].name, "*"))
-        follow_path(w, item, path, depth + 1);
-    }
-  } else if (value.at[0] == '{') {
-    while (take_token(&rest, &name) && take_token(&rest, &item)) {
-      if (!slice_equal(decode_string(w, name), path->steps[depth].name)) continue;
-      follow_path(w, item, path, depth + 1);
-      return;
+/* Adds the values to which the path leads from the next value, beginning with its step number `depth`. Inside
+ * an element of a *, it reads that value to its end, because the next element follows. */
+static void follow_path(struct walk *w, const struct json_path *path, size_t depth, bool is_in_element) {
+  const bool is_array = w->rest.at[0] == '[', is_object = w->rest.at[0] == '{';
+  struct slice name = {0};
+  if (depth == path->n && !is_array) {
+    add_value(w);
+    return;
+  }
+  if (!is_array && !is_object) {
+    take_token(w);
+    return;
+  }
+  skip_byte(w);
+  bool is_found = false;
+  for (size_t i = 0; w->seen <= UNIQUE_VALUES_MAX && has_item(w, is_object, &name); i++) {
+    const struct json_step *step = &path->steps[depth];
+    if (depth == path->n) {
+      add_value(w);
+    } else if (is_array && slice_is(step->name, "*")) {
+      follow_path(w, path, depth + 1, true);
+    } else if (!is_found && (is_array ? step->index == i : slice_equal(decode_string(w, name), step->name))) {
+      is_found = true;
+      follow_path(w, path, depth + 1, is_in_element);
+      if (!is_in_element) return;
+    } else {
+      take_token(w);
     }
   }
 }
@@ -166,10 +201,10 @@ bool unique_values_find(struct unique_values *values, const struct declaration *
   w.is_caseless = kind == UNIQUE_CASELESS;
   w.text = &text;
   values->n = 0;
-  document = json_trim(document);
-  for (size_t field = 0; field < index->fields_n && document.n > 0; field++) {
+  for (size_t field = 0; field < index->fields_n; field++) {
     w.seen = w.found_n = 0;
-    follow_path(&w, document, &index->fields[field], 0);
+    w.rest = document;
+    if (has_token(&w)) follow_path(&w, &index->fields[field], 0, false);
     const size_t n = field == 0 ? w.found_n : values->n * w.found_n;
     is_within_limit = w.seen <= UNIQUE_VALUES_MAX && n <= UNIQUE_VALUES_MAX;
     if (!is_within_limit) break;

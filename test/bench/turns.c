@@ -561,6 +561,32 @@ static void transact(struct bench *b) {
   bytes_close(&body);
 }
 
+/* ---- Unique indexes ---- */
+
+/* The index is removed again, so that the other kinds run without it. */
+static void declare_unique(struct bench *b) {
+  ask(b, "PUT /v1/collections/d/indexes/name,tags?unique=caseless", (struct slice){0}, 201);
+  ask(b, "DELETE /v1/collections/d/indexes/name,tags", (struct slice){0}, 204);
+}
+
+static void import_unique(struct bench *b) {
+  ask(b, "PUT /v1/collections/d/indexes/name,tags?unique=caseless", (struct slice){0}, 201);
+  import_second(b);
+  ask(b, "DELETE /v1/collections/d/indexes/name,tags", (struct slice){0}, 204);
+}
+
+static void put_deep_unique(struct bench *b) {
+  struct bytes body = {0};
+  bytes_append_string(&body, "{\"v\":");
+  for (int i = 0; i < 60; i++) bytes_append_string(&body, "[");
+  while (body.n < BODY_BYTES) bytes_append_string(&body, "                ");
+  for (int i = 0; i < 60; i++) bytes_append_string(&body, "]");
+  bytes_append_string(&body, "}");
+  ask(b, "PUT /v1/collections/big/indexes/v?unique=true", (struct slice){0}, 201);
+  put_body(b, &body);
+  ask(b, "DELETE /v1/collections/big/indexes/v", (struct slice){0}, 204);
+}
+
 /* ---- Drops ---- */
 
 static void drop_all(struct bench *b) {
@@ -604,6 +630,9 @@ static const struct kind kinds[] = {
     {"a transaction of 128 operations, a megabyte", NULL, transact},
     {"a change by filter of up to 200,000 documents", fill_second, change_by_filter},
     {"a change by filter of large documents", put_many, change_large_by_filter},
+    {"an import with a unique index", empty_second, import_unique},
+    {"a unique index on up to 200,000 documents", fill_second, declare_unique},
+    {"a unique value of a megabyte, 60 levels deep", NULL, put_deep_unique},
     {"dropping up to 200,000 documents", fill_second, empty_second},
 };
 
