@@ -37,6 +37,8 @@ async function use(name) {
   assert.deepEqual(await shop(cluster.followers[0].url, token, name), {
     cheap: [{ id: 'oar', left: 2, name: 'Oar & paddle' }],
     changed: ['rope'],
+    totals: [{ group: {}, count: 3, sum: { price: 101 } }],
+    duplicate: 'rope',
     table: '"id","price"\r\n"sail",80\r\n"oar",12\r\n"rope",9\r\n',
     missing: 'document_not_found',
   });

@@ -23,10 +23,15 @@ export async function shop(baseUrl: string, token: string, collection: string) {
     query: { fields: 'id,price', sort: '-price' },
     headers: { Accept: 'text/csv' },
   });
+  const totals = await api.listDocuments({ path, query: { sum: 'price' } });
+  await api.declareIndex({ path: { collection, member: 'price' }, query: { unique: 'true' } });
+  const duplicate = await api.createDocument({ path, body: { price: 9 }, throwOnError: false });
   const missing = await api.getDocument({ path: { collection, id: 'mast' }, throwOnError: false });
   return {
     cheap: cheap.data,
     changed: feed.data?.changes.filter((change) => 'document' in change).map((change) => change.id),
+    totals: totals.data,
+    duplicate: duplicate.error?.other_id,
     table: table.data,
     missing: missing.error?.code,
   };

@@ -26,11 +26,18 @@ export async function shop(baseUrl: string, token: string, collection: string) {
     headers: { Accept: 'text/csv' },
     parseAs: 'text',
   });
+  const totals = await api.GET(COLLECTION, { params: { path, query: { sum: 'price' } } });
+  await api.PUT(`${COLLECTION}/indexes/{member}`, {
+    params: { path: { collection, member: 'price' }, query: { unique: 'true' } },
+  });
+  const duplicate = await api.POST(COLLECTION, { params: { path }, body: { price: 9 } });
   const missing = await api.GET(DOCUMENT, { params: { path: { collection, id: 'mast' } } });
   if (typeof feed.data === 'string') throw new Error('a stream came in place of JSON');
   return {
     cheap: cheap.data,
     changed: feed.data?.changes.filter((change) => 'document' in change).map((change) => change.id),
+    totals: totals.data,
+    duplicate: duplicate.error?.other_id,
     table: table.data,
     missing: missing.error?.code,
   };
