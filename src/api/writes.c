@@ -170,9 +170,15 @@ static const struct {
     [STORE_FULL] = {.problem = PROBLEM_TOO_MANY_INDEXES,
                     .detail = "A collection can have at most 8 indexes, and the cluster at most 64. Delete "
                               "an index that you do not need; GET /v1/indexes lists them."},
-    [STORE_NOT_UNIQUE] = {.problem = PROBLEM_NOT_UNIQUE, .detail = "A unique index rejects the document."},
+    /* These two details are for retries, because an idempotency key remembers no index and no other id. */
+    [STORE_NOT_UNIQUE] = {.problem = PROBLEM_NOT_UNIQUE,
+                          .detail =
+                              "Another document had the same value in a unique index. To try again, use a "
+                              "new Idempotency-Key."},
     [STORE_TOO_MANY_VALUES] = {.problem = PROBLEM_TOO_MANY_VALUES,
-                               .detail = "A unique index rejects the document."},
+                               .detail =
+                                   "The document has too many values in a unique index. Spread the values "
+                                   "over several documents."},
 };
 _Static_assert(STORE_INDEXES_OF_ONE_MAX == 8 && STORE_INDEXES_MAX == 64, "the message states these limits");
 

@@ -38,6 +38,18 @@ static bool validate_declaration(struct exchange *x) {
         "A unique index has 1 to %d different fields, separated by commas, such as email or "
         "team,number. The index of words (*) cannot be unique.",
         INDEX_FIELDS_MAX);
+  /* An index on lower(email) would be accepted, find no values, and so let every duplicate pass. */
+  struct slice fields[INDEX_FIELDS_MAX];
+  const size_t fields_n = index_name_fields(x->id, fields);
+  for (size_t i = 0; i < fields_n; i++)
+    if (json_path_looks_like_expression(fields[i]))
+      return reject_request(x, PROBLEM_INVALID_MEMBER,
+                            "A unique index takes names of fields, such as email, team,number or "
+                            "members.*.email, without spaces, "
+                            "functions or directions. To ignore case, use ?unique=caseless. If a field is "
+                            "really named \"%.*s\", "
+                            "write it as a JSON pointer, with %%2F in front.",
+                            (int)fields[i].n, fields[i].at);
   x->call->forwards_alone = true; /* other forwarded writes must not wait for the check */
   return require_leader_version(x, PROTOCOL_UNIQUE, "unique indexes");
 }

@@ -165,6 +165,7 @@ static const char *advice_for_foreign_parameter(struct slice name) {
       {"average,mean,minimum,maximum",
        "Totals are written as sum=FIELD, min=FIELD, max=FIELD and avg=FIELD."},
       {"having", "Groups cannot be filtered, but sort=-count&limit=10 returns the ten largest."},
+      {"select", "To choose fields, write fields=a,b. For counts and totals, write group=FIELD&sum=FIELD."},
       {"or", "For alternatives, add :or to each filter, as in assignee:eq:or=u1&requester:eq:or=u1."},
       {"searchFields,search_fields,searchIn,query_by",
        "To search only some fields, write q=WORDS&search=FIELD,FIELD."},
@@ -290,6 +291,31 @@ static bool read_json_server_page(const struct exchange *x, struct selection *s)
                         end, LIMIT_MAX, s->offset);
 }
 
+/* A filter such as count:gt=1 is meant as SQL's HAVING, but would look for a field of the documents. */
+static bool reject_filters_on_totals(const struct exchange *x, const struct grouping *g) {
+  struct bytes label = {0};
+  bool is_filtered = false;
+  for (size_t column = g->fields_n; column < g->columns_n && !is_filtered; column++) {
+    label.n = 0;
+    group_column_label(&g->columns[column], &label);
+    bytes_append_string(&label, ":");
+    for (size_t i = 0; i < x->request->parameters_n && !is_filtered; i++) {
+      struct slice name = x->request->parameters[i].name, value = x->request->parameters[i].value;
+      if (slice_is(name, "where")) parse_where_parameter(&name, &value);
+      is_filtered = name.n >= label.n && memcmp(name.at, label.data, label.n) == 0;
+    }
+  }
+  if (is_filtered)
+    reject_request(
+        x, PROBLEM_INVALID_PARAMETER,
+        "Filters choose documents, not groups; sort=-%.*s&limit=10 returns the ten largest groups. "
+        "To filter by a field of the documents with that name, write it as a JSON pointer, such as "
+        "/count:gt=1.",
+        (int)label.n - 1, label.data);
+  bytes_close(&label);
+  return !is_filtered;
+}
+
 static bool read_grouping(const struct exchange *x, struct selection *s) {
   struct slice lists[COLUMN_KINDS];
   struct bytes message = {0};
@@ -301,7 +327,8 @@ static bool read_grouping(const struct exchange *x, struct selection *s) {
   s->limit = parameter_number(x, "limit", UINT64_MAX);
   s->grouping = memory_zalloc(sizeof *s->grouping);
   return reject_unless_valid(x, grouping_read(s->grouping, lists, parameter_text(x, "sort"), &message),
-                             &message);
+                             &message) &&
+         reject_filters_on_totals(x, s->grouping);
 }
 
 /* Saves the request's URL without its paging parameters, for the Link header. The non-empty pieces of the

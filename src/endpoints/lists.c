@@ -327,7 +327,7 @@ static enum api_action stream_groups(struct exchange *x, struct groups_job *j, s
     if (j->media == MEDIA_CSV) bytes_append_string(&text, CSV_BYTE_ORDER_MARK);
     if (j->media == MEDIA_CSV) append_group_as_csv(&j->groups, NULL, &text);
   }
-  while (j->taken<j->end && * budget> 0 && x->response.out->n + text.n < API_STREAM_BYTES) {
+  while (*budget > 0 && j->taken < j->end && x->response.out->n + text.n < API_STREAM_BYTES) {
     const struct group *group = groups_take_first(&j->groups, budget);
     const size_t before = text.n;
     if (j->taken++ < offset) continue;

@@ -77,6 +77,22 @@ const char *json_paths_add(struct json_paths *paths, struct slice text) {
   return NULL;
 }
 
+static bool is_one_of(char c, const char *characters) {
+  return c != '\0' && strchr(characters, c) != NULL;
+}
+
+bool json_path_looks_like_expression(struct slice path) {
+  if (path.n == 0 || path.at[0] == '/') return false;
+  if (is_one_of(path.at[0], "$-+*([ ") || path.at[path.n - 1] == ' ') return true;
+  for (size_t i = 1; i < path.n; i++) {
+    const char c = path.at[i], before = path.at[i - 1], after = i + 1 < path.n ? path.at[i + 1] : '.';
+    if (is_one_of(c, "([") && before != ' ') return true; /* "Price (EUR)" is a common name of a column */
+    if (c == '+' || (c == '*' && (before != '.' || after != '.'))) return true;
+    if (c == ':' && is_one_of(after, "-0123456789")) return true;
+  }
+  return false;
+}
+
 void json_paths_close(struct json_paths *paths) {
   for (size_t i = 0; i < paths->n; i++) free(paths->paths[i].steps);
   paths->n = 0;

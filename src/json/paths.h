@@ -34,6 +34,9 @@ struct json_paths {
 /* Adds a path such as `address.city` or `tags.0`, or, with a slash in front, a JSON pointer (RFC 6901).
  * Returns NULL, and the path has number paths->n - 1; or what is wrong with it, as the rest of a sentence. */
 const char *json_paths_add(struct json_paths *, struct slice path);
+/* Returns true if the path looks like the syntax of another database, such as $team, lower(email), tags[] or
+ * price*count, and not like the name of a field. A JSON pointer never does. */
+bool json_path_looks_like_expression(struct slice path);
 void json_paths_close(struct json_paths *);
 /* True if both lead to the same place, however they were written. */
 bool json_path_equal(const struct json_path *, const struct json_path *);

@@ -186,8 +186,17 @@ bool query_add_condition(struct query *q, struct slice name, struct slice value,
   }
   if (!known->takes_list) return add_operand(c, name, value, false, fault);
   if (value.at == NULL) value = slice_of("");
-  for (struct slice item; query_next_item(&value, &item);)
+  for (struct slice item; query_next_item(&value, &item);) {
+    /* notIn=(a,b) would exclude nothing, also in a DELETE. Released versions accept such values for `in`. */
+    if (c->op != OPERATOR_IN && item.n > 0 && memchr("([{' ", item.at[0], 5) != NULL) {
+      bytes_printf(fault,
+                   "Write the values of %.*s as a,b,c, without brackets, spaces or single quotes. If a value "
+                   "really begins with \"%c\", put it in double quotes.",
+                   (int)name.n, name.at, item.at[0]);
+      return false;
+    }
     if (!add_operand(c, name, item, false, fault)) return false;
+  }
   return true;
 }
 
@@ -259,6 +268,14 @@ bool query_read_field(struct json_paths *paths, const char *parameter, struct sl
                       struct query_field *field, struct bytes *name, struct bytes *fault) {
   struct slice member;
   struct bytes decoded = {0};
+  if (item.n > 0 && item.at[0] != '"' && json_path_looks_like_expression(item)) {
+    bytes_printf(
+        fault,
+        "The parameter %s takes names of fields, as in %s=a,b.c,lines.*.d, without spaces, $, "
+        "functions or arithmetic. If a field is really named \"%.*s\", put its name in double quotes.",
+        parameter, parameter, (int)item.n, item.at);
+    return false;
+  }
   const bool is_right =
       read_member(item, parameter, &decoded, &member, fault) && add_path(paths, parameter, member, fault);
   if (is_right) {

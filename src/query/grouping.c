@@ -51,6 +51,16 @@ static bool add_column(struct grouping *g, enum column_kind kind, struct slice i
                  GROUP_FIELDS_MAX, GROUP_TOTALS_MAX);
     return false;
   }
+  uint64_t number;
+  if ((kind == COLUMN_MIN || kind == COLUMN_MAX) && slice_to_u64(item, &number)) {
+    bytes_printf(
+        message,
+        "The parameter %s takes the name of a field, as in %s=price. For a range of values, write "
+        "price:gte=5&price:lte=9; for a number of documents, write limit=N. If a field is really named "
+        "%.*s, put its name in double quotes.",
+        parameter, parameter, (int)item.n, item.at);
+    return false;
+  }
   struct group_column *column = &g->columns[g->columns_n++];
   column->kind = kind;
   if (kind == COLUMN_GROUP) g->fields_n++;

@@ -184,10 +184,29 @@ static void wrong_requests_are_told_the_right_form(void **state) {
       {"group=lines.*.sku&sum=lines.*.price", "do not stay together"},
       {"group=team&sum=billed&sort=billed", "team, count, sum.billed."},
       {"group=team&fields=id", "returns no documents"},
+      {"select=team,count()", "group=FIELD"},
+      {"group=$team", "names of fields"},
+      {"group=team,%20at", "names of fields"},
+      {"group=year(at)", "names of fields"},
+      {"group=lines[].sku", "names of fields"},
+      {"sum=price*count", "names of fields"},
+      {"sum=*", "names of fields"},
+      {"q=a&search=*", "names of fields"},
+      {"min=5&max=9", "price:gte=5"},
+      {"group=team&count:gt=1", "not groups"},
+      {"group=team&sum=billed&where=sum.billed:gt=1", "sort=-sum.billed&"},
+      {"team:notIn=(a,b)", "without brackets"},
+      {"team:notIn=a,%20b", "without brackets"},
+      {"team:notIn='a','b'", "without brackets"},
+      {"tags:containsAny=[%22a%22,%22b%22]", "without brackets"},
   };
   struct client c;
   open_with(&c, tickets);
   for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) expect_refusal(&c, rows[i][0], rows[i][1]);
+  /* The remedies that these messages name. */
+  get(&c, "group=%22$team%22,Price%20(EUR),lines.*&max=%229%22&/count:gt=1&team:notIn=%22(a%22&team:in=(a",
+      NULL);
+  assert_int_equal(c.status, 200);
   ask(&c, "GET", "/v1/changes?group=team", NULL, NULL);
   assert_problem(&c, 400, "invalid_parameter");
   client_close(&c);

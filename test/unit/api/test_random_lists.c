@@ -226,19 +226,25 @@ static void move_encoded(struct bytes *target, struct bytes *text) {
 }
 
 static void add_operand(struct world *w, struct bytes *out, const char *field) {
-  const char *quote = one_in(w, 10) ? "\"" : "";
-  bytes_append_string(out, quote);
+  const bool is_quoted = one_in(w, 10);
+  struct bytes text = {0};
   if (strcmp(field, "id") == 0 && !one_in(w, 8))
-    add_id(out, below(w, one_in(w, 2) ? 10 : w->ids_n));
+    add_id(&text, below(w, one_in(w, 2) ? 10 : w->ids_n));
   else if (strcmp(field, "n") == 0 && !one_in(w, 8))
-    bytes_printf(out, "%zu", below(w, w->ids_n));
+    bytes_printf(&text, "%zu", below(w, w->ids_n));
   else if (strcmp(field, "old") == 0 || one_in(w, 8))
-    bytes_append_string(out, PICK(w, literals));
+    bytes_append_string(&text, PICK(w, literals));
   else if (one_in(w, 2))
-    bytes_append_string(out, pick_number(w));
+    bytes_append_string(&text, pick_number(w));
   else
-    add_string(w, out, false);
+    add_string(w, &text, false);
+  const bool needs_quotes =
+      text.n > 0 && strchr("([{' ", text.data[0]) != NULL; /* in notIn and containsAny */
+  const char *quote = is_quoted || needs_quotes ? "\"" : "";
   bytes_append_string(out, quote);
+  bytes_append_slice(out, slice_of_bytes(&text));
+  bytes_append_string(out, quote);
+  bytes_close(&text);
 }
 
 static void add_filter_with(struct world *w, struct bytes *target, const char *field, const char *suffix) {

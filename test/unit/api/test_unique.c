@@ -99,6 +99,25 @@ static void a_retry_is_rejected_again(void **state) {
   client_close(&c);
 }
 
+static void an_expression_is_not_taken_for_a_field(void **state) {
+  (void)state;
+  static const char *const targets[] = {
+      ITEMS "/indexes/lower(mail)?unique=true", ITEMS "/indexes/team,%20number?unique=true",
+      ITEMS "/indexes/team+number?unique=true", ITEMS "/indexes/mail:1?unique=true",
+      ITEMS "/indexes/-mail?unique=true",       ITEMS "/indexes/members%5B%5D.mail?unique=true"};
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  for (size_t i = 0; i < sizeof targets / sizeof *targets; i++) {
+    ask_while(&c, "PUT", targets[i], NULL, "", take_step);
+    assert_problem(&c, 400, "invalid_member");
+  }
+  ask_while(&c, "PUT", ITEMS "/indexes/team,%2F$id?unique=true", NULL, "", take_step);
+  ask(&c, "POST", ITEMS, JSON, "{\"team\":1,\"$id\":1}");
+  ask(&c, "POST", ITEMS, JSON, "{\"team\":1,\"$id\":1}");
+  assert_problem(&c, 409, "not_unique");
+  client_close(&c);
+}
+
 static void delete_index(struct client *c) {
   struct command step;
   if (fake_replica_read(c->replica) == NULL || !store_next_unique_step(replica_store(c->replica), &step))
@@ -196,6 +215,7 @@ UNIT(unique) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(every_write_names_the_other_document),
       cmocka_unit_test(a_retry_is_rejected_again),
+      cmocka_unit_test(an_expression_is_not_taken_for_a_field),
       cmocka_unit_test(a_declaration_says_why_it_has_failed),
       cmocka_unit_test(what_cannot_be_unique_is_rejected),
       cmocka_unit_test(a_backup_keeps_uniqueness),
