@@ -17,7 +17,7 @@ NUMBERS = ["0.1", "-0.0", "10", "10.0", "1e-7", "-12.50", "9007199254740993", "1
 INDEXES = ["email?unique=caseless", "team,number?unique=true", "price", "*"]
 QUERIES = [
     "sort=price", "sort=-name", "price:gt=0.1&sort=price", "name:gte=Ё&sort=name", "q=ollampe", "q=STRASSE+oar", "q=北京",
-    "q=izmir&search=name", "name:startsWith=œ", "tags:containsAny=🙂,Ёлка", "email:eq=U7@Example.org",
+    "q=izmir&search=name", "name:startsWith=Œ", "tags:containsAny=🙂,Ёлка", "email:eq=U7@Example.org",
     "group=team&sum=price&avg=price&min=price&max=price", "group=tags,name:2&sum=price", "avg=price",
 ]  # fmt: skip
 

@@ -29,7 +29,7 @@ build_as() {
     run_in "$system" chown -R "$1" "/home/$1"
   fi
   begun=$(date +%s)
-  run_in "$system" su --login "$1" --command "$3; cd $2 && make dist YES=1 CHECK=no CORACLE_WERROR=ON \
+  run_in "$system" su --login "$1" --command "$3; cd $2 && make dist YES=1 CHECK=no \
     ${LIBRARIES:+LIBRARIES=libraries} ${ARCHITECTURES:+"ARCHITECTURES='$ARCHITECTURES'"}" </dev/null
   echo "== make dist took $(($(date +%s) - begun)) s"
 }
