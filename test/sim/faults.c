@@ -507,8 +507,10 @@ void faults_end(struct sim *s) {
   for (int i = 0; i < s->plan.nodes; i++) {
     s->storms_left[i] = 0;
     if (world_is_paused(w, i)) world_resume(w, i);
-    /* A cluster with tokens is right to refuse an older node. So the operator upgrades it now. */
-    const bool is_too_old = s->counts[COUNT_TOKENS_CHANGED] > 0 && (w->options.older >> i & 1) != 0;
+    /* A cluster with tokens is right to refuse an older node. So the operator upgrades it now, unless it has
+     * the only copy of the data in its memory. */
+    const bool is_too_old = s->counts[COUNT_TOKENS_CHANGED] > 0 && (w->options.older >> i & 1) != 0 &&
+                            (s->plan.durable || s->plan.nodes > 1);
     if (world_is_running(w, i) && !w->processes[i].stopping &&
         (restart || is_too_old || (away >> i & 1) != 0))
       world_kill(w, i);
