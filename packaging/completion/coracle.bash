@@ -21,9 +21,19 @@ _coracle_value() {
 }
 
 _coracle() {
-  local current=$2 previous=$3 word value
+  local current=$2 previous=$3 word value i
   local -a question=(--help=words)
   COMPREPLY=()
+  # The words after "coracle lock NAME --" are a command and its files.
+  for ((i = 2; i < COMP_CWORD; i++)); do
+    if [[ ${COMP_WORDS[1]} != lock || ${COMP_WORDS[i]} != -- ]]; then continue; fi
+    if ((i + 1 == COMP_CWORD)) && [[ $current != */* ]]; then
+      mapfile -t COMPREPLY < <(compgen -c -- "$current" | sort -u)
+    else
+      _coracle_value FILE "$current"
+    fi
+    return
+  done
   # "--storage=disk" comes as three words.
   if [[ $current == = ]]; then
     current=

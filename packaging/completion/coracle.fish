@@ -10,6 +10,11 @@ end
 
 function __coracle
     set -l typed (commandline -opc)
+    if test "$typed[2]" = lock; and set -l dashes (contains --index -- -- $typed) # another command follows
+        set -e typed[1..$dashes]
+        complete -C (string join ' ' -- (string escape -- $typed) (commandline -ct))
+        return
+    end
     set -l question --help=words
     if test (count $typed) -gt 1
         set question $typed[2] --help=words

@@ -92,7 +92,7 @@ static const char REST[] =
     ".PP\n"
     "Commands with other exit statuses list them on their own pages.\n"
     ".SH ENVIRONMENT\n"
-    "Each option can also be set by an environment variable:\n"
+    "Most options can also be set by an environment variable:\n"
     "\\fB\\-\\-data\\-dir\\fR is \\fBCORACLE_DATA_DIR\\fR.\n"
     "An empty variable counts as unset.\n"
     ".TP\n"

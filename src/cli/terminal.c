@@ -1,5 +1,6 @@
 #include "cli/terminal.h"
 
+#include "base/utf8.h"
 #include "cli/clock.h"
 
 #include <assert.h>
@@ -10,6 +11,7 @@
 #include <sys/ioctl.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
+#include <wchar.h>
 
 enum {
   GAP = 2, /* spaces between the columns of a table */
@@ -50,6 +52,71 @@ void catch_interrupt_once(void (*handler)(int number)) {
       sigaction(numbers[i], &action, NULL);
 }
 
+/* ---- Users' text ---- */
+
+/* Returns the code point of a valid UTF-8 character of n bytes. */
+static uint32_t decode(const char *at, size_t n) {
+  uint32_t character = (uint8_t)at[0];
+  if (n > 1) character &= 0x7FU >> n;
+  for (size_t i = 1; i < n; i++) character = character << 6 | ((uint8_t)at[i] & 0x3F);
+  return character;
+}
+
+/* Returns the columns that the character takes; -1: it could change the text around it. */
+static int width_of(uint32_t character) {
+  if (character < ' ' || (character >= 0x7F && character < 0xA0)) return -1;
+  if ((character >= 0x2028 && character <= 0x202E) || (character >= 0x2066 && character <= 0x2069)) return -1;
+  const int width = wcwidth((wchar_t)character);
+  return width < 0 ? 1 : width; /* one that the system does not know */
+}
+
+size_t terminal_show(struct slice text, size_t columns, struct bytes *out) {
+  size_t used = 0, last = out->n, last_used = 0; /* where "…" can stand, if the text is cut */
+  while (text.n > 0) {
+    bool is_valid;
+    const size_t n = utf8_take(text.at, text.n, &is_valid);
+    const int width = is_valid ? width_of(decode(text.at, n)) : -1;
+    const size_t taken = width < 0 ? 1 : (size_t)width;
+    if (used + taken > columns) {
+      out->n = last;
+      bytes_append_string(out, "…");
+      return last_used + 1;
+    }
+    if (width < 0)
+      bytes_append_string(out, is_valid ? " " : "?");
+    else
+      bytes_append(out, text.at, n);
+    used += taken;
+    if (used < columns) {
+      last = out->n;
+      last_used = used;
+    }
+    text = (struct slice){text.at + n, text.n - n};
+  }
+  return used;
+}
+
+void terminal_show_json(struct slice json, struct bytes *out) {
+  for (size_t at = 0, n; at < json.n; at += n) {
+    bool is_valid;
+    n = utf8_take(json.at + at, json.n - at, &is_valid);
+    const uint32_t character = is_valid ? decode(json.at + at, n) : 0xFFFD;
+    if (character < ' ') /* valid JSON has these only as white space */
+      bytes_append_string(out, " ");
+    else if (!is_valid || width_of(character) < 0)
+      bytes_printf(out, "\\u%04x", (unsigned)character);
+    else
+      bytes_append(out, json.at + at, n);
+  }
+}
+
+size_t terminal_width(struct slice text) {
+  struct bytes unused = {0};
+  const size_t width = terminal_show(text, SIZE_MAX, &unused);
+  bytes_close(&unused);
+  return width;
+}
+
 /* ---- Tables ---- */
 
 void table_cell(struct table *table, const char *format, ...) {
@@ -61,20 +128,30 @@ void table_cell(struct table *table, const char *format, ...) {
   bytes_append(&table->cells, text, strlen(text) + 1);
 }
 
+void table_text(struct table *table, struct slice text, size_t columns) {
+  terminal_show(text, columns, &table->cells);
+  bytes_append(&table->cells, "", 1);
+}
+
 void table_end(struct table *table, struct bytes *out) {
   int widths[TABLE_COLUMNS_MAX] = {0};
   const char *begin = (const char *)table->cells.data, *end = begin + table->cells.n, *cell = begin;
   assert(table->columns <= TABLE_COLUMNS_MAX && strlen(table->right) == table->columns);
   for (size_t i = 0; cell < end; i++, cell += strlen(cell) + 1) {
     int *width = &widths[i % table->columns];
-    if ((int)strlen(cell) > *width) *width = (int)strlen(cell);
+    const int cell_width = (int)terminal_width(slice_of(cell));
+    if (cell_width > *width) *width = cell_width;
   }
   cell = begin;
   for (size_t i = 0; cell < end; i++, cell += strlen(cell) + 1) {
     const size_t column = i % table->columns;
-    const int width = table->right[column] == '1' ? widths[column] : -widths[column];
-    bytes_printf(out, "%*s%*s", column > 0 ? GAP : 0, "", width, cell);
-    if (column + 1 < table->columns) continue;
+    const int padding = widths[column] - (int)terminal_width(slice_of(cell));
+    const int before = table->right[column] == '1' ? padding : 0;
+    bytes_printf(out, "%*s%s", (column > 0 ? GAP : 0) + before, "", cell);
+    if (column + 1 < table->columns) {
+      bytes_printf(out, "%*s", padding - before, "");
+      continue;
+    }
     while (out->n > 0 && out->data[out->n - 1] == ' ') out->n--;
     bytes_append_string(out, "\n");
   }

@@ -18,6 +18,17 @@ char *printable_copy(const char *text);
  * ignored, as under nohup(1), stays ignored. */
 void catch_interrupt_once(void (*handler)(int number));
 
+/* ---- Users' text ---- */
+
+/* Appends UTF-8 text without the characters that could control a terminal, cut to `columns` with an ellipsis.
+ * Returns the columns that it takes. Wide characters count right only after setlocale(LC_CTYPE, "C.UTF-8").
+ */
+size_t terminal_show(struct slice text, size_t columns, struct bytes *out);
+/* Returns the columns that terminal_show() needs for the whole text. */
+size_t terminal_width(struct slice text);
+/* Appends valid JSON as one line with the same meaning, in which such characters are escaped. */
+void terminal_show_json(struct slice json, struct bytes *out);
+
 /* ---- Tables ---- */
 
 /* A table has columns as wide as their widest cell, with two spaces between them.
@@ -37,6 +48,9 @@ struct table {
 
 /* Adds the next cell, row by row. */
 __attribute__((format(printf, 2, 3))) void table_cell(struct table *, const char *format, ...);
+
+/* Adds a cell with a user's text, as terminal_show() does. */
+void table_text(struct table *, struct slice text, size_t columns);
 
 /* Appends the table, and empties it. No line ends with a space. */
 void table_end(struct table *, struct bytes *out);

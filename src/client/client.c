@@ -329,6 +329,19 @@ const struct cluster_member *client_find_member(struct client *client, const str
   return NULL;
 }
 
+uint64_t reply_etag_revision(const struct http_client_reply *reply) {
+  const char *digits = reply->etag + strspn(reply->etag, "W/\""); /* a proxy may have made the ETag weak */
+  uint64_t revision;
+  return slice_to_u64((struct slice){digits, strcspn(digits, "\"")}, &revision) ? revision : 0;
+}
+
+bool client_is_json(struct slice text) {
+  json_t *parsed = json_loadb(text.at, text.n, JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, NULL);
+  const bool is_valid = parsed != NULL;
+  json_decref(parsed);
+  return is_valid;
+}
+
 /* ---- The terminal ---- */
 
 bool client_confirm(struct client *client, const char *warning) {

@@ -114,6 +114,11 @@ bool client_find_leader(struct client *, struct cluster_view *);
 const struct cluster_member *client_find_member(struct client *, const struct cluster_view *,
                                                 const char *name);
 
+/* Returns the revision in the response's ETag, or 0. */
+uint64_t reply_etag_revision(const struct http_client_reply *);
+/* Tells whether a text is valid JSON, which may be nested more deeply than a document. */
+bool client_is_json(struct slice text);
+
 /* ---- Errors ---- */
 
 /* Tells whether the response is a problem (RFC 9457) with the given code, such as "not_found". */

@@ -100,8 +100,8 @@ enum outcome retry_request(struct client *client, struct http_client_call call, 
     is_in_doubt |= (reply->status == 0 && !reply->is_unsent) || reply->status == 502 || reply->status == 504;
   } while (retry_after_failure(client, &retry, &outcome));
 
-  if (is_in_doubt && strcmp(call.method, "GET") != 0 &&
-      (outcome == OUTCOME_UNAVAILABLE || outcome == OUTCOME_DENIED))
+  const bool has_key = call.headers != NULL && strstr(call.headers, "Idempotency-Key") != NULL;
+  if (is_in_doubt && has_key && (outcome == OUTCOME_UNAVAILABLE || outcome == OUTCOME_DENIED))
     client_fail(client, "the write may have taken effect: %s", client->error);
   return outcome;
 }

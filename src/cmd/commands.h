@@ -11,6 +11,11 @@
 #define COMMANDS(X)                                                                                          \
   X(serve, "run one node")                                                                                   \
   X(demo, "run a guided demo of a three-node cluster on this host")                                          \
+  X(get, "print a document")                                                                                 \
+  X(put, "create or replace a document")                                                                     \
+  X(delete, "delete a document")                                                                             \
+  X(list, "list documents, groups or collections")                                                           \
+  X(watch, "print changes as they happen")                                                                   \
   X(lock, "run a command while holding a lock")                                                              \
   X(status, "show a cluster's health")                                                                       \
   X(doctor, "check this host for problems that would stop a node")                                           \

@@ -24,6 +24,7 @@ ask_fish() {
 same "fish: a command" "$(ask_fish 'coracle ser')" serve
 same "fish: an option" "$(ask_fish 'coracle serve --stor')" --storage
 same "fish: a choice" "$(ask_fish 'coracle serve --storage ')" "disk memory"
+same "fish: the command of a lock" "$(ask_fish 'coracle lock a -- coracle ser')" serve
 
 # zsh completes on terminals only: it gets one, and a key that completes the line and shows it between two marks. They are not
 # written as they are shown, because the terminal shows what is typed too.
@@ -43,3 +44,4 @@ ask_zsh() {
 same "zsh: a command" "$(ask_zsh 'coracle ser')" "coracle serve "
 same "zsh: an option" "$(ask_zsh 'coracle serve --stor')" "coracle serve --storage "
 same "zsh: a choice" "$(ask_zsh 'coracle serve --storage m')" "coracle serve --storage memory "
+same "zsh: the command of a lock" "$(ask_zsh 'coracle lock a -- coracle ser')" "coracle lock a -- coracle serve "

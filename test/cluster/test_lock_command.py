@@ -94,6 +94,7 @@ def test_it_renews_until_the_lock_is_replaced(hold, shared_trio):
     assert json.loads(document(shared_trio, "replaced").body)["holder"] == "other"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP])
 def test_the_command_ends_before_the_next_begins(tmp_path, nodes, hold, fault):
     holder, (_, child) = hold(fault.name, STUBBORN, "--seconds", 2)
@@ -111,6 +112,7 @@ def test_the_guard_is_killed(hold):
     wait_until("the command is gone", lambda: not is_running(child))
 
 
+@pytest.mark.long
 def test_a_node_hangs(hold, shared_trio):
     """The holder's only node stops without closing a connection."""
     leader = shared_trio.wait_leader()
@@ -124,6 +126,25 @@ def test_a_node_hangs(hold, shared_trio):
     shared_trio.wait_formed()
 
 
+@pytest.mark.long
+@pytest.mark.elections
+def test_the_lock_outlives_a_leader_that_hangs(trio, hold):
+    leader, followers = trio.wait_formed()
+    addresses = ",".join(node.address for node in (leader, *followers))
+    holder, _ = hold("kept", "echo; exec sleep 600", "--seconds", 15, node=addresses)
+    leader.send_signal(signal.SIGSTOP)
+    try:
+        path = "/v1/collections/locks/kept"
+        survivor = trio.wait_leader(followers)
+        first = wait_until("the lock can be read", lambda: survivor.get(path).revision)
+        wait_until("it renews", lambda: survivor.get(path).revision > first)
+        holder.terminate()
+        assert holder.wait(DEADLINE_S) == 128 + signal.SIGTERM and survivor.get(path).status == 404
+    finally:
+        leader.send_signal(signal.SIGCONT)
+
+
+@pytest.mark.long
 def test_no_cluster_and_no_right(tmp_path, fake_node):
     words = ["lock", "a", "--wait", 0, "--timeout", 1, "--", "echo", "ran"]
     assert run(tmp_path, *words, CORACLE_NODE=f"127.0.0.1:{free_port()}", status=UNAVAILABLE).stdout == ""

@@ -27,6 +27,7 @@ class FakeNode:
         self.replies = {}
         self.asked = []
         self.credentials = []
+        self.headers = {}  # of the last request
         node = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -36,6 +37,7 @@ class FakeNode:
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
                 node.asked.append(f"{self.command} {self.path} {body}".strip())
                 node.credentials.append(self.headers.get("Authorization"))
+                node.headers = self.headers
                 reply = node.replies.get((self.command, self.path), problem(404, "not_found", "There is nothing."))
                 status, answer, headers = reply() if callable(reply) else reply
                 data = answer.encode() if isinstance(answer, str) else json.dumps(answer).encode()

@@ -78,6 +78,8 @@ def test_every_command_has_a_page_that_renders(stage):
         (["inspect", f"{SOURCE}/LICEN"], f"{SOURCE}/LICENSE"),
         (["inspect", "--js"], "--json"),
         (["secret", "g"], "generate"),
+        (["list", "items", "--gr"], "--group"),
+        (["lock", "a", "--", "cat", f"{SOURCE}/LICEN"], f"{SOURCE}/LICENSE"),
         (["nonsense", ""], ""),
     ],
     ids=lambda words: " ".join(words[:2]) if isinstance(words, list) else "",

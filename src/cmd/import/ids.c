@@ -130,20 +130,20 @@ bool import_identify(struct import_ids *ids, const struct import_document *docum
     ulids_next(&ids->ulids, 0, ids->next);
   } else if (!decode_id(value, id)) {
     bytes_append_string(why, "an id must be a string or an integer, but the document has ");
-    import_show(value, 40, why);
+    terminal_show(value, 40, why);
     return false;
   }
   struct slice other_name, other;
   if (!slice_is(member, "\"id\"") && import_member(object, slice_of("\"id\""), &other_name, &other)) {
     bytes_append_string(why, "the document has an \"id\" field in addition to the field chosen with --id ");
-    import_show(member, SIZE_MAX, why);
+    terminal_show(member, SIZE_MAX, why);
     return false;
   }
   const struct slice decoded = {(const char *)id->data + id_at, id->n - id_at};
   const uint64_t before = !has_id || ids->may_repeat ? 0 : note(ids, decoded, document->line);
   if (before > 0) {
     bytes_append_string(why, "the id ");
-    import_show(decoded, 40, why);
+    terminal_show(decoded, 40, why);
     bytes_printf(why, " is already used in line %" PRIu64, before);
     return false;
   }

@@ -142,8 +142,8 @@ struct import {
 
 static bool refuse_file(const struct import *import, const char *why) {
   struct bytes name = {0};
-  import_show(slice_of(strcmp(import->options.file, "-") == 0 ? "standard input" : import->options.file),
-              SIZE_MAX, &name);
+  terminal_show(slice_of(strcmp(import->options.file, "-") == 0 ? "standard input" : import->options.file),
+                SIZE_MAX, &name);
   fprintf(stderr, "coracle import: %s: %s\n", bytes_text(&name), why);
   bytes_close(&name);
   return false;
@@ -361,7 +361,7 @@ static void count(struct import *import) {
                   import_slice(batch, item->source), import_slice(batch, item->why));
     if (import->refused.n > REASONS_SHOWN) continue;
     bytes_printf(&import->reasons, "  line %" PRIu64 ": ", item->line);
-    import_show(import_slice(batch, item->why), SIZE_MAX, &import->reasons);
+    terminal_show(import_slice(batch, item->why), SIZE_MAX, &import->reasons);
     bytes_append_string(&import->reasons, "\n");
   }
 }
@@ -381,7 +381,7 @@ static bool is_plausible(const struct import *import) {
   if (first == NULL || (2 * unknown <= batch->n && (refused < batch->n || refused <= REASONS_SHOWN)))
     return true;
   bytes_printf(&why, "nothing was stored. Line %" PRIu64 ": ", first->line);
-  import_show(import_slice(batch, first->why), SIZE_MAX, &why);
+  terminal_show(import_slice(batch, first->why), SIZE_MAX, &why);
   refuse_file(import, bytes_text(&why));
   bytes_close(&why);
   return false;
@@ -418,7 +418,7 @@ static void append_command(const struct import_options *options, struct bytes *o
     if (is_set && value.n > 0) csv_shell_word(slice_of_bytes(&value), &line);
     bytes_close(&value);
   }
-  import_show(slice_of_bytes(&line), SIZE_MAX, out); /* names may have characters that move the cursor */
+  terminal_show(slice_of_bytes(&line), SIZE_MAX, out); /* names may have characters that move the cursor */
   bytes_append_string(out, "\n");
   bytes_close(&line);
 }
@@ -481,15 +481,15 @@ static void tell_refused(struct import *import) {
   import->keeps_refused = import_refused_finish(refused);
   if (import->keeps_refused) {
     bytes_append_string(&text, "The refused documents are in ");
-    import_show(slice_of(refused->documents.name), SIZE_MAX, &text);
+    terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
     if (refused->reasons.name != NULL) {
       bytes_append_string(&text, ", the reasons in ");
-      import_show(slice_of(refused->reasons.name), SIZE_MAX, &text);
+      terminal_show(slice_of(refused->reasons.name), SIZE_MAX, &text);
     }
     bytes_append_string(&text, ". Correct the documents in that file, and import it with:\n");
     append_command_for_refused(import, &text);
   } else {
-    import_show(slice_of(refused->documents.name), SIZE_MAX, &text);
+    terminal_show(slice_of(refused->documents.name), SIZE_MAX, &text);
     bytes_printf(&text,
                  " cannot be written: %s. Free some disk space, or copy the input file to another directory, "
                  "and import it again: stored documents stay unchanged\n",

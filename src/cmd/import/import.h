@@ -210,10 +210,6 @@ void import_refused_close(struct import_refused *, bool keeps);
 
 /* ---- At a terminal: questions.c ---- */
 
-/* Appends the text without characters that could move the cursor, cut to so many columns of a terminal.
- * Returns how many it takes. */
-size_t import_show(struct slice text, size_t columns, struct bytes *out);
-
 /* Shows all questions about a table, and takes the answers. False: the user has given none. */
 bool import_ask_reading(const struct csv *, struct import_reading *);
 /* Asks for the member that has the ids. Returns its name, which is the caller's to free; NULL: new ids are to

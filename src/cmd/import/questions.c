@@ -1,13 +1,11 @@
 #include "cmd/import/import.h"
 
 #include "base/memory.h"
-#include "base/utf8.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
-#include <wchar.h>
 
 enum {
   ROWS = 10,
@@ -17,45 +15,6 @@ enum {
   TERMINAL_COLUMNS = 80,
   ANSWER_COLUMNS = 22,
 };
-
-/* ---- Text of the file ---- */
-
-/* Returns the columns that the character takes; -1: it could change the text around it. */
-static int width_of(uint32_t character) {
-  if (character < ' ' || (character >= 0x7F && character < 0xA0)) return -1;
-  if ((character >= 0x2028 && character <= 0x202E) || (character >= 0x2066 && character <= 0x2069)) return -1;
-  const int width = wcwidth((wchar_t)character);
-  return width < 0 ? 1 : width; /* one that the system does not know */
-}
-
-size_t import_show(struct slice text, size_t columns, struct bytes *out) {
-  size_t used = 0, last = out->n, last_used = 0; /* where "…" can stand, if the text is cut */
-  while (text.n > 0) {
-    bool is_valid;
-    const size_t n = utf8_take(text.at, text.n, &is_valid);
-    uint32_t character = (uint8_t)text.at[0];
-    if (n > 1) character &= 0x7FU >> n;
-    for (size_t i = 1; i < n; i++) character = character << 6 | ((uint8_t)text.at[i] & 0x3F);
-    const int width = is_valid ? width_of(character) : -1;
-    const size_t taken = width < 0 ? 1 : (size_t)width;
-    if (used + taken > columns) {
-      out->n = last;
-      bytes_append_string(out, "…");
-      return last_used + 1;
-    }
-    if (width < 0)
-      bytes_append_string(out, is_valid ? " " : "?");
-    else
-      bytes_append(out, text.at, n);
-    used += taken;
-    if (used < columns) {
-      last = out->n;
-      last_used = used;
-    }
-    text = (struct slice){text.at + n, text.n - n};
-  }
-  return used;
-}
 
 /* ---- Answers ---- */
 
@@ -108,7 +67,7 @@ static bool ask_question(const struct csv_question *question, struct import_read
     const struct csv_answer *answer = &question->answers[i];
     bytes_printf(&text, "\n%3zu  --%s=", i + 1, answer->option);
     const size_t width =
-        strlen(answer->option) + import_show(slice_of_bytes(&answer->value), CELL_COLUMNS_MAX, &text);
+        strlen(answer->option) + terminal_show(slice_of_bytes(&answer->value), CELL_COLUMNS_MAX, &text);
     bytes_printf(&text, "%*s", width < ANSWER_COLUMNS ? (int)(ANSWER_COLUMNS - width) : 2, "");
     bytes_append_slice(&text, slice_of_bytes(&answer->effect));
   }
@@ -178,7 +137,7 @@ char *import_ask_id(struct import_source *source, bool *is_answered) {
   bytes_append_string(&question, " With stable ids, importing again creates no duplicates.\n"
                                  "Which column or field has the ids? Type its name, or - to generate ids [");
   if (proposal != NULL) json_decode(slice_of(proposal), &name);
-  import_show(proposal != NULL ? slice_of_bytes(&name) : slice_of("-"), SIZE_MAX, &question);
+  terminal_show(proposal != NULL ? slice_of_bytes(&name) : slice_of("-"), SIZE_MAX, &question);
   bytes_append(&question, "]: ", 4);
   while ((*is_answered = read_answer((const char *)question.data, &answer))) {
     if (answer.n == 0 && proposal != NULL) chosen = memory_strndup((const char *)name.data, name.n);
@@ -217,7 +176,7 @@ static void append_cell(struct slice value, struct bytes *out) {
     json_decode(value, &text);
   else
     bytes_append_slice(&text, value);
-  import_show(slice_of_bytes(&text), CELL_COLUMNS_MAX, out);
+  terminal_show(slice_of_bytes(&text), CELL_COLUMNS_MAX, out);
   bytes_close(&text);
 }
 
@@ -269,7 +228,7 @@ void import_preview(struct import_source *source) {
 
   for (size_t i = 0; i < columns_n; i++) {
     for (size_t row = 0; row <= rows; row++) {
-      const size_t width = import_show(slice_of_bytes(&columns[i].cells[row]), CELL_COLUMNS_MAX, &out);
+      const size_t width = terminal_show(slice_of_bytes(&columns[i].cells[row]), CELL_COLUMNS_MAX, &out);
       if (width > columns[i].width) columns[i].width = width;
     }
   }
@@ -279,7 +238,7 @@ void import_preview(struct import_source *source) {
   for (size_t row = 0; row <= rows && shown_n > 0; row++) {
     for (size_t i = 0; i < shown_n; i++) {
       bytes_append_string(&out, "  ");
-      const size_t width = import_show(slice_of_bytes(&columns[i].cells[row]), columns[i].width, &out);
+      const size_t width = terminal_show(slice_of_bytes(&columns[i].cells[row]), columns[i].width, &out);
       if (i + 1 < shown_n) bytes_printf(&out, "%*s", (int)(columns[i].width - width), "");
     }
     while (out.n > 0 && out.data[out.n - 1] == ' ') out.n--;

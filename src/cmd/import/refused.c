@@ -93,7 +93,7 @@ void import_refuse(struct import_refused *refused, const struct import_source *s
       bytes_append_string(text, "\xEF\xBB\xBF");
     if (is_table) csv_append_names(&source->csv, text);
   }
-  import_show(why, SIZE_MAX, &reason);
+  terminal_show(why, SIZE_MAX, &reason);
   if (is_table)
     csv_quote(slice_of_bytes(&reason), text);
   else

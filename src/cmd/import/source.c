@@ -193,7 +193,7 @@ static void offer_path(struct slice value, struct bytes *path, unsigned depth, u
     struct bytes word = {0};
     csv_shell_word(depth == 0 ? slice_of(".") : slice_of_bytes(path), &word);
     bytes_append_string(out, "\n  --documents=");
-    import_show(slice_of_bytes(&word), SIZE_MAX, out);
+    terminal_show(slice_of_bytes(&word), SIZE_MAX, out);
     bytes_printf(out, "  %" PRIu64 " document%s%s", n, n == 1 ? "" : "s",
                  json_type(value) == JSON_OBJECT ? ", with the keys as ids" : "");
     bytes_close(&word);

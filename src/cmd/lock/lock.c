@@ -34,7 +34,7 @@ struct lock {
   struct bytes path, expiring_path; /* of the document; the second has `expires_in` */
   uint64_t ttl_ms, timeout_ms;
   char holder[RETRY_KEY_BYTES];
-  char etag[HTTP_CLIENT_TEXT_MAX]; /* of the last write that is known to have succeeded */
+  uint64_t revision;               /* of the last write that is known to have succeeded */
   uint64_t sent_ms;                /* when that write was first sent, by guard_now_ms() */
 };
 
@@ -59,7 +59,7 @@ static enum outcome extend(struct lock *lock, struct http_client_call call, uint
   const enum outcome outcome = request(lock, call, total_ms);
   if (outcome != OUTCOME_DONE) return outcome;
   lock->sent_ms = sent_ms;
-  memcpy(lock->etag, lock->client.reply.etag, sizeof lock->etag);
+  lock->revision = reply_etag_revision(&lock->client.reply);
   return OUTCOME_DONE;
 }
 
@@ -90,10 +90,11 @@ static enum outcome take(struct lock *lock) {
   free(json);
   json_decref(document);
   if (outcome != OUTCOME_DONE) return outcome;
-  if (sscanf(lock->etag, "%*[W/\"]%20[0-9]", token) != 1) {
+  if (lock->revision == 0) {
     client_fail(&lock->client, "the response from %s has no ETag; check --node", lock->client.current);
     return OUTCOME_FAILED;
   }
+  snprintf(token, sizeof token, "%" PRIu64, lock->revision);
   setenv("CORACLE_FENCING_TOKEN", token, 1);
   return guard_now_ms() < renewal_ms(lock) ? OUTCOME_DONE : renew(lock);
 }
@@ -140,8 +141,8 @@ static void hold(struct lock *lock, const struct guard *guard) {
 static bool release(struct lock *lock, uint64_t total_ms) {
   const struct http_client_reply *reply = &lock->client.reply;
   for (;;) {
-    char header[sizeof lock->etag + 16];
-    snprintf(header, sizeof header, "If-Match: %s\r\n", lock->etag);
+    char header[64];
+    snprintf(header, sizeof header, "If-Match: \"%" PRIu64 "\"\r\n", lock->revision);
     const enum outcome outcome = request(
         lock,
         (struct http_client_call){.method = "DELETE", .url = bytes_text(&lock->path), .headers = header},
@@ -153,8 +154,8 @@ static bool release(struct lock *lock, uint64_t total_ms) {
     const bool is_ours =
         strcmp(string_field(json_object_get(problem, "current"), "holder"), lock->holder) == 0;
     json_decref(problem);
-    if (!is_ours || strcmp(lock->etag, reply->etag) == 0) return !is_ours;
-    memcpy(lock->etag, reply->etag, sizeof lock->etag);
+    if (!is_ours || reply_etag_revision(reply) <= lock->revision) return !is_ours;
+    lock->revision = reply_etag_revision(reply);
   }
 }
 

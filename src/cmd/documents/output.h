@@ -1,0 +1,34 @@
+/* Prints documents to standard output, as JSON or as a table. Values are copied from the JSON text and never
+ * converted, so numbers of any length stay as they are. Only valid JSON may be passed: see output_is_json().
+ */
+#ifndef CORACLE_CMD_DOCUMENTS_OUTPUT_H
+#define CORACLE_CMD_DOCUMENTS_OUTPUT_H
+
+#include "json/text.h"
+
+/* Prepares the process. It ends quietly, by SIGPIPE, when the reader of its output has gone. */
+void output_open(void);
+/* Makes that happen even while the process waits, and prints nothing. */
+void output_watch_reader(void);
+
+/* Tells whether a node's response is valid JSON of that type. It must have no white space around it. */
+bool output_is_json(struct slice text, enum json_type);
+
+/* Prints a value and a newline. `as_one_line` replaces the line breaks in the value by spaces. */
+void output_json(struct slice value, bool as_one_line);
+
+/* What the rows of a table are. */
+enum output_rows {
+  OUTPUT_DOCUMENTS,
+  OUTPUT_REVISIONS, /* {"revision":17,"document":{...}} */
+  OUTPUT_GROUPS,
+};
+
+/* Prints an object with a line for each field. */
+void output_fields(struct slice object, enum output_rows);
+/* Prints up to `rows_max` objects of an array as a table. Returns false if it had to leave out fields. */
+bool output_table(struct slice array, uint64_t rows_max, enum output_rows);
+/* Prints an event of GET /v1/changes as a line for people, unless it is a position. */
+void output_event(struct slice event);
+
+#endif
