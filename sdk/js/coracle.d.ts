@@ -133,7 +133,8 @@ export interface Collection<T> {
     options?: Search<T> & Pick<ListOptions<T>, 'fields'> & TaskOptions,
   ): Task;
 
-  /** Returns the number of changed documents. This is no transaction, and it is not repeated after a lost response. */
+  /** Returns the number of changed documents. This is no transaction. Unlike other writes, it is not repeated if a
+   *  node fails meanwhile: it throws `outcome_unknown`. */
   patchAll(filter: Filter<T>, changes: Patch<T>, options?: ChangeAllOptions<T>): Promise<number>;
   /** Like `patchAll`. An empty filter is an error. */
   deleteAll(filter: Filter<T>, options?: ChangeAllOptions<T>): Promise<number>;

@@ -285,7 +285,7 @@ function conditionHeaders({ ifRevision, ifMissing }) {
 
 // ---- The cluster ----
 
-const UNKNOWN_OUTCOME = [500, 502, 504];
+const MINIMAL = { Prefer: 'return=minimal' };
 const NOT_SENT = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN'];
 
 /** @param {string} node */
@@ -299,7 +299,7 @@ function nodeUrl(node) {
 function classify(error) {
   if (!(error instanceof CoracleError)) return { isUnknown: !NOT_SENT.includes(error.cause?.code), retry: 'elsewhere' };
   const { code, status = 0 } = error;
-  if (UNKNOWN_OUTCOME.includes(status)) return { isUnknown: true, retry: 'elsewhere' };
+  if ([500, 502, 504].includes(status)) return { isUnknown: true, retry: 'elsewhere' };
   if (status === 503 || status === 408 || code === 'not_leader') return { isUnknown: false, retry: 'elsewhere' };
   if (code === 'idempotency_key_in_flight') return { isUnknown: true, retry: 'here' };
   return { isUnknown: false, retry: code === 'write_conflict' ? 'here' : undefined };
@@ -565,15 +565,15 @@ class Collection {
   /** A change by filter takes no idempotency key, so it is not repeated once it may have begun.
    *  @param {string} method @param {unknown} filter @param {unknown} body @param {api.ChangeAllOptions<any>} options */
   async #changeAll(method, filter, body, { sort, limit = 'all', timeoutSeconds: attemptSeconds = 300, signal }) {
-    const path = this.path + query({ sort, limit, fields: 'id' }, encodeFilter(filter));
-    await this.#findCurrentNode(signal);
-    const reply = await this.#db.request(method, path, { body, retry: 'never', attemptSeconds, signal });
-    return reply.body.changed;
+    const path = this.path + query({ sort, limit }, encodeFilter(filter));
+    await this.#findCurrentNode({ signal });
+    const options = { body, headers: MINIMAL, attemptSeconds, signal };
+    return (await this.#db.request(method, path, { ...options, retry: 'never' })).body.changed;
   }
 
-  /** Only a node that is in contact with the leader can answer a read. @param {AbortSignal} [signal] */
-  #findCurrentNode(signal) {
-    return this.#db.request('GET', `${this.path}?limit=1&count=false&fields=id`, { signal });
+  /** Only a node that is in contact with the leader can answer a read. @param {api.RequestOptions} options */
+  #findCurrentNode(options) {
+    return this.#db.request('GET', `${this.path}?limit=1&count=false&fields=id`, options);
   }
 
   /** @type {Methods['drop']} */
@@ -591,17 +591,18 @@ class Collection {
   live(filter, show, { fields, q, search, ...options } = {}) {
     const filters = encodeFilter(filter);
     const [documents, revisions] = [new Map(), new Map()];
+    const retrySeconds = Math.min(this.#db.retrySeconds, 2); // onError hears soon that the list may be old
     let since = '0';
     return startTask(options, async (signal) => {
       for (let isShown = false, isQuiet = true; ; isShown = true) {
         // Browsers have six connections to an origin for all tabs, so a hidden page gives its own up.
         while (environment.document?.hidden && !signal.aborted) await pause(250, signal);
         // A node that is cut off reports no changes, and no error either.
-        if (isQuiet) await this.#findCurrentNode(signal);
+        if (isQuiet) await this.#findCurrentNode({ retrySeconds, signal });
         const parameters = query({ collection: this.name, since, fields, ...searchParameters(q, search) }, filters);
         const attemptSeconds = this.#db.attemptSeconds + (since === '0' ? 60 : 5);
         const path = `/v1/changes${parameters}&wait_ms=${isShown ? 5000 : 0}`;
-        const { body } = await this.#db.request('GET', path, { attemptSeconds, signal });
+        const { body } = await this.#db.request('GET', path, { attemptSeconds, retrySeconds, signal });
         const hasChanged = applyChanges(body.changes, documents, revisions);
         since = body.position;
         isQuiet = body.changes.length === 0;
@@ -743,8 +744,8 @@ class Transaction {
     this.#isSent = true;
     if (this.#operations.length === 0) return;
     try {
-      const headers = { Prefer: 'return=minimal' };
-      await db.request('POST', '/v1/transactions', { body: { operations: this.#operations }, headers, signal });
+      const body = { operations: this.#operations };
+      await db.request('POST', '/v1/transactions', { body, headers: MINIMAL, signal });
     } catch (error) {
       if (!hasCode(error, 'transaction_failed') || !isMismatch(error.problem.problem?.code)) throw error;
       throw this.#errors.get(error.problem.operation)?.() ?? error;

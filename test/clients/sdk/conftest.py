@@ -1,0 +1,172 @@
+"""One cluster for all tests of this folder, the clients as processes, and a proxy that loses what it is told to."""
+
+import http.server
+import json
+import os
+import queue
+import re
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import pytest
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[2]
+sys.path.append(str(ROOT / "test/harness"))
+
+from client import DEADLINE_S, LOOPBACK, request  # noqa: E402
+from cluster import STEADY, Maker  # noqa: E402
+from process import die_with_parent  # noqa: E402
+
+# The variables choose other versions of the languages, such as the oldest that are supported.
+DRIVERS = {
+    "js": [os.environ.get("CORACLE_SDK_NODE", "node"), HERE / "driver.js"],
+    "python": [os.environ.get("CORACLE_SDK_PYTHON", sys.executable), "-B", HERE / "driver.py"],
+}
+
+
+@pytest.fixture(scope="session")
+def make_cluster(tmp_path_factory):
+    maker = Maker(tmp_path_factory.mktemp("nodes"))
+    yield maker
+    maker.close()
+
+
+@pytest.fixture(scope="session")
+def cluster(make_cluster):
+    cluster = make_cluster(3, STEADY).start()
+    cluster.leader, cluster.followers = cluster.wait_formed()
+    return cluster
+
+
+class Client:
+    """A driver's process. Its attributes are the driver's commands."""
+
+    def __init__(self, language):
+        environment = {**os.environ, "PYTHONPATH": str(ROOT / "sdk/python"), "CORACLE_TOKEN": ""}
+        self.process = subprocess.Popen(
+            DRIVERS[language], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, text=True,
+            preexec_fn=die_with_parent,
+        )
+        self.events = queue.Queue()
+        threading.Thread(target=lambda: [self.events.put(line) for line in self.process.stdout], daemon=True).start()
+
+    def send(self, value):
+        print(json.dumps(value), file=self.process.stdin, flush=True)
+
+    def begin(self, command, *values, **options):
+        self.send([command, values, options])
+        return self
+
+    def event(self):
+        return json.loads(self.events.get(timeout=DEADLINE_S))
+
+    def result(self):
+        event = self.event()
+        assert "result" in event, event
+        return event["result"]
+
+    def error(self):
+        event = self.event()
+        assert "error" in event, event
+        return event
+
+    def __getattr__(self, command):
+        return lambda *values, **options: self.begin(command, *values, **options).result()
+
+
+@pytest.fixture(params=list(DRIVERS))
+def language(request):
+    return request.param
+
+
+@pytest.fixture
+def connect(language, cluster):
+    """connect(nodes, **options) starts a client. With other=True it is in the other language."""
+    clients = []
+
+    def start(nodes=None, other=False, **options):
+        clients.append(Client(next(each for each in DRIVERS if (each != language) == other)))
+        # A follower comes first, so the first write is redirected.
+        clients[-1].connect([node.url for node in nodes or [*cluster.followers, cluster.leader]], **options)
+        return clients[-1]
+
+    yield start
+    for client in clients:
+        client.process.kill()
+        client.process.wait()
+
+
+@pytest.fixture
+def name(request):
+    """The name of a collection, a lock or a queue that no other test uses."""
+    return re.sub(r"\W", "-", request.node.name)
+
+
+class Proxy(http.server.ThreadingHTTPServer):
+    """Passes requests on to a node. The next request that matches a rule of once() gets its fault:
+
+    lose     it takes effect, but the connection is closed in place of its response
+    504      it takes effect, but the response is 504
+    keep     the connection is closed, and the request waits in `kept` for the test to send it
+    A function is called after the request has taken effect, and then the response is lost.
+
+    After cut(), no request gets a response."""
+
+    def __init__(self, node):
+        super().__init__((LOOPBACK, 0), ProxyHandler)
+        self.node, self.url = node, f"http://{LOOPBACK}:{self.server_port}"
+        self.rules, self.kept, self.is_cut, self.closed = [], queue.Queue(), False, threading.Event()
+
+    def once(self, pattern, fault):
+        self.rules.append((pattern, fault))
+
+    def cut(self):
+        self.is_cut = True
+
+    def handle_error(self, *_):
+        if not isinstance(sys.exc_info()[1], ConnectionError):  # a client may give up
+            super().handle_error(*_)
+
+
+class ProxyHandler(http.server.BaseHTTPRequestHandler):
+    def handle_any(self):
+        proxy, body = self.server, self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
+        rule = next((rule for rule in proxy.rules if re.match(rule[0], f"{self.command} {self.path}")), None)
+        fault = rule and proxy.rules.pop(proxy.rules.index(rule))[1]
+
+        def forward():
+            return request(proxy.node.port, self.command, self.path, body, dict(self.headers))
+
+        if proxy.is_cut:
+            return proxy.closed.wait()
+        if fault == "keep":
+            return proxy.kept.put(forward)
+        answer = forward()
+        if callable(fault):
+            fault()
+        elif fault == 504:
+            self.send_error(504)
+        elif not fault:
+            self.send_response_only(answer.status)
+            for header in answer.headers.keys() - {"transfer-encoding", "connection"}:
+                self.send_header(header, answer.headers[header])
+            self.end_headers()
+            self.wfile.write(answer.body)
+
+    do_GET = do_PUT = do_POST = do_PATCH = do_DELETE = handle_any
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture
+def proxy(cluster):
+    with Proxy(cluster.leader) as proxy:
+        threading.Thread(target=proxy.serve_forever, args=[0.01], daemon=True).start()
+        yield proxy
+        proxy.closed.set()
+        proxy.shutdown()
+    assert not proxy.rules, "a fault did not happen"

@@ -1,0 +1,95 @@
+// Lets test_cases.py use the JavaScript client: it reads a command from each line, and prints events as lines of JSON.
+// driver.py does the same for Python.
+
+import { createInterface } from 'node:readline';
+import { Coracle, CoracleError, ExactNumber, exclude, include, increment } from '../../../sdk/js/coracle.js';
+
+const VALUES = {
+  $increment: ([value, bounds]) => increment(value, bounds),
+  $include: include,
+  $exclude: exclude,
+  $exact: (text) => (text.includes('.') ? new ExactNumber(text) : BigInt(text)),
+  $date: (text) => new Date(text),
+  $undefined: () => undefined,
+  $nan: () => NaN,
+};
+
+function decode(value) {
+  if (Array.isArray(value)) return value.map(decode);
+  if (typeof value !== 'object' || value === null) return value;
+  const [[name, inner] = []] = Object.entries(value);
+  if (Object.hasOwn(VALUES, name)) return VALUES[name](inner);
+  return Object.fromEntries(Object.entries(value).map(([field, each]) => [field, decode(each)]));
+}
+
+const camelCase = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+const encode = (_, value) => (typeof value === 'bigint' || value instanceof ExactNumber ? { $exact: `${value}` } : value);
+const say = (event) => console.log(JSON.stringify(event, encode));
+const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const hear = async () => decode(JSON.parse((await lines.next()).value ?? process.exit()));
+
+let db, lock, job;
+
+const COMMANDS = {
+  connect(nodes, options) {
+    db = new Coracle(nodes, options);
+  },
+  async collection(name, method, ...rest) {
+    const result = await db.collection(name)[camelCase(method)](...rest);
+    if (method === 'read') return [result.document, result.revision];
+    return method === 'list' ? result.toArray() : result;
+  },
+  update: (name, id) =>
+    db.collection(name).update(id, async (document) => {
+      say({ read: document });
+      return { ...document, ...(await hear()) };
+    }),
+  live: (name, filter) => db.collection(name).live(filter, (shown) => say({ shown }), { onError() {} }).done,
+  transaction: (operations) => db.transaction((tx) => collect(tx, operations)),
+  push: (name, data, options) => db.queue(name).push(data, options),
+  lock: (name, options) =>
+    db.lock(name, options, (held) => {
+      lock = held;
+      const tell = () => say({ lost: true });
+      lock.signal.addEventListener('abort', tell);
+      say({ token: lock.token });
+      return obey().finally(() => lock.signal.removeEventListener('abort', tell));
+    }),
+  finish: (operations) => job.finish((tx) => collect(tx, operations)),
+  work(name, options) {
+    const handle = async (data, current) => {
+      job = current;
+      say({ job: data, tries: job.tries });
+      const { fail, stop } = await obey();
+      if (stop) worker.stop();
+      if (fail) throw new Error(fail);
+    };
+    const worker = db.queue(name).work(handle, { ...options, onError() {} });
+    return worker.done;
+  },
+};
+
+function collect(tx, operations) {
+  return operations.map(([method, ...rest]) => {
+    if (method === 'holding') return tx.holding(lock);
+    const options = Object.fromEntries(Object.entries(rest.pop()).map(([name, value]) => [camelCase(name), value]));
+    return method === 'push' ? tx.queue(rest[0]).push(rest[1], options) : tx[method](...rest, options);
+  });
+}
+
+/** Runs commands until `end`, and returns its options. A lock and a job run commands too. */
+async function obey() {
+  for (;;) {
+    const [command, values, named] = await hear();
+    if (command === 'end') return named;
+    const options = Object.fromEntries(Object.entries(named).map(([name, value]) => [camelCase(name), value]));
+    try {
+      say({ result: (await COMMANDS[command](...values, options)) ?? null });
+    } catch (error) {
+      const { name, code, message, outcomeUnknown: unknown, problem } = error;
+      say({ error: error instanceof CoracleError ? name : 'misuse', code, message, unknown, problem });
+    }
+  }
+}
+
+await obey();
