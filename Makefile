@@ -8,7 +8,7 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale unique locks power sim
+TORTURES = processes once sale unique locks desk holders power sim
 PYTHON_BENCHES = absence abuse backup change drop export failover groups lists restart rolling streams tls tokens unique
 C_BENCHES = snapshot turns units
 BENCHES = $(sort busy compare distance page static $(PYTHON_BENCHES) $(C_BENCHES))
@@ -246,6 +246,12 @@ torture-unique: everything
 torture-locks: KILLS = 20
 torture-locks: everything
 	CORACLE_TORTURE_ROUNDS=$(KILLS) CORACLE_LOCK_CLIENTS=$(CLIENTS) $(CLUSTER_TEST) test/cluster/test_locks.py
+
+torture-desk: PART = help_desk
+torture-holders: PART = shared_lock
+torture-desk torture-holders: KILLS = 50
+torture-desk torture-holders: everything $(NODE_MODULES)
+	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/clients_under_faults.py -k $(PART)
 
 torture-power: everything
 	CORACLE_POWER_CUTS=$(CUTS) $(CLUSTER_TEST) test/cluster/test_power_cuts.py
