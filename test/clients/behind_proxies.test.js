@@ -17,6 +17,7 @@ import { fileURLToPath } from 'node:url';
 import { certify } from './lib/certificates.js';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
+import { CLIENT_JS } from './lib/project.js';
 import { LIMIT_MS, open, press } from './console/browser.js';
 
 const AWAY_MS = 4000;
@@ -45,6 +46,7 @@ before(() => {
 
   const addresses = "['http://127.0.0.1:8001', 'http://127.0.0.1:8002', 'http://127.0.0.1:8003']";
   save('site/inventory.html', replaced(docs('examples/inventory.html'), { [addresses]: "['']" }));
+  save('site/coracle.js', CLIENT_JS);
   const [, follow] = /```js\n(const items[^]*?\nfollow\(\);\n)```/.exec(docs('changes.md'));
   const script = `const names = (items) => [...items.values()].map((item) => item.name);
     const show = (items) => (document.body.textContent = names(items).join());
@@ -266,7 +268,7 @@ for (const [name, start] of Object.entries(SERVERS)) {
     for (const node of nodes) await cluster.tell('kill', node.name);
     const since = performance.now();
     await add(pages[1], 'Keel');
-    await pages[1].getByText('No answer').first().waitFor();
+    await pages[1].getByText('Trying again').first().waitFor();
     await sleep(AWAY_MS - (performance.now() - since));
     for (const node of nodes) await cluster.tell('start', node.name);
     await add(pages[2], 'Mast');

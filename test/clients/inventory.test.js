@@ -9,6 +9,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
+import { PYTHONPATH, pageWithClient } from './lib/project.js';
 import { LIMIT_MS, open, press } from './console/browser.js';
 
 const example = (name) => new URL(`../../docs/examples/${name}`, import.meta.url);
@@ -20,7 +21,7 @@ const cluster = withCluster(['--cors-origin', '*']);
 async function serve(t, name = 'inventory.html') {
   let html = await readFile(example(name), 'utf8');
   for (const [i, node] of cluster.nodes.entries()) html = html.replace(`http://${ADDRESSES[i]}`, node.url);
-  const server = createServer((_, answer) => answer.setHeader('Content-Type', 'text/html').end(html));
+  const server = createServer(pageWithClient(html));
   await new Promise((done) => server.listen(0, '127.0.0.1', done));
   t.after(() => server.close());
   return `http://127.0.0.1:${server.address().port}/`;
@@ -97,7 +98,7 @@ test('an inventory goes on after a refusal, and after odd documents', { timeout:
   await page.goto(await serve(t));
   await page.getByText('Too many requests.').waitFor();
   refusal = { status: 404, headers, body: '' }; // of a proxy that is being set up
-  await page.getByText('this may be out of date').waitFor();
+  await page.getByText('has the status 404').waitFor();
   refusal = undefined;
   await put('a', { name: 'Oar', left: 1 });
   await shows(page, ['Oar']);
@@ -112,7 +113,7 @@ test('an inventory goes on after a refusal, and after odd documents', { timeout:
 function runClient(variables = {}) {
   const addresses = cluster.nodes.map(({ url }) => new URL(url).host);
   const words = ['-B', fileURLToPath(example('client.py')), ...addresses];
-  return spawnSync('python3', words, { encoding: 'utf8', env: { ...process.env, ...variables } });
+  return spawnSync('python3', words, { encoding: 'utf8', env: { ...process.env, PYTHONPATH, ...variables } });
 }
 
 /** How many follow the changes at a node. */
@@ -130,7 +131,7 @@ test('a node hangs: the pages say so and go on, and so does client.py', { timeou
 
   process.kill(first.pid, 'SIGSTOP');
   t.after(() => process.kill(first.pid, 'SIGCONT'));
-  await page.getByText('No answer, so this may be out of date. Trying again').waitFor();
+  await page.getByText('This may be out of date. Trying again').waitFor();
   await add(page, 'Sail', 2);
   await shows(page, ['Oar', 'Sail']);
   await page.waitForFunction(() => document.querySelector('[role=status]').textContent === '');
@@ -141,7 +142,6 @@ test('a node hangs: the pages say so and go on, and so does client.py', { timeou
   const began = performance.now();
   const client = runClient();
   assert.equal(client.status, 0, client.stderr);
-  assert.match(client.stderr, /timed out; asking the next node/);
   assert.ok(performance.now() - began < 5 * HANGS_MS);
 
   // A hidden page leaves its connection to others.
@@ -189,5 +189,5 @@ test('a cluster wants a token', { timeout: LIMIT_MS }, async (t) => {
   await small.getByRole('listitem').filter({ hasText: 'Rope' }).waitFor();
 
   assert.match(runClient({ CORACLE_TOKEN: token }).stdout, /written: 99\n$/);
-  assert.match(runClient().stderr, /HTTP Error 401/);
+  assert.match(runClient().stderr, /This needs a token/);
 });

@@ -18,6 +18,7 @@ import { promisify } from 'node:util';
 import { certify } from './lib/certificates.js';
 import { ask } from './lib/client.js';
 import { PYTHON, withCluster } from './lib/cluster.js';
+import { PYTHONPATH, pageWithClient } from './lib/project.js';
 import { editor, LIMIT_MS, open, press, row, whole } from './console/browser.js';
 
 const ADDRESS = '192.0.2.2';
@@ -133,7 +134,8 @@ test('programs of a host that knows the authority need no word', { timeout: LIMI
 test('client.py goes on when the leader dies', { timeout: LIMIT_MS }, async () => {
   const { leader, followers } = cluster;
   const urls = [leader, ...followers].map(({ url }) => url).join(' ');
-  const command = `exec env ${told('Python')[0]} ${PYTHON} -B ${local('../../docs/examples/client.py')} ${urls}`;
+  const variables = `${told('Python')[0]} PYTHONPATH=${PYTHONPATH}`;
+  const command = `exec env ${variables} ${PYTHON} -B ${local('../../docs/examples/client.py')} ${urls}`;
   const { stdout, stderr } = spawn('sh', ['-c', command], { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'] });
   const complaints = text(stderr);
   let written = 0;
@@ -186,7 +188,7 @@ async function serve(t, name) {
   let html = docs(`examples/${name}`);
   for (const [i, url] of urls.entries()) html = html.replace(`http://127.0.0.1:800${i + 1}`, url);
   const [cert, key] = ['pem', 'key'].map((ending) => readFileSync(join(folder, `${ADDRESS}.${ending}`)));
-  const server = createServer({ cert, key }, (_, answer) => answer.setHeader('Content-Type', 'text/html').end(html));
+  const server = createServer({ cert, key }, pageWithClient(html));
   await new Promise((done) => server.listen(0, ADDRESS, done));
   t.after(() => server.close());
   return `https://${ADDRESS}:${server.address().port}/`;

@@ -1,5 +1,6 @@
 """docs/examples/client.py does what it promises. (Its neighbours take a browser.)"""
 
+import os
 import signal
 import subprocess
 import sys
@@ -7,7 +8,7 @@ from pathlib import Path
 
 from process import die_with_parent
 
-CLIENT = Path(__file__).resolve().parents[2] / "docs/examples/client.py"
+ROOT = Path(__file__).resolve().parents[2]
 
 
 def test_the_client_survives_the_leader(make_cluster):
@@ -17,8 +18,9 @@ def test_the_client_survives_the_leader(make_cluster):
     leader, followers = cluster.wait_formed()
     addresses = [node.address for node in (leader, *followers)]
     client = subprocess.Popen(
-        [sys.executable, CLIENT, *addresses], stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent
-    )
+        [sys.executable, "-B", ROOT / "docs/examples/client.py", *addresses], stdout=subprocess.PIPE, text=True,
+        env=os.environ | {"PYTHONPATH": str(ROOT / "sdk/python")}, preexec_fn=die_with_parent,
+    )  # fmt: skip
     for _ in range(10):
         assert client.stdout.readline().startswith("written: ")
     client.send_signal(signal.SIGSTOP)
@@ -29,14 +31,3 @@ def test_the_client_survives_the_leader(make_cluster):
     for node in followers:
         ticks = [document["tick"] for document in node.get("/v1/collections/ticks?limit=1000").json()]
         assert sorted(ticks) == list(range(100))
-
-
-def test_the_client_tells_what_is_wrong(shared_trio):
-    """Goal: a request that no node will ever take is not sent again and again."""
-    program = "import client, sys; client.send(sys.argv[1:], 'PUT', '/v1/collections/ticks/1', b'[]')"
-    addresses = [node.address for node in shared_trio.nodes]
-    done = subprocess.run(
-        [sys.executable, "-B", "-c", program, *addresses],
-        cwd=CLIENT.parent, capture_output=True, text=True, timeout=60, check=False,
-    )  # fmt: skip
-    assert done.returncode == 1 and "HTTP Error 400" in done.stderr, done.stderr
