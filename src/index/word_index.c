@@ -7,11 +7,12 @@
 #include <stdlib.h>
 
 enum {
-  LINE_BYTES = 64,            /* size of a CPU cache line */
-  BLOCK_BITS_MAX = 384 * 512, /* most signature bits in one block, over all its rows */
-  BITS_PER_BYTE = 3,          /* signature bits per byte of the smallest document in a size class */
-  CHILDREN = 256,             /* most children of a tree node */
-  LEVELS = 3,                 /* number of tree levels above the blocks */
+  LINE_BYTES = 64,             /* size of a CPU cache line */
+  BLOCK_BITS_MAX = 384 * 2048, /* most signature bits in one block, over all its rows */
+  BITS_PER_BYTE = 3,           /* signature bits per byte of the smallest document in a size class */
+  ROWS_MAX = BITS_PER_BYTE * WORD_DOCUMENT_BYTES_MAX,
+  CHILDREN = 256, /* most children of a tree node */
+  LEVELS = 3,     /* number of tree levels above the blocks */
   UNITS_PER_OPERATION = 256,
 };
 
@@ -250,7 +251,7 @@ static void set_slot_record(struct change *c, uint32_t number, const struct stor
   slot->record = record;
   if (shape.rows == 0) return;
 
-  uint64_t before[BLOCK_BITS_MAX / 64], after[BLOCK_BITS_MAX / 64];
+  uint64_t before[ROWS_MAX / 64], after[ROWS_MAX / 64];
   memset(before, 0, words_n * sizeof before[0]);
   memset(after, 0, words_n * sizeof after[0]);
   if (old != NULL) c->units += signature_add_document(before, shape.rows, store_record_body(old));
@@ -389,13 +390,15 @@ uint64_t word_reader_estimate_candidates(const struct word_reader *reader, size_
 }
 
 static void advance_to_next_block(struct word_reader *r) {
-  enum { BLOCKS_AHEAD = 4 };
+  enum { BLOCKS_AHEAD = 2 };
   const struct word_class *class = &r->index->classes[r->class];
   const struct shape shape = block_shape_of_class(r->class);
   const uint32_t ahead = r->next + BLOCKS_AHEAD * shape.slots;
   if (ahead < class->documents) {
     const uint64_t *bits = bits_of(block_at(class, ahead / shape.slots));
-    for (size_t i = 0; i < r->rows_needed; i++) __builtin_prefetch(&bits[r->rows[i] * shape.slots / 64]);
+    for (size_t i = 0; i < r->rows_needed; i++)
+      for (uint32_t slot = 0; slot < shape.slots; slot += 8 * LINE_BYTES)
+        __builtin_prefetch(&bits[(r->rows[i] * shape.slots + slot) / 64]);
   }
   const size_t rows_read = find_block_candidates(r, shape, r->next);
   r->next += shape.slots;

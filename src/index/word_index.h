@@ -19,7 +19,9 @@
 
 enum {
   WORD_CLASSES = 25,
-  WORD_SLOTS_MAX = 512,                    /* most documents per block; a row then fills one cache line */
+  /* Most documents per block. Each row of a search lies in another memory page, so larger blocks are searched
+   * faster. But a write copies a whole block if a view shares it. */
+  WORD_SLOTS_MAX = 2048,
   WORD_DOCUMENT_BYTES_MAX = 64 * 1024 - 1, /* a larger document is a candidate for every search */
 };
 
