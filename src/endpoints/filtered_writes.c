@@ -92,14 +92,7 @@ bool filtered_write_validate(struct exchange *x) {
         "them for a limit of up to %d. Use such a limit, or leave these parameters out.",
         CHANGE_LISTED_MAX);
   x->call->forwards_alone = limit > 1;
-  return preconditions_require_none(x,
-                                    "If-Match and If-None-Match apply to a single document. In a change by "
-                                    "filter, write the condition as a filter.") &&
-         (limit == 1 ||
-          idempotency_require_no_key(
-              x, "A change by filter supports Idempotency-Key only with limit=1. To make a larger "
-                 "change safe to repeat, use a filter that changed documents no longer match.")) &&
-         require_leader_version(x, PROTOCOL_FILTERED_WRITES, "changes by filter");
+  return require_leader_version(x, PROTOCOL_FILTERED_WRITES, "changes by filter");
 }
 
 /* ---- The job's state ---- */
@@ -665,6 +658,13 @@ enum api_action filtered_write(struct exchange *x) {
   const bool patches = x->route->method == HTTP_PATCH_;
   enum json_patch_kind kind = JSON_MERGE_PATCH;
   bool is_plain = false;
+  if (!preconditions_require_none(x, "If-Match and If-None-Match apply to a single document. In a change by "
+                                     "filter, write the condition as a filter."))
+    return API_RESPONDED;
+  if (limit > 1 && !idempotency_require_no_key(
+                       x, "A change by filter supports Idempotency-Key only with limit=1. To make a larger "
+                          "change safe to repeat, use a filter that changed documents no longer match."))
+    return API_RESPONDED;
   if (patches && !patch_read_body(x, &kind, &is_plain)) return API_RESPONDED;
   if (limit == 1 ? !read_idempotency_key(x) : !concurrency_acquire_or_reject(x, &change_slots))
     return API_RESPONDED;
