@@ -9,7 +9,7 @@ NAME =
 MODULE = $(ROOM)
 
 TORTURES = processes once sale unique locks desk holders power sim
-PYTHON_BENCHES = absence abuse backup change drop export failover groups lists restart rolling streams tls tokens unique
+PYTHON_BENCHES = absence abuse backup change drop export failover groups lists restart rolling sdk streams tls tokens unique
 C_BENCHES = snapshot turns units
 BENCHES = $(sort busy compare distance page static $(PYTHON_BENCHES) $(C_BENCHES))
 
@@ -39,7 +39,7 @@ help:
 	@echo 'make test-all      also runs the long tests and the models, and some tests under sanitizers'
 	@echo 'make test-clients  tests with third-party clients, test suites, proxies and Chromium'
 	@echo 'make test-dist     runs the tests of `make dist` again'
-	@echo 'make lint          runs clang-tidy, shellcheck and flake8, except on the files in test/lint/older_files.txt'
+	@echo 'make lint          runs clang-tidy, shellcheck, flake8 and mypy, except on the files in test/lint/older_files.txt'
 	@echo 'make asan          runs all tests with the address and undefined-behaviour sanitizers'
 	@echo 'make tsan          runs the tests with processes and threads under ThreadSanitizer'
 	@echo 'make jitter        runs the tests with processes, with random pauses; ARGS go to ctest'
@@ -275,6 +275,7 @@ bench-static:
 	@$(MAKE) --no-print-directory bench-compare CORACLE=$(STATIC)/coracle ARGS="--beside ordinary=$(CORACLE) \
 	  --without ceiling,redis,etcd --only writes,reads,lists,changes,import --connections 1,64 $(ARGS)"
 
+bench-sdk: $(NODE_MODULES)
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
 

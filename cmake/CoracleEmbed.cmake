@@ -1,4 +1,4 @@
-# coracle_embed(TARGET FILE SYMBOL): the bytes of FILE as constants of the target, for
+# coracle_embed(TARGET FILE SYMBOL [AS_IS]): the bytes of FILE as constants of the target, for
 #
 #     extern const unsigned char SYMBOL[];
 #     extern const size_t SYMBOL_bytes;
@@ -7,12 +7,12 @@
 # which some header has to declare. The C is made again whenever FILE or this file changes.
 #
 # Of .js, .css and .html the comments and the indentation stay behind: browsers need neither. So no string of theirs may span
-# lines, or hold what looks like a comment.
+# lines, or hold what looks like a comment. AS_IS keeps a file whole, for people to read.
 #
 # Run as a script (cmake -DINPUT= -DOUTPUT= -DSYMBOL= -P) it is what makes that C.
 
 if(CMAKE_SCRIPT_MODE_FILE)
-  if(INPUT MATCHES "\\.(js|css|html)$")
+  if(INPUT MATCHES "\\.(js|css|html)$" AND NOT MODE STREQUAL "AS_IS")
     file(READ ${INPUT} text)
     string(REGEX REPLACE "/\\*([^*]|\\*+[^*/])*\\*+/" "" text "\n${text}")
     string(REGEX REPLACE "\n *//[^\n]*" "" text "${text}")
@@ -49,7 +49,8 @@ set(CORACLE_EMBED_SCRIPT ${CMAKE_CURRENT_LIST_FILE})
 function(coracle_embed target file symbol)
   set(output ${CMAKE_CURRENT_BINARY_DIR}/${symbol}.c)
   add_custom_command(OUTPUT ${output}
-    COMMAND ${CMAKE_COMMAND} -DINPUT=${file} -DOUTPUT=${output} -DSYMBOL=${symbol} -P ${CORACLE_EMBED_SCRIPT}
+    COMMAND ${CMAKE_COMMAND} -DINPUT=${file} -DOUTPUT=${output} -DSYMBOL=${symbol} -DMODE=${ARGN}
+      -P ${CORACLE_EMBED_SCRIPT}
     DEPENDS ${file} ${CORACLE_EMBED_SCRIPT}
     COMMENT "Embedding ${file}"
     VERBATIM)

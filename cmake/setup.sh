@@ -102,6 +102,7 @@ git
 clang-tidy
 shellcheck
 flake8
+mypy
 '
 clients='
 openssl
@@ -111,6 +112,9 @@ libnss3-tools
 caddy
 prometheus
 python3-requests
+python3-pip
+python3-setuptools
+python3-wheel
 default-jdk-headless openjdk-17-jdk-headless openjdk-21-jdk-headless openjdk-25-jdk-headless
 '
 node='

@@ -232,7 +232,7 @@ function encodeAlternatives(filters) {
   return encoded.length > 0 ? encoded.flat() : ['id:exists=false'];
 }
 
-/** Strings keep their quotes, so that no text is read as a number or a list. @param {string} field @param {any} value */
+/** Strings keep their quotes, so that none is read as a number or a list. @param {string} field @param {any} value */
 function encodeOperand(field, value) {
   const isScalar = ['string', 'number', 'bigint', 'boolean'].includes(typeof value) || value === null;
   if (isScalar || value instanceof ExactNumber || (value instanceof Date && value.toJSON())) {
@@ -293,6 +293,30 @@ function nodeUrl(node) {
   const isOwnOrigin = environment.location && /^(\/|$)/.test(node);
   return (isOwnOrigin ? node : new URL(node.includes('://') ? node : `http://${node}`).href).replace(/\/+$/, '');
 }
+
+const isWrite = (/** @type {string} */ method) => method !== 'GET' && method !== 'HEAD';
+
+/** Returns what all attempts of a request share. @param {string} method @param {api.RequestOptions} options */
+function prepare(method, { body, headers: given, retry = 'key' }) {
+  /** @type {Record<string, string>} */
+  const headers = { ...given };
+  if (body !== undefined) headers['Content-Type'] ??= 'application/json';
+  if (isWrite(method) && retry === 'key') headers['Idempotency-Key'] ??= environment.crypto?.randomUUID?.() ?? newId();
+  return { method, headers, body: body === undefined ? undefined : stringify(body) };
+}
+
+/** @param {Record<string, string>} headers @param {string | null} [token] */
+function authorize(headers, token) {
+  if (!token) return;
+  // The error of fetch() would look like a network failure, and would quote the token.
+  if (/[^!-~]/.test(token.trim())) throw new TypeError('The token has a character that no token has.');
+  headers.Authorization = `Bearer ${token.trim()}`;
+}
+
+/** 409 and 412 are final. After any other error, an earlier attempt may still take effect.
+ *  @param {CoracleError} error @param {boolean} isUnknown */
+const markOutcome = (error, isUnknown) =>
+  Object.assign(error, { outcomeUnknown: isUnknown && error.status !== 409 && error.status !== 412 });
 
 /** Says what a failed attempt means: whether it may have taken effect, and where to retry it.
  *  @param {any} error @returns {{isUnknown: boolean, retry?: 'here' | 'elsewhere'}} */
@@ -357,46 +381,26 @@ export class Coracle {
   /** @type {api.Coracle['request']} */
   async request(method, path, options = {}) {
     const { signal, retrySeconds = this.retrySeconds, attemptSeconds = this.attemptSeconds } = options;
-    const isWrite = method !== 'GET' && method !== 'HEAD';
-    const { retry: mode = 'key' } = options;
-    const body = options.body === undefined ? undefined : stringify(options.body);
-    /** @type {Record<string, string>} */
-    const headers = { ...options.headers };
-    if (body !== undefined) headers['Content-Type'] ??= 'application/json';
-    if (isWrite && mode === 'key') headers['Idempotency-Key'] ??= newId();
-
+    const request = prepare(method, options);
     const deadline = performance.now() + retrySeconds * 1000;
     for (let failures = 0, outcomeUnknown = false; ; failures++) {
-      await this.#authorize(headers);
-      signal?.throwIfAborted();
+      authorize(request.headers, typeof this.token === 'function' ? await this.token() : this.token);
       const node = this.#node;
       try {
-        return await this.#attempt(node, path, { method, headers, body }, attemptSeconds, signal);
+        return await this.#attempt(node, path, request, attemptSeconds, signal);
       } catch (/** @type {any} */ error) {
         signal?.throwIfAborted();
         const { isUnknown, retry } = classify(error);
-        outcomeUnknown ||= isWrite && isUnknown;
-        if (!retry) {
-          // These statuses are final. After any other, an earlier attempt may still take effect.
-          error.outcomeUnknown = outcomeUnknown && ![409, 412].includes(error.status);
-          throw error;
-        }
+        outcomeUnknown ||= isWrite(method) && isUnknown;
+        if (!retry) throw markOutcome(error, outcomeUnknown);
         if (retry === 'elsewhere') this.#leave(node);
         if (failures === 0 && error.status === 307) continue;
-        if (performance.now() >= deadline || (outcomeUnknown && mode === 'never')) {
+        if (performance.now() >= deadline || (outcomeUnknown && options.retry === 'never')) {
           throw unavailable(`${method} ${node}${path.split('?')[0]}`, error, outcomeUnknown);
         }
         if (failures > 0) await pause(backoffMs(failures), signal);
       }
     }
-  }
-
-  /** @param {Record<string, string>} headers */
-  async #authorize(headers) {
-    const token = (typeof this.token === 'function' ? await this.token() : this.token)?.trim();
-    // The error of fetch() would look like a network failure, and would quote the token.
-    if (token && /[^!-~]/.test(token)) throw new TypeError('The token has a character that no token has.');
-    if (token) headers.Authorization = `Bearer ${token}`;
   }
 
   /** @param {string} node @param {string} path @param {RequestInit} request @param {number} seconds

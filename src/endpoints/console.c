@@ -1,5 +1,5 @@
 /* Files that are part of the program, and the same on every node: the page that browsers show at /, its other
- * files below /page/, and /openapi.json. */
+ * files below /page/, /openapi.json, and the clients of sdk/. */
 #include <assert.h>
 #include <sodium.h>
 
@@ -150,4 +150,21 @@ enum api_action page_file_get(struct exchange *x) {
   struct console_file file;
   if (console_file(x->id, &file)) return respond_file(x, &file, (struct slice){0});
   return respond_problem(&x->response, PROBLEM_NOT_FOUND, "The console has no file of that name.");
+}
+
+/* The clients' sources, with their comments, since people download and read them. */
+extern const unsigned char client_js[], client_py[];
+extern const size_t client_js_bytes, client_py_bytes;
+extern const char client_js_hash[], client_py_hash[];
+
+enum api_action client_js_get(struct exchange *x) {
+  const struct console_file file = {
+      {(const char *)client_js, client_js_bytes}, "text/javascript; charset=utf-8", client_js_hash};
+  return respond_file(x, &file, (struct slice){0});
+}
+
+enum api_action client_py_get(struct exchange *x) {
+  const struct console_file file = {
+      {(const char *)client_py, client_py_bytes}, "text/plain; charset=utf-8", client_py_hash};
+  return respond_file(x, &file, (struct slice){0});
 }

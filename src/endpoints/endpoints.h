@@ -45,7 +45,7 @@ extern const struct parameter events_parameters[];
 /* Membership changes, metrics and the web console: membership.c, metrics.c and console.c */
 endpoint leader_transfer_post, member_delete, cluster_size_put, replication_upgrade_get;
 endpoint metrics_get;
-endpoint openapi_get, page_get, page_file_get;
+endpoint openapi_get, page_get, page_file_get, client_js_get, client_py_get;
 
 /* ---- The parameters of lists: list_parameters.c ---- */
 

@@ -66,6 +66,8 @@ static const struct route routes[] = {
      .produces = MEDIA_JSON, .flags = ROUTE_PLAIN_HTTP},
     {"/metrics", HTTP_GET_, BY_ANY, NEED_WATCH, metrics_get, .produces = MEDIA_TEXT},
     {"/openapi.json", HTTP_GET_, BY_ANY, NEED_NOTHING, openapi_get, .produces = MEDIA_JSON},
+    {"/client.js", HTTP_GET_, BY_ANY, NEED_NOTHING, client_js_get, .flags = ROUTE_FOR_BROWSERS},
+    {"/client.py", HTTP_GET_, BY_ANY, NEED_NOTHING, client_py_get, .flags = ROUTE_FOR_BROWSERS},
 
     {"/v1/cluster", HTTP_GET_, BY_ANY, NEED_STATUS, cluster_get, .produces = MEDIA_JSON,
      .flags = ROUTE_ALL_COLLECTIONS, .respond_to_member = respond_with_failure_tolerance},

@@ -68,7 +68,7 @@ def test_what_every_path_refuses(shared_trio, path):
         assert leader.request("OPTIONS", every, headers={"Host": "example.org"}).status == 403
 
 
-@pytest.mark.parametrize("path", ["/", "/page/style.css"])
+@pytest.mark.parametrize("path", ["/", "/page/style.css", "/client.js", "/client.py"])
 def test_what_a_page_is_answered(shared_trio, path):
     """Goal: a browser that has the page or a file of it gets 304; what is refused is refused as everywhere."""
     node, _ = shared_trio.wait_formed()

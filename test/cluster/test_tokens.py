@@ -80,6 +80,8 @@ NEEDS = {
     "GET /readyz": ("nothing", "", None, None),
     "GET /metrics": ("watch all", "", None, None),
     "GET /openapi.json": ("nothing", "", None, None),
+    "GET /client.js": ("nothing", "", None, None),
+    "GET /client.py": ("nothing", "", None, None),
     "GET /v1/cluster": ("watch", "", None, None),
     "GET /v1/cluster/events": ("watch all", "", None, None),
     "DELETE /v1/cluster/members/{id}": ("manage", "", None, None),

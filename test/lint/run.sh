@@ -37,6 +37,9 @@ if [ ${#c[@]} -gt 0 ]; then
 fi
 if [ ${#shell[@]} -gt 0 ]; then shellcheck "${shell[@]}" || status=1; fi
 if [ ${#python[@]} -gt 0 ]; then flake8 --max-line-length=120 "${python[@]}" || status=1; fi
+# The types of the Python client, and a program with mistakes that they must catch.
+MYPYPATH=sdk/python mypy --strict --no-error-summary --cache-dir="$build/mypy" \
+  sdk/python/coracle test/clients/sdk/typed.py || status=1
 
 if [ $status = 0 ]; then
   echo "lint: nothing found (C sources: ${#c[@]}, headers: ${#headers[@]}, shell: ${#shell[@]}, Python: ${#python[@]})"

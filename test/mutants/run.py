@@ -39,7 +39,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 COPIED = ("CMakeLists.txt", "CMakePresets.json", "LICENSE", "README.md",
-          "cmake", "docs", "include", "packaging", "src", "test")
+          "cmake", "docs", "include", "packaging", "sdk", "src", "test")
 SEEDS = int(os.environ.get("CORACLE_MUTANT_SEEDS", "500"))
 JOBS = os.environ.get("JOBS", "2")
 CHANGE = re.compile(r"^<<<<\n(.*?)^====\n(.*?)^>>>>$", re.M | re.S)

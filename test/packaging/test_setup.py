@@ -13,7 +13,7 @@ from test_packaging import SOURCE, run
 
 CMAKE, CTEST, BUILD = (os.environ[name] for name in ("CMAKE", "CTEST", "BUILD"))
 PARTS = ["CMakeLists.txt", "Makefile", "README.md", "CHANGELOG.md", "LICENSE", ".gitattributes", ".gitignore"]
-FOLDERS = ["cmake", "docs", "include", "packaging", "src"]
+FOLDERS = ["cmake", "docs", "include", "packaging", "sdk", "src"]
 AUTHOR = ["-c", "user.name=Test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"]
 
 
