@@ -215,6 +215,10 @@ bool client_send(struct client *client, struct http_client_call call) {
       client_fail(client, "%s redirected the request again after %d redirects", client->current, redirects);
       break;
     }
+    if (strlen(reply->location) == sizeof reply->location - 1) { /* a cut URL would name another document */
+      client_fail(client, "%s redirected the request to a URL that is too long", client->current);
+      break;
+    }
     if (reply->location[0] == '/') {
       http_node_url(client->current, reply->location, &url);
       continue;

@@ -22,6 +22,7 @@ enum {
   HTTP_CLIENT_BODY_BYTES_MAX = 64 << 20, /* of a reply that is gathered */
   HTTP_CLIENT_WATCHED_MAX = 16,          /* other descriptors to wake up for */
   HTTP_CLIENT_TEXT_MAX = 1024,           /* bytes of a kept header field, with the NUL; longer ones are cut */
+  HTTP_CLIENT_LOCATION_MAX = 4096,       /* likewise; a percent-encoded id alone has up to 1,536 bytes */
   HTTP_CLIENT_ERROR_MAX = 800,           /* bytes, with the NUL */
   HTTP_CLIENT_NONCE_MAX = 128,           /* likewise */
 };
@@ -58,7 +59,7 @@ struct http_client_reply {
   bool says_remedy;                    /* there was none, and `error` says what to do */
   char reason[64];                     /* "Created" */
   char etag[HTTP_CLIENT_TEXT_MAX];     /* empty when the reply has no such field */
-  char location[HTTP_CLIENT_TEXT_MAX]; /* as sent: a path or a whole URL */
+  char location[HTTP_CLIENT_LOCATION_MAX]; /* as sent: a path or a whole URL */
   char nonce[HTTP_CLIENT_NONCE_MAX];   /* of a 401, for a proof (http/authorization.h); empty without */
   uint64_t revision;                   /* Coracle-Revision; 0 without */
   struct bytes link;                   /* owned; the Link header */

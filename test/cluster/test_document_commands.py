@@ -52,6 +52,13 @@ def test_bytes_stay_as_they_are(coracle):
     assert "bytes has no document a/b%2F" in coracle("get", "bytes", "a/b%2F ?é", status=MISSING)
 
 
+def test_the_longest_id_survives_a_redirect(coracle, shared_trio):
+    id = "é" * 256
+    coracle("put", "long", id, "{}", "--expires-in", 600)
+    assert json.loads(coracle("list", "long")) == {"id": id}
+    assert shared_trio.nodes[0].get("/v1/collections/long/" + "%C3%A9" * 256).header("coracle-expires-in")
+
+
 def test_conditions(coracle, shared_trio):
     revision = json.loads(coracle("put", "ifs", "a", "{}", "--if-missing", "--expires-in", 600))["revision"]
     assert shared_trio.nodes[0].get("/v1/collections/ifs/a").header("coracle-expires-in")
