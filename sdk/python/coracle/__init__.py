@@ -620,7 +620,8 @@ class Collection(Generic[T]):
 
     def _change_all(self, method: str, filter: Filter, body: object, sort: Fields, limit: Id, seconds: float) -> int:
         """A change by filter takes no idempotency key, so it is not repeated once it may have begun."""
-        path = self._path + _query(_encode_filter(filter), sort=sort, limit=limit)
+        # The limit is always sent, since a DELETE without any parameter would drop the collection.
+        path = self._path + _query(_encode_filter(filter), sort=sort, limit=str(limit))
         self._find_current_node()
         reply = self._db.request(method, path, body, headers=_MINIMAL, retry="never", attempt_seconds=seconds)
         return int(reply.body["changed"])

@@ -135,6 +135,7 @@ def test_filters(connect, name):
     for wrong in (UNDEFINED, None, {"$or": [{}]}, {"$or": [{"v": 1, "id": "a"}]}):
         assert fail("delete_all", wrong)["error"] == "misuse"
     assert fail("delete_all", {})["problem"]["status"] == 400
+    assert fail("delete_all", {}, limit=None)["problem"]["status"] == 400
     assert kind(fail("list", {"v": {"greater": 1}})) == ("CoracleError", "invalid_parameter")
     assert call("delete_all", {"v": {"in": []}}) == 0
     assert call("patch_all", {"id": {"lt": "c"}}, {"n": increment(1)}) == 2
