@@ -106,7 +106,7 @@ static bool failed_reply(struct tour *tour, size_t node, const char *what, const
 /* ---- Requests ---- */
 
 struct request {
-  char url[ADDRESS_TEXT_MAX + HTTP_CLIENT_TEXT_MAX];
+  char url[ADDRESS_TEXT_MAX + HTTP_CLIENT_LOCATION_MAX];
   struct http_client_call call;
 };
 
@@ -300,7 +300,7 @@ static void show_document(struct tour *tour) {
       {"DELETE", NULL, 204},
   };
   const char *leader = tour->nodes[tour->leader].name;
-  char path[HTTP_CLIENT_TEXT_MAX];
+  char path[HTTP_CLIENT_LOCATION_MAX];
   snprintf(path, sizeof path, "%s", collection);
   narrator_print(tour->narrator, NARRATOR_HEADING,
                  "A document is written to the leader %s and read from each follower", leader);
