@@ -62,9 +62,9 @@ static void pipelined_requests_keep_their_order(void **state) {
     client_ask(&client, "PUT", COUNTER, "{\"n\":20}");
     client_ask(&client, "PATCH", COUNTER, INCREMENT);
     WORLD_UNTIL(w, client_answers(&client) == 5, 2000);
-    assert_string_equal(client_answer(&client, 0)->body.data, "{\"id\":\"counter\",\"n\":1}");
+    assert_string_equal((const char *)client_answer(&client, 0)->body.data, "{\"id\":\"counter\",\"n\":1}");
     assert_int_equal(client_answer(&client, 2)->status, 422);
-    assert_string_equal(client_answer(&client, 4)->body.data, "{\"id\":\"counter\",\"n\":21}");
+    assert_string_equal((const char *)client_answer(&client, 4)->body.data, "{\"id\":\"counter\",\"n\":21}");
     client_close(&client);
     world_free(w);
   }
