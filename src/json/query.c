@@ -188,7 +188,7 @@ bool query_add_condition(struct query *q, struct slice name, struct slice value,
   if (value.at == NULL) value = slice_of("");
   for (struct slice item; query_next_item(&value, &item);) {
     /* notIn=(a,b) would exclude nothing, also in a DELETE. Released versions accept such values for `in`. */
-    if (c->op != OPERATOR_IN && item.n > 0 && memchr("([{' ", item.at[0], 5) != NULL) {
+    if (c->op != OPERATOR_IN && item.n > 0 && item.at[0] != '\0' && strchr("([{' ", item.at[0]) != NULL) {
       bytes_printf(fault,
                    "Write the values of %.*s as a,b,c, without brackets, spaces or single quotes. If a value "
                    "really begins with \"%c\", put it in double quotes.",
