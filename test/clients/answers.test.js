@@ -174,8 +174,10 @@ test('the examples of bodies are taken as their operations say', async () => {
         const etag = (await ask(cluster.leader, 'GET', '/v1/collections/accounts/a')).headers.etag;
         if (example.operations) example.operations[0].if_match = etag;
         if (path === '/v1/cluster/leader') example.name = cluster.leader.name; // which leads on
-        if (method === 'patch') await check('PUT', path, { body: operations.put.requestBody.content['application/json'].example });
-        const target = path === everything ? `${path}?existing=replace` : path; // there are documents by now
+        const isByFilter = method === 'patch' && template === '/v1/collections/{collection}';
+        if (method === 'patch' && !isByFilter) await check('PUT', path, { body: operations.put.requestBody.content['application/json'].example });
+        let target = path === everything ? `${path}?existing=replace` : path; // there are documents by now
+        if (isByFilter) target += '?id:exists=true&limit=all';
         const answer = await check(method.toUpperCase(), target, { body: example, headers: { 'content-type': type } });
         assert.ok(answer.status < 300, `${method} ${path} ${type}: ${answer.status} ${answer.text}`);
       }
