@@ -29,7 +29,7 @@ struct crowd_state {
 
 enum crowd_method { CROWD_PUT, CROWD_POST, CROWD_DELETE, CROWD_MERGE, CROWD_INCREMENT };
 
-/* What a request does to one document, or to each that its filter finds. */
+/* One write of a request. It applies to one document, or to each document that matches a filter. */
 struct crowd_write {
   enum crowd_method method;
   int document; /* by filter: the last one that it changed */

@@ -135,7 +135,7 @@ void crowd_check_change(void *sim, const struct model_change *change) {
 
 /* ---- Responses ---- */
 
-/* What a response, or a part of it, says about one write. */
+/* The outcome of one write, as the response reports it. */
 struct outcome {
   struct slice text;
   uint64_t revision;    /* of a success */

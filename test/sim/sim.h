@@ -66,7 +66,7 @@ enum fault {
   FAULTS_N,
 };
 
-/* What the clients of a seed do. Each workload but the first is run by the crowd. */
+/* A workload is the mix of requests that the clients of a seed send. The crowd runs all but the first. */
 enum workload {
   WORKLOAD_MIXED,   /* reads and writes of every kind, readers of changes, locks and tokens */
   WORKLOAD_STOCK,   /* patches and transactions on one or two documents */

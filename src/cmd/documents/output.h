@@ -17,7 +17,7 @@ bool output_is_json(struct slice text, enum json_type);
 /* Prints a value and a newline. `as_one_line` replaces the line breaks in the value by spaces. */
 void output_json(struct slice value, bool as_one_line);
 
-/* What the rows of a table are. */
+/* The kind of JSON value that each row of a table shows. */
 enum output_rows {
   OUTPUT_DOCUMENTS,
   OUTPUT_REVISIONS, /* {"revision":17,"document":{...}} */
