@@ -1,17 +1,25 @@
 # Every picture and style sheet in this folder is part of the program, and every module that main.js or documents.js
 # needs: a new file needs no line here. The modules come in three files: what the first view needs, documents, and the
-# import. A browser shows nothing before it has the style, so index.html has that in it too.
-file(GLOB files CONFIGURE_DEPENDS *.css *.svg)
+# import. The style sheets come as one. A browser shows nothing before it has that, so index.html has it inside too.
+file(GLOB files CONFIGURE_DEPENDS *.svg)
+file(GLOB sheets CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.css)
+list(PREPEND sheets style.css) # the others build on it
+list(REMOVE_DUPLICATES sheets)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS index.html ${sheets})
+set(style "")
+foreach(sheet IN LISTS sheets)
+  file(READ ${sheet} text)
+  string(APPEND style "${text}")
+endforeach()
+file(CONFIGURE OUTPUT style.css CONTENT "${style}" @ONLY)
 file(READ index.html page)
-file(READ style.css style)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS index.html style.css)
 string(REPLACE "<link rel=\"stylesheet\" href=\"./style.css\">" "<style>${style}</style>" page "${page}")
 file(CONFIGURE OUTPUT index.html CONTENT "${page}" @ONLY)
 coracle_join(main.js ${CMAKE_CURRENT_SOURCE_DIR}/main.js)
 coracle_join(documents.js ${CMAKE_CURRENT_SOURCE_DIR}/documents.js ${CMAKE_CURRENT_SOURCE_DIR}/main.js)
 coracle_join(import_dialog.js ${CMAKE_CURRENT_SOURCE_DIR}/import_dialog.js ${CMAKE_CURRENT_SOURCE_DIR}/main.js
   ${CMAKE_CURRENT_SOURCE_DIR}/documents.js)
-foreach(name index.html main.js documents.js import_dialog.js)
+foreach(name index.html style.css main.js documents.js import_dialog.js)
   list(APPEND files ${CMAKE_CURRENT_BINARY_DIR}/${name})
 endforeach()
 foreach(file IN LISTS files)

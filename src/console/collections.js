@@ -53,7 +53,7 @@ const more = make(
   button('Show more', () => pages++ && load(), { class: 'quiet' }),
 );
 
-/** Phones show the first twelve only (style.css), so that the nodes below are not too far away. */
+/** Phones show the first twelve only (frame.css), so that the nodes below are not too far away. */
 function showAll() {
   const first = [...lines.values()].find(({ line }) => line.offsetParent === null);
   list.classList.add('whole');
