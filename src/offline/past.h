@@ -1,0 +1,59 @@
+/* The past of a data directory: its documents at an earlier revision or time, and the changes since. They are
+ * rebuilt from the node's history and log (disk/history.h). No file is changed, and the node may be running.
+ *
+ *     past_open(&files, key, memory_bytes, &past, &fault);
+ *     past_find_revision(past, &moment, &subject, &revision, &fault);
+ *     past_compare(past, &subject, revision, &then, &now, &fault);
+ *
+ * Only store_apply() knows whether an entry took effect, and that can depend on any other document. So a
+ * replay runs a whole store, from the newest snapshot that it can use. To save memory, that store keeps only
+ * the bodies that are asked for, and those that unique indexes read. Only committed entries are applied.
+ *
+ * Errors: CORACLE_ENOTFOUND if the directory does not have that revision or time, CORACLE_ELIMIT if the
+ * replay needs more memory than it may take, CORACLE_EDAMAGED and CORACLE_EIO. The message says what can be
+ * had. */
+#ifndef CORACLE_OFFLINE_PAST_H
+#define CORACLE_OFFLINE_PAST_H
+
+#include "disk/files.h"
+#include "offline/moment.h"
+#include "store/store.h"
+
+struct past;
+
+/* `files` must outlive the result. `key` is a random hash key. A replay may take `memory_bytes`. */
+MUST_CHECK int past_open(const struct files *, const uint8_t key[STORE_HASH_KEY_BYTES], uint64_t memory_bytes,
+                         struct past **, struct disk_fault *);
+void past_free(struct past *); /* accepts NULL */
+
+/* Returns the newest revision that the directory knew to be committed when it was opened. That lags a running
+ * node by a moment: open the directory again to see more. */
+uint64_t past_newest(const struct past *);
+
+/* One collection, or one document of it. */
+struct past_subject {
+  struct slice collection;
+  struct slice id; /* empty for the whole collection */
+};
+
+/* Returns the revision that a moment means. For a time, that is a state from at most about a second before
+ * it, and never a later one. A time at which this node did not follow its cluster is accepted only if the
+ * subject was not written meanwhile; a NULL subject stands for all documents. */
+MUST_CHECK int past_find_revision(struct past *, const struct moment *, const struct past_subject *,
+                                  uint64_t *revision, struct disk_fault *);
+
+/* The documents of a subject at one revision. */
+struct past_documents {
+  struct store_record **records; /* in byte order of ids; the array and a reference to each are owned */
+  size_t n;
+  uint64_t revision;
+  uint64_t clock_ms; /* the cluster clock as the log last carried it, for store_record_expires_ms() */
+};
+void past_documents_close(struct past_documents *); /* all zero is fine; they may outlive the struct past */
+
+/* Rebuilds the subject as of `revision`, and as of past_newest(). A document that was not written in between
+ * is the same record in both. After an error both are all zero. */
+MUST_CHECK int past_compare(struct past *, const struct past_subject *, uint64_t revision,
+                            struct past_documents *then, struct past_documents *now, struct disk_fault *);
+
+#endif
