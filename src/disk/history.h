@@ -1,0 +1,81 @@
+/* Reads the past of a data directory: the folder `history` and the node's log and snapshot, as one timeline.
+ * A revision is a log index here. docs/internals/disk-format.md, "History", describes the files.
+ *
+ *     history_open(files, revision, &history, &fault);
+ *     history_seek(history, revision, &image, &fault);   // the state at or before that revision
+ *     while (history_next(history, &entry, &fault) == 0 && entry.index != 0 && entry.index <= revision)
+ *       apply(&entry);
+ *
+ * The node may be running. The reader takes no lock, and changes no file. It gives out only entries that are
+ * known to be committed, of the node's present cluster and generation. A file that is missing or damaged is
+ * no error: it leaves a gap between two ranges. */
+#ifndef CORACLE_DISK_HISTORY_H
+#define CORACLE_DISK_HISTORY_H
+
+#include "disk/format.h"
+
+/* ---- Notes of time ---- */
+
+/* At `time_ms`, by this node's clock, the cluster had committed the log up to `index`. A note never includes
+ * a later write. It may lack those of the second before, which had not reached the node yet.
+ *
+ * A node writes notes only while it is up to date with a leader: about one a second while entries come, one
+ * after the last of them, and one at the end of a quiet time. So the time between two notes is one of these:
+ *
+ *   the same index         nothing was written
+ *   the first has no gap   they are about a second apart, and the entries between were written then
+ *   the first has a gap    the node cannot know when the entries between were written
+ *
+ * If the last note has no gap, the node is running, and the newest range ends at its index, then nothing has
+ * been written since. */
+struct history_note {
+  uint64_t time_ms;     /* since 1970. It may fall, but only after a gap */
+  uint64_t index, term; /* of the last committed entry; the index never falls */
+  /* After this note the node stopped, lost its leader or fell behind; or its clock was set; or notes are
+   * lost. */
+  bool has_gap;
+};
+
+/* Reads all notes, the oldest first; *notes is freed with free(). A note's index may lie in no range.
+ * Errors as history_open(). */
+MUST_CHECK int history_read_notes(const struct files *, struct history_note **notes, size_t *n,
+                                  struct disk_fault *);
+
+/* ---- Revisions ---- */
+
+struct history;
+
+/* Every revision from `first` to `last` can be rebuilt. */
+struct history_range {
+  uint64_t first; /* the index of a snapshot; 0: the empty store */
+  uint64_t last;  /* the newest range ends a few milliseconds behind a running node */
+};
+
+struct history_contents {
+  struct stamp stamp;                 /* of the node */
+  const struct history_range *ranges; /* ascending; the next may begin where one ends */
+  size_t ranges_n;                    /* 0: nothing can be rebuilt */
+  uint64_t files_n, bytes;            /* in the folder `history` */
+  size_t damaged_n;                   /* files that were read, and are damaged or unreadable */
+  struct disk_fault damage;           /* names the first of them */
+};
+
+/* Reads and checks the files that are needed for the revisions from `from` on; 0: all files. Earlier
+ * revisions may be missing from the ranges. `files` is borrowed until history_free(). Takes the memory of one
+ * segment, and of the notes, for a moment. CORACLE_ENOTFOUND: this is no data directory. CORACLE_EDAMAGED,
+ * CORACLE_ELIMIT, CORACLE_EIO: its meta files or folders cannot be read. */
+MUST_CHECK int history_open(const struct files *, uint64_t from, struct history **, struct disk_fault *);
+void history_free(struct history *); /* NULL is fine */
+const struct history_contents *history_contents(const struct history *);
+
+/* Opens the newest snapshot at or before `revision`, in its range; the caller frees *image. NULL: the range
+ * begins with the empty store, and has no such snapshot. history_next() then continues after the snapshot.
+ * May be called again. CORACLE_ENOTFOUND: no range has the revision. CORACLE_EDAMAGED, CORACLE_EIO: the node
+ * has deleted the file since history_open(), or it cannot be read any more. */
+MUST_CHECK int history_seek(struct history *, uint64_t revision, struct snapshot_reader **image,
+                            struct disk_fault *);
+/* Gives the next entry, whose data is borrowed until the next call. entry->index is 0 at the end of the
+ * range. CORACLE_EDAMAGED, CORACLE_EIO: as history_seek(). */
+MUST_CHECK int history_next(struct history *, struct log_record *entry, struct disk_fault *);
+
+#endif
