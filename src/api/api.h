@@ -121,6 +121,7 @@ struct api_call {
   bool blocks_others;  /* other requests wait for this job, so the caller must not hold it back */
   bool must_finish;    /* set by the caller to make a watching request end with the changes that it has */
   uint64_t changed_n;  /* documents that a change by filter has written; it must not be restarted then */
+  uint64_t revision_before; /* the revision before the first of those writes; 0 until then */
   size_t units;        /* work done outside api_step_job(), in its units; the caller charges it to the turn */
   uint64_t give_up_ms; /* the time at which the request stops waiting for a leader; 0 if it does not wait */
 

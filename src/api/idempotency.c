@@ -180,6 +180,8 @@ static void replay_success_response(const struct response *a, const struct api_c
   static const uint8_t none[COMMAND_DIGEST_BYTES];
   response_begin(a, status_for_prefer_header(call, status), CACHE_NO_STORE);
   http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
+  if (first->outcome == STORE_DROPPED)
+    http_response_header_u64(a->out, "Coracle-Revision-Before", first->revision - 1);
   if (status != 204 && call->minimal)
     http_response_header(a->out, "Preference-Applied", slice_of("return=minimal"));
   if (status != 204) response_write_etag(a, first->revision);

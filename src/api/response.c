@@ -117,7 +117,8 @@ struct response response_new(struct api *api, const struct api_view *view, const
                            .origin = call->origin,
                            .hides_node_details = call->grant != NULL && call->grant->may == RIGHT_NOTHING,
                            .offers_basic = call->offers_basic,
-                           .prefix = slice_of_bytes(&call->prefix)};
+                           .prefix = slice_of_bytes(&call->prefix),
+                           .revision_before = call->revision_before};
 }
 
 void response_begin(const struct response *r, int status, enum cache_policy cache) {
@@ -142,6 +143,8 @@ void response_begin(const struct response *r, int status, enum cache_policy cach
     http_response_header(r->out, "Coracle-Node", slice_of(r->api->name));
     http_response_line(r->out, slice_of("Coracle-Role"), role_name(r->view->role));
   }
+  if (r->revision_before != 0)
+    http_response_header_u64(r->out, "Coracle-Revision-Before", r->revision_before);
   if (r->stale && r->view->freshness_known)
     http_response_header_u64(r->out, "Coracle-Staleness-Ms", r->view->staleness_ms);
   cors_write_headers(&r->api->origins, r->origin, r->out);

@@ -28,6 +28,7 @@ struct response {
   const char *origin;      /* value of Access-Control-Allow-Origin, or NULL */
   struct slice prefix;     /* a reverse proxy's path prefix, which goes before every path in the response */
   uint64_t clock_ms;       /* the cluster's replicated clock, by which documents expire */
+  uint64_t revision_before; /* the revision that undoes a drop or a change by filter; 0 for other requests */
 };
 
 struct response response_new(struct api *, const struct api_view *, const struct api_call *,

@@ -264,6 +264,7 @@ enum api_action respond_to_write_result(struct exchange *x, const struct replica
   struct error error;
   if (result->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, result->verdict);
   if (replay_response_if_retry(&x->response, x->call, stored)) return API_RESPONDED;
+  if (outcome == STORE_DROPPED) x->response.revision_before = stored->revision - 1;
   const int status = outcome_http_status(outcome);
   if (status < 400 && stored->record == NULL) return respond_empty(&x->response, status);
   if (status < 400) return respond_stored_document(x, stored, x->route->method == HTTP_POST_);

@@ -150,6 +150,7 @@ int cluster_view_parse(struct cluster_view *view, struct slice body) {
   view->applied = number_of(root, "applied");
   view->term = number_of(root, "term");
   view->uptime_ms = number_of(root, "uptime_ms");
+  view->clock_ms = number_of(root, "clock_ms");
   view->data_bytes = number_of(root, "data_bytes");
   view->unopened = number_of(root, "datagrams_unopened");
   view->options = memory_zalloc((json_object_size(options) + 1) * sizeof *view->options);

@@ -67,6 +67,7 @@ struct cluster_view {
   struct cluster_number applied; /* the last log entry that is in its documents */
   struct cluster_number term;
   struct cluster_number uptime_ms; /* of the node's process */
+  struct cluster_number clock_ms;  /* the cluster clock, by which documents expire */
   struct cluster_number data_bytes;
   struct cluster_number unopened; /* datagrams that another secret has sealed, since the node's start */
   struct cluster_option *options;         /* owned; of the node that answered */

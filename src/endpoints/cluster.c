@@ -153,6 +153,7 @@ enum api_action cluster_get(struct exchange *x) {
   field_u64_or_null(&body, "may_fail", view->report.may_fail_known, view->report.may_fail);
   field_u64_or_null(&body, "data_bytes", sees_all, facts.data_bytes);
   field_u64_or_null(&body, "data_bytes_max", x->api->data_bytes_max > 0, x->api->data_bytes_max);
+  field_u64(&body, "clock_ms", x->response.clock_ms);
   field_u64(&body, "uptime_ms", view->report.uptime_ms);
   if (view->report.founded_wall_ms != 0)
     field_time(&body, "founded", view->report.founded_wall_ms);

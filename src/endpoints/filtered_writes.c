@@ -329,6 +329,8 @@ static enum api_action begin_claim_attempt(struct exchange *x, struct change *c)
   c->after.n = 0;
   idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   if (!idempotency_find_outcome(x, &c->replay)) return API_WORKING;
+  if (c->replay.outcome == STORE_DELETED || c->replay.outcome == STORE_REPLACED)
+    x->response.revision_before = x->call->revision_before = c->replay.revision - 1;
   if (c->replay.outcome == STORE_DELETED) {
     x->call->changed_n = 1;
     return begin_response(x, c);
@@ -385,8 +387,8 @@ static enum api_action propose(struct exchange *x, struct change *c) {
   return fail(x, c, NULL, &error);
 }
 
-/* Counts the documents that were written. The others stay in the batch, and are tried again. */
-static enum api_action handle_outcomes(struct exchange *x, struct change *c,
+/* Counts the documents that were written at `revision`. The others stay in the batch, and are tried again. */
+static enum api_action handle_outcomes(struct exchange *x, struct change *c, uint64_t revision,
                                        const struct store_operation *operations, size_t operations_n) {
   const struct store_record *failed = NULL;
   struct error error;
@@ -395,7 +397,7 @@ static enum api_action handle_outcomes(struct exchange *x, struct change *c,
     struct candidate candidate = c->batch[i];
     const bool was_proposed = i < operations_n;
     if (was_proposed && outcome_http_status(operations[i].outcome) < 400) {
-      x->call->changed_n++;
+      if (x->call->changed_n++ == 0) x->response.revision_before = x->call->revision_before = revision - 1;
       if (c->contested != NULL) release_latch(c);
       if (c->documents != NULL)
         c->documents[c->documents_n++] =
@@ -435,14 +437,15 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
       error_set(&error, PROBLEM_BUSY, "The leader accepts no more writes at the moment.");
     return fail(x, c, NULL, &error);
   }
-  if (!is_claim(c)) return handle_outcomes(x, c, stored->operations, stored->operations_n);
+  if (!is_claim(c)) return handle_outcomes(x, c, stored->revision, stored->operations, stored->operations_n);
   if (stored->replayed || stored->outcome == STORE_KEY_REUSED) return begin_claim_attempt(x, c);
   if (has_lost_race(stored->outcome)) {
     if (skips_pending_writes(c) && ++c->attempts < PATCH_ATTEMPTS_MAX) return begin_claim_attempt(x, c);
     if (skips_pending_writes(c)) c->batch[0].attempts = PATCH_ATTEMPTS_MAX - 1;
     idempotency_rekey_after_conflict(x, was_lost_race, NULL);
   }
-  return handle_outcomes(x, c, &(struct store_operation){stored->outcome, stored->record}, 1);
+  return handle_outcomes(x, c, stored->revision, &(struct store_operation){stored->outcome, stored->record},
+                         1);
 }
 
 /* ---- Preparing a candidate ---- */

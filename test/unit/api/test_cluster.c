@@ -79,24 +79,24 @@ static void cluster_shows_the_members(void **state) {
   assert_int_equal(c.status, 200);
   assert_header(&c, "Cache-Control", "no-store");
   assert_body_without_health(
-      &c,
-      "{\"cluster_id\":\"ab000000000000000000000000000001\",\"term\":7,"
-      "\"leader\":{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\"},"
-      "\"commit\":17,\"applied\":16,\"self\":\"000000000000000a\",\"size\":3,\"protocol_version\":10,"
-      "\"members\":["
-      "{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\",\"role\":\"voter\","
-      "\"match\":17,\"last_contact_ms\":null,\"up\":null,\"storage\":\"full\","
-      "\"counts\":false,\"why_not\":\"disk_full\"},"
-      "{\"id\":\"000000000000000b\",\"name\":\"b\",\"http\":\"http://127.0.0.1:8002\",\"role\":\"voter\","
-      "\"match\":16,\"last_contact_ms\":12,\"up\":true,\"storage\":\"hangs\",\"counts\":true},"
-      "{\"id\":\"000000000000000c\",\"name\":\"c\",\"http\":\"http://[::1]:8003\",\"role\":\"learner\","
-      "\"waits_for\":\"another node\","
-      "\"match\":null,\"last_contact_ms\":null,\"up\":false,\"storage\":null,\"counts\":null}],"
-      "\"may_fail\":2,\"data_bytes\":0,\"data_bytes_max\":null,\"uptime_ms\":42,\"founded\":\"2023-11-14T22:"
-      "13:20.123Z\","
-      "\"options\":{\"heartbeat_ms\":50,\"election_timeout_ms\":500,\"max_document_bytes\":65536,"
-      "\"cors_origin\":[]},\"datagrams_unopened\":3,\"anyone\":\"manage\",\"reachable\":true,"
-      "\"tokens_expire_in\":null,\"writes_taken\":true}");
+      &c, "{\"cluster_id\":\"ab000000000000000000000000000001\",\"term\":7,"
+          "\"leader\":{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\"},"
+          "\"commit\":17,\"applied\":16,\"self\":\"000000000000000a\",\"size\":3,\"protocol_version\":10,"
+          "\"members\":["
+          "{\"id\":\"000000000000000a\",\"name\":\"a\",\"http\":\"http://127.0.0.1:8001\",\"role\":\"voter\","
+          "\"match\":17,\"last_contact_ms\":null,\"up\":null,\"storage\":\"full\","
+          "\"counts\":false,\"why_not\":\"disk_full\"},"
+          "{\"id\":\"000000000000000b\",\"name\":\"b\",\"http\":\"http://127.0.0.1:8002\",\"role\":\"voter\","
+          "\"match\":16,\"last_contact_ms\":12,\"up\":true,\"storage\":\"hangs\",\"counts\":true},"
+          "{\"id\":\"000000000000000c\",\"name\":\"c\",\"http\":\"http://[::1]:8003\",\"role\":\"learner\","
+          "\"waits_for\":\"another node\","
+          "\"match\":null,\"last_contact_ms\":null,\"up\":false,\"storage\":null,\"counts\":null}],"
+          "\"may_fail\":2,\"data_bytes\":0,\"data_bytes_max\":null,\"clock_ms\":1000,\"uptime_ms\":42,"
+          "\"founded\":\"2023-11-14T22:"
+          "13:20.123Z\","
+          "\"options\":{\"heartbeat_ms\":50,\"election_timeout_ms\":500,\"max_document_bytes\":65536,"
+          "\"cors_origin\":[]},\"datagrams_unopened\":3,\"anyone\":\"manage\",\"reachable\":true,"
+          "\"tokens_expire_in\":null,\"writes_taken\":true}");
   client_close(&c);
 }
 
@@ -112,7 +112,7 @@ static void cluster_of_a_fresh_node(void **state) {
       &c, "{\"cluster_id\":null,\"term\":0,\"leader\":null,\"commit\":17,\"applied\":16,"
           "\"self\":\"000000000000000a\",\"size\":null,\"protocol_version\":null,\"members\":[],\"may_fail\":"
           "null,"
-          "\"data_bytes\":0,\"data_bytes_max\":null,\"uptime_ms\":42,\"founded\":null,"
+          "\"data_bytes\":0,\"data_bytes_max\":null,\"clock_ms\":1000,\"uptime_ms\":42,\"founded\":null,"
           "\"options\":{\"heartbeat_ms\":0,\"election_timeout_ms\":0,\"max_document_bytes\":65536,"
           "\"cors_origin\":[]},\"datagrams_unopened\":0,\"anyone\":\"manage\",\"reachable\":true,"
           "\"tokens_expire_in\":null,\"writes_taken\":null}");

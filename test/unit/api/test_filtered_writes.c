@@ -302,6 +302,32 @@ static void a_lost_race_is_not_replayed(void **state) {
   }
 }
 
+static void assert_revision_before(struct client *c, uint64_t revision) {
+  char text[24];
+  snprintf(text, sizeof text, "%llu", (unsigned long long)revision);
+  assert_header(c, "Coracle-Revision-Before", text);
+}
+
+/* The change has several batches, and the drop is replayed after another write. */
+static void the_response_names_the_revision_that_undoes_it(void **state) {
+  (void)state;
+  struct client c;
+  open_with_jobs(&c, 600);
+  const struct store *store = replica_store(c.replica);
+  uint64_t before = store_revision(store);
+  expect(&c, "PATCH", READY "&limit=all", JSON, RUN, 200, "600");
+  assert_revision_before(&c, before);
+  expect(&c, "DELETE", READY "&limit=all", NULL, NULL, 200, "0");
+  assert_header(&c, "Coracle-Revision-Before", NULL);
+  before = store_revision(store);
+  for (int i = 0; i < 2; i++) {
+    ask(&c, "DELETE", ITEMS, KEY, NULL);
+    assert_revision_before(&c, before);
+    put(&c, "new", RUN);
+  }
+  client_close(&c);
+}
+
 UNIT(filtered_writes) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(matches_are_changed_up_to_the_limit),
@@ -315,6 +341,7 @@ UNIT(filtered_writes) {
       cmocka_unit_test(a_claim_gets_a_busy_document),
       cmocka_unit_test(a_claim_is_replayed_while_its_document_is_unchanged),
       cmocka_unit_test(a_lost_race_is_not_replayed),
+      cmocka_unit_test(the_response_names_the_revision_that_undoes_it),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
