@@ -7,7 +7,7 @@ import { signIn } from './sign_in.js';
 import { keepToken, token } from './token.js';
 
 /** Nothing of what the token could see stays in the window. */
-function signOut() {
+export function signOut() {
   keepToken('');
   if (isHome()) location.reload();
   else location.assign(`${here().url}/${location.hash}`);

@@ -4,6 +4,7 @@ import { mergeHealth } from './health.js';
 import { here, isReached, know, leave, note, places } from './nodes.js';
 import { keepUpWithHttps } from './policy.js';
 import { rest } from './request.js';
+import { learnRights } from './rights.js';
 import { signed, token } from './token.js';
 import { byName } from './written.js';
 
@@ -65,7 +66,8 @@ export async function askNode(url, path) {
     const response = await fetch(url + path, { signal, headers: signed(), cache: 'no-store' });
     const { headers } = response;
     const version = /^coracle\/(.*)/.exec(headers.get('Server') ?? '')?.[1] ?? '';
-    return { role: headers.get('Coracle-Role') ?? '', version, unready: '', body: await response.json() };
+    const at = Date.parse(headers.get('Date') ?? '') || Date.now();
+    return { role: headers.get('Coracle-Role') ?? '', version, at, unready: '', body: await response.json() };
   } catch {
     return undefined;
   }
@@ -98,6 +100,7 @@ function memberOf(told, own) {
     log: log ?? null,
     storage: self?.storage ?? told.storage,
     waits_for: told.waits_for,
+    own,
   };
 }
 
@@ -105,6 +108,13 @@ function memberOf(told, own) {
 function best(answers) {
   const all = [...answers.values()].sort((a, b) => b.body.term - a.body.term);
   return all.find((answer) => answer.role === 'leader') ?? all[0];
+}
+
+/** Null: no node knows of a backup. Undefined: all nodes are too old to tell. @param {Map<string, Answer>} answers */
+function backupAge(answers) {
+  const told = [...answers.values()].map(({ body }) => body.last_backup).filter((last) => last !== undefined);
+  const ages = told.flatMap((last) => last?.age_s ?? []);
+  return ages.length > 0 ? Math.min(...ages) : told[0];
 }
 
 /** @param {Map<string, Answer>} answers of the nodes that gave one, by id @returns {Cluster} */
@@ -121,6 +131,9 @@ function summary(answers) {
     commit: body.commit,
     health: mergeHealth(body, answers),
     anyone: body.anyone,
+    data_bytes: body.data_bytes,
+    data_bytes_max: body.data_bytes_max,
+    backup_age_s: backupAge(answers),
     refusal: undefined,
     answers: true,
     at: Date.now(),
@@ -142,14 +155,16 @@ export const refusalOf = (answer) =>
 
 /** @param {Place} place @returns {Promise<Answer | undefined>} */
 async function survey(place) {
+  const used = token();
   const answer = await askNode(place.url, '/v1/cluster');
-  const isNode = Array.isArray(answer?.body?.members);
+  const { members, code } = answer?.body ?? {};
+  const isNode = Array.isArray(members);
   const isHere = place.url === here().url;
-  keepUpWithHttps(place.url, answer?.body?.code);
+  keepUpWithHttps(place.url, code);
   if (isHere) refusal = refusalOf(answer);
+  if (isHere && used === token()) learnRights(answer);
   note(place.url, isNode || (isHere && refusal !== undefined));
-  if (isNode) strangers.set(place.url, 0);
-  else if (strangers.get(place.url) !== 0) strangers.set(place.url, Date.now());
+  if (strangers.get(place.url) !== 0) strangers.set(place.url, isNode ? 0 : Date.now());
   if (!answer || !isNode) return undefined;
   const ready = await askNode(place.url, '/readyz');
   if (ready?.body?.status !== 'ok') answer.unready = ready?.body?.detail ?? 'GET /readyz got no response';

@@ -3,7 +3,7 @@
 import { button, byId, fill, make, say, set } from './dom.js';
 import { askText, isRefusal, nextOf, rest } from './request.js';
 import { go, hashOf, route } from './route.js';
-import { written } from './written.js';
+import { counted, written } from './written.js';
 
 const EVERY_MS = 1500;
 const REFUSED_MS = 15000; // where it needs another token
@@ -20,7 +20,7 @@ let known;
 let pages = 1;
 
 /** @param {number} n */
-export const documents = (n) => `${written(n)} ${n === 1 ? 'document' : 'documents'}`;
+export const documents = (n) => counted(n, 'document');
 
 /** How many documents a collection has; undefined before that is known. @param {string} name */
 export const countOf = (name) => known && (known.find((other) => other.name === name)?.count ?? 0);

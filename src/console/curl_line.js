@@ -6,8 +6,9 @@ import { button, make, say } from './dom.js';
 const COPIED_MS = 1500;
 
 export class CurlLine {
-  constructor() {
-    this.code = make('code', { tabindex: 0, 'aria-label': 'The same request with curl' });
+  /** @param {string} label what screen readers call the line */
+  constructor(label = 'The same request with curl') {
+    this.code = make('code', { tabindex: 0, 'aria-label': label });
     this.button = button('Copy', () => this.copy());
     this.element = make('div', { class: 'curl' }, this.code, this.button);
   }

@@ -49,9 +49,31 @@ export function fill(parent, ...children) {
 /** The same, where one of them may have the focus: the new one with its `data-key` gets it.
  * @param {HTMLElement} parent @param {Child[]} children */
 export function renew(parent, ...children) {
+  keepFocus(parent, () => fill(parent, ...children));
+}
+
+/** The same for a part that is drawn again and again. Elements that look as before stay, with their listeners, so a
+ * click or a selection is not disturbed. @param {HTMLElement} parent @param {Child[]} children */
+export function refresh(parent, ...children) {
+  keepFocus(parent, () => merge(parent, make('div', {}, ...children)));
+}
+
+/** Makes the children of `old` equal to those of `fresh`. @param {Node} old @param {Node} fresh */
+function merge(old, fresh) {
+  const [before, after] = [[...old.childNodes], [...fresh.childNodes]];
+  for (const [n, child] of after.entries()) {
+    if (!before[n]) old.appendChild(child);
+    else if (before[n].cloneNode().isEqualNode(child.cloneNode())) merge(before[n], child);
+    else before[n].replaceWith(child);
+  }
+  for (const child of before.slice(after.length)) child.remove();
+}
+
+/** @param {HTMLElement} parent @param {() => void} change */
+function keepFocus(parent, change) {
   const key = parent.contains(document.activeElement) && document.activeElement?.getAttribute('data-key');
-  fill(parent, ...children);
-  if (typeof key !== 'string') return;
+  change();
+  if (typeof key !== 'string' || document.activeElement?.getAttribute('data-key') === key) return;
   const same = parent.querySelector(`[data-key="${CSS.escape(key)}"]`);
   if (same instanceof HTMLElement) same.focus();
 }

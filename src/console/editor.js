@@ -11,7 +11,8 @@ import { JsonField } from './json_field.js';
 import { differences } from './lines.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
-import { newKey, pathOf, Problem, write } from './request.js';
+import { messageOf, newKey, pathOf, Problem, write } from './request.js';
+import { may, onRights } from './rights.js';
 import { lifetime, remove, restore, revision, stored, unchanged } from './stored.js';
 
 const NEW = '{\n  \n}';
@@ -49,18 +50,26 @@ export class Editor {
       class: 'main',
     });
     this.remove = id !== undefined && button('Delete', () => this.act(() => this.delete()));
-    const actions = make('footer', { class: 'actions' }, this.save, this.remove);
+    this.actions = make('footer', { class: 'actions' }, this.save, this.remove);
+    this.isLoaded = false;
     this.window.open(
       this.about,
       make('div', { class: 'sides' }, this.field.element, this.theirs),
-      actions,
+      this.actions,
       this.curl.element,
     );
     this.window.element.addEventListener('keydown', (event) => {
-      if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) this.save.click();
+      if (event.key === 'Enter' && (event.ctrlKey || event.metaKey) && !this.actions.hidden) this.save.click();
     });
     onChange((change) => this.hear(change), this.window.closing.signal);
+    onRights(() => this.showRights(), this.window.closing.signal);
     this.act(() => this.begin());
+  }
+
+  /** Changes that are not saved keep their button, which asks for another token if this one has ended. */
+  showRights() {
+    this.actions.hidden = !may('write', this.collection) && !(this.isLoaded && this.isDirty);
+    this.field.text.readOnly = this.actions.hidden || !this.isLoaded; // what is typed too early would be lost
   }
 
   get isDirty() {
@@ -75,7 +84,7 @@ export class Editor {
     try {
       await work();
     } catch (error) {
-      this.say(error instanceof Error ? error.message : String(error));
+      this.say(messageOf(error));
     } finally {
       clearTimeout(waiting);
       this.isBusy = false;
@@ -88,9 +97,9 @@ export class Editor {
   }
 
   async begin() {
-    this.field.text.readOnly = true; // what is typed before the document is there would be lost
+    this.showRights();
     const seen = this.id === undefined ? undefined : await stored(this.collection, this.id);
-    this.field.text.readOnly = false;
+    this.isLoaded = true;
     if (seen) this.show(seen);
     else {
       this.field.value = NEW;
@@ -101,6 +110,7 @@ export class Editor {
           : 'This document does not exist. Save creates it.',
       );
     }
+    this.showRights();
     this.field.text.focus();
     this.showCurl();
   }

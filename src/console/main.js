@@ -21,15 +21,19 @@ const AGAIN_MS = 1000;
 
 const main = byId('main');
 const line = new CurlLine();
-const clusterView = new ClusterView();
+const clusterView = new ClusterView(async () => (await documentsFor(route()))?.openBackup());
 /** @type {Promise<typeof import('./documents.js')> | undefined} */
 let loading;
 /** @type {import('./collection_view.js').CollectionView | undefined} */
 let list;
+/** @type {import('./tokens_view.js').TokensView | undefined} */
+let tokens;
 /** The document over the list, and where it was opened.
  * @type {{editor: import('./editor.js').Editor, collection: string, id?: string} | undefined} */
 let opened;
 let current = route();
+
+const wantsTokens = () => location.hash === '#/tokens';
 
 /** Gets the rest of the page: before anybody needs it, since the node that has it may die. */
 function documents() {
@@ -57,7 +61,8 @@ async function documentsFor(view) {
 
 function showCurl() {
   const { collection, query } = current;
-  const path = collection === undefined ? '/v1/cluster' : pathOf(collection) + queryText(query);
+  const other = tokens ? '/v1/tokens' : '/v1/cluster';
+  const path = collection === undefined ? other : pathOf(collection) + queryText(query);
   line.show(curl(here().url + path));
 }
 
@@ -90,10 +95,13 @@ const isAt = (one, other) => one.collection === other.collection && one.id === o
 function turnTo(collection, parts) {
   list?.close();
   list = parts && collection !== undefined ? newList(collection, parts) : undefined;
-  fill(main, list ? list.element : clusterView.element);
-  document.body.dataset.view = list ? 'collection' : 'cluster';
-  headHealth(!list);
-  document.title = list ? `${collection} · Coracle` : 'Coracle';
+  tokens?.close();
+  tokens = parts && wantsTokens() ? new parts.TokensView() : undefined;
+  const detail = list ?? tokens;
+  fill(main, (detail ?? clusterView).element);
+  document.body.dataset.view = detail ? 'detail' : 'cluster';
+  headHealth(!detail);
+  document.title = detail ? `${collection ?? 'Tokens'} · Coracle` : 'Coracle';
 }
 
 async function show() {
@@ -103,10 +111,11 @@ async function show() {
     go(current); // first the user says what becomes of the changes
     return opened.editor.window.leave();
   }
-  const parts = collection === undefined ? undefined : await documentsFor(next);
+  const parts = collection === undefined && !wantsTokens() ? undefined : await documentsFor(next);
   if (hashOf(route()) !== hashOf(next)) return undefined; // meanwhile the user has gone on
   current = next;
-  if (list?.name !== collection || !main.hasChildNodes()) turnTo(collection, parts);
+  const isSameView = list?.name === collection && Boolean(tokens) === wantsTokens();
+  if (!isSameView || !main.hasChildNodes()) turnTo(collection, parts);
   list?.show(next);
   if (opened && !isAt(next, opened)) opened.editor.window.close();
   if (parts && list && id !== undefined && !opened) edit(new parts.Editor(list.name, id));

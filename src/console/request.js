@@ -39,8 +39,18 @@ async function problemOf(response) {
   }
 }
 
+/** @param {unknown} error @param {string} code */
+export const hasCode = (error, code) => error instanceof Problem && error.code === code;
+
+/** @param {unknown} error */
+export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
+
 /** Whether a node would not do it for this token, or without one. @param {unknown} error */
 export const isRefusal = (error) => error instanceof Problem && [401, 403].includes(error.status);
+
+/** Whether a write may have taken effect although it ended with this error. @param {unknown} error */
+export const mayHaveHappened = (error) =>
+  !(error instanceof Problem) || error.status === 0 || error.code === 'outcome_unknown';
 
 /** @param {number} ms */
 export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -55,6 +65,9 @@ export function rest(ms) {
   });
   return Promise.race([turn, pause(ms)]).then(() => end.abort());
 }
+
+/** @param {Asking} request @param {Problem} problem of its last try @param {number} until */
+const givesUp = (request, problem, until) => performance.now() > until || (request.isOnce && mayHaveHappened(problem));
 
 /**
  * The answer of the first node that gives one. Its body is still to be read. Where a node wants a token, the user is
@@ -89,7 +102,7 @@ export async function ask(path, request = {}) {
       problem = new Problem(0, 'No node of the cluster answers. The console keeps trying to reconnect.');
       leave(node);
     }
-    if (performance.now() > until) throw problem;
+    if (givesUp(request, problem, until)) throw problem;
     if (here() === node) await pause(PAUSE_MS);
   }
 }

@@ -1,5 +1,6 @@
 // The windows for what concerns a whole collection: import, export, drop.
 
+import { ActionDialog, VERBATIM } from './action_dialog.js';
 import { documents, load } from './collections.js';
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
@@ -7,15 +8,12 @@ import { Dialog } from './dialog.js';
 import { button, fill, make } from './dom.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
-import { ask, pathOf, write } from './request.js';
+import { ask, messageOf, pathOf, write } from './request.js';
 import { conditionsOf, queryText, route } from './route.js';
-import { written } from './written.js';
+import { sizeOf } from './written.js';
 
-const NDJSON = 'application/x-ndjson';
-const MEGABYTE = 1e6;
-
-/** @param {unknown} error */
-const sentence = (error) => (error instanceof Error ? error.message : String(error));
+export const NDJSON = 'application/x-ndjson';
+const PROGRESS_MS = 500;
 
 /** The import is a file of its own, which comes before anybody needs it: the node that has it may die. */
 const importing = () => import('./import_dialog.js');
@@ -45,7 +43,7 @@ export function openExport(collection, query) {
       window.close();
       tell(`Downloading ${name}.`);
     } catch (error) {
-      fill(state, sentence(error));
+      fill(state, messageOf(error));
       for (const start of starts) start.disabled = false;
     }
   };
@@ -62,24 +60,27 @@ export function openExport(collection, query) {
   );
 }
 
-/** All of an answer; from the beginning again if its node is lost. @param {string} path @param {string} type
+/** All of an answer; from the beginning again if its node is lost. The browser keeps a blob outside the page's memory,
+ * and a large one on disk. @param {string} path @param {string} type
  * @param {AbortSignal} signal @param {(text: string) => void} say @returns {Promise<Blob>} */
-async function fetched(path, type, signal, say) {
+export async function fetched(path, type, signal, say) {
   for (let turn = 1; ; turn++) {
     const response = await ask(path, { headers: { Accept: type }, signal });
-    const reader = /** @type {ReadableStream<Uint8Array<ArrayBuffer>>} */ (response.body).getReader();
-    const pieces = [];
     let bytes = 0;
+    const counter = new TransformStream({
+      transform(piece, output) {
+        bytes += piece.length;
+        output.enqueue(piece);
+      },
+    });
+    const progress = setInterval(() => say(`${sizeOf(bytes)} received.`), PROGRESS_MS);
     try {
-      for (;;) {
-        const { done, value } = await reader.read();
-        if (done) return new Blob(pieces, { type });
-        pieces.push(value);
-        bytes += value.length;
-        say(`${written(Math.round(bytes / MEGABYTE))} MB`);
-      }
-    } catch (error) {
-      if (signal.aborted || turn === 3) throw error;
+      return await new Response(response.body?.pipeThrough(counter), { headers: { 'Content-Type': type } }).blob();
+    } catch {
+      signal.throwIfAborted();
+      if (turn === 3) throw new Error('The download broke off three times, so nothing was saved.');
+    } finally {
+      clearInterval(progress);
     }
   }
 }
@@ -93,38 +94,19 @@ export function save(blob, name) {
 
 /** @param {string} collection @param {number | undefined} count */
 export function openDrop(collection, count) {
-  const window = new Dialog(`Drop ${collection}`, 'transfer');
-  const name = make('input', { autocomplete: 'off', spellcheck: 'false', required: true });
-  const state = make('p', { class: 'about', role: 'status' });
-  const line = new CurlLine();
-  line.show(curl(here().url + pathOf(collection), { method: 'DELETE' }));
-  const drop = make('button', { class: 'danger' }, 'Drop it');
-  const form = make(
-    'form',
-    {},
-    make('label', {}, 'Type the collection name to confirm', name),
-    state,
-    make('footer', { class: 'actions' }, drop),
-  );
-  form.addEventListener('submit', async (event) => {
-    event.preventDefault();
-    if (name.value !== collection) return fill(state, `The name does not match. Type ${collection} to confirm.`);
-    try {
+  const name = make('input', { ...VERBATIM, required: true });
+  new ActionDialog(`Drop ${collection}`, 'Drop it', {
+    isDanger: true,
+    line: () => curl(here().url + pathOf(collection), { method: 'DELETE' }),
+    act: async (dialog) => {
+      if (name.value !== collection) throw new Error(`The name does not match. Type ${collection} to confirm.`);
       await write('DELETE', pathOf(collection));
-      window.close();
+      dialog.close();
       tell(`Dropped ${collection}.`);
-      return load();
-    } catch (error) {
-      return fill(state, sentence(error));
-    }
-  });
-  window.open(
-    make(
-      'p',
-      {},
-      `${count === undefined ? 'All documents' : documents(count)} will be deleted permanently.`,
-    ),
-    form,
-    line.element,
+      await load();
+    },
+  }).open(
+    make('p', {}, `${count === undefined ? 'All documents' : documents(count)} will be deleted permanently.`),
+    make('label', {}, 'Type the collection name to confirm', name),
   );
 }

@@ -13,6 +13,8 @@ interface Place {
 interface Asking extends RequestInit {
   /** It goes by itself, so nobody is asked for a token. */
   isQuiet?: boolean;
+  /** It is not repeated if it may have taken effect. */
+  isOnce?: boolean;
 }
 
 /** Of what this token may not do, or nobody without one. */
@@ -27,6 +29,8 @@ interface Answer {
   role: string;
   /** Of its program; '' where a proxy hides it. */
   version: string;
+  /** When it was sent, by the node's clock. */
+  at: number;
   /** Why the node would not answer a read now; '' if it would, or was not asked. */
   unready: string;
   body: any;
@@ -62,6 +66,8 @@ interface Member extends Place {
   storage: string | null;
   /** Why it has no vote. */
   waits_for?: string;
+  /** What it says about itself, such as its memory; missing if it has not answered. */
+  own?: Answer;
 }
 
 interface Cluster {
@@ -73,6 +79,11 @@ interface Cluster {
   health: Health;
   /** What may be done without a token; an older node does not tell. */
   anyone?: string;
+  /** Null for a token that is limited to some collections. */
+  data_bytes?: number | null;
+  data_bytes_max?: number | null;
+  /** Null: no backup is known. Older nodes do not tell. */
+  backup_age_s?: number | null;
   /** Of the node that the page talks to, which tells nothing of all this. */
   refusal: Refusal | undefined;
   /** Whether any node does. */
@@ -111,6 +122,37 @@ type Life = 'leader' | 'follower' | 'candidate' | 'away';
 interface Collection {
   name: string;
   count: number;
+}
+
+/** A name and its rights, as GET /v1/tokens has them. */
+interface Grant {
+  name: string;
+  may: string;
+  /** Missing: all. */
+  collections?: string[];
+  /** 2 during a renewal. */
+  tokens?: number;
+  made?: string;
+  expires_in?: number;
+  /** Only in the response that has made it. */
+  token?: string;
+}
+
+interface TokenRequest {
+  method: string;
+  path: string;
+  json?: string;
+}
+
+/** As GET /v1/indexes has it. A node before 0.2.0 tells only the first three fields. */
+interface Index {
+  collection: string;
+  member: string;
+  state: string;
+  fields?: string[];
+  memory_bytes?: number;
+  unique?: true | 'caseless';
+  check?: { documents_left: number };
 }
 
 /** A query, in its order. */

@@ -3,9 +3,33 @@
 
 export const SECOND = 1000;
 export const MINUTE = 60 * SECOND;
+export const DAY_S = 86400;
 
 /** 1234567 as "1,234,567". @param {number} n not below 0, whole */
 export const written = (n) => String(n).replace(/\B(?=(\d{3})+$)/g, ',');
+
+/** Such as "1 day" or "1,500 documents". @param {number} n @param {string} noun */
+export const counted = (n, noun) => `${written(n)} ${noun}${n === 1 ? '' : 's'}`;
+
+/** Such as "980 bytes", "1.5 MiB" or "15 GiB". @param {number} bytes */
+export function sizeOf(bytes) {
+  if (bytes < 1024) return counted(bytes, 'byte');
+  const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
+  const n = bytes / 1024 ** power;
+  return `${n < 10 ? Number(n.toFixed(1)) : written(Math.round(n))} ${'KMGT'[power - 1]}iB`;
+}
+
+/** Such as "less than a minute", "23 hours" or "90 days". @param {number} seconds */
+export function spanOf(seconds) {
+  if (seconds < 60) return 'less than a minute';
+  if (seconds < 3600) return counted(Math.round(seconds / 60), 'minute');
+  if (seconds < 2 * DAY_S) return counted(Math.round(seconds / 3600), 'hour');
+  return counted(Math.round(seconds / DAY_S), 'day');
+}
+
+/** What follows "may", such as "write in items, carts-*". @param {Grant} grant */
+export const rightsText = ({ may, collections }) =>
+  may === 'nothing' ? 'do nothing' : `${may}${collections ? ` in ${collections.join(', ')}` : ''}`;
 
 /** @param {Date} date @returns {string} "14:05:09" */
 export const timeOf = (date) => date.toTimeString().slice(0, 8);

@@ -1,0 +1,198 @@
+// The indexes of a collection: what each node has built of them, and the dialogs that make and remove one.
+
+import { ActionDialog, radios, VERBATIM } from './action_dialog.js';
+import { askNode, cluster } from './cluster.js';
+import { pathTo } from './columns.js';
+import { curl } from './curl.js';
+import { CurlLine } from './curl_line.js';
+import { Dialog } from './dialog.js';
+import { button, fill, make, refresh, say } from './dom.js';
+import { here } from './nodes.js';
+import { tell } from './notices.js';
+import { ask, askText, hasCode, messageOf, pathOf, Problem, rest, write } from './request.js';
+import { may } from './rights.js';
+import { hashOf } from './route.js';
+import { counted, sizeOf } from './written.js';
+
+const EVERY_MS = 1000;
+const WORDS = '*'; // the name of the index of words
+const FIELDS_MAX = 4;
+const SAMPLE = 20; // documents whose fields are suggested
+const NONE = 'This collection has no indexes, so filters, search and order read all of its documents.';
+/** @type {Record<string, string>} */
+const STATES = { memory_short: 'not built: memory is short' };
+
+/** @param {string} collection @param {string} name */
+const indexPath = (collection, name) => `${pathOf(collection)}/indexes/${encodeURIComponent(name)}`;
+
+/** @param {string} name */
+const titleOf = (name) => (name === WORDS ? 'the index of words' : `the index on ${name}`);
+
+/** @param {Index} index */
+function kindOf({ member, fields, unique, check }) {
+  if (check) return `being checked for duplicates, ${counted(check.documents_left, 'document')} left`;
+  if (unique) return unique === 'caseless' ? 'unique, ignoring case' : 'unique';
+  if (member === WORDS) return 'words, for the search';
+  return fields && fields.length > 1 ? 'compound' : '';
+}
+
+/** Each node builds its indexes by itself, so each is asked. Behind a proxy or a tunnel only one answers.
+ * @returns {Promise<{name: string, indexes: Index[] | undefined}[]>} */
+const askEachNode = () =>
+  Promise.all(
+    cluster().members.map(async ({ name, url, role }) => {
+      const answer = role ? await askNode(url, '/v1/indexes?consistency=stale') : undefined;
+      return { name, indexes: Array.isArray(answer?.body) ? answer.body : undefined };
+    }),
+  );
+
+/** @param {Index} index @param {{name: string, indexes: Index[] | undefined}} node */
+function stateOn({ collection, member }, { name, indexes }) {
+  const own = indexes?.find((other) => other.collection === collection && other.member === member);
+  const state = own ? (STATES[own.state] ?? own.state) : indexes ? 'not there yet' : 'no answer';
+  const memory = own?.memory_bytes ? `, ${sizeOf(own.memory_bytes)}` : '';
+  return make('li', { class: own?.state === 'memory_short' && 'attention' }, make('b', {}, name), ` ${state}${memory}`);
+}
+
+/** @param {string} collection */
+export async function openIndexes(collection) {
+  const window = new Dialog(`Indexes of ${collection}`, 'transfer');
+  const { signal } = window.closing;
+  const list = make('ul', { class: 'entries' });
+  const state = make('p', { role: 'status' });
+  const create = button('New index', () => openNewIndex(collection), { class: 'main' });
+  const line = new CurlLine();
+  line.show(curl(`${here().url}/v1/indexes`));
+  window.open(state, list, may('write', collection) && make('footer', { class: 'actions' }, create), line.element);
+
+  /** @param {Index} index @param {Parameters<typeof stateOn>[1][]} nodes */
+  const entry = (index, nodes) => {
+    const { member } = index;
+    const kind = kindOf(index);
+    // refresh() keeps a button that looks the same, so the key has all that its dialog says.
+    const about = { 'aria-label': `Remove ${titleOf(member)}`, 'data-key': `${member} ${index.unique}` };
+    return make(
+      'li',
+      {},
+      make('div', {}, make('code', {}, member), make('small', {}, kind)),
+      make('ul', { class: 'states' }, ...nodes.map((node) => stateOn(index, node))),
+      may('write', collection) && button('Remove', () => openRemoval(index), about),
+    );
+  };
+  while (!signal.aborted) {
+    try {
+      const [{ text }, nodes] = await Promise.all([askText('/v1/indexes', { signal, isQuiet: true }), askEachNode()]);
+      const all = /** @type {Index[]} */ (JSON.parse(text));
+      const own = all.filter((index) => index.collection === collection);
+      refresh(list, ...own.map((index) => entry(index, nodes.length > 0 ? nodes : [{ name: '', indexes: all }])));
+      say(state, own.length > 0 ? '' : NONE);
+    } catch (error) {
+      say(state, messageOf(error));
+    }
+    await rest(EVERY_MS);
+  }
+}
+
+/** @param {Index} index */
+function openRemoval({ collection, member, unique }) {
+  const path = indexPath(collection, member);
+  const effect = unique ? ' Documents may have duplicate values from then on.' : '';
+  new ActionDialog('Remove an index', 'Remove it', {
+    isDanger: true,
+    line: () => curl(here().url + path, { method: 'DELETE' }),
+    act: async (dialog) => {
+      await write('DELETE', path).catch((error) => {
+        if (!hasCode(error, 'index_not_found')) throw error; // the response to an earlier try may have been lost
+      });
+      dialog.close();
+      tell(`Removed ${titleOf(member)}.`);
+    },
+  }).open(make('p', {}, `Without ${titleOf(member)}, lists of ${collection} may become slower.${effect}`));
+}
+
+/** The inputs for the fields of an index. The next one appears when the last one is filled.
+ * @param {string} collection @param {string[]} given */
+function fieldInputs(collection, given) {
+  const suggestions = make('datalist', { id: 'index-fields' });
+  const inputs = Array.from({ length: FIELDS_MAX }, (_, n) =>
+    make('input', {
+      ...{ ...VERBATIM, list: suggestions.id, value: given[n], required: n === 0 },
+      ...{ 'aria-label': `Field ${n + 1}`, placeholder: n === 0 ? 'field' : 'then (optional)' },
+    }),
+  );
+  const reveal = () => {
+    const last = inputs.findLastIndex(({ value }) => value !== '');
+    for (const [n, input] of inputs.entries()) input.hidden = n > last + 1;
+  };
+  reveal();
+  const suggest = (/** @type {{text: string}} */ { text }) => {
+    const names = new Set(JSON.parse(text).flatMap(Object.keys));
+    fill(suggestions, ...[...names].slice(0, 200).map((name) => make('option', { value: pathTo(name) })));
+  };
+  askText(`${pathOf(collection)}?limit=${SAMPLE}`, { isQuiet: true }).then(suggest, () => {});
+  const element = make(
+    'fieldset',
+    { oninput: reveal },
+    make('legend', {}, 'Fields'),
+    make('div', { class: 'fields' }, ...inputs, suggestions),
+    make('small', {}, 'Put the fields that you filter by first, and the range or the order last.'),
+  );
+  return { element, value: () => inputs.flatMap(({ value }) => value.trim() || []).join() };
+}
+
+/** The documents that keep an index from being unique, as links.
+ * @param {string} collection @param {{id: string, other_id?: string}[]} documents */
+function duplicates(collection, documents) {
+  const link = (/** @type {string} */ id) => make('a', { href: hashOf({ collection, id, query: [] }) }, id);
+  const items = documents.map(({ id, other_id }) =>
+    make('li', {}, link(id), ...(other_id ? [' has the same value as ', link(other_id)] : [' has too many values'])),
+  );
+  return [
+    make('p', { class: 'wrong' }, 'The index was not made. Change these documents and try again; there may be more.'),
+    make('ul', { class: 'faults' }, ...items),
+  ];
+}
+
+/** @param {string} collection @param {string} [name] of the proposed index, such as "status,created" or "*" */
+export function openNewIndex(collection, name = '') {
+  const kind = radios(
+    'Kind',
+    [
+      ['plain', 'Plain', 'speeds up filters and order'],
+      ['true', 'Unique', 'also refuses a second document with the same value'],
+      ['caseless', 'Unique, ignoring case', 'for e-mail addresses and the like'],
+      ['words', 'Words', 'speeds up the search in all text fields'],
+    ],
+    name === WORDS ? 'words' : 'plain',
+  );
+  const parts = name === WORDS ? [] : name.split(',');
+  const fields = fieldInputs(collection, parts.length > FIELDS_MAX ? [name] : parts);
+  const showFields = () => (fields.element.hidden = fields.element.disabled = kind.value() === 'words');
+  kind.element.addEventListener('input', showFields);
+  showFields();
+  const wanted = () => (kind.value() === 'words' ? WORDS : fields.value());
+  const isUnique = () => !['plain', 'words'].includes(kind.value());
+  const path = () => indexPath(collection, wanted() || 'FIELD') + (isUnique() ? `?unique=${kind.value()}` : '');
+
+  /** @param {ActionDialog} dialog */
+  const act = async (dialog) => {
+    const [title, target] = [titleOf(wanted()), path()];
+    // A URL would take dots as a step to the parent.
+    if (/^\.*$/.test(wanted())) throw new Error('Type the name of a field, such as price or address.city.');
+    if (isUnique()) dialog.say('Checking the documents for duplicates. The check continues if you close this dialog.');
+    for (;;) {
+      try {
+        const { status } = await ask(target, { method: 'PUT' });
+        dialog.close();
+        return tell(status === 201 ? `Made ${title}.` : `Nothing was changed: ${title} exists already.`);
+      } catch (error) {
+        if (hasCode(error, 'outcome_unknown')) continue; // the check takes longer than one request
+        const documents = error instanceof Problem ? error.body.documents : undefined;
+        if (!documents?.length || dialog.closing.signal.aborted) throw error;
+        return dialog.say(...duplicates(collection, documents));
+      }
+    }
+  };
+  const line = () => curl(here().url + path(), { method: 'PUT' });
+  new ActionDialog(`New index of ${collection}`, 'Make it', { line, act }).open(fields.element, kind.element);
+}
