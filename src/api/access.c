@@ -491,6 +491,20 @@ bool access_sees(const struct exchange *x, struct slice collection) {
   return grant_allows_collection(x->call->grant, collection);
 }
 
+void access_append_rights(struct bytes *out, const struct grant *grant) {
+  struct slice rest = slice_of_bytes(&grant->collections), pattern;
+  field_text(out, "name", grant->name);
+  field_text(out, "may", right_name(grant->may));
+  if (rest.n > 0) {
+    field_name(out, "collections");
+    for (const char *separator = "["; collection_list_next(&rest, &pattern); separator = ",") {
+      bytes_append_string(out, separator);
+      json_append_string(out, pattern);
+    }
+    bytes_append_string(out, "]");
+  }
+}
+
 bool api_knows_token(const struct api *api, const struct http_request *request) {
   bool has_token;
   return grant_of_token(api, request, &has_token) != NULL;

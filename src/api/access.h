@@ -20,6 +20,8 @@ bool access_is_still_valid(struct exchange *);
 void access_end(struct exchange *);
 /* Returns true if the client's rights extend to the collection. */
 bool access_sees(const struct exchange *, struct slice collection);
+/* Appends the JSON fields "name", "may" and, if the grant is limited to some, "collections". */
+void access_append_rights(struct bytes *out, const struct grant *);
 /* Checks the rights for one part of a request, such as an operation of a transaction, and logs a denial. */
 bool access_check(const struct exchange *, enum required_right, struct slice collection, struct error *);
 /* Returns the grant that applies to a request before it is authenticated. */

@@ -55,18 +55,8 @@ static struct token_state *token_state_of(struct api *api) {
 static void append_grant(struct bytes *out, const struct grant *grant, const struct store_record *record,
                          uint64_t clock_ms) {
   const uint64_t expires_in = record != NULL ? seconds_until_expiry(record, clock_ms) : 0;
-  struct slice rest = slice_of_bytes(&grant->collections), pattern;
   bytes_append_string(out, "{");
-  field_text(out, "name", grant->name);
-  field_text(out, "may", right_name(grant->may));
-  if (rest.n > 0) {
-    field_name(out, "collections");
-    for (const char *separator = "["; collection_list_next(&rest, &pattern); separator = ",") {
-      bytes_append_string(out, separator);
-      json_append_string(out, pattern);
-    }
-    bytes_append_string(out, "]");
-  }
+  access_append_rights(out, grant);
   if (grant->tokens_n > 0) {
     field_u64(out, "tokens", grant->tokens_n);
     field_time(out, "made", grant->made_ms);
