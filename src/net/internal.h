@@ -96,9 +96,6 @@ struct memory_groups memory_groups_read(const char *membership, const char *root
 /* How much memory this process may use: the host's, or less under a lower limit of its own or of a control
  * group. */
 uint64_t memory_limit_bytes(void);
-/* How much more can be used before the kernel ends a process for it: the host's available memory, or less if
- * a control group has less left. Other processes may take it as well. */
-uint64_t memory_left_bytes(void);
 /* The part of its cache that ZFS gives up when memory is needed, by a file like /proc/spl/kstat/zfs/arcstats;
  * 0 if there is no such file. The kernel does not count it as available. */
 uint64_t memory_zfs_cache_bytes(const char *arcstats);

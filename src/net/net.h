@@ -35,4 +35,8 @@ int serve(const struct serve_options *);
  * text begins with "coracle serve: ". `name` is "" while the node has none. */
 void log_failure(enum log_format, const char *name, const char *why);
 
+/* Returns how much more memory this process can use before the kernel ends a process for it: the host's
+ * available memory, or less if a control group has less left. Other processes may take it as well. */
+uint64_t memory_left_bytes(void);
+
 #endif

@@ -76,11 +76,12 @@ static struct store_record *make_record(const struct store *store, const struct 
   else if (c->lasts_ms != 0 && c->lasts_ms != COMMAND_LASTS_AS_BEFORE)
     expires_ms = expiring_time(store_clock_ms(store), c->lasts_ms & ~COMMAND_LASTS_IF_NEW);
 
-  struct store_record *r = record_new(c->collection.n, c->id.n, c->body.n, expires_ms != 0);
+  const size_t body_bytes = store_keeps_body(store, c->collection, c->id, revision) ? c->body.n : 0;
+  struct store_record *r = record_new(c->collection.n, c->id.n, body_bytes, expires_ms != 0);
   r->revision = revision;
   memcpy(r->data, c->collection.at, c->collection.n);
   memcpy(r->data + c->collection.n, c->id.at, c->id.n);
-  memcpy(r->data + c->collection.n + c->id.n, c->body.at, c->body.n);
+  memcpy(r->data + c->collection.n + c->id.n, c->body.at, body_bytes);
   if (expires_ms != 0)
     write_uint((uint8_t *)r->data + record_bytes(r) - EXPIRY_BYTES, expires_ms, EXPIRY_BYTES);
   return r;

@@ -214,6 +214,10 @@ struct image_decoder *image_decoder_new(const uint8_t key[STORE_HASH_KEY_BYTES])
   return d;
 }
 
+struct store *image_decoder_store(const struct image_decoder *d) {
+  return d->store;
+}
+
 struct store *image_decoder_abandon(struct image_decoder *d) {
   if (d == NULL) return NULL;
   struct store *store = d->store;
@@ -277,7 +281,26 @@ static int begin_record(struct image_decoder *d) {
   return 0;
 }
 
+/* Replaces the record that was read by one without a body. The expected totals change with it, so the state
+ * hash still checks the bytes that are left out. */
+static void leave_out_body(struct image_decoder *d) {
+  struct store_record *whole = d->record;
+  const size_t names_bytes = (size_t)whole->collection_bytes + whole->id_bytes;
+  d->record = record_new(whole->collection_bytes, whole->id_bytes, 0, whole->expires);
+  d->record->revision = whole->revision;
+  memcpy(d->record->data, whole->data, names_bytes);
+  memcpy(d->record->data + names_bytes, whole->data + names_bytes + whole->body_bytes,
+         whole->expires ? EXPIRY_BYTES : 0);
+  d->bytes -= whole->body_bytes;
+  state_hash_subtract(&d->state_hash, record_state_hash(whole));
+  state_hash_add(&d->state_hash, record_state_hash(d->record));
+  store_record_unref(whole);
+}
+
 static int end_record(struct image_decoder *d) {
+  if (!store_keeps_body(d->store, store_record_collection(d->record), store_record_id(d->record),
+                        d->record->revision))
+    leave_out_body(d);
   const struct slice collection = store_record_collection(d->record), id = store_record_id(d->record);
   const bool is_token = d->has_tokens && collection_is_tokens(collection);
   if ((!is_token && !collection_name_is_valid(collection)) || !document_id_is_valid(id))

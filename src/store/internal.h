@@ -39,6 +39,8 @@ uint64_t record_bytes(const struct store_record *);
  * body, of the id (with RECORD_EXPIRES) and of the collection, little-endian. */
 void record_encode_head(const struct store_record *, uint8_t head[RECORD_HEAD_BYTES]);
 
+/* Returns the record's part of the state hash. */
+struct state_hash record_state_hash(const struct store_record *);
 /* The hash of the state is a sum modulo 2^128, so the order in which its parts came does not matter. */
 void state_hash_add(struct state_hash *, struct state_hash part);
 void state_hash_subtract(struct state_hash *, struct state_hash part);
@@ -382,6 +384,7 @@ struct store {
   struct state_hash state_hash; /* of all documents, keys, declarations, the clock and the protocol version */
   struct state_hash tokens_hash; /* the part of the tokens in it */
   struct deletions deletions; /* this node's own */
+  struct store_body_filter body_filter; /* all zero in a node, which keeps all bodies */
 };
 
 struct store_view {
@@ -393,6 +396,12 @@ struct store_view {
   uint64_t clock_ms;
   struct raised_protocol protocol;
 };
+
+static inline bool store_keeps_body(const struct store *store, struct slice collection, struct slice id,
+                                    uint64_t revision) {
+  const struct store_body_filter *filter = &store->body_filter;
+  return filter->keeps == NULL || filter->keeps(filter->argument, collection, id, revision);
+}
 
 /* As store_get(). Here and below, `hash` is table_hash() of the collection and id. */
 struct store_record *store_find(const struct store *, uint64_t hash, struct slice collection,

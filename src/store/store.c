@@ -41,6 +41,10 @@ void store_free(struct store *store) {
   assert(done);
 }
 
+void store_filter_bodies(struct store *store, struct store_body_filter filter) {
+  store->body_filter = filter;
+}
+
 /* ---- Records ---- */
 
 struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t body_bytes, bool expires) {
@@ -90,7 +94,7 @@ void record_encode_head(const struct store_record *r, uint8_t head[RECORD_HEAD_B
 
 /* ---- The hash of the state ---- */
 
-static struct state_hash record_state_hash(const struct store_record *r) {
+struct state_hash record_state_hash(const struct store_record *r) {
   uint8_t head[RECORD_HEAD_BYTES];
   record_encode_head(r, head);
   XXH128_hash_t hash = XXH3_128bits_withSeed(r->data, record_bytes(r), XXH3_64bits(head, sizeof head));
