@@ -25,7 +25,7 @@ FIXED_ADDRESSES = $$(setarch -R true 2>/dev/null && echo setarch -R)
 .DEFAULT_GOAL := help
 .PHONY: help setup setup-all setup-program demo build install uninstall package everything check test test-all test-release \
   test-asan test-tsan test-clients lint asan tsan jitter coverage mutants model fuzz torture bench pictures format clean \
-  dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
+  screenshots dist test-dist $(TORTURES:%=torture-%) $(BENCHES:%=bench-%)
 
 help:
 	@echo 'make demo          runs three nodes on this machine and shows them at work; ARGS=--once exits after the tour'
@@ -49,6 +49,7 @@ help:
 	@echo 'make fuzz          runs each fuzz target for MINUTES=10; needs clang'
 	@echo 'make torture       runs the long fault tests, or one of them, such as NAME=sim'
 	@echo 'make bench         compares Coracle with Redis and etcd, or runs another benchmark, such as NAME=lists'
+	@echo "make screenshots   takes screenshots of the console's views, into $(BUILD)/screenshots/"
 	@echo "make pictures      redraws the manual's pictures in docs/pictures/"
 	@echo 'make format        formats the C sources with clang-format'
 	@echo 'make clean         removes what was built'
@@ -285,6 +286,9 @@ $(C_BENCHES:%=bench-%): bench-%: $(BUILD)/release/CTestTestfile.cmake
 
 bench-page: everything $(NODE_MODULES)
 	test/clients/run.sh $(BUILD)/release console/first_view.js
+
+screenshots: everything $(NODE_MODULES)
+	SCREENSHOTS=$(abspath $(BUILD))/screenshots test/clients/run.sh $(BUILD)/release console/screenshots.js
 
 pictures:
 	python3 -B docs/pictures/draw.py

@@ -1,0 +1,44 @@
+// The two ways to work a page, with the same functions, so that one test runs with each.
+
+import assert from 'node:assert/strict';
+
+const TABS_MAX = 150;
+
+const mouse = () => ({
+  use: (control) => control.click(),
+  enter: (field, text) => field.fill(text),
+  check: (box) => box.check(),
+  select: (list, label) => list.selectOption({ label }),
+});
+
+function keyboard({ keyboard: keys }) {
+  /** Presses a key until `isThere` holds for the control. */
+  const repeat = async (key, control, isThere) => {
+    await control.waitFor();
+    for (let presses = 0; !(await control.evaluate(isThere)); presses++) {
+      assert.ok(presses < TABS_MAX, `${key} does not lead to ${control}`);
+      await keys.press(key);
+    }
+  };
+  // Tab stops at only one radio button of a group.
+  const hasFocus = (element) =>
+    element.type === 'radio' ? element.name === document.activeElement.name : element === document.activeElement;
+  const reach = (control) => repeat('Tab', control, hasFocus);
+  return {
+    use: (control) => reach(control).then(() => keys.press('Enter')),
+    async enter(field, text) {
+      await reach(field);
+      await keys.press('Control+a');
+      await keys.insertText(text);
+    },
+    async check(box) {
+      await reach(box);
+      const isRadio = (await box.getAttribute('type')) === 'radio';
+      await repeat(isRadio ? 'ArrowDown' : 'Space', box, (element) => element.checked);
+    },
+    select: (list, label) => reach(list).then(() => keys.type(label)),
+  };
+}
+
+/** By name. Each takes a page, and gives use(), enter(), check() and select(), which take locators. */
+export const HANDS = { mouse, keyboard };

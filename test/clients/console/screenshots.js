@@ -1,0 +1,86 @@
+// Screenshots of each view with a help desk's data, at three widths, light and dark: `make screenshots`.
+//
+//     SCREENSHOTS=FOLDER [ONLY='tokens-360'] run.sh BUILD console/screenshots.js
+//
+// ONLY is a regular expression for the files' names. The last file, readme.png, is the README's docs/console.png.
+
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { ask } from '../lib/client.js';
+import { withCluster } from '../lib/cluster.js';
+import { open, press, type } from './browser.js';
+import { fillHelpDesk } from './help_desk.js';
+
+const SCREENS = [[360, 740], [768, 1024], [1440, 900]]; // prettier-ignore
+const folder = process.env.SCREENSHOTS;
+const only = new RegExp(process.env.ONLY ?? '');
+const cluster = withCluster();
+
+const see = (page, text) => page.getByText(text).first().waitFor();
+
+/** By name: the view's address behind #, and what is done there before the picture is taken. */
+const VIEWS = {
+  home: ['/', (page) => see(page, 'up to date')],
+  backup: ['/', (page) => press(page, 'Download a backup').then(() => see(page, 'as of one moment'))],
+  tickets: ['/c/tickets', (page) => see(page, 'Cannot sign in')],
+  editor: ['/c/tickets/17', (page) => see(page, 'As of revision')],
+  indexes: ['/c/tickets', (page) => press(page, 'Indexes').then(() => see(page, 'compound'))],
+  duplicates: [
+    '/c/tickets',
+    async (page) => {
+      await press(page, 'Indexes');
+      await press(page, 'New index');
+      await type(page, 'Field 1', 'email');
+      await page.getByLabel('Unique, ignoring case').check();
+      await press(page, 'Make it');
+      await see(page, 'has the same value as');
+    },
+  ],
+  tokens: ['/tokens', (page) => see(page, 'being renewed')],
+  'new-token': ['/tokens', (page) => press(page, 'New token').then(() => type(page, 'Name', 'reports'))],
+  closing: [
+    '/tokens',
+    async (page) => {
+      await press(page, 'Close the cluster');
+      await press(page, 'Make the token');
+      await see(page, 'never shown again');
+      // The token is of no use to anybody who sees the picture.
+      await ask(cluster.leader, 'DELETE', '/v1/tokens/admin');
+    },
+  ],
+};
+
+test('the data', async () => {
+  mkdirSync(folder, { recursive: true });
+  await fillHelpDesk(cluster.leader);
+  const post = (path, body) => ask(cluster.leader, 'POST', `/v1/tokens${path}`, { body });
+  await post('', { name: 'help-desk', may: 'write', collections: ['tickets', 'users', 'sessions', 'mail*'] });
+  await post('', { name: 'dashboard', may: 'read', collections: ['tickets'], expires_in: 90 * 86400 });
+  await post('', { name: 'prometheus', may: 'watch' });
+  await post('/help-desk');
+  await ask(cluster.leader, 'GET', '/v1/collections', { headers: { accept: 'application/x-ndjson' } });
+});
+
+for (const [width, height] of SCREENS)
+  for (const colorScheme of ['light', 'dark'])
+    for (const [view, [address, prepare]] of Object.entries(VIEWS)) {
+      const name = `${view}-${width}-${colorScheme}`;
+      if (!only.test(name)) continue;
+      test(name, async (t) => {
+        const page = await open(t, `${cluster.leader.url}/#${address}`, { colorScheme, viewport: { width, height } });
+        await see(page, /^healthy/);
+        await prepare(page);
+        await page.screenshot({ path: join(folder, `${name}.png`), fullPage: ['home', 'tokens'].includes(view) });
+      });
+    }
+
+test('readme', { skip: !only.test('readme') }, async (t) => {
+  const page = await open(t, cluster.followers[0].url, { viewport: { width: 1100, height: 1000 } });
+  await see(page, /^healthy/);
+  await page.getByRole('heading', { name: 'Elections' }).click();
+  await page.getByRole('heading', { name: 'How nodes find each other' }).click();
+  await cluster.tell('kill', cluster.leader.name);
+  await Promise.all([/^attention/, 'took over from', 'silent for'].map((text) => see(page, text)));
+  await page.screenshot({ path: join(folder, 'readme.png') });
+});
