@@ -121,7 +121,8 @@ struct saved_read {
 };
 
 static bool is_saved(enum http_header header) {
-  return header == HTTP_IF_MATCH || header == HTTP_IF_NONE_MATCH || header == HTTP_LAST_EVENT_ID;
+  return header == HTTP_IF_MATCH || header == HTTP_IF_NONE_MATCH || header == HTTP_LAST_EVENT_ID ||
+         header == HTTP_PREFER;
 }
 
 /* Copies the text to *at, advances *at, and returns the copy. */

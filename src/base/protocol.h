@@ -43,6 +43,7 @@ enum {
   PROTOCOL_KEPT_EXPIRY = 10, /* a PUT can set a time to live only for a new document, or only replace one */
   PROTOCOL_FILTERED_WRITES = 10,      /* a leader patches and deletes documents by filter */
   PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader accepts larger headers in forwarded requests */
+  PROTOCOL_BACKUP_TIMES = 10,         /* nodes tell each other the time of the last backup */
 
   PROTOCOL_VERSION = 10, /* the protocol version of this build */
 };

@@ -1,19 +1,24 @@
 /* A backup has the documents and indexes of all collections, a line each, and on request the cluster's
  * tokens. export.c writes it, restore.c reads it.
  *
- *     {"coracle_backup":1,"revision":1234,"documents":2}
+ *     {"coracle_backup":1,"revision":1234,"documents":2,"time":"2027-01-15T03:00:07.123Z",
+ *      "checksum":"blake2b-256"}
  *     {"collection":"items","document":{"id":"a"}}
  *     {"collection":"items","text":"{\n  \"id\": 17\n}"}
  *     {"collection":"items","expires_in":27,"document":{"id":"b"}}
  *     {"collection":"items","index":"price"}
  *     {"collection":"users","unique":"caseless","index":"email"}
  *     {"token":"shop","expires_in":7776000,"expires_at_ms":1806000000000,"record":"AQQAAB..."}
- *     {"end":true,"documents":2}
+ *     {"end":true,"documents":2,"checksum":"5d1c...9e"}
  *
  * A document has its own bytes. A document that goes over several lines stands as a string, or it would lose
  * its line breaks. "expires_in" has the seconds that a document had left; it lives that long from the moment
  * when it is restored. Indexes and then tokens come behind the first line. A backup without the last line was
  * cut off.
+ *
+ * The checksum covers all lines before the last: `head -n -1 FILE | b2sum -l 256` prints it. The first line
+ * announces it, so that its removal is noticed. Version 0.1.0 neither writes nor reads "time" and "checksum",
+ * so they need no new version of the format.
  *
  * A client that may read only some collections gets a partial backup. Its first line also has
  * "partial":true and "rights_of":"NAME". Commands of 0.1.0 read no more than 256 bytes of that line.
@@ -28,8 +33,9 @@
 #ifndef CORACLE_BULK_BACKUP_H
 #define CORACLE_BULK_BACKUP_H
 
+#include <sodium.h>
+
 #include "store/command.h"
-#include "json/text.h"
 
 enum {
   BACKUP_VERSION_INDEXES = 2,
@@ -62,9 +68,41 @@ struct backup_line {
   enum uniqueness unique;  /* INDEX */
   uint64_t version;        /* FIRST */
   uint64_t documents;      /* FIRST, LAST; 0 if a FIRST does not say it */
+  bool has_checksum;       /* FIRST: the line announces one; LAST: the line has one */
 };
 
 /* Takes white space between the parts of the line. `seed` is for json_check(). */
-void backup_line_read(struct slice text, const uint8_t seed[JSON_SEED_BYTES], struct backup_line *);
+void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line *);
+
+/* A node records a whole backup when it has written the last line, but cannot know whether the client could
+ * store it. With this value of the header Prefer, the node waits for POST /v1/cluster/backups instead. */
+#define BACKUP_CONFIRM_LATER "confirm-later"
+
+/* ---- The checksum ---- */
+
+#define BACKUP_CHECKSUM_NAME "blake2b-256"
+enum { BACKUP_CHECKSUM_BYTES_PER_UNIT = 4 }; /* the cost of hashing, in units of work (base/node.h) */
+
+/* Start with a zeroed struct. */
+struct backup_checksum {
+  bool has_begun;
+  uint8_t state[sizeof(crypto_generichash_state)]; /* as bytes: malloc() does not align it enough */
+};
+
+/* Adds a piece of a backup that is being written. */
+void backup_checksum_add(struct backup_checksum *, struct slice piece);
+/* Appends the last line of the backup whose other lines were added. */
+void backup_append_last_line(const struct backup_checksum *, uint64_t documents, struct bytes *out);
+
+/* Checks a backup that is being read. Start with a zeroed struct. */
+struct backup_verifier {
+  struct backup_checksum checksum;
+  bool has_checksum; /* the first line or the last says so; false for a backup of 0.1.0 */
+  bool is_mismatch;  /* the last line has come, and lacks the checksum or has another one */
+};
+
+/* Takes the next line that is not blank, without a byte order mark. White space around the line does not
+ * count, so a backup survives a change of its line ends. */
+void backup_verifier_take(struct backup_verifier *, struct slice text, const struct backup_line *);
 
 #endif

@@ -24,7 +24,7 @@ extern const struct parameter import_parameters[], csv_parameters[];
  * that will handle it are new enough to support CSV. */
 bool csv_import_validate_request(struct exchange *);
 
-endpoint backup_get, backup_post;
-extern const struct parameter backup_parameters[], restore_parameters[];
+endpoint backup_get, backup_confirm, backup_post;
+extern const struct parameter backup_parameters[], confirm_parameters[], restore_parameters[];
 
 #endif

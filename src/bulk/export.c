@@ -5,14 +5,15 @@
  * An export has a whole collection; a backup has all collections, in lines of its own (backup.h). Both copy
  * the documents as they are. A selected export has the documents that meet conditions, or some of their
  * fields, and takes them from a scan (query/scan.h). */
-#include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "api/access.h"
 #include "api/content.h"
+#include "api/last_backup.h"
 #include "api/parameters.h"
+#include "api/reads.h"
 #include "base/memory.h"
 #include "bulk/backup.h"
 #include "bulk/bulk.h"
@@ -41,6 +42,7 @@ struct export {
 
   /* Of a backup. */
   bool is_backup;
+  bool is_recorded;                          /* at its end, it becomes the last backup */
   const struct store_record *token;          /* the token that is next; the view's; NULL: there are no more */
   bool as_text;                              /* this document stands as a string */
   uint64_t clock_ms;                         /* replica_clock_ms() of the view */
@@ -49,6 +51,7 @@ struct export {
   uint64_t revision;                         /* of the view */
   int version;                               /* of the format */
   bool is_before_head;                       /* the first line has yet to be written */
+  struct backup_checksum checksum;           /* of the lines so far */
   struct bytes indexes;                      /* their lines, until the first line is written; owned */
   char count_from[COLLECTION_BYTES_MAX + 2]; /* collections from this name on are not counted yet */
 };
@@ -111,6 +114,8 @@ static void append_some(struct export *e, size_t room, struct bytes *out) {
   }
   if (e->as_text) {
     append_escaped(out, at, n);
+  } else if (e->is_backup) {
+    bytes_append(out, at, n); /* begin_document() has found no line break */
   } else {
     /* A line break can stand in JSON only where white space can (RFC 8259, section 2), so a space says the
      * same, and the document stays on its line. */
@@ -165,6 +170,8 @@ static void append_head(struct export *e, struct bytes *out) {
   bytes_printf(out, "{\"coracle_backup\":%d", e->version);
   field_u64(out, "revision", e->revision);
   field_u64(out, "documents", e->documents);
+  field_time(out, "time", e->wall_ms);
+  field_text(out, "checksum", BACKUP_CHECKSUM_NAME);
   if (e->version > BACKUP_VERSION_TOKENS && e->token != NULL) field_bool(out, "tokens", true);
   if (e->grant->collections.n > 0) {
     field_bool(out, "partial", true);
@@ -173,6 +180,10 @@ static void append_head(struct export *e, struct bytes *out) {
   bytes_append_string(out, "}\n");
   bytes_append_slice(out, slice_of_bytes(&e->indexes));
   e->is_before_head = false;
+}
+
+static void record_backup(const struct exchange *x, uint64_t wall_ms) {
+  last_backup_record(api_last_backup(x->api), x->view->cluster, x->view->wall_ms, wall_ms);
 }
 
 static enum api_action step(struct exchange *x, struct job *job, size_t *budget) {
@@ -191,10 +202,14 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
     budget_spend(budget, DOCUMENT_UNITS + e->grant->collections.n + text.n - before);
   }
   const bool is_over = e->token == NULL && e->record == NULL;
-  if (is_over && e->is_backup)
-    bytes_printf(&text, "{\"end\":true,\"documents\":%" PRIu64 "}\n", e->documents);
+  if (e->is_backup) {
+    backup_checksum_add(&e->checksum, slice_of_bytes(&text));
+    budget_spend(budget, text.n / BACKUP_CHECKSUM_BYTES_PER_UNIT);
+    if (is_over) backup_append_last_line(&e->checksum, e->documents, &text);
+  }
   response_write_chunk(&x->response, &text);
   if (!is_over) return API_WORKING;
+  if (e->is_recorded) record_backup(x, e->wall_ms);
   return response_end_stream(&x->response);
 }
 
@@ -264,6 +279,10 @@ enum api_action backup_get(struct exchange *x) {
   e->wall_ms = x->view->wall_ms;
   e->revision = x->view->applied;
   e->is_before_head = true;
+  /* A stale backup may be much older than its time. */
+  e->is_recorded =
+      e->grant->collections.n == 0 && !x->consistency.stale &&
+      !header_has_item(http_request_header(x->request, HTTP_PREFER), slice_of(BACKUP_CONFIRM_LATER));
   e->count_from[0] = '-';
   if (e->grant->collections.n == 0) e->documents = store_view_total(e->view);
   /* The version must not tell what other collections have. */
@@ -285,6 +304,22 @@ enum api_action backup_get(struct exchange *x) {
   }
   begin_document(e, take_next(e));
   return job_begin(x, &e->job, &export_type);
+}
+
+const struct parameter confirm_parameters[] = {
+    {"age_ms", PARAMETER_NUMBER, 0, UINT32_MAX, .allowed = "the milliseconds since the backup began"},
+    {0},
+};
+
+enum api_action backup_confirm(struct exchange *x) {
+  const uint64_t age_ms = parameter_number(x, "age_ms", 0);
+  struct error error;
+  /* The route needs the right to read, and NEED_WATCH adds that it extends to all collections. */
+  if (!access_check(x, NEED_WATCH, (struct slice){0}, &error)) return respond_error(&x->response, &error);
+  if (!x->view->has_cluster)
+    return respond_not_ready(&x->response, "This node belongs to no cluster yet; use another node.");
+  if (age_ms < x->view->wall_ms) record_backup(x, x->view->wall_ms - age_ms);
+  return respond_empty(&x->response, 204);
 }
 
 /* ---- Selected documents ---- */

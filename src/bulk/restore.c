@@ -2,7 +2,9 @@
  *
  * The documents go into the log in batches, as those of an import do. But the restore has one answer for the
  * whole: when the last line has come, or at the first line that is wrong. Documents that were stored by then
- * stay, and the answer has their number. No restore deletes anything, and it may be repeated.
+ * stay, and the answer has their number. No restore deletes anything, and it may be repeated. The checksum is
+ * in the last line, so a mismatch keeps only the last batch, the plain indexes and the tokens from being
+ * stored.
  *
  * Without existing=replace nothing is overwritten. The store has to be empty at first; if others write to it
  * meanwhile, the restore ends where both have the same id. A token that was renewed or has expired since the
@@ -37,6 +39,7 @@ enum {
   DECODED_PER_UNIT = 4,                /* bytes of a long document, whose last steps are not divided */
 };
 
+#define IF_EDITED "If you edited the backup on purpose, use edited=true."
 #define WHERE_TO_GET_ONE "To make a backup, GET /v1/collections as application/x-ndjson."
 
 /* The meaning of the next result. */
@@ -54,11 +57,13 @@ struct restore {
   struct job job;
   bool replaces;     /* ?existing=replace */
   bool skips_tokens; /* ?tokens=false */
+  bool is_edited;    /* ?edited=true */
   bool has_looked;   /* the store may take the backup */
   enum awaited awaited;
 
   /* The body. */
   struct import_reader reader;
+  struct backup_verifier verifier;
   bool is_unended;              /* the body has ended within the last line that was taken */
   bool has_begun, has_ended;    /* the first line has come, and the last */
   uint64_t documents, promised; /* that have come, and that there are by the last line, or else the first */
@@ -105,83 +110,6 @@ struct restore {
   uint64_t error_line; /* 0: no line is to blame */
   struct error error;
 };
-
-/* ---- The format ---- */
-
-/* Takes the word off the front, with white space before it. */
-static bool take(struct slice *rest, const char *word) {
-  const size_t n = strlen(word);
-  *rest = json_trim(*rest);
-  if (rest->n < n || memcmp(rest->at, word, n) != 0) return false;
-  *rest = (struct slice){rest->at + n, rest->n - n};
-  return true;
-}
-
-/* Takes the text before the first `end` off the front, and the end too. */
-static bool take_until(struct slice *rest, char end, struct slice *text) {
-  const char *at = rest->n > 0 ? memchr(rest->at, end, rest->n) : NULL;
-  if (at == NULL) return false;
-  *text = (struct slice){rest->at, (size_t)(at - rest->at)};
-  *rest = (struct slice){at + 1, rest->n - text->n - 1};
-  return true;
-}
-
-/* Reads the line of a document or an index. Its value is all that stands before the last brace, unchecked. */
-static bool read_document(struct slice text, struct backup_line *line) {
-  struct slice rest = text;
-  if (!take(&rest, "{") || !take(&rest, "\"collection\"") || !take(&rest, ":") || !take(&rest, "\"") ||
-      !take_until(&rest, '"', &line->collection) || !take(&rest, ","))
-    return false;
-  if (take(&rest, "\"expires_in\"")) {
-    if (!take(&rest, ":") || !take_until(&rest, ',', &line->expires_in)) return false;
-    line->expires_in = json_trim(line->expires_in);
-    if (line->expires_in.n == 0) return false;
-  }
-  if (take(&rest, "\"unique\"")) {
-    if (!take(&rest, ":")) return false;
-    line->unique = take(&rest, "true") ? UNIQUE_EXACT : UNIQUE_CASELESS;
-    if ((line->unique == UNIQUE_CASELESS && !take(&rest, "\"caseless\"")) || !take(&rest, ",")) return false;
-  }
-  if (line->unique == UNIQUE_NONE && take(&rest, "\"document\""))
-    line->kind = BACKUP_DOCUMENT;
-  else if (line->unique == UNIQUE_NONE && take(&rest, "\"text\""))
-    line->kind = BACKUP_TEXT;
-  else if (line->expires_in.n == 0 && take(&rest, "\"index\""))
-    line->kind = BACKUP_INDEX;
-  else
-    return false;
-  if (!take(&rest, ":")) return false;
-  rest = json_trim(rest);
-  if (rest.n < 2 || rest.at[rest.n - 1] != '}') return false;
-  line->value = json_trim((struct slice){rest.at, rest.n - 1});
-  line->value_at = (size_t)(line->value.at - text.at);
-  return line->value.n > 0;
-}
-
-void backup_line_read(struct slice text, const uint8_t seed[JSON_SEED_BYTES], struct backup_line *line) {
-  enum { SHORT_BYTES = 16 * 1024 }; /* the first line, the last, and those of tokens are shorter */
-  struct json_error syntax;
-  struct slice value;
-  *line = (struct backup_line){0};
-  if (read_document(text, line)) return;
-  *line = (struct backup_line){.kind = BACKUP_UNKNOWN};
-  if (text.n > SHORT_BYTES || !json_check(text, seed, &syntax)) return;
-  const struct slice object = json_trim(text);
-  if (json_type(object) != JSON_OBJECT) return;
-  if (json_member(object, "token", &line->name) && json_member(object, "record", &line->value)) {
-    if (!json_member(object, "expires_in", &line->expires_in)) line->expires_in = (struct slice){0};
-    if (line->expires_in.n > 0 && json_member(object, "expires_at_ms", &value) &&
-        !slice_to_u64(value, &line->expires_at_ms))
-      return;
-    line->kind = BACKUP_TOKEN;
-    return;
-  }
-  if (json_member(object, "documents", &value)) slice_to_u64(value, &line->documents);
-  if (json_member(object, "coracle_backup", &value) && slice_to_u64(value, &line->version))
-    line->kind = BACKUP_FIRST;
-  else if (json_member(object, "end", &value) && slice_is(value, "true"))
-    line->kind = BACKUP_LAST;
-}
 
 /* ---- The end ---- */
 
@@ -323,13 +251,13 @@ static enum api_action finish(struct exchange *x, struct restore *r) {
     reject(&error, "The request body is empty. " WHERE_TO_GET_ONE);
     return stop(x, r, 0, &error);
   }
-  if (!r->has_ended || r->documents != r->promised) {
+  if (!r->has_ended || (r->documents != r->promised && !r->is_edited)) {
     error_set(&error, PROBLEM_INCOMPLETE_BACKUP,
               "The backup is incomplete: %s. Expected %" PRIu64 " documents, but received %" PRIu64
-              ". Send the whole file, or use another backup.",
+              ". Send the whole file, or use another backup.%s",
               r->has_ended ? "lines were removed from the file or added to it"
                            : "the file's last line is missing",
-              r->promised, r->documents);
+              r->promised, r->documents, r->has_ended ? " " IF_EDITED : "");
     return stop(x, r, 0, &error);
   }
   if (r->declared_n < r->indexes_n) {
@@ -496,6 +424,7 @@ static bool add_token(const struct exchange *x, struct restore *r, const struct 
 static bool take_line(const struct exchange *x, struct restore *r, struct slice text, struct error *error) {
   struct backup_line line;
   backup_line_read(text, x->api->secret, &line);
+  if (!r->is_edited) backup_verifier_take(&r->verifier, text, &line);
   if (!r->has_begun) return take_first_line(x, r, text, &line, error);
   if (r->has_ended)
     return reject(error, "There is more data after the last line of the backup. If the file holds several "
@@ -511,7 +440,9 @@ static bool take_line(const struct exchange *x, struct restore *r, struct slice 
   case BACKUP_LAST:
     r->has_ended = true;
     r->promised = line.documents;
-    return true;
+    if (!r->verifier.is_mismatch || r->documents != r->promised) return true; /* finish() reports the count */
+    return reject(error, "The checksum is wrong or missing, so the backup was changed or damaged. Restore "
+                         "another backup. " IF_EDITED);
   case BACKUP_FIRST:
     return reject(
         error, "The file holds an incomplete backup, followed by a second backup that begins in this line.");
@@ -756,7 +687,7 @@ static enum api_action take_lines(struct exchange *x, struct restore *r, size_t 
                                                           : found != IMPORT_PART || r->job.proposals_n == 0))
         return propose(x, r);
       if (found != IMPORT_DOCUMENT || r->reader.form == IMPORT_VALUES) return end_lines(x, r, found);
-      budget_spend(budget, IMPORT_LINE_UNITS);
+      budget_spend(budget, IMPORT_LINE_UNITS + text.n / BACKUP_CHECKSUM_BYTES_PER_UNIT);
       r->is_unended = r->reader.bytes == r->reader.text_bytes;
       import_reader_take(&r->reader);
       text = body_without_bom(text);
@@ -804,6 +735,7 @@ const struct parameter restore_parameters[] = {
     {"existing", PARAMETER_CHOICE, .choices = "fail,replace", .allowed = "fail (the default) or replace",
      .body_types = API_STREAMED_TYPES, .wrong_type = ONLY_FOR_IMPORTS},
     {"tokens", .kind = PARAMETER_BOOLEAN},
+    {"edited", .kind = PARAMETER_BOOLEAN},
     {0},
 };
 
@@ -813,5 +745,6 @@ enum api_action backup_post(struct exchange *x) {
   struct restore *r = memory_zalloc(sizeof *r);
   r->replaces = parameter_equals(x, "existing", "replace");
   r->skips_tokens = parameter_equals(x, "tokens", "false");
+  r->is_edited = parameter_equals(x, "edited", "true");
   return job_begin(x, &r->job, &type);
 }

@@ -152,6 +152,10 @@ int cluster_view_parse(struct cluster_view *view, struct slice body) {
   view->uptime_ms = number_of(root, "uptime_ms");
   view->clock_ms = number_of(root, "clock_ms");
   view->data_bytes = number_of(root, "data_bytes");
+  const json_t *backup = json_object_get(root, "last_backup");
+  view->reports_backups = backup != NULL;
+  view->backup_age_s = number_of(backup, "age_s");
+  view->backup_time = text_of(backup, "time");
   view->unopened = number_of(root, "datagrams_unopened");
   view->options = memory_zalloc((json_object_size(options) + 1) * sizeof *view->options);
   json_object_foreach(options, name, value) read_option(name, value, &view->options[view->options_n++]);
@@ -193,6 +197,7 @@ void cluster_view_close(struct cluster_view *view) {
   free(view->self);
   free(view->leader);
   free(view->leader_url);
+  free(view->backup_time);
   free(view->writes_refused);
   free(view->summary);
   bytes_close(&view->body);

@@ -69,6 +69,9 @@ struct cluster_view {
   struct cluster_number uptime_ms; /* of the node's process */
   struct cluster_number clock_ms;  /* the cluster clock, by which documents expire */
   struct cluster_number data_bytes;
+  bool reports_backups;               /* false for a node before 0.2.0 */
+  struct cluster_number backup_age_s; /* of the last whole backup */
+  char *backup_time;                  /* empty: the node knows of none */
   struct cluster_number unopened; /* datagrams that another secret has sealed, since the node's start */
   struct cluster_option *options;         /* owned; of the node that answered */
   size_t options_n;

@@ -3,15 +3,18 @@
  * It reads from the node that the user names, leader or not: any node gives the same backup, and a follower
  * spares the leader. Looking for a follower by itself could lead to an address that cannot be reached from
  * here. The leader is asked only when the named node cannot answer now. */
-#include "cmd/backup.h"
 #include "base/memory.h"
+#include "cli/clock.h"
 #include "client/client.h"
+#include "cmd/backup_text.h"
 #include "cmd/commands.h"
 #include "disk/files.h"
 #include "http/response.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <signal.h>
@@ -19,105 +22,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
-
-/* ---- The lines of a backup ---- */
-
-static json_t *load_line(struct slice line) {
-  static const char mark[] = "\xef\xbb\xbf";
-  if (line.n >= 3 && memcmp(line.at, mark, 3) == 0) line = (struct slice){line.at + 3, line.n - 3};
-  return line.n > 0 ? json_loadb(line.at, line.n, 0, NULL) : NULL;
-}
-
-/* Reads what the first line says of the backup. False: this is no such line. */
-static bool read_first(struct slice line, struct backup_text *text) {
-  json_t *first = load_line(line);
-  const bool is_first = json_object_get(first, "coracle_backup") != NULL;
-  if (is_first) {
-    const json_int_t documents = json_integer_value(json_object_get(first, "documents"));
-    const json_int_t revision = json_integer_value(json_object_get(first, "revision"));
-    const char *name = json_string_value(json_object_get(first, "rights_of"));
-    text->documents = documents > 0 ? (uint64_t)documents : 0;
-    text->revision = revision > 0 ? (uint64_t)revision : 0;
-    text->version = (uint64_t)json_integer_value(json_object_get(first, "coracle_backup"));
-    text->has_tokens =
-        text->version == BACKUP_TEXT_VERSION_TOKENS || json_is_true(json_object_get(first, "tokens"));
-    text->is_partial = json_is_true(json_object_get(first, "partial"));
-    text->is_of_token = name != NULL && strcmp(name, "anyone") != 0;
-  }
-  json_decref(first);
-  return is_first;
-}
-
-static bool is_last(struct slice line) {
-  json_t *last = load_line(line);
-  const bool is = json_is_true(json_object_get(last, "end"));
-  json_decref(last);
-  return is;
-}
-
-void backup_text_feed(struct backup_text *text, struct slice piece) {
-  static const char last[] = "{\"end\"";
-  text->bytes += piece.n;
-  while (piece.n > 0) {
-    const char *end = memchr(piece.at, '\n', piece.n);
-    const size_t n = end != NULL ? (size_t)(end - piece.at) : piece.n, taken = end != NULL ? n + 1 : n;
-    const size_t room = sizeof text->kept - text->kept_n, kept = n < room ? n : room;
-    memcpy(text->kept + text->kept_n, piece.at, kept);
-    text->kept_n += kept;
-    piece = (struct slice){piece.at + taken, piece.n - taken};
-    if (end == NULL) return;
-
-    const struct slice line = {text->kept, text->kept_n};
-    if (text->lines++ == 0) read_first(line, text);
-    /* Only lines that begin like the last one are parsed. */
-    text->is_whole =
-        line.n >= sizeof last - 1 && memcmp(line.at, last, sizeof last - 1) == 0 && is_last(line);
-    text->kept_n = 0;
-  }
-}
-
-uint64_t backup_text_document_count(const struct backup_text *text) {
-  const uint64_t others = 1 + text->is_whole;
-  return text->lines > others ? text->lines - others : 0;
-}
-
-const char *backup_file_validate(int fd, uint64_t size) {
-  char bytes[2 * BACKUP_TEXT_LINE_MAX];
-  struct backup_text ignored = {0};
-  const ssize_t begin_n = pread(fd, bytes, sizeof bytes, 0);
-  if (begin_n <= 0) return "is empty";
-  if (begin_n >= 2 && memcmp(bytes, "\x1f\x8b", 2) == 0)
-    return "is compressed: restore it with gunzip -c FILE | coracle restore -";
-  if (begin_n >= 2 && (memcmp(bytes, "\xff\xfe", 2) == 0 || memcmp(bytes, "\xfe\xff", 2) == 0))
-    return "is UTF-16; save it as UTF-8";
-  const char *first_end = memchr(bytes, '\n', (size_t)begin_n);
-  const size_t first_n = first_end != NULL ? (size_t)(first_end - bytes) : (size_t)begin_n;
-  if (!read_first((struct slice){bytes, first_n}, &ignored))
-    return "is not a backup: its first line is not a backup header. To load an export of one collection, use "
-           "'coracle import'; see docs/import-export.md";
-
-  const ssize_t end_n =
-      pread(fd, bytes, sizeof bytes, (off_t)(size > sizeof bytes ? size - sizeof bytes : 0));
-  size_t n = end_n > 0 ? (size_t)end_n : 0;
-  while (n > 0 && strchr(" \t\r\n", bytes[n - 1]) != NULL) n--;
-  const char *before = n > 0 ? memrchr(bytes, '\n', n) : NULL;
-  const char *last = before != NULL ? before + 1 : bytes;
-  if (is_last((struct slice){last, n - (size_t)(last - bytes)})) return NULL;
-  return "is truncated: its last line is missing, so documents may be missing too. Restore another backup. "
-         "To restore this incomplete file anyway, run 'coracle restore - <FILE'";
-}
-
-bool backup_file_has_tokens(const char *name) {
-  char line[BACKUP_TEXT_LINE_MAX] = "";
-  struct backup_text text = {0};
-  struct stat about;
-  FILE *file = stat(name, &about) == 0 && S_ISREG(about.st_mode) ? fopen(name, "re") : NULL;
-  if (file == NULL) return false;
-  if (fgets(line, sizeof line, file) != NULL) read_first(slice_of(line), &text);
-  fclose(file);
-  return text.has_tokens;
-}
 
 /* ---- The file ---- */
 
@@ -204,7 +110,7 @@ static bool keep_file(struct client *client, struct file *file) {
  */
 static bool find_whether_partial(struct client *client, struct backup_text *text) {
   struct cluster_view view;
-  if (text->is_partial || text->version != BACKUP_TEXT_VERSION_LIMITED) return text->is_partial;
+  if (text->is_partial || text->version != BACKUP_VERSION_EXPIRY) return text->is_partial;
   const bool is_answered = client_request_cluster_view(client, "GET", "/v1/cluster", NULL, &view);
   text->is_partial = is_answered && !view.data_bytes.known;
   cluster_view_close(&view);
@@ -271,12 +177,52 @@ static bool may_replace(struct client *client, const struct file *file) {
   return is_fine;
 }
 
+/* ---- Rotation: --keep ---- */
+
+/* Appends the path of a new backup in the directory. These names sort by time. */
+static void append_dated_name(struct bytes *out, const char *directory) {
+  const time_t now = time(NULL);
+  struct tm utc;
+  char name[64];
+  strftime(name, sizeof name, "coracle-%Y%m%dT%H%M%SZ.ndjson", gmtime_r(&now, &utc));
+  bytes_printf(out, "%s/%s", directory, name);
+}
+
+static int has_dated_name(const struct dirent *entry) {
+#define TWO "[0-9][0-9]"
+  return fnmatch("coracle-" TWO TWO TWO TWO "T" TWO TWO TWO "Z.ndjson", entry->d_name, 0) == 0;
+}
+
+/* Deletes the oldest backups of the directory until `keep` are left. The backup at `new_path` always stays,
+ * even if the clock was set back and its name is the oldest. */
+static bool delete_old_backups(struct client *client, const char *directory, const char *new_path,
+                               uint64_t keep) {
+  struct dirent **entries;
+  struct bytes path = {0};
+  bool is_fine = true;
+  uint64_t kept = 1;
+  const int n = scandir(directory, &entries, has_dated_name, alphasort);
+  if (n < 0) return client_fail_on_file(client, directory, "has the new backup, but cannot be listed", errno);
+  for (int i = n; i-- > 0; free(entries[i])) {
+    path.n = 0;
+    bytes_printf(&path, "%s/%s", directory, entries[i]->d_name);
+    const char *name = bytes_text(&path);
+    if (strcmp(name, new_path) == 0 || kept++ < keep) continue;
+    if (unlink(name) != 0 && errno != ENOENT)
+      is_fine = client_fail_on_file(client, name, "cannot be deleted, though the new backup is saved", errno);
+  }
+  free((void *)entries);
+  bytes_close(&path);
+  return is_fine;
+}
+
 /* ---- The command ---- */
 
 struct backup_options {
   struct client_options client;
   bool overwrite;
   bool tokens;
+  uint64_t keep; /* 0: not given */
   const char *file;
 };
 
@@ -291,6 +237,15 @@ static const struct option OPTIONS[] = {
         FLAG_OPTION("tokens", offsetof(struct backup_options, tokens)),
         .help = "Also save the cluster's tokens, as hashes, so that clients can keep their tokens after a "
                 "restore. This requires the 'manage' permission.",
+    },
+    {
+        NUMBER_OPTION("keep", "N", offsetof(struct backup_options, keep)),
+        .initial_help = "no rotation",
+        .min = 1,
+        .max = 100000,
+        .has_no_variable = true,
+        .help = "Treat FILE as a directory: save the backup there as coracle-TIME.ndjson, then delete all "
+                "but the newest N files of such names. A failed, partial or empty backup deletes nothing.",
     },
 };
 
@@ -319,16 +274,21 @@ static bool write_piece(void *context, struct slice piece) {
   backup_text_feed(&sink->text, piece);
   sink->error = files_write_all(sink->fd, piece.at, piece.n);
   if (sink->error != 0) return false;
-  progress_show(&sink->progress, backup_text_document_count(&sink->text), sink->text.documents);
+  progress_show(&sink->progress, sink->text.counted, sink->text.documents);
   return true;
 }
 
 static bool ask(struct client *client, struct sink *sink) {
+  enum { SILENCE_MS_MAX = 30000 };
   const struct http_client_stream stream = {
       .context = sink, .accept = "application/x-ndjson", .write = write_piece};
 
   client->credentials.is_needed = true; /* without them the node may send only what anyone may read */
-  return client_request_streamed(client, "GET", sink->path, &stream);
+  return client_send(client, (struct http_client_call){.method = "GET",
+                                                       .url = sink->path,
+                                                       .headers = "Prefer: " BACKUP_CONFIRM_LATER "\r\n",
+                                                       .timeout_ms = SILENCE_MS_MAX,
+                                                       .stream = &stream});
 }
 
 static bool fetch(struct client *client, struct sink *sink) {
@@ -342,24 +302,39 @@ static bool fetch(struct client *client, struct sink *sink) {
     is_answered = has_leader ? ask(client, sink) : client_fail(client, "%s", error);
   }
   progress_end(&sink->progress);
+  backup_text_end(&sink->text);
   if (sink->error != 0) return client_fail(client, "cannot write the backup: %s", strerror(sink->error));
   if (client->reply.status == 406) return client_fail_node_too_old(client, "this command");
   if (client->reply.status == 400) /* the one parameter that there can be */
     return client_fail_node_too_old(client, "--tokens; leave it out");
-  if (is_answered && !sink->text.is_whole)
+  if (is_answered && sink->text.verdict == BACKUP_MISMATCH)
+    return client_fail(client, "the backup from %s was damaged on its way: its checksum is wrong; try again",
+                       client->current);
+  if (is_answered && sink->text.verdict != BACKUP_INTACT)
     return client_fail(client, "the backup from %s is incomplete; try again", client->current);
   return is_answered;
 }
 
-static bool save(struct client *client, const void *values) {
-  const struct backup_options *options = values;
+/* Tells the cluster that a whole backup is stored. The backup is good even if that fails. */
+static void confirm(struct client *client, uint64_t begun_ms) {
+  char path[64];
+  snprintf(path, sizeof path, "/v1/cluster/backups?age_ms=%" PRIu64, clock_now_ms() - begun_ms);
+  /* A node of 0.1.0 answers 404. */
+  if (client_request(client, "POST", path, NULL) || client->reply.status == 404) return;
+  fprintf(stderr, "coracle backup: the backup is saved, but the cluster has not recorded its time: %s\n",
+          client->error);
+}
+
+/* `name` is NULL for standard output. */
+static bool save(struct client *client, const struct backup_options *options, const char *name) {
   struct sink sink = {.fd = STDOUT_FILENO,
                       .path = options->tokens ? "/v1/collections?tokens=true" : "/v1/collections"};
   struct backup_text *text = &sink.text;
   struct file file = {.fd = -1};
-  const bool to_output = options->file == NULL || strcmp(options->file, "-") == 0;
-  if (!to_output && !open_file(client, &file, options->file, options->overwrite)) return false;
+  const bool to_output = name == NULL;
+  if (!to_output && !open_file(client, &file, name, options->overwrite)) return false;
   if (!to_output) sink.fd = file.fd;
+  const uint64_t begun_ms = clock_now_ms();
   const bool is_fetched = fetch(client, &sink);
   const bool may_be_partial = is_fetched && find_whether_partial(client, text);
   if (!is_fetched || !were_credentials_taken(client, text) ||
@@ -369,6 +344,7 @@ static bool save(struct client *client, const void *values) {
   }
   const bool loses_tokens = file.overwrites && !options->tokens && backup_file_has_tokens(file.name);
   if (!to_output && !keep_file(client, &file)) return false;
+  if (!may_be_partial) confirm(client, begun_ms);
 
   if (text->is_partial)
     fputs("coracle backup: this backup is partial: it has only the collections that you may read\n", stderr);
@@ -383,9 +359,30 @@ static bool save(struct client *client, const void *values) {
   else if (!to_output || isatty(STDERR_FILENO))
     fprintf(out, "%s documents as of revision %" PRIu64 " are saved: %s bytes.\n", GROUPED(text->documents),
             text->revision, GROUPED(text->bytes));
+  if (options->keep == 0) return true;
+  /* After a disaster, the nightly backups of a new, empty cluster must not replace those that are needed. */
+  if (!may_be_partial && text->documents > 0)
+    return delete_old_backups(client, options->file, name, options->keep);
+  fprintf(stderr, "coracle backup: no older backup is deleted, because this one %s\n",
+          may_be_partial ? "may lack collections" : "has no documents");
   return true;
 }
 
+static bool run(struct client *client, const void *values) {
+  const struct backup_options *options = values;
+  const char *name = options->file == NULL || strcmp(options->file, "-") == 0 ? NULL : options->file;
+  struct stat about;
+  struct bytes path = {0};
+  if (options->keep == 0) return save(client, options, name);
+  if (name == NULL) return client_fail(client, "--keep needs a directory: coracle backup --keep N DIRECTORY");
+  if (stat(name, &about) != 0 || !S_ISDIR(about.st_mode))
+    return client_fail_on_file(client, name, "is not a directory, which --keep needs; create it first", 0);
+  append_dated_name(&path, name);
+  const bool is_saved = save(client, options, bytes_text(&path));
+  bytes_close(&path);
+  return is_saved;
+}
+
 int backup_command(int argc, char **argv) {
-  return client_run_subcommand(&COMMAND, argc, argv, &(struct backup_options){0}, save);
+  return client_run_subcommand(&COMMAND, argc, argv, &(struct backup_options){0}, run);
 }

@@ -49,6 +49,31 @@ static struct standing standing_of(const struct survey *survey, const struct clu
   return standing;
 }
 
+/* Returns the view of the member that knows the most recent backup, or else of any that would know one. NULL:
+ * only nodes of 0.1.0 have answered. */
+static const struct cluster_view *view_of_last_backup(const struct survey *survey,
+                                                      const struct cluster_view *view) {
+  const struct cluster_view *best = NULL;
+  for (size_t i = 0; view != NULL && i < view->members_n; i++) {
+    const struct survey_node *node = survey_find(survey, view->members[i].id);
+    if (node == NULL || !node->view.reports_backups) continue;
+    const struct cluster_number age_s = node->view.backup_age_s;
+    if (best == NULL || !best->backup_age_s.known || (age_s.known && age_s.n < best->backup_age_s.n))
+      best = &node->view;
+  }
+  return best;
+}
+
+static void append_last_backup(const struct cluster_view *view, struct bytes *out) {
+  char age[CLUSTER_TEXT_SPAN_MAX];
+  if (view == NULL) return;
+  cluster_text_span(view->backup_age_s.n * 1000, age);
+  if (view->backup_age_s.known)
+    bytes_printf(out, "Last backup: %s ago, at %s\n", age, view->backup_time);
+  else
+    bytes_append_string(out, "Last backup: none known\n");
+}
+
 void status_text(const struct survey *survey, const struct health *health, struct bytes *out) {
   static const char *const head[] = {"NAME",   "ROLE", "HERE",      "CONTACT", "LOG",
                                      "BEHIND", "DISK", "DOCUMENTS", "UPTIME",  "VERSION"};
@@ -76,6 +101,7 @@ void status_text(const struct survey *survey, const struct health *health, struc
     table_cell(&table, "%s", node != NULL ? survey_version(survey, node, version) : "?");
   }
   table_end(&table, out);
+  append_last_backup(view_of_last_backup(survey, view), out);
   bytes_append(out, health->notes.data, health->notes.n);
 }
 
@@ -145,6 +171,12 @@ static void status_json(const struct survey *survey, const struct health *health
   json_object_set_new(object, "size", json_number(view->size));
   json_object_set_new(object, "may_fail",
                       leader != NULL ? json_integer((json_int_t)view->may_fail) : json_null());
+  const struct cluster_view *backup = view_of_last_backup(survey, view);
+  json_object_set_new(
+      object, "last_backup",
+      backup != NULL && backup->backup_age_s.known
+          ? json_pack("{ssso}", "time", backup->backup_time, "age_s", json_number(backup->backup_age_s))
+          : json_null());
   json_object_set_new(object, "nodes", nodes);
   char *text = json_dumps(object, JSON_COMPACT | JSON_ENSURE_ASCII);
   bytes_append_string(out, text);

@@ -2,6 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "api/access.h"
+#include "api/last_backup.h"
 #include "api/parameters.h"
 #include "api/reads.h"
 #include "api/writes.h"
@@ -110,6 +112,14 @@ static void append_shared_options(struct bytes *out, const struct exchange *x) {
   bytes_append_string(out, "]}");
 }
 
+/* `measures` is NULL for a client that may not see them, as with the metrics. */
+static void append_memory(struct bytes *out, const struct measures *measures) {
+  const uint64_t max = measures != NULL ? measures->memory_max_bytes : 0;
+  const uint64_t used = max > 0 ? max - smaller_of(max, measures->memory_left_bytes) : 0;
+  field_u64_or_null(out, "memory_bytes", max > 0, used);
+  field_u64_or_null(out, "memory_bytes_max", max > 0, max);
+}
+
 /* Returns the seconds until the next token expires, or 0 if no token does. */
 static uint64_t next_token_expiry_s(const struct exchange *x) {
   const struct store *store = replica_store(x->replica);
@@ -122,6 +132,19 @@ static uint64_t next_token_expiry_s(const struct exchange *x) {
     if (left_s > 0 && (next_s == 0 || left_s < next_s)) next_s = left_s;
   }
   return next_s;
+}
+
+static void append_last_backup(struct bytes *out, const struct exchange *x) {
+  const uint64_t now_ms = x->view->wall_ms;
+  const uint64_t backup_ms = last_backup_time_ms(api_last_backup(x->api), x->view->cluster, now_ms);
+  if (backup_ms == 0) {
+    field_null(out, "last_backup");
+    return;
+  }
+  field_open_nested(out, "last_backup", "{");
+  field_time(out, "time", backup_ms);
+  field_u64(out, "age_s", now_ms > backup_ms ? (now_ms - backup_ms) / 1000 : 0);
+  bytes_append_string(out, "}");
 }
 
 enum api_action cluster_get(struct exchange *x) {
@@ -153,6 +176,10 @@ enum api_action cluster_get(struct exchange *x) {
   field_u64_or_null(&body, "may_fail", view->report.may_fail_known, view->report.may_fail);
   field_u64_or_null(&body, "data_bytes", sees_all, facts.data_bytes);
   field_u64_or_null(&body, "data_bytes_max", x->api->data_bytes_max > 0, x->api->data_bytes_max);
+  append_memory(&body, sees_all ? view->measures : NULL);
+  field_open_nested(&body, "rights", "{");
+  access_append_rights(&body, x->call->grant);
+  bytes_append_string(&body, "}");
   field_u64(&body, "clock_ms", x->response.clock_ms);
   field_u64(&body, "uptime_ms", view->report.uptime_ms);
   if (view->report.founded_wall_ms != 0)
@@ -164,6 +191,7 @@ enum api_action cluster_get(struct exchange *x) {
   field_text(&body, "anyone", right_name(facts.anyone));
   field_bool(&body, "reachable", facts.is_reachable);
   field_u64_or_null(&body, "tokens_expire_in", facts.token_expiry_s > 0, facts.token_expiry_s);
+  append_last_backup(&body, x);
   health_append_json_field(&body, view, &facts);
   field_bool_or_null(&body, "writes_taken", leads, facts.writes_refused == NULL);
   if (facts.writes_refused != NULL) field_text(&body, "writes_refused", facts.writes_refused);

@@ -2,6 +2,7 @@
  * this file. All values are already in memory, so a response takes microseconds. */
 #include <inttypes.h>
 
+#include "api/last_backup.h"
 #include "api/reads.h"
 #include "base/commit.h"
 #include "base/measures.h"
@@ -300,6 +301,9 @@ static void append_document_metrics(const struct exchange *x, struct bytes *out)
   if (x->api->data_bytes_max > 0)
     append_gauge(out, "coracle_documents_limit_bytes",
                  "Limit on the total size of all documents (--max-data-bytes).", x->api->data_bytes_max);
+  append_gauge(out, "coracle_last_backup_timestamp_seconds",
+               "Unix time of the cluster's last whole backup; 0 if this node knows of none.",
+               last_backup_time_ms(api_last_backup(x->api), view->cluster, view->wall_ms) / 1000);
   if (view->storage == STORAGE_IN_MEMORY) return;
   append_gauge(out, "coracle_disk_full", "Whether the disk is too full for more writes.",
                view->storage == STORAGE_FULL);

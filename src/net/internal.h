@@ -273,6 +273,10 @@ struct shell {
   uint64_t handshake_steps;        /* shell->steps, when they were last worked at */
   uint64_t strangers_logged_ms;    /* when the log last told of one who did not get in; 0: never */
 
+  /* last_backup.c */
+  uint64_t saved_backup_ms; /* the time that was last read from the file, or given to the thread */
+  bool is_saving_backup;    /* the thread is writing it */
+
   char read_buffer[READ_BUFFER_BYTES];
 };
 
@@ -308,6 +312,13 @@ void certificate_look(struct shell *, bool is_asked);
 /* The loop has yet to close the handles; then certificate_free(). */
 void certificate_end(struct shell *);
 void certificate_free(struct shell *);
+
+/* ---- last_backup.c: the file with the time of the last backup ---- */
+
+/* Gives the node the time in the file, before the loop runs. */
+void last_backup_load(struct shell *);
+/* Begins to write the file if the node knows of another backup; to be called after every turn. */
+void last_backup_save(struct shell *);
 
 /* ---- listener.c: the HTTP port ---- */
 

@@ -293,6 +293,18 @@ static void stop_if_drained(struct node *node) {
 
 /* ---- Events ---- */
 
+struct last_backup *node_last_backup(struct node *node) {
+  return api_last_backup(node->api);
+}
+
+static void exchange_backup_time(struct node *node) {
+  struct last_backup *last = node_last_backup(node);
+  const uint8_t *cluster = join_cluster(node->join);
+  const uint64_t heard_ms =
+      peers_exchange_backup_time(node->peers, last_backup_time_ms(last, cluster, node->wall_ms));
+  if (heard_ms != 0) last_backup_record(last, cluster, node->wall_ms, heard_ms);
+}
+
 /* Does everything that is due at this time. */
 static void tick(struct node *node) {
   const uint64_t now_ms = node->outbox.now_ms;
@@ -323,6 +335,7 @@ static void tick(struct node *node) {
       replica_expire(node->replica, now_ms, view->writes_stopped == NULL && view->disk_full == NULL);
   }
   unique_steps_propose(node);
+  exchange_backup_time(node);
   if (now_ms >= join_wakeup_ms(node->join)) consensus_changed(node);
   check_deadlines(node);
 }

@@ -12,6 +12,7 @@
 #define CORACLE_NODE_NODE_H
 
 #include "api/api.h"
+#include "api/last_backup.h"
 #include "base/address.h"
 #include "base/cluster_id.h"
 #include "base/measures.h"
@@ -156,6 +157,9 @@ struct node_commit {
 };
 /* Between two turns, when all effects of the last one were taken. False: nothing is committed. */
 bool node_committed(const struct node *, struct node_commit *);
+
+/* Returns the node's record of the last backup (api/last_backup.h), which the shell loads and saves. */
+struct last_backup *node_last_backup(struct node *);
 
 /* The work of this turn, or of the last one when it is over: see NODE_TURN_UNITS. */
 size_t node_turn_units(const struct node *);

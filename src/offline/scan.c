@@ -244,6 +244,8 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
       continue;
     if (strcmp(name, "lock") == 0 || strcmp(name, "commit") == 0 || strcmp(name, "acknowledged") == 0)
       add_file_to_totals(&scanner, name); /* disk_read() below checks their content */
+    else if (strcmp(name, "last-backup") == 0)
+      add_file_to_totals(&scanner, name);
     else if (strcmp(name, "meta-new") == 0)
       add_unknown_file(&scanner, name, "left over from an interrupted first start");
     else if (strcmp(name, "acknowledged-new") == 0)

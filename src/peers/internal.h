@@ -209,6 +209,7 @@ enum frame_type {
   FRAME_REACHED = 13,       /* follower to leader */
   FRAME_DATA = 14,          /* either way, over a stream for writes */
   FRAME_WAITING = 15,       /* follower to leader */
+  FRAME_BACKUP = 16,        /* either way */
 };
 
 struct frame {
@@ -357,6 +358,7 @@ struct link {
   enum reach reach;                    /* to a follower: its report of this node's HTTP port */
   bool is_waiting;                     /* the follower's last report: its clients wait for commits */
   uint64_t waited_ms;                  /* from a leader: when a client of this node last waited for commits */
+  uint64_t backup_told_ms;             /* the time of the last backup, as last sent to the peer */
   uint64_t writes_failed_ms; /* to a follower: when a stream for writes last could not be opened; 0: never */
   /* Of a stream for writes: */
   struct bytes sealed_in; /* received, and not opened yet */
@@ -401,6 +403,8 @@ struct peers {
   uint64_t leader_id, leader_level; /* of the leader that last had a stream */
   bool heard_leader;                /* a leader has opened a stream since this node belongs to its cluster */
   bool heard_of_tokens;             /* and has said that the cluster has tokens */
+  uint64_t backup_heard_ms;         /* the time of a backup that a peer has just sent; or 0 */
+  uint64_t backup_repeat_ms;        /* when this node sends its own again */
   struct list writes;               /* of struct link: streams for writes */
   bool writes_due;                  /* it is time to look whether each follower has one */
   struct {

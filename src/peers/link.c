@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/codec.h"
 #include "base/memory.h"
 #include "base/protocol.h"
 #include "peers/internal.h"
@@ -293,7 +294,8 @@ static enum frame_verdict receive_frame(struct peers *p, struct link *link, cons
   if (link->state == LINK_PROVING)
     return is_from_leader ? receive_leader_hello(p, link, frame, event)
                           : receive_follower_hello(p, link, frame, event);
-  if (raft_frame_is_leaders(frame->type) != is_from_leader) return VERDICT_REFUSED;
+  if (frame->type != FRAME_BACKUP && raft_frame_is_leaders(frame->type) != is_from_leader)
+    return VERDICT_REFUSED;
   if (is_from_leader && link != p->leader) return VERDICT_REFUSED;
   switch (frame->type) {
   case FRAME_FAREWELL:
@@ -312,6 +314,13 @@ static enum frame_verdict receive_frame(struct peers *p, struct link *link, cons
     if (flag_report_decode(frame, &link->is_waiting) != 0) return VERDICT_REFUSED;
     coracle_raft_announce_at_once(replica_raft(p->replica), link->peer, link->is_waiting);
     return VERDICT_TAKEN;
+  case FRAME_BACKUP: {
+    struct reader payload = reader_of(frame->payload.at, frame->payload.n);
+    const uint64_t wall_ms = get_u64(&payload);
+    if (!reader_done(&payload)) return VERDICT_REFUSED;
+    p->backup_heard_ms = wall_ms;
+    return VERDICT_TAKEN;
+  }
   case FRAME_STATE:
     if (state_report_decode(frame, &state) != 0) return VERDICT_REFUSED;
     replica_expect_state(p->replica, &(struct replica_state){state.index, {state.low, state.high}});

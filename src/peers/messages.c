@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#include "base/codec.h"
 #include "base/protocol.h"
 #include "peers/internal.h"
 
@@ -255,6 +256,27 @@ void peers_tell_waiting(struct peers *p, bool is_waiting) {
   leader->is_waiting = is_waiting;
   flag_report_encode(FRAME_WAITING, is_waiting, &frame);
   messages_send_frame(p, leader, &frame);
+}
+
+uint64_t peers_exchange_backup_time(struct peers *p, uint64_t wall_ms) {
+  enum { REPEAT_MS = 60000 }; /* a peer has ignored the time if its clock was behind */
+  const uint64_t heard_ms = p->backup_heard_ms;
+  p->backup_heard_ms = 0;
+  if (wall_ms == 0) return heard_ms;
+  const bool repeats = p->outbox->now_ms >= p->backup_repeat_ms;
+  if (repeats) p->backup_repeat_ms = p->outbox->now_ms + REPEAT_MS;
+  for (struct link *link = NULL; (link = link_next(&p->links, link)) != NULL;) {
+    struct bytes frame = {0};
+    if (link->backup_told_ms == wall_ms && !repeats) continue;
+    if (link->state != LINK_OPEN || link->stream->closing) continue;
+    if (link->stream->peer_level < PROTOCOL_BACKUP_TIMES) continue;
+    link->backup_told_ms = wall_ms;
+    const size_t frame_offset = frame_begin(&frame, FRAME_BACKUP);
+    put_u64(&frame, wall_ms);
+    frame_end(&frame, frame_offset);
+    messages_send_frame(p, link, &frame);
+  }
+  return heard_ms;
 }
 
 void peers_say_farewell(struct peers *p) {

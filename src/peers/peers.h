@@ -205,6 +205,9 @@ bool peers_is_leaving(struct peers *, uint64_t follower);
 void peers_tell_waiting(struct peers *, bool is_waiting);
 /* That follower has said that its clients wait for commits. */
 bool peers_is_waiting(struct peers *, uint64_t follower);
+/* Sends the time of the last backup (0: none is known) to the peers that lack it. Returns the time that a
+ * peer has sent since the last call, or 0. */
+uint64_t peers_exchange_backup_time(struct peers *, uint64_t wall_ms);
 /* Tells the leader that this node is being stopped. */
 void peers_say_farewell(struct peers *);
 /* Tells a follower (0: all connected ones) the hashes of this leader's states after that index. */

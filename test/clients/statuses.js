@@ -30,7 +30,7 @@ const UNSEEN = {
 // Of a node that does not know yet who may ask it: a test may meet one that has just joined, or may not.
 const SELDOM = ['/', '/metrics', '/v1/cluster', '/v1/cluster/events', '/v1/changes'].flatMap((path) =>
   ['GET', 'HEAD'].map((method) => `${method} ${path} 503`),
-);
+).concat('POST /v1/cluster/backups 503');
 
 // Of the protocol, for any path: the file has them as "default".
 const OF_THE_PROTOCOL = ['400', '404', '405', '408', '413', '414', '415', '417', '431', '501', '505'];

@@ -118,7 +118,7 @@ READS = both(
         shows=r'^\{"id":"{id}","n": 1,"price":0.10\}\n$'),
     Row("backup", "GET", ALL, 200, headers={"Accept": NDJSON}, expected={"content-type": NDJSON},
         shows=r'^\{"coracle_backup":[123],[^$]*\{"collection":"backup[^"]*","document":\{"id":"{id}","n": 1,"price"'
-        r':0.10\}\}\n([^$]*\n)?\{"end":true,"documents":\d+\}\n$'),
+        r':0.10\}\}\n([^$]*\n)?\{"end":true,"documents":\d+,"checksum":"[0-9a-f]{64}"\}\n$'),
     Row("collections, head", "HEAD", "/v1/collections", 200, expected={"content-length": r"\d+"}),
     Row("list, head", "HEAD", COLLECTION, 200, expected={"x-total-count": "1"}),
     Row("read", "GET", DOCUMENT, 200, expected={**STORED, "cache-control": "no-store"},
@@ -343,6 +343,8 @@ CLUSTER = [
     Row("cluster", "GET", "/v1/cluster", 200, shows='"cluster_id":.*"members":'),
     Row("events", "GET", "/v1/cluster/events", 200, shows='"events":.*"name":"step_8"'),
     Row("events, after none", "GET", "/v1/cluster/events?after=x", 400, "invalid_parameter"),
+    Row("backup confirmed, with a bad age", "POST", "/v1/cluster/backups?age_ms=x", 400, "invalid_parameter",
+        is_refused_anywhere=True),
     Row("livez", "GET", "/livez", 200),
     Row("livez, head", "HEAD", "/livez", 200),
     Row("readyz, stale", "GET", "/readyz?consistency=stale", 200),

@@ -80,6 +80,7 @@ def test_a_restore_names_the_tokens_that_it_changes(news, tmp_path):
     assert news("token", "list").stdout == before
     assert news(*restore).stdout.splitlines()[1:] == [
         "Tokens added: gone",
+        "If you removed one of these since the backup, it works again; run 'coracle token remove NAME'.",
         "Tokens replaced by those of the backup: narrowed",
         "Tokens kept, because they are newer than the backup: renewed",
     ]

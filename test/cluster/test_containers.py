@@ -282,4 +282,4 @@ def check_backup(nodes):
     job.run(rename["args"])
     (saved,) = (job.folder / "volume").iterdir()
     assert re.fullmatch(r"all-[1-7]\.ndjson", saved.name)
-    assert '"id":"oar"' in saved.read_text() and saved.read_text().endswith('{"end":true,"documents":1}\n')
+    assert '"id":"oar"' in saved.read_text() and '{"end":true,"documents":1,' in saved.read_text()

@@ -23,6 +23,7 @@ def status(folder, node, *options):
     assert done.stderr == ""
     verdict, head, *rest = done.stdout.splitlines()
     columns = head.split()
+    rest = [line for line in rest if not line.startswith("Last backup: ")]
     notes = [line for line in rest if line[0].isupper()]
     rows = [dict(zip(columns, line.split())) for line in rest if line not in notes]
     return done.returncode, verdict, {row["NAME"]: row for row in rows}, notes

@@ -84,6 +84,7 @@ NEEDS = {
     "GET /client.py": ("nothing", "", None, None),
     "GET /v1/cluster": ("watch", "", None, None),
     "GET /v1/cluster/events": ("watch all", "", None, None),
+    "POST /v1/cluster/backups": ("read all", "", None, None),
     "DELETE /v1/cluster/members/{id}": ("manage", "", None, None),
     "PUT /v1/cluster/size": ("manage", "", "{}", JSON),
     "POST /v1/cluster/leader": ("manage", "", '{"none":1}', JSON),

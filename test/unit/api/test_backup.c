@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "api_client.h"
+#include "backup_fields.h"
 #include "unit.h"
 
 #define ALL "/v1/collections"
@@ -49,12 +50,13 @@ static void a_line_a_document(void **state) {
   assert_true(c.read.linearizable);
   assert_header(&c, "Content-Type", "application/x-ndjson");
   assert_header(&c, "Coracle-Revision", "19");
-  assert_string_equal(c.body, "{\"coracle_backup\":1,\"revision\":19,\"documents\":3}\n"
-                              "{\"collection\":\"a\",\"text\":\"{\\n\\t\\\"id\\\":\\\"z\\\",\\r\\n\\\"x\\\":"
-                              "\\\"\\\\\\\"\\\\\\\\\\\"}\"}\n"
-                              "{\"collection\":\"items\",\"document\":{\"id\": 17}}\n"
-                              "{\"collection\":\"items\",\"document\":{\"id\":\"b\" ,\"x\":1.10}}\n"
-                              "{\"end\":true,\"documents\":3}\n");
+  assert_string_equal(without_time_and_checksum(&c),
+                      "{\"coracle_backup\":1,\"revision\":19,\"documents\":3}\n"
+                      "{\"collection\":\"a\",\"text\":\"{\\n\\t\\\"id\\\":\\\"z\\\",\\r\\n\\\"x\\\":"
+                      "\\\"\\\\\\\"\\\\\\\\\\\"}\"}\n"
+                      "{\"collection\":\"items\",\"document\":{\"id\": 17}}\n"
+                      "{\"collection\":\"items\",\"document\":{\"id\":\"b\" ,\"x\":1.10}}\n"
+                      "{\"end\":true,\"documents\":3}\n");
   ask(&c, "GET", ALL "?limit=1", ACCEPT, NULL);
   assert_problem(&c, 400, "invalid_parameter");
   ask(&c, "GET", ALL, "", NULL);
@@ -67,8 +69,9 @@ static void of_nothing_it_is_whole_too(void **state) {
   struct client c;
   client_open(&c, LEADER, API_REDIRECT);
   ask(&c, "GET", ALL, ACCEPT, NULL);
-  assert_string_equal(c.body, "{\"coracle_backup\":1,\"revision\":16,\"documents\":0}\n"
-                              "{\"end\":true,\"documents\":0}\n");
+  assert_string_equal(without_time_and_checksum(&c),
+                      "{\"coracle_backup\":1,\"revision\":16,\"documents\":0}\n"
+                      "{\"end\":true,\"documents\":0}\n");
   restore(&c, "", c.body);
   assert_int_equal(c.status, 200);
   assert_string_equal(c.body, "{\"documents\":0,\"created\":0,\"replaced\":0}");
@@ -277,8 +280,8 @@ static void tokens_are_in_it_on_request(void **state) {
   char admin[128], shop[128], headers[256];
   back_up_closed(&c, admin, shop, &lines);
   const char *text = (const char *)lines.data;
-  assert_non_null(strstr(text, "{\"coracle_backup\":4,\"revision\":20,\"documents\":1}\n"
-                               "{\"token\":\"admin\",\"record\":\""));
+  assert_non_null(strstr(text, "{\"coracle_backup\":4,\"revision\":20,\"documents\":1,"));
+  assert_non_null(strstr(text, "}\n{\"token\":\"admin\",\"record\":\""));
   assert_non_null(strstr(text, "\"}\n{\"token\":\"anyone\",\"record\":\""));
   assert_non_null(strstr(text, "\"}\n{\"token\":\"shop\",\"expires_in\":500,\"expires_at_ms\":"));
   assert_non_null(strstr(text, "\"}\n{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n{\"end\""));
@@ -288,9 +291,10 @@ static void tokens_are_in_it_on_request(void **state) {
   snprintf(headers, sizeof headers, ACCEPT "%s", admin);
   for (int i = 0; i < 2; i++) {
     ask(&c, "GET", i == 0 ? ALL : ALL "?tokens=false", headers, NULL);
-    assert_string_equal(c.body, "{\"coracle_backup\":1,\"revision\":20,\"documents\":1}\n"
-                                "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n"
-                                "{\"end\":true,\"documents\":1}\n");
+    assert_string_equal(without_time_and_checksum(&c),
+                        "{\"coracle_backup\":1,\"revision\":20,\"documents\":1}\n"
+                        "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n"
+                        "{\"end\":true,\"documents\":1}\n");
   }
   ask(&c, "GET", ALL "?tokens=yes", headers, NULL);
   assert_problem(&c, 400, "invalid_parameter");
@@ -324,7 +328,8 @@ static void a_partial_one_says_so_and_is_counted_in_slices(void **state) {
   c.budget = 1;
   ask(&c, "GET", ALL, headers, NULL);
   assert_true(c.slices >= (size_t)2 * COLLECTIONS); /* one to count each, and one to send it */
-  assert_non_null(strstr(c.body, ",\"documents\":202,\"partial\":true,\"rights_of\":\"shop\"}\n"));
+  assert_non_null(
+      strstr(without_time_and_checksum(&c), ",\"documents\":202,\"partial\":true,\"rights_of\":\"shop\"}\n"));
   assert_null(strstr(c.body, "hidden"));
   restore(&c, "?existing=replace", c.body);
   assert_string_equal(c.body, "{\"documents\":202,\"created\":0,\"replaced\":202}");

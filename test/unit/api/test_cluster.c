@@ -91,12 +91,15 @@ static void cluster_shows_the_members(void **state) {
           "{\"id\":\"000000000000000c\",\"name\":\"c\",\"http\":\"http://[::1]:8003\",\"role\":\"learner\","
           "\"waits_for\":\"another node\","
           "\"match\":null,\"last_contact_ms\":null,\"up\":false,\"storage\":null,\"counts\":null}],"
-          "\"may_fail\":2,\"data_bytes\":0,\"data_bytes_max\":null,\"clock_ms\":1000,\"uptime_ms\":42,"
+          "\"may_fail\":2,\"data_bytes\":0,\"data_bytes_max\":null,"
+          "\"memory_bytes\":null,\"memory_bytes_max\":null,"
+          "\"rights\":{\"name\":\"anyone\",\"may\":\"manage\"},"
+          "\"clock_ms\":1000,\"uptime_ms\":42,"
           "\"founded\":\"2023-11-14T22:"
           "13:20.123Z\","
           "\"options\":{\"heartbeat_ms\":50,\"election_timeout_ms\":500,\"max_document_bytes\":65536,"
           "\"cors_origin\":[]},\"datagrams_unopened\":3,\"anyone\":\"manage\",\"reachable\":true,"
-          "\"tokens_expire_in\":null,\"writes_taken\":true}");
+          "\"tokens_expire_in\":null,\"last_backup\":null,\"writes_taken\":true}");
   client_close(&c);
 }
 
@@ -112,10 +115,13 @@ static void cluster_of_a_fresh_node(void **state) {
       &c, "{\"cluster_id\":null,\"term\":0,\"leader\":null,\"commit\":17,\"applied\":16,"
           "\"self\":\"000000000000000a\",\"size\":null,\"protocol_version\":null,\"members\":[],\"may_fail\":"
           "null,"
-          "\"data_bytes\":0,\"data_bytes_max\":null,\"clock_ms\":1000,\"uptime_ms\":42,\"founded\":null,"
+          "\"data_bytes\":0,\"data_bytes_max\":null,"
+          "\"memory_bytes\":null,\"memory_bytes_max\":null,"
+          "\"rights\":{\"name\":\"anyone\",\"may\":\"manage\"},"
+          "\"clock_ms\":1000,\"uptime_ms\":42,\"founded\":null,"
           "\"options\":{\"heartbeat_ms\":0,\"election_timeout_ms\":0,\"max_document_bytes\":65536,"
           "\"cors_origin\":[]},\"datagrams_unopened\":0,\"anyone\":\"manage\",\"reachable\":true,"
-          "\"tokens_expire_in\":null,\"writes_taken\":null}");
+          "\"tokens_expire_in\":null,\"last_backup\":null,\"writes_taken\":null}");
   client_close(&c);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "api_lines.h"
+#include "backup_fields.h"
 #include "transaction_case.h"
 #include "unit.h"
 
@@ -274,7 +275,7 @@ static void a_backup_has_what_is_left(void **state) {
   put(&from, ITEMS "/c", "{\"id\":\"c\"}");
   from.view.now_ms += 10500;
   send_to(&from, "GET", ALL, ACCEPT, NULL, 200);
-  assert_string_equal(from.body,
+  assert_string_equal(without_time_and_checksum(&from),
                       "{\"coracle_backup\":3,\"revision\":19,\"documents\":3}\n"
                       "{\"collection\":\"items\",\"expires_in\":20,\"document\":{\"id\":\"a\"}}\n"
                       "{\"collection\":\"items\",\"expires_in\":30,\"text\":\"{\\n\\\"id\\\":\\\"b\\\"}\"}\n"

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "api_client.h"
+#include "backup_fields.h"
 #include "unit.h"
 
 #define NDJSON "application/x-ndjson"
@@ -83,11 +84,12 @@ static void a_backup_has_them(void **state) {
   ask(&from, "PUT", ITEMS "/indexes/%2F%22.b", NULL, NULL);
   ask(&from, "PUT", ITEMS "/indexes/price", NULL, NULL);
   ask(&from, "GET", "/v1/collections", "Accept: " NDJSON "\r\n", NULL);
-  assert_string_equal(from.body, "{\"coracle_backup\":2,\"revision\":19,\"documents\":1}\n"
-                                 "{\"collection\":\"items\",\"index\":\"/\\\".b\"}\n"
-                                 "{\"collection\":\"items\",\"index\":\"price\"}\n"
-                                 "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n"
-                                 "{\"end\":true,\"documents\":1}\n");
+  assert_string_equal(without_time_and_checksum(&from),
+                      "{\"coracle_backup\":2,\"revision\":19,\"documents\":1}\n"
+                      "{\"collection\":\"items\",\"index\":\"/\\\".b\"}\n"
+                      "{\"collection\":\"items\",\"index\":\"price\"}\n"
+                      "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}\n"
+                      "{\"end\":true,\"documents\":1}\n");
   client_open(&to, LEADER, API_REDIRECT);
   fake_replica_downgrade(to.replica);
   ask(&to, "POST", "/v1/collections", "Content-Type: " NDJSON "\r\n", from.body);

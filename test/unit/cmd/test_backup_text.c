@@ -1,12 +1,10 @@
-/* Goal: a backup that passes is counted and known to be whole whatever its pieces are, and a file is told
- * from one by its first bytes and its last. */
-#include "cmd/backup.h"
+/* Goal: the commands count and verify a backup whatever its pieces are, and notice every changed byte. */
+#include "cmd/backup_text.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -14,23 +12,56 @@
 
 #define FIRST "{\"coracle_backup\":1,\"revision\":9,\"documents\":2}\n"
 #define LINES "{\"collection\":\"c\",\"document\":{}}\n{\"collection\":\"c\",\"document\":{\"end\":true}}\n"
+#define OTHERS "{\"collection\":\"c\",\"index\":\"n\"}\n{\"token\":\"t\",\"record\":\"AQ==\"}\n"
 #define LAST "{\"end\":true,\"documents\":2}\n"
+
+static struct backup_text scan(struct slice all, size_t piece_bytes) {
+  struct backup_text text = {0};
+  for (size_t at = 0; at < all.n; at += piece_bytes)
+    backup_text_feed(&text, (struct slice){all.at + at, at + piece_bytes < all.n ? piece_bytes : all.n - at});
+  backup_text_end(&text);
+  return text;
+}
+
+static struct bytes with_checksum(const char *lines, uint64_t documents) {
+  struct backup_checksum checksum = {0};
+  struct bytes all = {0};
+  bytes_printf(&all,
+               "{\"coracle_backup\":4,\"revision\":9,\"documents\":%d,\"time\":\"2027-01-15T08:00:00.000Z\","
+               "\"checksum\":\"blake2b-256\"}\n%s",
+               (int)documents, lines);
+  backup_checksum_add(&checksum, slice_of_bytes(&all));
+  backup_append_last_line(&checksum, documents, &all);
+  return all;
+}
 
 static void pieces_of_any_size(void **state) {
   (void)state;
-  static const char whole[] = FIRST LINES LAST;
-  const size_t n = sizeof whole - 1;
-  for (size_t size = 1; size <= n; size++) {
-    struct backup_text text = {0};
-    for (size_t at = 0; at < n; at += size) {
-      assert_false(text.is_whole);
-      backup_text_feed(&text, (struct slice){whole + at, at + size < n ? size : n - at});
-    }
-    assert_true(text.is_whole);
+  struct bytes all = with_checksum(OTHERS LINES, 2);
+  for (size_t size = 1; size <= all.n; size++) {
+    const struct backup_text text = scan(slice_of_bytes(&all), size);
+    assert_int_equal(text.verdict, BACKUP_INTACT);
     assert_int_equal(text.documents, 2);
+    assert_int_equal(text.counted, 2);
     assert_int_equal(text.revision, 9);
-    assert_int_equal(backup_text_document_count(&text), 2);
-    assert_int_equal(text.bytes, n);
+    assert_string_equal(text.time, "2027-01-15T08:00:00.000Z");
+    assert_int_equal(text.bytes, all.n);
+  }
+  bytes_close(&all);
+}
+
+/* Every byte gets every other value, in an empty backup too. Only the final line end may become other white
+ * space. */
+static void every_changed_byte_is_noticed(void **state) {
+  (void)state;
+  for (int documents = 0; documents <= 2; documents += 2) {
+    struct bytes all = with_checksum(documents > 0 ? OTHERS LINES : "", (uint64_t)documents);
+    for (size_t at = 0; at + 1 < all.n; at++) {
+      const uint8_t original = all.data[at];
+      while (++all.data[at] != original)
+        if (scan(slice_of_bytes(&all), all.n).verdict == BACKUP_INTACT) fail_msg("%s", bytes_text(&all));
+    }
+    bytes_close(&all);
   }
 }
 
@@ -40,11 +71,13 @@ static void files_and_what_is_wrong_with_them(void **state) {
     const char *text, *fault;
   } cases[] = {
       {FIRST LINES LAST, NULL},
-      {"\xef\xbb\xbf" FIRST LAST "\r\n\n", NULL},
+      {"\xef\xbb\xbf" FIRST LINES LAST "\r\n\n", NULL},
       {FIRST LINES "{\"end\":true,\"documents\":2}", NULL},
       {FIRST LINES, "truncated"},
       {FIRST LINES "{\"end\":tr", "truncated"},
       {FIRST, "truncated"},
+      {FIRST LAST, "fewer documents"},
+      {FIRST LINES LAST LAST, "changed"},
       {LINES LAST, "not a backup"},
       {"{\"id\":1}\n", "not a backup"},
       {"[{\"id\":1}]", "not a backup"},
@@ -53,20 +86,16 @@ static void files_and_what_is_wrong_with_them(void **state) {
       {"\xff\xfe{", "UTF-16"},
   };
   for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-    FILE *file = tmpfile();
-    assert_non_null(file);
-    fputs(cases[i].text, file);
-    assert_int_equal(fflush(file), 0);
-    const char *fault = backup_file_validate(fileno(file), strlen(cases[i].text));
+    const char *fault = backup_verdict_text(scan(slice_of(cases[i].text), 7).verdict);
     if (cases[i].fault == NULL ? fault != NULL : fault == NULL || strstr(fault, cases[i].fault) == NULL)
       fail_msg("%s: %s", cases[i].text, fault != NULL ? fault : "nothing");
-    fclose(file);
   }
 }
 
 UNIT(backup_text) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(pieces_of_any_size),
+      cmocka_unit_test(every_changed_byte_is_noticed),
       cmocka_unit_test(files_and_what_is_wrong_with_them),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

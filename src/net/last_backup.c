@@ -1,0 +1,87 @@
+/* Keeps the time of the last backup (api/last_backup.h) in the data directory, as one line of text: the
+ * cluster's id, a space, and the Unix time in milliseconds.
+ *
+ * Nothing depends on this file but a report, so a missing or damaged one means that no backup is known, and a
+ * failed write is only a warning. A thread of its own writes it, so neither the loop nor the log waits. */
+#include "net/internal.h"
+
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define LAST_BACKUP_FILE "last-backup"
+
+/* The line always has the same length and fits into a sector, so it is overwritten in place. */
+enum { HEX_BYTES = 2 * CLUSTER_ID_BYTES, TIME_DIGITS = 20, LINE_BYTES = HEX_BYTES + 1 + TIME_DIGITS + 1 };
+
+static int open_file(const struct shell *shell, int flags) {
+  const int directory = open(shell->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (directory < 0) return -1;
+  const int fd = openat(directory, LAST_BACKUP_FILE, flags | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
+  const int error = errno;
+  close(directory);
+  errno = error;
+  return fd;
+}
+
+void last_backup_load(struct shell *shell) {
+  struct last_backup found;
+  char line[LINE_BYTES];
+  const int fd = open_file(shell, O_RDONLY);
+  if (fd < 0) return;
+  if (pread(fd, line, sizeof line, 0) == sizeof line &&
+      sodium_hex2bin(found.cluster, sizeof found.cluster, line, HEX_BYTES, NULL, NULL, NULL) == 0 &&
+      slice_to_u64((struct slice){line + HEX_BYTES + 1, TIME_DIGITS}, &found.wall_ms)) {
+    *node_last_backup(shell->node) = found;
+    shell->saved_backup_ms = found.wall_ms;
+  }
+  close(fd);
+}
+
+struct saving {
+  struct shell *shell; /* the thread reads only its `data_dir` */
+  char line[LINE_BYTES + 1];
+  int error; /* an errno value, or 0 */
+};
+
+static void write_line(void *argument) {
+  struct saving *saving = argument;
+  const int fd = open_file(saving->shell, O_WRONLY | O_CREAT);
+  saving->error = fd < 0 ? errno : files_write_all(fd, saving->line, LINE_BYTES);
+  if (saving->error == 0 && fdatasync(fd) != 0) saving->error = errno;
+  if (fd >= 0) close(fd);
+}
+
+static void on_written(void *argument) {
+  struct saving *saving = argument;
+  struct shell *shell = saving->shell;
+  char reason[REASON_BYTES];
+  if (saving->error != 0)
+    log_printf(&shell->log, NODE_LOG_WARN,
+               "cannot write %s/" LAST_BACKUP_FILE ": %s. After a restart, this node may report an older "
+               "backup as the last one",
+               shell->data_dir, uv_strerror_r(-saving->error, reason, sizeof reason));
+  shell->is_saving_backup = false;
+  free(saving);
+}
+
+void last_backup_save(struct shell *shell) {
+  const struct last_backup *last = node_last_backup(shell->node);
+  char cluster[CLUSTER_ID_TEXT_BYTES];
+  if (last->wall_ms == shell->saved_backup_ms || shell->is_saving_backup || shell->folder_gone) return;
+  struct saving *saving = memory_zalloc(sizeof *saving);
+  saving->shell = shell;
+  snprintf(saving->line, sizeof saving->line, "%s %0*" PRIu64 "\n", cluster_id_to_hex(last->cluster, cluster),
+           TIME_DIGITS, last->wall_ms);
+  shell->saved_backup_ms = last->wall_ms; /* a failed write is not repeated before the next backup */
+  shell->is_saving_backup = true;
+  const int error = job_start(&shell->loop, write_line, on_written, saving);
+  if (error == 0) return;
+  saving->error = -error;
+  on_written(saving);
+}
