@@ -24,13 +24,13 @@ function backup({ backup_age_s: age, data_bytes: bytes, data_bytes_max: max }, o
 /** @param {Cluster} cluster */
 function access({ anyone = 'manage' }) {
   const own = rights();
-  const who = own.name === 'anyone' ? 'Without a token you may' : `Your token ${own.name} may`;
+  const who = own.name === 'anyone' ? 'Requests without a token' : `Your token ${own.name}`;
   return make(
     'section',
     {},
     make('h2', {}, 'Access'),
-    make('p', {}, `The cluster is ${anyone === 'manage' ? 'open: requests need no token' : 'closed'}.`),
-    make('small', {}, own.name && `${who} ${rightsText(own)}.`),
+    make('p', {}, `The cluster is ${anyone === 'manage' ? 'open' : 'closed'}.`),
+    make('small', {}, own.name && `${who} may ${rightsText(own)}.`),
     may('manage') && make('a', { href: '#/tokens', class: 'button', 'data-key': 'tokens' }, 'Tokens'),
   );
 }

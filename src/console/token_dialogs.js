@@ -77,6 +77,7 @@ function rightsFields(grant) {
 function tokenText(grant) {
   const line = new CurlLine('The new token');
   line.element.classList.add('secret');
+  line.button.setAttribute('aria-description', 'the new token');
   line.show(grant.token ?? '');
   return line;
 }
@@ -99,7 +100,9 @@ async function makeAndShow(dialog, request, name, before, show) {
     dialog.close();
     return show(grant);
   }
-  const text = `There is a new token for ${name}, but its text has not arrived here. Unless somebody else has just made it, nobody has seen it. `;
+  const text =
+    `There is a new token for ${name}, but its text has not arrived here. ` +
+    'Unless somebody else has just made it, nobody has seen it. ';
   const replace = () =>
     dialog.submit(async () => {
       await sendRemoval(tokenRequest('DELETE', before === 0 ? [name] : [name, 'latter']));
@@ -145,7 +148,11 @@ export function openChange(grant) {
       dialog.close();
       tell(`Changed the rights of ${name}.`);
     },
-  }).open(lockOutWarning(name), ...right.elements, !isAnyone && lifetime.element);
+  }).open(
+    isAnyone ? warning('Everybody who can reach a node gets these rights.') : lockOutWarning(name),
+    ...right.elements,
+    !isAnyone && lifetime.element,
+  );
 }
 
 /** @param {Grant} grant */
@@ -181,7 +188,6 @@ export function openRenewalEnd(name, which) {
     line: () => lineOf(request),
     act: async (dialog) => {
       if (own && which === 'latter') keepToken(own.old);
-      if (own && which === 'latter') ownRenewal = undefined;
       await sendRemoval(request);
       dialog.close();
       tell(`Revoked the ${age} token of ${name}.`);
@@ -218,7 +224,7 @@ function confirmClosing(made) {
   const text = made && tokenText(made);
   const isKept = make('input', { type: 'checkbox', required: true });
   if (made) keepToken(made.token ?? '');
-  new ActionDialog('Close the cluster', 'Close it', {
+  new ActionDialog('Close the cluster', 'Close the cluster', {
     isDanger: true,
     line: () => lineOf(request),
     act: async (dialog) => {

@@ -23,14 +23,15 @@ function action(text, name, open, label = `${text} ${name}`) {
 /** @param {Grant} grant */
 function entry(grant) {
   const { name, made = '', tokens, expires_in } = grant;
-  const renewal =
-    tokens === 2
-      ? [
-          action('Finish renewal', name, () => openRenewalEnd(name, 'former'), `Finish renewal of ${name}`),
-          action('Cancel renewal', name, () => openRenewalEnd(name, 'latter'), `Cancel renewal of ${name}`),
-        ]
-      : [action('Renew', name, openRenewal)];
-  const actions = [action('Change', name, openChange), ...renewal, action('Remove', name, openRemoval)];
+  const renewal = make(
+    'div',
+    { class: 'renewal' },
+    make('small', { class: 'attention' }, 'being renewed: the old and the new token are both valid'),
+    action('Finish', name, () => openRenewalEnd(name, 'former'), `Finish the renewal of ${name}`),
+    action('Cancel', name, () => openRenewalEnd(name, 'latter'), `Cancel the renewal of ${name}`),
+  );
+  const renew = tokens !== 2 && action('Renew', name, openRenewal);
+  const actions = [renew, action('Change', name, openChange), action('Remove', name, openRemoval)];
   const end = expires_in ? `expires in ${spanOf(expires_in)}` : 'never expires';
   const isSoon = expires_in !== undefined && expires_in < SOON_S;
   return make(
@@ -42,7 +43,7 @@ function entry(grant) {
       {},
       `may ${rightsText(grant)}`,
       make('small', {}, `made ${made.slice(0, 10)}, `, make('span', { class: isSoon && 'attention' }, end)),
-      tokens === 2 && make('small', { class: 'attention' }, 'being renewed: the old and the new token are both valid'),
+      tokens === 2 && renewal,
     ),
     make('div', { class: 'actions' }, ...actions),
   );
@@ -85,7 +86,7 @@ export class TokensView {
   show() {
     const [anyone, ...others] = knownTokens();
     const isOpen = anyone.may === 'manage';
-    const text = `Requests without a token may ${isOpen ? 'do everything' : rightsText(anyone)}.`;
+    const text = `Requests without a token may ${rightsText(anyone)}.`;
     const close = button('Close the cluster', openClosing, { 'data-key': 'anyone' });
     const change = action('Change', 'anyone', openChange, 'Change what requests without a token may do');
     const state = make('b', { class: isOpen && 'attention' }, `The cluster is ${isOpen ? 'open' : 'closed'}.`);

@@ -11,12 +11,12 @@ export const written = (n) => String(n).replace(/\B(?=(\d{3})+$)/g, ',');
 /** Such as "1 day" or "1,500 documents". @param {number} n @param {string} noun */
 export const counted = (n, noun) => `${written(n)} ${noun}${n === 1 ? '' : 's'}`;
 
-/** Such as "980 bytes", "1.5 MiB" or "15 GiB". @param {number} bytes */
+/** Such as "980 bytes", "1.5 MiB" or "15 GiB"; a line does not break in it. @param {number} bytes */
 export function sizeOf(bytes) {
   if (bytes < 1024) return counted(bytes, 'byte');
   const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
   const n = bytes / 1024 ** power;
-  return `${n < 10 ? Number(n.toFixed(1)) : written(Math.round(n))} ${'KMGT'[power - 1]}iB`;
+  return `${n < 10 ? Number(n.toFixed(1)) : written(Math.round(n))}\u00a0${'KMGT'[power - 1]}iB`;
 }
 
 /** Such as "less than a minute", "23 hours" or "90 days". @param {number} seconds */
@@ -29,7 +29,8 @@ export function spanOf(seconds) {
 
 /** What follows "may", such as "write in items, carts-*". @param {Grant} grant */
 export const rightsText = ({ may, collections }) =>
-  may === 'nothing' ? 'do nothing' : `${may}${collections ? ` in ${collections.join(', ')}` : ''}`;
+  ({ nothing: 'do nothing', manage: 'manage everything' })[may] ??
+  `${may}${collections ? ` in ${collections.join(', ')}` : ''}`;
 
 /** @param {Date} date @returns {string} "14:05:09" */
 export const timeOf = (date) => date.toTimeString().slice(0, 8);

@@ -71,7 +71,9 @@ for (const [width, height] of SCREENS)
         const page = await open(t, `${cluster.leader.url}/#${address}`, { colorScheme, viewport: { width, height } });
         await see(page, /^healthy/);
         await prepare(page);
-        await page.screenshot({ path: join(folder, `${name}.png`), fullPage: ['home', 'tokens'].includes(view) });
+        const fullPage = ['home', 'tokens'].includes(view);
+        if (fullPage) await page.locator('#curl').evaluate(({ style }) => (style.position = 'static'));
+        await page.screenshot({ path: join(folder, `${name}.png`), fullPage });
       });
     }
 
