@@ -465,6 +465,10 @@ void coracle_raft_announce_at_once(struct coracle_raft *, uint64_t peer, bool at
  * windows are fixed. The limit may be changed at any time. */
 void coracle_raft_widen_window(struct coracle_raft *, uint64_t extra_bytes_max);
 
+/* From now on, a SNAPSHOT_TAKEN keeps no entry before that index for slow peers, whatever
+ * options.trailing_bytes says. This is for an application that must erase what those entries hold. */
+void coracle_raft_limit_trailing(struct coracle_raft *, uint64_t first_index);
+
 /* Lets applied entries leave the memory, for an application that can read them back from its disk. They stay
  * part of the log; a leader asks for those that a peer needs. Entries up to `applied` are evicted as
  * far as they are committed and durable here, but for the newest `kept_bytes` of them, and configurations.

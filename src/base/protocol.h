@@ -44,6 +44,7 @@ enum {
   PROTOCOL_FILTERED_WRITES = 10,      /* a leader patches and deletes documents by filter */
   PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader accepts larger headers in forwarded requests */
   PROTOCOL_BACKUP_TIMES = 10,         /* nodes tell each other the time of the last backup */
+  PROTOCOL_FORGET = 10, /* a command makes every node delete its older log, snapshots and history */
 
   PROTOCOL_VERSION = 10, /* the protocol version of this build */
 };

@@ -182,6 +182,7 @@ struct coracle_raft {
   uint64_t read_request; /* follower: number of the newest request */
 
   struct raft_receiving receiving;
+  uint64_t trailing_from;    /* a snapshot keeps no entry before this index for slow peers */
   uint64_t unreadable_index; /* the newest evicted entry that the application could not load; 0: none */
 
   /* The leader's. */

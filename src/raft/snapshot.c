@@ -83,6 +83,10 @@ int coracle_raft_describe_snapshot(const struct coracle_raft *raft, uint64_t ind
   return 0;
 }
 
+void coracle_raft_limit_trailing(struct coracle_raft *raft, uint64_t first_index) {
+  raft->trailing_from = first_index;
+}
+
 int raft_snapshot_taken(struct coracle_raft *raft, uint64_t index, uint64_t bytes, uint64_t tag) {
   struct coracle_raft_snapshot taken;
   int error = coracle_raft_describe_snapshot(raft, index, &taken);
@@ -90,7 +94,8 @@ int raft_snapshot_taken(struct coracle_raft *raft, uint64_t index, uint64_t byte
   taken.bytes = bytes;
   taken.tag = tag;
   raft_snapshot_replace(raft, &taken);
-  const uint64_t first = raft_log_first_within(&raft->log, index, raft->options.trailing_bytes);
+  uint64_t first = raft_log_first_within(&raft->log, index, raft->options.trailing_bytes);
+  if (first < raft->trailing_from) first = raft->trailing_from <= index ? raft->trailing_from : index + 1;
   raft_log_compact(&raft->log, first - 1);
   raft_replicate_to_all(raft);
   return 0;

@@ -88,6 +88,11 @@ bool replica_store_image(struct replica *, struct coracle_raft_persist *);
  * more by as much as it has to at least, or when storage has room. False: the image was given up already. */
 bool replica_image_refused(struct replica *);
 void replica_storage_has_room(struct replica *);
+/* A forget makes the replica take a snapshot, which keeps no entry from before the forget. This returns true
+ * once it has that snapshot or a later one, or if there was no forget. */
+bool replica_snapshot_covers_forget(const struct replica *);
+/* Whether storage had no room for that snapshot. The replica tries again every few seconds. */
+bool replica_forget_lacks_space(const struct replica *);
 /* `log_bytes` of memory are for entries that a snapshot would take out of the log, and for outdated documents
  * that only an image has. Beyond that a snapshot is taken, or the image dropped. `left_bytes` are left: if an
  * image from a leader needs more, the documents of this node are dropped before it is complete. UINT64_MAX,

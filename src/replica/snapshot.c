@@ -133,6 +133,10 @@ static bool newest_is_a_burden(const struct replica *r) {
   return kept > s->memory_bytes || (kept > s->compact_bytes && kept > image_bytes(r->store) / 2);
 }
 
+bool replica_snapshot_covers_forget(const struct replica *r) {
+  return coracle_raft_snapshot(r->raft)->index >= store_forget_revision(r->store);
+}
+
 void snapshots_tidy(struct replica *r) {
   enum {
     RELEASED_PER_TURN = 1024
@@ -141,8 +145,11 @@ void snapshots_tidy(struct replica *r) {
   /* An image that comes in, and is behind the log by now, will not be continued: see struct
    * coracle_raft_persist. */
   if (s->incoming != NULL && r->applied >= s->incoming_index) drop_incoming(r);
+  /* A peer that is receiving an image from before a forget starts again with the newest. */
+  const uint64_t sent_from = replica_snapshot_covers_forget(r) ? store_forget_revision(r->store) : 0;
   for (size_t i = 0; i + 1 < s->images_n;)
-    if (coracle_raft_snapshot(r->raft)->index == s->images[i].index || is_sent(r, s->images[i].index))
+    if (coracle_raft_snapshot(r->raft)->index == s->images[i].index ||
+        (s->images[i].index >= sent_from && is_sent(r, s->images[i].index)))
       i++;
     else
       drop_image(r, i);
@@ -155,7 +162,7 @@ void snapshots_tidy(struct replica *r) {
 /* An image is due when the log has grown beyond compact_bytes, and beyond the image that would take its
  * place. Taking one costs almost nothing, so what counts is how much has to be sent to a follower that comes
  * later. The log counts more where memory is short, also if it is evicted: a start reads all of it. Where a
- * peer waits for an image, or entries cannot be loaded, nothing else counts. */
+ * peer waits for an image, entries cannot be loaded, or a forget was applied, nothing else counts. */
 bool snapshots_are_due(const struct replica *r) {
   enum { REFUSED_AGAIN_MS = 3000 }; /* a disk that had room for the log does not tell when it has more */
   const struct snapshots *s = &r->snapshots;
@@ -165,9 +172,10 @@ bool snapshots_are_due(const struct replica *r) {
   if (s->own != OWN_NONE || s->incoming != NULL) return false;
   /* A voter without which nothing is committed may wait for an image, and the log does not grow then. So
    * another is tried whenever one asks, though there was no room for the last. */
-  const bool replaces_damage = r->evicted.unreadable_index > coracle_raft_snapshot(r->raft)->index &&
-                               (s->refused_log_bytes == 0 || r->now_ms >= s->refused_ms + REFUSED_AGAIN_MS);
-  if (!s->wanted && !replaces_damage) {
+  const bool log_must_go = r->evicted.unreadable_index > coracle_raft_snapshot(r->raft)->index ||
+                           !replica_snapshot_covers_forget(r);
+  const bool may_have_space = s->refused_log_bytes == 0 || r->now_ms >= s->refused_ms + REFUSED_AGAIN_MS;
+  if (!s->wanted && !(log_must_go && may_have_space)) {
     coracle_raft_status(r->raft, 0, &status);
     if (s->refused_log_bytes > 0 && status.log_bytes <= s->refused_log_bytes + s->compact_bytes) return false;
     const bool is_short =
@@ -245,6 +253,10 @@ void replica_storage_has_room(struct replica *r) {
   r->snapshots.refused_log_bytes = 0;
 }
 
+bool replica_forget_lacks_space(const struct replica *r) {
+  return r->snapshots.refused_log_bytes > 0 && !replica_snapshot_covers_forget(r);
+}
+
 /* ---- Telling the core, and sending ---- */
 
 /* Answers the oldest request for a chunk. No bytes at all say that the image is gone. */
@@ -290,6 +302,7 @@ void replica_tend(struct replica *r, uint64_t now_ms, const struct coracle_raft_
     event.snapshot_taken.index = image->index;
     event.snapshot_taken.bytes = image_encoder_bytes(image->encoder);
     event.snapshot_taken.tag = image_encoder_tag(image->encoder);
+    coracle_raft_limit_trailing(r->raft, store_forget_revision(r->store));
     if (replica_core_step(r, &event) != 0) {
       /* The core refuses while the log here is not durable up to the image. It will be, and then another is
        * taken. */

@@ -235,6 +235,14 @@ static int apply_command(struct store *store, const struct command *command, str
     store_raise_protocol(store, command->protocol, result->revision);
     result->outcome = STORE_DONE;
     return 0;
+  case COMMAND_FORGET:
+    /* Only an image with a protocol version can hold the revision. A leader has raised it already. */
+    store_raise_protocol(store, PROTOCOL_FORGET, result->revision);
+    store_set_forget_revision(store, result->revision);
+    deletions_forget(&store->deletions);
+    unique_indexes_forget_deleted_ids(store);
+    result->outcome = STORE_DONE;
+    return 0;
   case COMMAND_CLOCK:
     result->outcome = STORE_DONE;
     return 0;

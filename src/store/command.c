@@ -27,7 +27,8 @@ enum layout {
   LAYOUT_COLLECTION,
   LAYOUT_INDEX,
   LAYOUT_UNIQUE,
-  LAYOUT_PROTOCOL
+  LAYOUT_PROTOCOL,
+  LAYOUT_BARE
 };
 
 /* Any byte of a log entry can index this table. Unknown types get LAYOUT_PREFIX, which is no whole command.
@@ -124,6 +125,8 @@ size_t command_size(const struct command *c) {
     return 1 + 1 + 2 + 1 + c->collection.n + c->id.n;
   case LAYOUT_PROTOCOL:
     return 1 + 8;
+  case LAYOUT_BARE:
+    return 1;
   case LAYOUT_PREFIX:
     break;
   }
@@ -193,6 +196,10 @@ void command_encode(const struct command *c, uint8_t *out) {
   case LAYOUT_PROTOCOL:
     assert(c->once == NULL && protocol_version_is_raise_target(c->protocol));
     out = write_uint(write_uint(out, c->type, 1), c->protocol, 8);
+    break;
+  case LAYOUT_BARE:
+    assert(c->once == NULL);
+    out = write_uint(out, c->type, 1);
     break;
   case LAYOUT_PREFIX:
     assert(c->type == COMMAND_CLOCK); /* the only prefix that is a command by itself */
@@ -301,6 +308,9 @@ int command_decode(const void *data, size_t bytes, struct command *command, stru
   case LAYOUT_PROTOCOL:
     c.protocol = get_u64(&r);
     is_valid = !is_once && !has_clock && reader_left(&r) == 0 && protocol_version_is_raise_target(c.protocol);
+    break;
+  case LAYOUT_BARE:
+    is_valid = bytes == 1;
     break;
   case LAYOUT_PREFIX:
     break;

@@ -48,6 +48,8 @@
  *   0       1      enum command_type
  *   1       8      the version, at least PROTOCOL_RAISE
  *
+ * LAYOUT_BARE has only the type.
+ *
  * The other types are prefixes. COMMAND_LASTING gives a document a time to live:
  *
  *   0       1      enum command_type
@@ -107,7 +109,8 @@ enum {
   X(RAISE_PROTOCOL, 11, LAYOUT_PROTOCOL, PROTOCOL_RAISE, "raise-protocol")                                   \
   X(SCOPED_ONCE, 12, LAYOUT_PREFIX, PROTOCOL_SCOPED_KEYS, "scoped-once")                                     \
   X(DECLARE_UNIQUE, 13, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "declare-unique")                                    \
-  X(CHECK_UNIQUE, 14, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "check-unique")
+  X(CHECK_UNIQUE, 14, LAYOUT_UNIQUE, PROTOCOL_UNIQUE, "check-unique")                                        \
+  X(FORGET, 15, LAYOUT_BARE, PROTOCOL_FORGET, "forget")
 
 enum command_type {
 #define X(type, number, layout, protocol, name) COMMAND_##type = (number),

@@ -26,6 +26,13 @@ void deletions_close(struct deletions *d) {
   *d = (struct deletions){.max = d->max};
 }
 
+void deletions_forget(struct deletions *d) {
+  const uint64_t end = d->end, since = d->first < end ? deletion_entry_at(d, end - 1)->revision : d->since;
+  deletions_close(d);
+  d->since = since;
+  d->first = d->end = end; /* readers hold these numbers */
+}
+
 void deletions_add(struct deletions *d, uint64_t revision, struct slice collection, struct slice id) {
   const size_t n = collection.n + id.n, max = d->max != 0 ? d->max : DELETIONS_MAX;
   assert(d->first == d->end || deletion_entry_at(d, d->end - 1)->revision <= revision);

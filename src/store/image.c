@@ -59,6 +59,7 @@ struct image_encoder *image_encoder_new(const struct store_view *view) {
   if (has_protocol) {
     raised_protocol_encode(&view->protocol, bytes_reserve(&e->rest, RAISED_PROTOCOL_BYTES));
     e->rest.n += RAISED_PROTOCOL_BYTES;
+    put_u64(&e->rest, view->forget_revision);
   }
   if (has_unique) put_u8(&e->rest, (uint8_t)view->indexes.n);
   for (size_t i = 0; i < view->indexes.n; i++) declaration_write(view->indexes.all[i].declaration, &e->rest);
@@ -251,7 +252,7 @@ static int read_header(struct image_decoder *d) {
   if (!is_image || get_u64(&r) != XXH3_64bits(d->head, IMAGE_HEADER_BYTES - 8)) return CORACLE_EMALFORMED;
 
   const size_t fixed_bytes =
-      (d->has_clock ? EXPIRY_BYTES : 0u) + (d->has_protocol ? RAISED_PROTOCOL_BYTES : 0u);
+      (d->has_clock ? EXPIRY_BYTES : 0u) + (d->has_protocol ? RAISED_PROTOCOL_BYTES + sizeof(uint64_t) : 0u);
   if (!d->has_clock && version != (d->rest_bytes > 0 ? IMAGE_VERSION_INDEXES : IMAGE_VERSION))
     return CORACLE_EMALFORMED;
   const size_t unique_bytes_max = d->has_unique ? 1 + UNIQUE_INDEXES_MAX * UNIQUE_INDEX_BYTES_MAX : 0;
@@ -354,6 +355,9 @@ static int read_clock_and_indexes(struct image_decoder *d) {
         (!protocol_version_is_raise_target(version) || revision == 0 || revision > d->store->revision))
       return CORACLE_EMALFORMED;
     store_raise_protocol(d->store, version, revision);
+    const uint64_t forget_revision = get_u64(&r);
+    if (forget_revision > (is_raised ? d->store->revision : 0)) return CORACLE_EMALFORMED;
+    store_set_forget_revision(d->store, forget_revision);
   }
   const size_t indexes_n = d->has_unique ? get_u8(&r) : SIZE_MAX;
   while (reader_left(&r) > 0 && d->store->indexes.n < indexes_n) {

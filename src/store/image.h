@@ -35,6 +35,7 @@
  *             8      the clock, at least 1; 0 if there is none; only from version 4 on
  *             8      the cluster's protocol version, at least 10; only from version 6 on
  *             8      revision of the command that first raised it; only from version 6 on
+ *             8      revision of the last forget; 0 if there was none; only from version 6 on
  *             1      the number of indexes; only in version 7
  *                  and of each index, in the order of (collection, member):
  *             1      n = length of the collection's name

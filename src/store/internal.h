@@ -274,6 +274,8 @@ void unique_indexes_keep_plain(struct store *, struct slice collection, struct s
 void unique_indexes_remove(struct store *, struct slice collection, struct slice name);
 /* Empties the tables of a dropped collection. */
 void unique_indexes_clear(struct store *, struct slice collection);
+/* Moves the cursor of each check back to a document that exists. The same documents stay unchecked. */
+void unique_indexes_forget_deleted_ids(struct store *);
 
 /* Appends the unique indexes as they stand in an image, or nothing if there are none. */
 void unique_indexes_write(const struct store *, struct bytes *out);
@@ -352,6 +354,8 @@ const uint8_t *keys_view_at(const struct keys_view *, uint64_t i);
 /* ---- Deletions (deletions.c) ---- */
 
 void deletions_close(struct deletions *);
+/* Drops all deletions. Readers that have seen the last one can continue, and the others get a reset. */
+void deletions_forget(struct deletions *);
 /* The revision is at least that of the last deletion. An empty id: the collection was dropped. */
 void deletions_add(struct deletions *, uint64_t revision, struct slice collection, struct slice id);
 
@@ -366,6 +370,7 @@ enum { RAISED_PROTOCOL_BYTES = 8 + 8 }; /* its size in an image */
 void raised_protocol_encode(const struct raised_protocol *, uint8_t bytes[RAISED_PROTOCOL_BYTES]);
 /* Does nothing if the store has that version already, or a higher one. */
 void store_raise_protocol(struct store *, uint64_t version, uint64_t revision);
+void store_set_forget_revision(struct store *, uint64_t revision);
 
 struct store {
   struct table table;
@@ -377,6 +382,7 @@ struct store {
   struct unique_indexes unique;
   struct expiring expiring;
   struct raised_protocol protocol;
+  uint64_t forget_revision;      /* log index of the last COMMAND_FORGET; 0: there was none */
   uint64_t revision;             /* log index of the last command */
   uint64_t documents;            /* in `index` */
   uint64_t bytes;                /* of all documents */
@@ -395,6 +401,7 @@ struct store_view {
   struct store_numbers numbers;
   uint64_t clock_ms;
   struct raised_protocol protocol;
+  uint64_t forget_revision; /* log index of the last COMMAND_FORGET; 0: there was none */
 };
 
 static inline bool store_keeps_body(const struct store *store, struct slice collection, struct slice id,

@@ -143,6 +143,24 @@ uint64_t store_protocol(const struct store *store) {
   return store->protocol.version;
 }
 
+/* ---- The last forget ---- */
+
+static struct state_hash forget_state_hash(uint64_t revision) {
+  uint8_t bytes[1 + 8] = {COMMAND_FORGET}; /* the clock's hash is that of 8 bytes */
+  write_uint(bytes + 1, revision, 8);
+  return revision != 0 ? state_hash_of(bytes, sizeof bytes) : (struct state_hash){0};
+}
+
+void store_set_forget_revision(struct store *store, uint64_t revision) {
+  state_hash_subtract(&store->state_hash, forget_state_hash(store->forget_revision));
+  store->forget_revision = revision;
+  state_hash_add(&store->state_hash, forget_state_hash(revision));
+}
+
+uint64_t store_forget_revision(const struct store *store) {
+  return store->forget_revision;
+}
+
 /* ---- Changing documents ---- */
 
 /* The sums over the documents of one collection. A drop subtracts them from those of the store. */

@@ -171,6 +171,8 @@ uint64_t store_outdated_bytes(const struct store *);
 uint64_t store_revision(const struct store *); /* log index of the last command applied; 0: none was */
 /* The cluster's protocol version, as last raised by a command; 0 if it was never raised. */
 uint64_t store_protocol(const struct store *);
+/* The log index of the last COMMAND_FORGET; 0 if there was none. It is part of the state, and of its hash. */
+uint64_t store_forget_revision(const struct store *);
 
 /* The hash of the state. Two nodes with the same documents, idempotency keys, declared indexes, clock and
  * protocol version have the same hash; nodes that differ almost always have different ones. It is the sum

@@ -311,6 +311,22 @@ void unique_indexes_clear(struct store *store, struct slice collection) {
   }
 }
 
+void unique_indexes_forget_deleted_ids(struct store *store) {
+  for (size_t i = 0; i < store->unique.n; i++) {
+    struct unique_index *u = &store->unique.all[i];
+    const struct slice collection = declaration_collection(u->declaration);
+    const struct index_key cursor = {.collection = collection, .id = slice_of_bytes(&u->cursor)};
+    const uint64_t passed = index_rank(&store->index, &cursor);
+    struct store_record *const *last;
+    state_hash_subtract(&store->state_hash, index_state_hash(u));
+    u->cursor.n = 0;
+    if (passed > 0 && index_run_at(&store->index, passed - 1, &last) > 0 &&
+        slice_equal(store_record_collection(*last), collection))
+      bytes_append_slice(&u->cursor, store_record_id(*last));
+    state_hash_add(&store->state_hash, index_state_hash(u));
+  }
+}
+
 /* ---- Checks ---- */
 
 static void failure_close(struct unique_failure *failure) {

@@ -16,7 +16,8 @@ static struct store_view *take(const struct store *store, bool with_index_conten
                                           .bytes = store->bytes,
                                           .state_hash = store->state_hash},
                               .clock_ms = store->expiring.clock_ms,
-                              .protocol = store->protocol};
+                              .protocol = store->protocol,
+                              .forget_revision = store->forget_revision};
   return view;
 }
 

@@ -78,10 +78,11 @@ static void put_clock(struct made *m, struct fuzz_input *in) {
   add_hash(m, XXH3_128bits(m->parts.data + at, m->parts.n - at));
 }
 
-/* Before all others: no clock, no protocol version, and an index of the collection a that is unique. */
+/* Before all others: no clock, no protocol version, no forget, and an index of the collection a that is
+ * unique. */
 static void put_unique_indexes(struct made *m, struct fuzz_input *in) {
   static const char index[] = "\1\1aa";
-  for (unsigned i = 0; i < 3; i++) put_u64(&m->parts, 0);
+  for (unsigned i = 0; i < 4; i++) put_u64(&m->parts, 0);
   put_u8(&m->parts, 1);
   bytes_append_string(&m->parts, index);
   add_hash(m, XXH3_128bits(index, strlen(index)));

@@ -170,6 +170,7 @@ static void another_kind_takes_over_only_when_it_is_checked(void **state) {
 static void an_image_begins_with_the_check(void **state) {
   (void)state;
   static const char rest[] = "\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0" /* no clock, no raise */
+                             "\0\0\0\0\0\0\0\0"                                 /* no forget */
                              "\1\1\1cv"                                         /* one index */
                              "\1\1cv\2\1\3\0\0\0\0\0\0\0\1\0a";                 /* its check */
   struct store *store = store_new(test_hash_key);

@@ -1,0 +1,84 @@
+/* Goal: after a forget the store holds no id of a deleted document, and an image carries the forget. */
+#include "store/unique.h"
+#include "store_images.h"
+#include "unit.h"
+
+static void run(struct store *store, struct command command) {
+  outcome(store, store_revision(store) + 1, &command);
+}
+
+static void forget(struct store *store) {
+  run(store, (struct command){.type = COMMAND_FORGET});
+}
+
+static void an_image_carries_the_last_forget(void **state) {
+  (void)state;
+  struct store *store = store_new(test_hash_key);
+  forget(store);
+  const struct state_hash first = store_state_hash(store);
+  forget(store);
+  assert_false(state_hash_equal(first, store_state_hash(store)));
+  struct bytes image = encode_store(store);
+  struct store *back = decode_whole(&image);
+  assert_int_equal(store_forget_revision(back), 2);
+  image.data[image.n - 8] = 1;
+  assert_null(decode_whole(&image));
+  bytes_close(&image);
+  store_free(back);
+  store_free(store);
+}
+
+static void deletions_are_dropped_and_a_current_reader_continues(void **state) {
+  (void)state;
+  struct store *store = store_new(test_hash_key);
+  const struct deletions *deletions = store_deletions(store);
+  struct deletion deletion;
+  run(store, put_command("c", "ada", "{}"));
+  run(store, delete_command("c", "ada"));
+  run(store, put_command("c", "bob", "{}"));
+  for (int i = 0; i < 2; i++) forget(store);
+  assert_false(deletions_get(deletions, 0, &deletion));
+  assert_int_equal(deletions->since, 2);
+  run(store, delete_command("c", "bob"));
+  assert_true(deletions_get(deletions, 1, &deletion) && slice_is(deletion.id, "bob"));
+  store_free(store);
+}
+
+/* The check has passed the address, which is the first document of its collection or the second. */
+static void a_check_forgets_a_deleted_cursor(void **state) {
+  (void)state;
+  for (uint16_t passed = 1; passed <= 2; passed++) {
+    struct store *store = store_new(test_hash_key);
+    struct command check = {.type = COMMAND_DECLARE_UNIQUE,
+                            .collection = slice_of("c"),
+                            .id = slice_of("v"),
+                            .unique = UNIQUE_EXACT,
+                            .work = passed};
+    run(store, put_command("b", "z", "{}"));
+    if (passed == 2) run(store, put_command("c", "a", "{}"));
+    run(store, put_command("c", "ada@example.org", "{}"));
+    run(store, put_command("c", "bob", "{\"v\":1}"));
+    run(store, check);
+    run(store, delete_command("c", "ada@example.org"));
+    forget(store);
+    struct bytes image = encode_store(store);
+    assert_null(memmem(image.data, image.n, "ada@", 4));
+    struct store *back = decode_whole(&image);
+    assert_int_equal(store_find_unique(back, check.collection, check.id).unchecked, 1);
+    check.type = COMMAND_CHECK_UNIQUE;
+    run(store, check);
+    assert_int_equal(store_find_unique(store, check.collection, check.id).enforced, UNIQUE_EXACT);
+    bytes_close(&image);
+    store_free(back);
+    store_free(store);
+  }
+}
+
+UNIT(forget) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(an_image_carries_the_last_forget),
+      cmocka_unit_test(deletions_are_dropped_and_a_current_reader_continues),
+      cmocka_unit_test(a_check_forgets_a_deleted_cursor),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
