@@ -32,6 +32,16 @@ static inline void histogram_add(struct histogram *h, uint64_t us, uint64_t n) {
   h->sum_us += us * n;
 }
 
+/* What has made a node's history shorter than --history. */
+enum history_limit { HISTORY_NOT_LIMITED, HISTORY_LIMITED_BY_BYTES, HISTORY_LIMITED_BY_DISK };
+
+struct history_measures {
+  uint64_t seconds;  /* --history; 0: the node keeps none */
+  uint64_t since_ms; /* the oldest moment in it, since 1970 */
+  uint64_t bytes, bytes_max;
+  enum history_limit limit;
+};
+
 struct measures {
   uint64_t now_us; /* monotonic: when the shell last looked at its clock */
 
@@ -43,6 +53,7 @@ struct measures {
   /* Storage on disk only. */
   struct histogram disk_writes; /* of a batch, with its sync */
   uint64_t disk_bytes, disk_free_bytes;
+  struct history_measures history;
 
   uint64_t certificate_until_s; /* when the certificate of the HTTP port expires, since 1970 */
   uint64_t certificate_life_s;  /* how long it is valid in all */

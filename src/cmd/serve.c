@@ -50,6 +50,27 @@ static const char *validate_cors_origins(const void *field) {
   return api_origins_validate(*(const char *const *)field);
 }
 
+/* Reads a duration such as "24h". Both "off" and "0" give 0. */
+static bool read_history_ms(const char *text, uint64_t *ms) {
+  static const char units[] = "smhd";
+  static const uint64_t units_s[] = {1, 60, 3600, 86400}, seconds_max = 3650ull * 86400;
+  const size_t n = strspn(text, "0123456789");
+  const char *unit = strlen(text) == n + 1 ? strchr(units, text[n]) : NULL;
+  uint64_t count;
+  *ms = 0;
+  if (strcmp(text, "off") == 0 || strcmp(text, "0") == 0) return true;
+  if (unit == NULL || !slice_to_u64((struct slice){text, n}, &count)) return false;
+  *ms = count * units_s[unit - units] * 1000;
+  return count <= seconds_max / units_s[unit - units];
+}
+
+#define HISTORY_VALUES "a duration with a unit, such as 90s, 30m, 24h or 7d, up to 3650d; or off"
+
+static const char *validate_history(const void *field) {
+  uint64_t ms;
+  return read_history_ms(*(const char *const *)field, &ms) ? NULL : "is not " HISTORY_VALUES;
+}
+
 #define FIELD(name) offsetof(struct serve_options, name)
 
 static const struct option serve_table[] = {
@@ -177,6 +198,24 @@ static const struct option serve_table[] = {
                 "than this value, compaction waits until the log exceeds the snapshot's size.",
     },
     {
+        TEXT_OPTION("history", "DURATION", FIELD(history)),
+        .initial = "24h",
+        .max = 20,
+        .allowed = HISTORY_VALUES,
+        .refuse = validate_history,
+        .help =
+            "How far back 'coracle undo' can go on this node. The node keeps its old log and snapshots "
+            "for at least this long, unless they exceed --history-bytes or the disk gets short. With off, "
+            "it deletes them.",
+    },
+    {
+        NUMBER_OPTION("history-bytes", "BYTES", FIELD(history_bytes)),
+        .initial_help = "a tenth of the disk, up to 4 GiB",
+        .min = 1 << 20,
+        .max = 1ull << 50,
+        .help = "The most disk space that the history may take. Beyond it, the oldest part is deleted.",
+    },
+    {
         NUMBER_OPTION("max-connections", "N", FIELD(settings.connections_max)),
         .initial = "4096",
         .min = 1,
@@ -296,6 +335,7 @@ int serve_command(int argc, char **argv) {
   struct bytes warnings = {0};
   int status = options_read(&command, argc, argv, &options);
   if (status != OPTIONS_GO_ON) return status;
+  read_history_ms(options.history, &options.history_ms);
   options_find_misspelled(&command, others, &warnings);
   options.warnings = bytes_text(&warnings);
   /* Log rotation scripts send SIGUSR1 and SIGUSR2, which would otherwise kill the node. */

@@ -61,41 +61,84 @@ static int take_identity(struct disk *disk, const struct batch_step *step, const
   log_free(disk->log);
   disk->log = disk->coming;
   disk->coming = NULL;
-  disk->refused_index = disk->removable = disk->trails = 0;
+  disk->refused_index = disk->removable = disk->trails = disk->snapshot = 0;
+  disk->history.last = (struct history_note){0};
+  history_load(disk);
   error = snapshot_remove_others(disk->files, 0, true, fault);
   return error == 0 ? log_clear(disk->log, fault) : error;
 }
 
 /* ---- Files that are not needed any more ---- */
 
-static void close_removed(struct disk *disk) {
+void disk_close_removed(struct disk *disk) {
   if (disk->removed_bytes > 0) disk->files->close(disk->files->context, disk->removed);
   disk->removed_bytes = 0;
 }
 
+/* Keeps a file open as disk->removed. A file that cannot be kept open is released at once. */
+static void hold_for_removal(struct disk *disk, const char *name) {
+  const struct files *files = disk->files;
+  disk->removed = files->open(files->context, name, FILES_UPDATE);
+  if (disk->removed < 0) return;
+  const int64_t bytes = files->size(files->context, disk->removed);
+  disk->removed_bytes = bytes > 0 ? (uint64_t)bytes : 1;
+}
+
+/* Removes a file that the history has given up. False: there is none. */
+static bool remove_garbage(struct disk *disk, bool in_steps) {
+  char name[FILES_NAME_BYTES_MAX];
+  struct disk_fault fault;
+  if (!history_take_garbage(&disk->history, name)) return false;
+  if (in_steps) hold_for_removal(disk, name);
+  if (io_remove(disk->files, name, &fault) != 0) history_warn(disk, &fault);
+  return true;
+}
+
+bool disk_shrink_history(struct disk *disk) {
+  if (disk->history.garbage.n == 0 && !history_give_way(disk)) return false;
+  while (remove_garbage(disk, false)) continue;
+  return true;
+}
+
+/* As log_remove(), but the history takes the segments that it wants. */
+static int retire_segments(struct disk *disk, uint64_t index, size_t kept, struct disk_fault *fault) {
+  const size_t needless = log_needless(disk->log, index);
+  for (size_t i = 0; i + kept < needless; i++) history_keep_segment(disk, &disk->log->segments[i]);
+  return log_remove(disk->log, index, kept, fault);
+}
+
 /* Removes all that the newest snapshot has made needless, but for the trailing segments. */
 static int remove_needless(struct disk *disk, struct disk_fault *fault) {
-  close_removed(disk);
+  uint64_t *snapshots;
+  size_t n;
+  disk_close_removed(disk);
+  while (remove_garbage(disk, false)) continue;
   if (disk->removable == 0) return 0;
-  int error = snapshot_remove_others(disk->files, disk->removable, false, fault);
-  if (error == 0) error = log_remove(disk->log, disk->removable, disk->trailing, fault);
+  int error = snapshot_list(disk->files, &snapshots, &n, fault);
+  for (size_t i = 0; i < n; i++) history_keep_snapshot(disk, snapshots[i]);
+  free(snapshots);
+  if (error == 0) error = snapshot_remove_others(disk->files, disk->removable, false, fault);
+  if (error == 0) error = retire_segments(disk, disk->removable, disk->trailing, fault);
   if (error != 0) return error;
   disk->trails = disk->trailing > 0 ? disk->removable : 0;
   disk->removable = 0;
   return 0;
 }
 
-/* Removes the trailing segments too, since something has found no room. Returns 0 if that may be tried again.
- * CORACLE_EFULL, with the fault as it was: there was nothing to remove. */
+/* Removes some more, since something has found no room: needless files, then the history from its oldest part
+ * on, then the trailing segments. Returns 0 if that may be tried again. CORACLE_EFULL, with the fault as it
+ * was: there was nothing to remove. */
 static int make_room(struct disk *disk, struct disk_fault *fault) {
-  if (disk->removable == 0 && disk->removed_bytes == 0 && disk->trails == 0) return CORACLE_EFULL;
-  int error = remove_needless(disk, fault);
-  if (error == 0 && disk->trails > 0) error = log_remove(disk->log, disk->trails, 0, fault);
+  if (disk->removable > 0 || disk->removed_bytes > 0) return remove_needless(disk, fault);
+  if (disk_shrink_history(disk)) return 0;
+  if (disk->trails == 0) return CORACLE_EFULL;
+  const int error = retire_segments(disk, disk->trails, 0, fault);
   if (error == 0) disk->trails = 0;
   return error;
 }
 
-/* Removes one needless file, and keeps it open as disk->removed. *is_any: there was one. */
+/* Moves one needless file to the history, or removes it and keeps it open as disk->removed. *is_any: there
+ * was one. */
 static int remove_one(struct disk *disk, bool *is_any, struct disk_fault *fault) {
   const struct files *files = disk->files;
   const size_t segments = log_needless(disk->log, disk->removable);
@@ -111,21 +154,18 @@ static int remove_one(struct disk *disk, bool *is_any, struct disk_fault *fault)
     snapshot_name(snapshot, name);
   else
     log_name(disk->log->segments[0].number, name);
-
-  /* A file that cannot be kept open is released at once. */
-  disk->removed = files->open(files->context, name, FILES_UPDATE);
-  if (disk->removed >= 0) {
-    const int64_t bytes = files->size(files->context, disk->removed);
-    disk->removed_bytes = bytes > 0 ? (uint64_t)bytes : 1;
-  }
+  const bool is_kept = snapshot != 0 ? history_keep_snapshot(disk, snapshot)
+                                     : history_keep_segment(disk, &disk->log->segments[0]);
+  if (!is_kept) hold_for_removal(disk, name);
   error = snapshot != 0 ? io_remove(files, name, fault)
                         : log_remove(disk->log, disk->removable, segments - 1, fault);
-  if (error != 0) close_removed(disk);
+  if (error != 0) disk_close_removed(disk);
   return error;
 }
 
 int disk_tidy(struct disk *disk, struct disk_fault *fault) {
   int error = remove_needless(disk, fault);
+  while (remove_garbage(disk, false)) continue;
   if (error != 0 || log_number(disk->log) == 0) return error;
   do error = log_make_spare(disk->log, fault);
   while (error == CORACLE_EFULL && (error = make_room(disk, fault)) == 0);
@@ -137,6 +177,7 @@ int disk_tidy_some(struct disk *disk, uint64_t bytes, bool *is_done, struct disk
   bool is_any = disk->removed_bytes > 0;
   /* The next segment comes first. Where there is no room for it, all is released at once. */
   int error = log_number(disk->log) > 0 ? log_make_spare(disk->log, fault) : 0;
+  if (error == 0 && !is_any) is_any = remove_garbage(disk, true);
   if (error == 0 && !is_any && disk->removable > 0) error = remove_one(disk, &is_any, fault);
   *is_done = error != 0 || !is_any;
   if (*is_done) return error == 0 || error == CORACLE_EFULL ? disk_tidy(disk, fault) : error;
@@ -145,7 +186,7 @@ int disk_tidy_some(struct disk *disk, uint64_t bytes, bool *is_done, struct disk
       files->shorten(files->context, disk->removed, disk->removed_bytes - bytes) == 0)
     disk->removed_bytes -= bytes;
   else
-    close_removed(disk);
+    disk_close_removed(disk);
   return 0;
 }
 
@@ -207,7 +248,8 @@ static int install(struct disk *disk, const struct batch_step *step, struct disk
   error = log_append(disk->log, bytes.data, bytes.n, fault);
   bytes_close(&bytes);
   if (error != 0) return error;
-  disk->removable = snapshot->index;
+  disk->removable = disk->snapshot = snapshot->index;
+  history_add_base(disk, snapshot->index);
   disk->trailing = step->own_image ? disk->options.trailing_bytes / disk->log->options.segment_bytes : 0;
   return 0;
 }
@@ -241,6 +283,11 @@ int acknowledged_write(struct disk *disk, struct coracle_raft_position last, str
   return error == 0 ? io_sync_directory(files, "", fault) : error;
 }
 
+bool disk_has_identity(const struct disk *disk, const struct disk_commit *commit) {
+  const struct stamp *stamp = &disk->meta.stamp;
+  return commit->id == stamp->id && memcmp(commit->cluster, stamp->cluster, CLUSTER_ID_BYTES) == 0;
+}
+
 /* The file `commit` says how far the log is committed. With it a node that is started alone, its majority
  * gone, still knows which of its documents count. It is written in place and never synced; start.c says why
  * it can be believed all the same. */
@@ -249,7 +296,7 @@ int disk_note_commit(struct disk *disk, const struct disk_commit *commit, struct
   const struct coracle_raft_position last = {.index = commit->index, .term = commit->term};
   struct bytes content = {0};
   int error = 0;
-  if (commit->id != stamp->id || memcmp(commit->cluster, stamp->cluster, CLUSTER_ID_BYTES) != 0) return 0;
+  if (!disk_has_identity(disk, commit)) return 0;
   if (disk->commit_state == COMMIT_CLOSED) {
     error = io_open(disk->files, COMMIT_NAME, FILES_UPDATE, &disk->commit_file, fault);
     if (error == CORACLE_ENOTFOUND) error = io_create(disk->files, COMMIT_NAME, &disk->commit_file, fault);
@@ -311,10 +358,11 @@ static int write_steps(struct disk *disk, const struct batch *batch, struct disk
   return noted;
 }
 
-/* Files that are not needed, and then the spare segment, give up their room for steps that are under way. */
+/* Files that are not needed, the history, and then the spare segment give up their room for steps that are
+ * under way. */
 int disk_write(struct disk *disk, struct batch *batch, struct disk_fault *fault) {
   int error = write_steps(disk, batch, fault);
-  if (error == CORACLE_EFULL && (error = make_room(disk, fault)) == 0)
+  while (error == CORACLE_EFULL && (error = make_room(disk, fault)) == 0)
     error = write_steps(disk, batch, fault);
   if (error == CORACLE_EFULL && log_give_up_spare(disk->log)) error = write_steps(disk, batch, fault);
   if (error == 0) disk->step = 0;
@@ -342,7 +390,8 @@ int disk_load(struct disk *disk, struct coracle_raft_position first, size_t byte
 
 void disk_free(struct disk *disk) {
   if (disk == NULL) return;
-  close_removed(disk);
+  disk_close_removed(disk);
+  history_close(disk);
   if (disk->commit_state == COMMIT_OPEN) disk->files->close(disk->files->context, disk->commit_file);
   snapshot_writer_free(disk->writer);
   log_free(disk->coming);

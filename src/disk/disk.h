@@ -7,6 +7,7 @@
  *   snapshot/     the newest snapshot
  *   commit        how far the log is committed, as far as the node knows
  *   acknowledged  the last entry that the node had acknowledged, while its log lacks it
+ *   history/      older segments and snapshots, and notes of time; history.h reads them
  *
  * A process takes the lock with data_dir_open(), and opens the directory with disk_open(). Its loop gathers
  * what the consensus core wants durable in a struct batch, and its disk thread writes that with disk_write().
@@ -14,8 +15,8 @@
  * Order: all steps of a batch become durable in the order in which they were added, so a crash loses a tail
  * of them and nothing before it. A node takes another identity by one write of a meta file, which names a new
  * generation; files of the generation before are removed afterwards, or at the next start. A snapshot takes
- * its place by a rename, then by a record in the log; then the snapshot before it is removed, and so are the
- * segments that only that one needed.
+ * its place by a rename, then by a record in the log; then the snapshot before it goes to the history, and so
+ * do the segments that only that one needed.
  *
  * Errors: CORACLE_EFULL, there is no room: the same call may be made again. CORACLE_EIO, a read, write or
  * sync failed: the process must end, and start again, since nobody knows what is durable. CORACLE_EDAMAGED:
@@ -29,6 +30,7 @@
 #include "base/address.h"
 #include "base/bytes.h"
 #include "base/cluster_id.h"
+#include "base/measures.h"
 #include "coracle/raft.h"
 #include "disk/files.h"
 
@@ -72,6 +74,8 @@ struct disk_options {
   /* So much of the log before an own snapshot stays for disk_load(), in whole segments, while there is room
    * and until the next start. */
   uint64_t trailing_bytes;
+  uint64_t history_ms;    /* how far back the history reaches at least; 0: it is off, and is deleted */
+  uint64_t history_bytes; /* its bound; 0: a tenth of the disk, up to 4 GiB */
   uint64_t start_min; /* lowest start number: the wall clock, so that a restored copy counts as newer too */
   void (*progress)(void *argument, uint64_t done_bytes,
                    uint64_t all_bytes); /* of reading a long log, or NULL */
@@ -168,6 +172,50 @@ MUST_CHECK int disk_tidy_some(struct disk *, uint64_t bytes, bool *is_done, stru
  * files, and the snapshot or its folder. Returns how many; 0 until there is a segment. */
 enum { DISK_PARTS_MAX = 4 };
 size_t disk_parts(const struct disk *, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]);
+
+/* ---- The history ---- */
+
+#define HISTORY_FOLDER "history"
+
+struct disk_look {
+  uint64_t now_ms, wall_ms;   /* monotonic, and since 1970 */
+  uint64_t bytes, free_bytes; /* of the file system; 0 bytes: not known */
+  bool lacks_history;         /* the folder does not exist */
+};
+/* Holds the history to its bounds, and measures it; to be called about once a second. `warning` gets a line
+ * for the log, or "". Returns true if disk_tidy() has files to delete. */
+bool disk_tend_history(struct disk *, const struct disk_look *, struct history_measures *,
+                       struct disk_fault *warning);
+
+/* A note of time, as struct history_note (history.h). */
+struct disk_note {
+  struct disk_commit commit;
+  uint64_t time_ms;
+  bool has_gap, clock_was_set;
+};
+/* Appends a note. An earlier disk_write() must have made its entry durable. Nothing is synced. */
+void disk_note_time(struct disk *, const struct disk_note *);
+
+enum { HISTORY_SAMPLE_MS = 100, HISTORY_SAMPLE_NOTES_MAX = 3 };
+
+struct history_sample {
+  struct disk_commit commit; /* the newest; index 0: none */
+  uint64_t now_ms, wall_ms;  /* monotonic, and since 1970 */
+  uint64_t fresh_ms;         /* when the node last had all that was committed; 0: too long ago */
+};
+
+/* Decides when a note is due. It is all zero at first, and shares nothing with a struct disk. */
+struct history_sampler {
+  struct history_sample last;
+  bool is_open;                 /* there is a note, and no gap since */
+  struct disk_note noted, seen; /* the last note, and the one that the last sample would have been */
+  uint64_t noted_ms;            /* monotonic */
+  uint64_t quiet_until_ms;      /* since 1970: nothing was written from `noted` until then */
+  uint64_t caught_up_ms;        /* monotonic: samples before this time do not count */
+};
+/* Takes a sample, every HISTORY_SAMPLE_MS. Returns how many notes are due. */
+size_t history_sample(struct history_sampler *, const struct history_sample *,
+                      struct disk_note notes[HISTORY_SAMPLE_NOTES_MAX]);
 
 /* ---- Entries that have left the memory ---- */
 

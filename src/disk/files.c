@@ -279,6 +279,24 @@ int io_read(const struct files *files, int file, const char *name, uint64_t offs
   return 0;
 }
 
+int io_read_file(const struct files *files, const char *name, uint8_t *content, size_t n_max, size_t *n,
+                 struct disk_fault *fault) {
+  int file;
+  int error = io_open(files, name, FILES_READ, &file, fault);
+  if (error != 0) return error;
+  error = io_read(files, file, name, 0, content, n_max, n, fault);
+  files->close(files->context, file);
+  return error;
+}
+
+uint64_t io_size_of(const struct files *files, const char *name) {
+  const int file = files->open(files->context, name, FILES_READ);
+  if (file < 0) return 0;
+  const int64_t bytes = files->size(files->context, file);
+  files->close(files->context, file);
+  return bytes > 0 ? (uint64_t)bytes : 0;
+}
+
 int io_write(const struct files *files, int file, const char *name, uint64_t offset, const void *data,
              size_t n, struct disk_fault *fault) {
   const int error = files->write(files->context, file, offset, data, n);
@@ -315,6 +333,7 @@ int io_remove(const struct files *files, const char *name, struct disk_fault *fa
 
 struct list_parameters {
   const char *folder, *other, *is; /* as numbered_list() has them */
+  const char *suffix;              /* after the digits */
   uint64_t *numbers;               /* owned */
   size_t n;
   struct disk_fault *fault;
@@ -343,7 +362,7 @@ void numbered_name(const char *folder, uint64_t number, char name[FILES_NAME_BYT
 
 static int list_entry(void *argument, const char *name) {
   struct list_parameters *listing = argument;
-  const bool has_digits = strlen(name) == 16 && strspn(name, "0123456789abcdef") == 16;
+  const bool has_digits = strspn(name, "0123456789abcdef") == 16 && strcmp(name + 16, listing->suffix) == 0;
   const uint64_t number = has_digits ? strtoull(name, NULL, 16) : 0;
   if (number != 0) {
     listing->numbers = memory_realloc(listing->numbers, (listing->n + 1) * sizeof number);
@@ -360,10 +379,9 @@ static int by_number(const void *a, const void *b) {
   return (first > second) - (first < second);
 }
 
-int numbered_list(const struct files *files, const char *folder, const char *other, const char *is,
-                  uint64_t **numbers, size_t *n, struct disk_fault *fault) {
-  struct list_parameters listing = {.folder = folder, .other = other, .is = is, .fault = fault};
-  const int result = files->list(files->context, folder, list_entry, &listing);
+static int list_numbers(const struct files *files, struct list_parameters listing, uint64_t **numbers,
+                        size_t *n) {
+  const int result = files->list(files->context, listing.folder, list_entry, &listing);
   if (result == 0 || result == -ENOENT) {
     if (listing.n > 0) qsort(listing.numbers, listing.n, sizeof listing.numbers[0], by_number);
     *numbers = listing.numbers;
@@ -373,7 +391,20 @@ int numbered_list(const struct files *files, const char *folder, const char *oth
   free(listing.numbers);
   *numbers = NULL;
   *n = 0;
-  return result > 0 ? CORACLE_EDAMAGED : disk_fault_system(fault, result, "list", folder);
+  return result > 0 ? CORACLE_EDAMAGED : disk_fault_system(listing.fault, result, "list", listing.folder);
+}
+
+int numbered_list(const struct files *files, const char *folder, const char *other, const char *is,
+                  uint64_t **numbers, size_t *n, struct disk_fault *fault) {
+  const struct list_parameters listing = {
+      .folder = folder, .other = other, .is = is, .suffix = "", .fault = fault};
+  return list_numbers(files, listing, numbers, n);
+}
+
+int suffixed_list(const struct files *files, const char *folder, const char *suffix, uint64_t **numbers,
+                  size_t *n, struct disk_fault *fault) {
+  const struct list_parameters listing = {.folder = folder, .other = "", .suffix = suffix, .fault = fault};
+  return list_numbers(files, listing, numbers, n);
 }
 
 /* ---- Files outside a data directory ---- */

@@ -34,6 +34,7 @@ struct history_note {
   /* After this note the node stopped, lost its leader or fell behind; or its clock was set; or notes are
    * lost. */
   bool has_gap;
+  bool clock_was_set; /* that is the reason for the gap; or the machine was suspended */
 };
 
 /* Reads all notes, the oldest first; *notes is freed with free(). A note's index may lie in no range.

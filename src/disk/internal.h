@@ -7,6 +7,7 @@
  *   log_load.c  the log: reading entries back while the node runs
  *   meta.c      the small files: identity, term and vote; commit index; acknowledged entry
  *   snapshot.c  the snapshot file
+ *   history_*.c the history: keeping it; when to note the time, and the notes' files; reading all of it
  *   files.c     the system's calls, and operations that say what went wrong
  *   data_dir.c  the lock, and the owner of a directory
  *   secret.c    the file with the cluster's secret */
@@ -16,7 +17,7 @@
 #include "base/bytes.h"
 #include "base/codec.h"
 #include "base/random.h"
-#include "disk/format.h"
+#include "disk/history.h"
 
 #define LOG_FOLDER "log"
 #define SNAPSHOT_FOLDER "snapshot"
@@ -48,6 +49,10 @@ MUST_CHECK int io_size(const struct files *, int file, const char *name, uint64_
 /* *got: fewer than n only at the end of the file. */
 MUST_CHECK int io_read(const struct files *, int file, const char *name, uint64_t offset, void *data,
                        size_t n, size_t *got, struct disk_fault *);
+/* Reads up to n_max bytes of the file. CORACLE_ENOTFOUND, CORACLE_EDAMAGED (no regular file), CORACLE_EIO. */
+MUST_CHECK int io_read_file(const struct files *, const char *name, uint8_t *content, size_t n_max, size_t *n,
+                            struct disk_fault *);
+uint64_t io_size_of(const struct files *, const char *name); /* 0 also if it cannot be opened */
 MUST_CHECK int io_write(const struct files *, int file, const char *name, uint64_t offset, const void *data,
                         size_t n, struct disk_fault *);
 MUST_CHECK int io_sync(const struct files *, int file, const char *name, struct disk_fault *);
@@ -63,6 +68,10 @@ void numbered_name(const char *folder, uint64_t number, char name[FILES_NAME_BYT
  * CORACLE_EDAMAGED, and the fault says what it `is`, a clause (NULL: it is passed over). CORACLE_EIO. */
 MUST_CHECK int numbered_list(const struct files *, const char *folder, const char *other, const char *is,
                              uint64_t **numbers, size_t *n, struct disk_fault *);
+
+/* The same for numbers that are followed by `suffix`. All other names are passed over. */
+MUST_CHECK int suffixed_list(const struct files *, const char *folder, const char *suffix, uint64_t **numbers,
+                             size_t *n, struct disk_fault *);
 
 /* memcmp() looks at many bytes at once: if each byte is as the one before it, all are as the first. */
 static inline bool is_all_zero(const uint8_t *data, size_t n) {
@@ -357,6 +366,75 @@ MUST_CHECK int snapshot_list(const struct files *, uint64_t **indexes, size_t *n
 MUST_CHECK int snapshot_remove_others(const struct files *, uint64_t index, bool incoming,
                                       struct disk_fault *);
 
+/* ---- history_keep.c, history_notes.c ---- */
+
+enum history_kind { HISTORY_SEGMENT, HISTORY_SNAPSHOT, HISTORY_NOTES };
+extern const char *const history_suffixes[];
+void history_name(enum history_kind, uint64_t number, char name[FILES_NAME_BYTES_MAX]);
+/* The folder that a segment or a snapshot comes from. */
+static inline const char *history_source(enum history_kind kind) {
+  return kind == HISTORY_SEGMENT ? LOG_FOLDER : SNAPSHOT_FOLDER;
+}
+
+/* A state from which the log can be replayed. */
+struct history_base {
+  uint64_t index;   /* of a snapshot; 0: the empty store */
+  uint64_t bytes;   /* of its file in the history; 0: it has none there */
+  uint64_t time_ms; /* of a note that includes it, since 1970; 0: none yet */
+  uint64_t age_ms;
+};
+
+struct history_file {
+  uint64_t number, bytes;
+  uint64_t last_index, last_term; /* of the log before a segment; or the index of a file's last note */
+};
+
+struct history_keeper {
+  struct queue
+      bases; /* of struct history_base, ascending; the last is the node's own. Empty: history is off */
+  struct queue segments, notes; /* of struct history_file, ascending */
+  uint64_t bytes, bytes_max;    /* of those three; bytes_max 0: not known yet */
+  struct queue garbage;         /* files that are to be deleted */
+  uint64_t garbage_bytes;
+  enum history_limit limit;
+
+  int notes_file;           /* the last of `notes`; -1: the next note begins a file */
+  uint64_t notes_number;    /* the highest that was used */
+  struct history_note last; /* that this process has written; index 0: none */
+
+  uint64_t looked_ms, wall_ms; /* both clocks at the last disk_tend_history() */
+  struct disk_fault warning;   /* for the log; "": none */
+  uint64_t quiet_ms;           /* until the next warning */
+};
+
+void history_init(struct disk *);
+void history_close(struct disk *);
+/* Takes the leftovers of the last process in, and loads the history. */
+void history_start(struct disk *);
+/* Finds what the folder holds for the identity in force, and begins a file of notes. False: the folder cannot
+ * be listed. */
+bool history_load(struct disk *);
+void history_warn(struct disk *, const struct disk_fault *);
+/* The node has a new snapshot. */
+void history_add_base(struct disk *, uint64_t index);
+/* These two move a file that the node no longer needs to the history; false: it was not wanted, or could not
+ * be moved. The caller removes the old name afterwards. All garbage must be deleted before, since it may have
+ * the new name. */
+bool history_keep_snapshot(struct disk *, uint64_t index);
+bool history_keep_segment(struct disk *, const struct log_segment *);
+/* The disk is full: makes garbage of the oldest part. False: nothing is left. */
+bool history_give_way(struct disk *);
+/* Names the next file that the caller is to delete. False: there is none. */
+bool history_take_garbage(struct history_keeper *, char name[FILES_NAME_BYTES_MAX]);
+/* Deletes, durably, all segments and snapshots that only a base before `index` needs. The node's own snapshot
+ * has at least that index. CORACLE_EIO, CORACLE_EFULL: some may be left. */
+MUST_CHECK int history_forget(struct disk *, uint64_t index, struct disk_fault *);
+
+void history_begin_notes(struct disk *);
+void history_end_notes(struct disk *);
+/* Appends a file's notes to a queue of struct history_note, if it has that stamp. False: it is damaged. */
+bool notes_read(const struct files *, const char *name, const struct stamp *, struct queue *notes);
+
 /* ---- disk.c, start.c ---- */
 
 enum commit_state {
@@ -391,7 +469,14 @@ struct disk {
 
   enum commit_state commit_state;
   int commit_file; /* OPEN: its handle */
+
+  struct history_keeper history;
 };
+
+bool disk_has_identity(const struct disk *, const struct disk_commit *); /* is that one in force? */
+void disk_close_removed(struct disk *);
+/* Deletes the history's garbage at once, or else its oldest part. False: nothing was left. */
+bool disk_shrink_history(struct disk *);
 
 /* Makes the file `acknowledged` of that position, durably. Index 0: removes it, since the log has all again.
  * CORACLE_EFULL, CORACLE_EIO. */

@@ -503,7 +503,7 @@ int log_mend(struct log *log, struct disk_fault *fault) {
    * durable, and is about to be relied on. It is written as it was read: since then the system may have
    * dropped it. */
   if (log->segments_n > 0) {
-    error = io_open(log->files, log->name, FILES_UPDATE, &log->file, fault);
+    if (log->file < 0) error = io_open(log->files, log->name, FILES_UPDATE, &log->file, fault);
     if (error == 0 && frame->n > 0)
       error = io_write(log->files, log->file, log->name, log->end - frame->n, frame->data, frame->n, fault);
     if (error == 0) error = io_sync(log->files, log->file, log->name, fault);

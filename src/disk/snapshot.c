@@ -102,7 +102,8 @@ static int read_header(struct snapshot_reader *reader, struct disk_fault *fault)
     return damaged(reader, STAMP_BYTES, "invalid index or term", fault);
   char name[FILES_NAME_BYTES_MAX];
   snapshot_name(s->index, name);
-  return strcmp(name, reader->name) == 0
+  const char *digits = strrchr(name, '/'), *own = strrchr(reader->name, '/'); /* the history adds a suffix */
+  return own != NULL && strncmp(digits, own, strlen(digits)) == 0
              ? 0
              : damaged(reader, STAMP_BYTES,
                        "the snapshot's file name does not match the log index in its header", fault);

@@ -182,24 +182,13 @@ static int read_log(struct disk *disk, struct disk_found *found, const struct un
 
 /* ---- Positions in the log ---- */
 
-/* Reads up to n_max bytes of the file. CORACLE_ENOTFOUND, CORACLE_EDAMAGED (no regular file), CORACLE_EIO. */
-static int read_small_file(const struct disk *disk, const char *name, uint8_t *content, size_t n_max,
-                           size_t *n, struct disk_fault *fault) {
-  int file;
-  int error = io_open(disk->files, name, FILES_READ, &file, fault);
-  if (error != 0) return error;
-  error = io_read(disk->files, file, name, 0, content, n_max, n, fault);
-  disk->files->close(disk->files->context, file);
-  return error;
-}
-
 /* Finds the entry that the node had acknowledged and that its log lacks. */
 static int read_acknowledged(struct disk *disk, struct disk_found *found, struct disk_fault *fault) {
   uint8_t content[POSITION_FILE_BYTES + 1] = {0}; /* one more, to find a file that is too long */
   struct coracle_raft_position last = {0};
   struct stamp stamp;
   size_t n;
-  int error = read_small_file(disk, ACKNOWLEDGED_NAME, content, sizeof content, &n, fault);
+  int error = io_read_file(disk->files, ACKNOWLEDGED_NAME, content, sizeof content, &n, fault);
   if (error == CORACLE_ENOTFOUND) return 0;
   if (error == 0)
     error = position_get(content, n, stamp_acknowledged, ACKNOWLEDGED_NAME, &stamp, &last, fault);
@@ -226,7 +215,7 @@ static int read_commit(const struct disk *disk, struct disk_found *found, struct
   struct disk_fault ignored;
   struct stamp stamp;
   size_t n;
-  const int error = read_small_file(disk, COMMIT_NAME, content, sizeof content, &n, fault);
+  const int error = io_read_file(disk->files, COMMIT_NAME, content, sizeof content, &n, fault);
   found->commit_is_damaged = error == CORACLE_EDAMAGED;
   if (error == CORACLE_ENOTFOUND || error == CORACLE_EDAMAGED) return 0;
   if (error != 0) return error;
@@ -257,6 +246,7 @@ int disk_read(const struct files *files, const struct disk_options *options, str
   struct unborn unborn = {0};
   disk->files = files;
   disk->options = *options;
+  history_init(disk);
   *found = (struct disk_found){0};
   int error = read_meta(disk, found, fault);
   if (error == 0) error = read_snapshot(disk, found, &unborn, fault);
@@ -318,14 +308,19 @@ int disk_mend(struct disk *disk, struct disk_fault *fault) {
     error = meta_make(files, meta, fault);
   } else {
     error = meta_mend(files, meta, fault);
-    /* The spare is left over, and may have the room that a file system which copies on write (btrfs)
-     * needs. */
+    /* The spare is left over. It, or the history, may have the room that a file system which copies on write
+     * (btrfs) needs. */
     if (error == CORACLE_EFULL && log_give_up_spare(disk->log)) error = meta_mend(files, meta, fault);
+    if (error == CORACLE_EFULL) history_load(disk);
+    while (error == CORACLE_EFULL && disk_shrink_history(disk)) error = meta_mend(files, meta, fault);
   }
 
   /* The snapshot is there for good before segments go that it has made needless. */
   if (error == 0) error = io_sync_directory(files, SNAPSHOT_FOLDER, fault);
-  if (error == 0) error = log_mend(disk->log, fault);
+  if (error != 0) return error;
+  history_start(disk); /* it takes the leftovers that are of use to it */
+  do error = log_mend(disk->log, fault);
+  while (error == CORACLE_EFULL && disk_shrink_history(disk));
   if (error == 0 && disk->acknowledged_is_former)
     error = acknowledged_write(disk, (struct coracle_raft_position){0}, fault);
 
@@ -340,7 +335,9 @@ int disk_mend(struct disk *disk, struct disk_fault *fault) {
   meta->start = disk->start;
   if (meta->snapshot < disk->snapshot) meta->snapshot = disk->snapshot;
   if (meta->segment < log_number(disk->log)) meta->segment = log_number(disk->log);
-  return meta_write(files, meta, fault);
+  do error = meta_write(files, meta, fault);
+  while (error == CORACLE_EFULL && disk_shrink_history(disk));
+  return error;
 }
 
 int disk_open(const struct files *files, const struct disk_options *options, struct disk **opened,

@@ -44,6 +44,7 @@ enum {
    * news of it, and each note takes as long as a small write: then it is noted every NOTES_APART_MS. */
   PAUSE_MS = 2,
   NOTES_APART_MS = 20,
+  TIMES_MAX = 32, /* notes of time that may wait for a slow disk */
 };
 
 enum disk_work { WORK_WRITE, WORK_NOTE, WORK_LOAD, WORK_LOOK, WORK_TIDY, WORK_END };
@@ -56,6 +57,7 @@ struct disk_thread {
   void *argument;           /* of tell(); the caller's */
   bool added;               /* since the last hand-over */
   struct disk_commit noted; /* the last one that it was given */
+  struct history_sampler sampler;
 
   /* Shared: under the mutex. */
   uv_mutex_t mutex;
@@ -65,12 +67,15 @@ struct disk_thread {
   bool ready;             /* the thread may take `gathered` */
   bool ending;
   struct disk_commit commit; /* to be noted; index 0: none */
+  struct disk_note times[TIMES_MAX]; /* written with the commit that includes them */
+  size_t times_n;
   struct coracle_raft_position load; /* the first entry to be loaded; index 0: nobody asks */
   size_t load_bytes_max;
   bool has_loaded;           /* and not told yet */
   struct bytes loaded;       /* owned */
   const char *look_at;       /* how much room there is at this path; NULL: nobody asks. The caller's */
   uint64_t disk_bytes, disk_free_bytes;
+  struct history_measures history; /* only the thread changes it */
   int lock;  /* the directory's, from data_dir_open(); the caller's */
   bool gone; /* the directory is */
   struct histogram writes;
@@ -171,6 +176,28 @@ static void look_at_folder(struct disk_thread *t, const char *path) {
   uv_mutex_unlock(&t->mutex);
 }
 
+/* Holds the history to its bounds, and says when they cut it short. */
+static void tend_history(struct disk_thread *t, const struct disk_look *look) {
+  struct history_measures history;
+  struct disk_fault warning;
+  if (disk_tend_history(t->disk, look, &history, &warning)) t->tidy_due = true;
+  if (warning.text[0] != '\0') log_printf(&t->log, NODE_LOG_WARN, "%s", warning.text);
+  if (history.limit != HISTORY_NOT_LIMITED && history.limit != t->history.limit) {
+    if (history.limit == HISTORY_LIMITED_BY_DISK)
+      log_printf(
+          &t->log, NODE_LOG_WARN,
+          "the disk is nearly full, so the history is cut shorter than --history: free some disk space");
+    else
+      log_printf(&t->log, NODE_LOG_INFO,
+                 "the history has reached its limit of %.1f MB, so it is cut shorter than --history: raise "
+                 "--history-bytes to keep more",
+                 (double)history.bytes_max / 1e6);
+  }
+  uv_mutex_lock(&t->mutex);
+  t->history = history;
+  uv_mutex_unlock(&t->mutex);
+}
+
 /* Finds out how much room there is, and whether the directory is, if the loop has asked. Room that is kept
  * for the superuser does not count. */
 static void look_at_room(struct disk_thread *t) {
@@ -181,12 +208,16 @@ static void look_at_room(struct disk_thread *t) {
   uv_mutex_unlock(&t->mutex);
   if (path == NULL) return;
   look_at_folder(t, path);
+  struct disk_look look = {.now_ms = shell_now_ms(),
+                           .wall_ms = shell_wall_ms(),
+                           .lacks_history = t->misses == 0 && is_missing(path, HISTORY_FOLDER)};
   if (statvfs(path, &room) == 0) {
     uv_mutex_lock(&t->mutex);
-    t->disk_bytes = (uint64_t)room.f_blocks * room.f_frsize;
-    t->disk_free_bytes = (uint64_t)room.f_bavail * room.f_frsize;
+    t->disk_bytes = look.bytes = (uint64_t)room.f_blocks * room.f_frsize;
+    t->disk_free_bytes = look.free_bytes = (uint64_t)room.f_bavail * room.f_frsize;
     uv_mutex_unlock(&t->mutex);
   }
+  if (!t->forgets) tend_history(t, &look);
   uv_async_send(&t->news);
 }
 
@@ -253,6 +284,21 @@ static bool write_batch(struct disk_thread *t) {
   t->tidy_due = true;
   batch_clear(t->writing);
   return true;
+}
+
+/* Writes the notes of time whose entries are durable, like that of t->noting. */
+static void note_times(struct disk_thread *t) {
+  struct disk_note times[TIMES_MAX];
+  size_t n = 0;
+  uv_mutex_lock(&t->mutex);
+  for (; n < t->times_n &&
+         (t->times[n].commit.index <= t->noting.index || t->times[n].commit.id != t->noting.id);
+       n++)
+    times[n] = t->times[n];
+  t->times_n -= n;
+  memmove(t->times, t->times + n, t->times_n * sizeof *times);
+  uv_mutex_unlock(&t->mutex);
+  for (size_t i = 0; i < n && !t->forgets; i++) disk_note_time(t->disk, &times[i]);
 }
 
 static uint64_t paused_ns(const struct disk_thread *t) {
@@ -353,6 +399,7 @@ static void run(void *argument) {
       /* The entries up to there are durable: they were handed over no later than the last batch that was
        * taken. */
       if (!t->forgets && disk_note_commit(t->disk, &t->noting, &fault) != 0) heed_failure(t, &fault);
+      note_times(t);
       t->noting.index = 0;
       t->noted_ns = uv_hrtime();
       break;
@@ -402,6 +449,7 @@ static void on_news(uv_async_t *async) {
                                  .writes = &writes,
                                  .disk_bytes = t->disk_bytes,
                                  .disk_free_bytes = t->disk_free_bytes,
+                                 .history = t->history,
                                  .has_loaded = t->has_loaded,
                                  .loaded = slice_of_bytes(&loaded),
                                  .gone = t->gone,
@@ -488,6 +536,24 @@ void disk_thread_note_commit(struct disk_thread *t, const struct disk_commit *co
   unlock_and_wake(t, t->state == RESTS);
 }
 
+void disk_thread_sample(struct disk_thread *t, uint64_t fresh_ms) {
+  const struct history_sample sample = {t->noted, shell_now_ms(), shell_wall_ms(), fresh_ms};
+  struct disk_note notes[HISTORY_SAMPLE_NOTES_MAX];
+  const size_t n = history_sample(&t->sampler, &sample, notes);
+  if (n == 0) return;
+  uv_mutex_lock(&t->mutex);
+  for (size_t i = 0; i < n; i++) {
+    if (t->times_n < TIMES_MAX) {
+      t->times[t->times_n++] = notes[i];
+    } else {
+      t->times[TIMES_MAX - 1].has_gap = true;
+      t->times[TIMES_MAX - 1].clock_was_set |= notes[i].clock_was_set;
+    }
+  }
+  t->commit = t->noted;
+  unlock_and_wake(t, t->state == RESTS);
+}
+
 void disk_thread_look(struct disk_thread *t, const char *data_dir, int lock) {
   uv_mutex_lock(&t->mutex);
   t->lock = lock;
@@ -497,6 +563,9 @@ void disk_thread_look(struct disk_thread *t, const char *data_dir, int lock) {
 
 void disk_thread_end(struct disk_thread *t) {
   disk_thread_hand_over(t);
+  /* The last entries get their note too, and then a gap. */
+  disk_thread_sample(t, t->sampler.last.fresh_ms);
+  disk_thread_sample(t, 0);
   uv_mutex_lock(&t->mutex);
   t->ending = true;
   unlock_and_wake(t, true);

@@ -363,9 +363,11 @@ static bool next_image(void *argument, struct slice *piece) {
   return true;
 }
 
-int recovery_open(struct recovery *recovery, const char *data_dir, uint64_t compact_bytes, struct log *log,
-                  char *why, size_t why_bytes) {
-  struct disk_options options = {.trailing_bytes = trailing_bytes_of(compact_bytes),
+int recovery_open(struct recovery *recovery, const char *data_dir, const struct serve_options *given,
+                  struct log *log, char *why, size_t why_bytes) {
+  struct disk_options options = {.trailing_bytes = trailing_bytes_of(given->settings.compact_bytes),
+                                 .history_ms = given->history_ms,
+                                 .history_bytes = given->history_bytes,
                                  .start_min = shell_wall_ms(),
                                  .progress = on_progress,
                                  .progress_argument = recovery};

@@ -161,6 +161,7 @@ struct disk_news {
   const char *why;                      /* full: the file that had no room; valid during the call */
   const struct histogram *writes;       /* how long each batch took, with its sync; valid during the call */
   uint64_t disk_bytes, disk_free_bytes; /* of the file system, found by disk_thread_look(); 0: not known */
+  struct history_measures history;      /* found by disk_thread_look() too */
   bool has_loaded;                      /* disk_thread_load() is done; told once */
   struct slice loaded;                  /* then: for disk_loaded_entries(); valid during the call */
   bool gone;  /* the path that disk_thread_look() was given leads elsewhere now, or nowhere */
@@ -181,6 +182,9 @@ void disk_thread_load(struct disk_thread *, struct coracle_raft_position first, 
 /* Says how far the log is committed, of the entries that were handed over. The thread notes that on the disk
  * when they are durable. */
 void disk_thread_note_commit(struct disk_thread *, const struct disk_commit *);
+/* Lets the thread note the time of that commit, if a note is due. To be called every HISTORY_SAMPLE_MS, with
+ * node_fresh_ms(). */
+void disk_thread_sample(struct disk_thread *, uint64_t fresh_ms);
 /* Asks how much room the file system of that directory has, and whether the path still leads to the directory
  * that it led to at the first call: on this thread it may take long. `lock` is the directory's. Path and lock
  * must live as long as the thread. */
@@ -235,6 +239,7 @@ struct shell {
   uint64_t persisted;       /* the newest that the node was told of */
   bool disk_full;           /* as the node was told */
   bool folder_gone;         /* likewise */
+  uv_timer_t sample;        /* for the history's notes of time */
   uv_timer_t disk_deadline; /* runs while the process waits for nothing but the disk */
 
   /* udp.c */
@@ -454,8 +459,8 @@ struct recovery {
 };
 /* Reads the directory, which no other process uses, and changes nothing. The struct is all zero before. 0, or
  * CORACLE_EIO with one sentence in `why`: then nothing is open. */
-MUST_CHECK int recovery_open(struct recovery *, const char *data_dir, uint64_t compact_bytes, struct log *,
-                             char *why, size_t why_bytes);
+MUST_CHECK int recovery_open(struct recovery *, const char *data_dir, const struct serve_options *,
+                             struct log *, char *why, size_t why_bytes);
 /* Logs what was found. */
 void recovery_log(const struct recovery *, struct log *);
 /* At the very end. Writes nothing. */

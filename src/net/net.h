@@ -19,6 +19,9 @@ struct serve_options {
   const char *name;              /* NULL: HOSTNAME-PORT */
   const char *data_dir;          /* NULL: a folder in $XDG_DATA_HOME/coracle; home.c chooses it */
   enum serve_storage storage;    /* MEMORY: the directory is only locked */
+  const char *history;           /* --history, as given */
+  uint64_t history_ms;           /* the same as a number; 0: off */
+  uint64_t history_bytes;        /* 0: chosen by the size of the disk */
   const char *secret_file;       /* NULL: $XDG_CONFIG_HOME/coracle/secret, made if it is missing */
   const char *tls_cert;          /* NULL: the HTTP port speaks no TLS */
   const char *tls_key;           /* NULL: the key is in tls_cert, too */

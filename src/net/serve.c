@@ -321,9 +321,8 @@ static int load_and_run(struct start *start, int listener) {
   start->log.format = start->options->log_format;
   start->recovery = (struct recovery){0};
   memory_return_released(SLAB_SLOT_BYTES_MAX);
-  if (recovery_open(&start->recovery, (const char *)start->home.path.data,
-                    start->options->settings.compact_bytes, &start->log, start->why,
-                    sizeof start->why) == 0) {
+  if (recovery_open(&start->recovery, (const char *)start->home.path.data, start->options, &start->log,
+                    start->why, sizeof start->why) == 0) {
     memory_keep_released();
     status = run(start, listener);
     recovery_close(&start->recovery);

@@ -50,6 +50,7 @@ void shell_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer) {
 static void on_disk_news(void *argument, const struct disk_news *news) {
   struct shell *shell = argument;
   shell->measures.disk_writes = *news->writes;
+  shell->measures.history = news->history;
   shell->measures.disk_bytes = news->disk_bytes;
   shell->measures.disk_free_bytes = news->disk_free_bytes;
 
@@ -94,6 +95,11 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
   uv_stop(&shell->loop);
 }
 
+static void on_sample(uv_timer_t *timer) {
+  struct shell *shell = timer->data;
+  if (!shell->exiting) disk_thread_sample(shell->disk_thread, node_fresh_ms(shell->node, shell_now_ms()));
+}
+
 int shell_start_disk(struct shell *shell, struct disk *disk, const char *data_dir, int lock) {
   shell->data_dir = data_dir;
   shell->data_lock = lock;
@@ -101,6 +107,7 @@ int shell_start_disk(struct shell *shell, struct disk *disk, const char *data_di
   shell->disk_thread = disk_thread_start(&shell->loop, disk, &shell->log, on_disk_news, shell);
   if (shell->disk_thread == NULL) return CORACLE_EIO;
   disk_thread_look(shell->disk_thread, data_dir, lock);
+  uv_timer_start(&shell->sample, on_sample, HISTORY_SAMPLE_MS, HISTORY_SAMPLE_MS);
   return 0;
 }
 
@@ -355,12 +362,13 @@ int shell_open(struct shell *shell, enum node_log_level level, const char *name,
   uv_timer_init(&shell->loop, &shell->sweep);
   uv_idle_init(&shell->loop, &shell->handshake);
   uv_timer_init(&shell->loop, &shell->disk_deadline);
+  uv_timer_init(&shell->loop, &shell->sample);
 
   shell->loop.data = shell;
   shell->sigterm.data = shell->sigint.data = shell->sighup.data = shell;
   shell->before_sleep.data = shell->after_sleep.data = shell;
   shell->wake.data = shell->accept_again.data = shell->sweep.data = shell->disk_deadline.data = shell;
-  shell->handshake.data = shell;
+  shell->handshake.data = shell->sample.data = shell;
   shell->measures.started_wall_ms = shell_wall_ms();
   shell->listener = -1;
   list_init(&shell->streams);
@@ -394,6 +402,7 @@ void shell_close(struct shell *shell, int status) {
       (uv_handle_t *)&shell->accept_again, (uv_handle_t *)&shell->sweep,
       (uv_handle_t *)&shell->udp,          (uv_handle_t *)&shell->disk_deadline,
       (uv_handle_t *)&shell->sighup,       (uv_handle_t *)&shell->handshake,
+      (uv_handle_t *)&shell->sample,
   };
   shell->exiting = true;
   if (!resolver_end(shell)) {

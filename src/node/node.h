@@ -161,6 +161,10 @@ bool node_committed(const struct node *, struct node_commit *);
 /* Returns the node's record of the last backup (api/last_backup.h), which the shell loads and saves. */
 struct last_backup *node_last_backup(struct node *);
 
+/* Returns when the node last had all that the cluster had committed; 0 if that is over a second ago, beyond
+ * the time between two heartbeats. */
+uint64_t node_fresh_ms(const struct node *, uint64_t now_ms);
+
 /* The work of this turn, or of the last one when it is over: see NODE_TURN_UNITS. */
 size_t node_turn_units(const struct node *);
 

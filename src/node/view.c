@@ -265,6 +265,14 @@ const struct api_view *node_view(struct node *node) {
   return view;
 }
 
+uint64_t node_fresh_ms(const struct node *node, uint64_t now_ms) {
+  enum { LAG_MS_MAX = 1000 };
+  struct coracle_raft_status status;
+  if (!node->member) return 0;
+  coracle_raft_status(replica_raft(node->replica), now_ms, &status);
+  return status.fresh_ms + node->options.settings.heartbeat_ms + LAG_MS_MAX >= now_ms ? status.fresh_ms : 0;
+}
+
 void node_summary(struct node *node, struct bytes *out) {
   const struct api_view *view = node_view(node);
   const char *const troubles[] = {view->writes_stopped, view->disk_full, view->memory_short,

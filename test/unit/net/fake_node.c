@@ -465,6 +465,11 @@ bool node_committed(const struct node *node, struct node_commit *commit) {
   return false;
 }
 
+uint64_t node_fresh_ms(const struct node *node, uint64_t now_ms) {
+  (void)node;
+  return now_ms;
+}
+
 void node_summary(struct node *node, struct bytes *out) {
   (void)node;
   bytes_append_string(out, "a fake");

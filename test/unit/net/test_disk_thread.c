@@ -80,6 +80,20 @@ int disk_note_commit(struct disk *disk, const struct disk_commit *commit, struct
   return 0;
 }
 
+void disk_note_time(struct disk *disk, const struct disk_note *note) {
+  (void)disk;
+  (void)note;
+}
+
+bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct history_measures *measures,
+                       struct disk_fault *warning) {
+  (void)disk;
+  (void)look;
+  *measures = (struct history_measures){0};
+  warning->text[0] = '\0';
+  return false;
+}
+
 bool disk_image_refused(struct disk *disk) {
   (void)disk;
   const bool refused = played.refuses_image;

@@ -1,0 +1,378 @@
+/* Keeps the history: segments and snapshots that the node no longer needs, in the folder `history`.
+ *
+ * A base is a state from which the log can be replayed: a snapshot, or the empty store. The node's own
+ * snapshot is the newest base. The history shrinks by giving up its oldest base, together with the segments
+ * and notes that only this base needed. Their files become garbage, which disk.c deletes in steps.
+ *
+ * The node never depends on the history. So nothing here is synced, a start reads only headers and notes, and
+ * an error costs a file and a line in the log. Ages are counted by the monotonic clock, so setting the wall
+ * clock of a running node deletes nothing. */
+#include "disk/internal.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { WARNINGS_APART_MS = 10 * 60 * 1000 };
+
+/* The default bound is a tenth of the disk, and so is the space that the history leaves free, up to these. */
+#define DEFAULT_BYTES_MAX (UINT64_C(4) << 30)
+#define MARGIN_BYTES_MAX (UINT64_C(1) << 30)
+
+struct garbage {
+  char name[FILES_NAME_BYTES_MAX];
+  uint64_t bytes;
+};
+
+const char *const history_suffixes[] = {
+    [HISTORY_SEGMENT] = ".log", [HISTORY_SNAPSHOT] = ".snapshot", [HISTORY_NOTES] = ".times"};
+
+void history_name(enum history_kind kind, uint64_t number, char name[FILES_NAME_BYTES_MAX]) {
+  snprintf(name, FILES_NAME_BYTES_MAX, HISTORY_FOLDER "/%016" PRIx64 "%s", number, history_suffixes[kind]);
+}
+
+void history_init(struct disk *disk) {
+  disk->history = (struct history_keeper){.bases = QUEUE_OF(struct history_base),
+                                          .segments = QUEUE_OF(struct history_file),
+                                          .notes = QUEUE_OF(struct history_file),
+                                          .garbage = QUEUE_OF(struct garbage),
+                                          .bytes_max = disk->options.history_bytes,
+                                          .wall_ms = disk->options.start_min,
+                                          .notes_file = -1};
+}
+
+void history_close(struct disk *disk) {
+  struct history_keeper *h = &disk->history;
+  history_end_notes(disk);
+  queue_close(&h->bases);
+  queue_close(&h->segments);
+  queue_close(&h->notes);
+  queue_close(&h->garbage);
+}
+
+void history_warn(struct disk *disk, const struct disk_fault *fault) {
+  struct history_keeper *h = &disk->history;
+  if (h->quiet_ms > 0) return;
+  h->quiet_ms = WARNINGS_APART_MS;
+  disk_fault_set(&h->warning, "the history may have a gap: %s. The documents are not affected", fault->text);
+}
+
+/* ---- Giving up the oldest part ---- */
+
+static void discard(struct history_keeper *h, enum history_kind kind, uint64_t number, uint64_t bytes) {
+  struct garbage *garbage = queue_push(&h->garbage);
+  history_name(kind, number, garbage->name);
+  garbage->bytes = bytes;
+  h->garbage_bytes += bytes;
+}
+
+static void discard_oldest(struct history_keeper *h, enum history_kind kind) {
+  struct queue *files = kind == HISTORY_SEGMENT ? &h->segments : &h->notes;
+  const struct history_file *oldest = queue_at(files, 0);
+  discard(h, kind, oldest->number, oldest->bytes);
+  h->bytes -= oldest->bytes;
+  queue_pop(files);
+}
+
+bool history_take_garbage(struct history_keeper *h, char name[FILES_NAME_BYTES_MAX]) {
+  const struct garbage *garbage = queue_at(&h->garbage, 0);
+  if (garbage == NULL) return false;
+  memcpy(name, garbage->name, FILES_NAME_BYTES_MAX);
+  h->garbage_bytes -= garbage->bytes;
+  queue_pop(&h->garbage);
+  return true;
+}
+
+static struct history_base *base_at(const struct history_keeper *h, size_t i) {
+  return queue_at(&h->bases, i);
+}
+
+/* Returns the number of the first segment that a base needs, or 0 if that segment is lost. */
+static uint64_t first_segment(const struct disk *disk, const struct history_base *base) {
+  for (size_t i = disk->log->segments_n; i-- > 0;) {
+    const struct log_segment *live = &disk->log->segments[i];
+    if (log_can_begin(live->last_index, live->last_term, base->index)) return live->number;
+  }
+  for (size_t i = disk->history.segments.n; i-- > 0;) {
+    const struct history_file *kept = queue_at(&disk->history.segments, i);
+    if (log_can_begin(kept->last_index, kept->last_term, base->index)) return kept->number;
+  }
+  return 0;
+}
+
+/* Discards the segments and notes before the oldest base. The newest notes stay, since more are appended. */
+static void discard_unreachable(struct disk *disk) {
+  struct history_keeper *h = &disk->history;
+  const struct history_base *oldest = base_at(h, 0);
+  const uint64_t first = h->bases.n > 1 ? first_segment(disk, oldest) : UINT64_MAX;
+  for (const struct history_file *file; (file = queue_at(&h->segments, 0)) != NULL && file->number < first;)
+    discard_oldest(h, HISTORY_SEGMENT);
+  while (h->notes.n > 1 && ((const struct history_file *)queue_at(&h->notes, 0))->last_index < oldest->index)
+    discard_oldest(h, HISTORY_NOTES);
+}
+
+static void drop_oldest_base(struct disk *disk) {
+  struct history_keeper *h = &disk->history;
+  const struct history_base *oldest = base_at(h, 0);
+  if (oldest->bytes > 0) discard(h, HISTORY_SNAPSHOT, oldest->index, oldest->bytes);
+  h->bytes -= oldest->bytes;
+  queue_pop(&h->bases);
+  discard_unreachable(disk);
+}
+
+/* Gives up the oldest part before its time. False: no segment or snapshot is left in the folder. */
+static bool cut_short(struct disk *disk, enum history_limit limit) {
+  struct history_keeper *h = &disk->history;
+  bool has_files = h->segments.n > 0;
+  for (size_t i = 0; i < h->bases.n && !has_files; i++) has_files = base_at(h, i)->bytes > 0;
+  if (!has_files) return false;
+  drop_oldest_base(disk);
+  h->limit = limit;
+  return true;
+}
+
+/* Old notes go last: they are small, and tell the times of the node's own log too. */
+static bool give_way(struct disk *disk, enum history_limit limit) {
+  struct history_keeper *h = &disk->history;
+  if (cut_short(disk, limit)) return true;
+  if (h->notes.n <= 1) return false;
+  discard_oldest(h, HISTORY_NOTES);
+  base_at(h, 0)->time_ms = 0;
+  h->limit = limit;
+  return true;
+}
+
+bool history_give_way(struct disk *disk) {
+  return give_way(disk, HISTORY_LIMITED_BY_DISK);
+}
+
+/* A base stays until its successor is old enough: before that, it holds moments that are too young. */
+static void trim(struct disk *disk) {
+  struct history_keeper *h = &disk->history;
+  while (h->bases.n > 1 && base_at(h, 1)->age_ms >= disk->options.history_ms) drop_oldest_base(disk);
+  while (h->bytes_max > 0 && h->bytes > h->bytes_max && give_way(disk, HISTORY_LIMITED_BY_BYTES)) continue;
+}
+
+bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct history_measures *measures,
+                       struct disk_fault *warning) {
+  struct history_keeper *h = &disk->history;
+  const uint64_t passed_ms = h->looked_ms > 0 ? look->now_ms - h->looked_ms : 0;
+  h->looked_ms = look->now_ms;
+  h->wall_ms = look->wall_ms;
+  h->quiet_ms -= smaller_of(h->quiet_ms, passed_ms);
+  *measures = (struct history_measures){0};
+  if (h->bases.n > 0) {
+    if (look->lacks_history && h->bytes > 0) history_load(disk);
+    for (size_t i = 0; i < h->bases.n; i++) base_at(h, i)->age_ms += passed_ms;
+    if (disk->options.history_bytes == 0) h->bytes_max = smaller_of(look->bytes / 10, DEFAULT_BYTES_MAX);
+    trim(disk);
+    const uint64_t margin = smaller_of(look->bytes / 10, MARGIN_BYTES_MAX);
+    while (look->free_bytes + disk->removed_bytes + h->garbage_bytes < margin &&
+           cut_short(disk, HISTORY_LIMITED_BY_DISK))
+      continue;
+    if (base_at(h, 0)->age_ms >= disk->options.history_ms) h->limit = HISTORY_NOT_LIMITED;
+    *measures = (struct history_measures){.seconds = disk->options.history_ms / 1000,
+                                          .since_ms = base_at(h, 0)->time_ms,
+                                          .bytes = h->bytes + h->garbage_bytes,
+                                          .bytes_max = h->bytes_max,
+                                          .limit = h->limit};
+  }
+  *warning = h->warning;
+  h->warning.text[0] = '\0';
+  return h->garbage.n > 0;
+}
+
+/* ---- Taking files in ---- */
+
+void history_add_base(struct disk *disk, uint64_t index) {
+  struct history_keeper *h = &disk->history;
+  const size_t n = h->bases.n;
+  if (n == 0 || base_at(h, n - 1)->index >= index) return;
+  /* Segments are deleted whole, so a second base in one segment would never let the history shrink. */
+  if (n > 1 && first_segment(disk, base_at(h, n - 1)) == first_segment(disk, base_at(h, n - 2)))
+    queue_pop_last(&h->bases);
+  *(struct history_base *)queue_push(&h->bases) =
+      (struct history_base){.index = index, .time_ms = h->last.index >= index ? h->last.time_ms : 0};
+}
+
+/* Renames a file into the folder. Returns its bytes, or 0 if it stays where it is. The caller removes the old
+ * name in any case: a power cut may have left both names of one file, and then a rename does nothing. */
+static uint64_t move_in(struct disk *disk, enum history_kind kind, uint64_t number) {
+  const struct files *files = disk->files;
+  char from[FILES_NAME_BYTES_MAX], to[FILES_NAME_BYTES_MAX];
+  struct disk_fault fault;
+  numbered_name(history_source(kind), number, from);
+  history_name(kind, number, to);
+  const uint64_t bytes = io_size_of(files, from);
+  if (bytes == 0) return 0;
+  int error = files->rename(files->context, from, to);
+  if (error == -ENOENT && (error = files->make_directory(files->context, HISTORY_FOLDER)) == 0)
+    error = files->rename(files->context, from, to);
+  if (error == 0) return bytes;
+  if (disk_fault_system(&fault, error, "rename a file to", to) != CORACLE_EFULL) history_warn(disk, &fault);
+  return 0;
+}
+
+bool history_keep_snapshot(struct disk *disk, uint64_t index) {
+  struct history_keeper *h = &disk->history;
+  for (size_t i = 0; i + 1 < h->bases.n; i++) {
+    struct history_base *base = base_at(h, i);
+    if (base->index != index || base->bytes > 0) continue;
+    base->bytes = move_in(disk, HISTORY_SNAPSHOT, index);
+    h->bytes += base->bytes;
+    const bool is_kept = base->bytes > 0;
+    trim(disk);
+    return is_kept;
+  }
+  return false;
+}
+
+bool history_keep_segment(struct disk *disk, const struct log_segment *segment) {
+  struct history_keeper *h = &disk->history;
+  if (h->bases.n < 2 || segment->number < first_segment(disk, base_at(h, 0))) return false;
+  const uint64_t bytes = move_in(disk, HISTORY_SEGMENT, segment->number);
+  if (bytes == 0) return false;
+  *(struct history_file *)queue_push(&h->segments) =
+      (struct history_file){segment->number, bytes, segment->last_index, segment->last_term};
+  h->bytes += bytes;
+  trim(disk);
+  return true;
+}
+
+/* ---- Finding what the folder holds ---- */
+
+/* Files from this number on are newer than the node's own. Somebody has then restored an older copy of the
+ * rest of the directory, and they tell of a future that may not come again. */
+static uint64_t own_number(const struct disk *disk, enum history_kind kind) {
+  if (kind == HISTORY_SNAPSHOT) return disk->snapshot;
+  return disk->log->segments_n > 0 ? disk->log->segments[0].number : disk->log->number_next;
+}
+
+static bool load_segment(struct disk *disk, const char *name, uint64_t number, uint64_t bytes) {
+  struct segment_header header;
+  struct disk_fault ignored;
+  bool good;
+  if (number >= own_number(disk, HISTORY_SEGMENT) ||
+      segment_read_header(disk->files, name, &header, &good, &ignored) != 0 || !good ||
+      header.number != number || !stamp_equal(&header.stamp, &disk->meta.stamp))
+    return false;
+  *(struct history_file *)queue_push(&disk->history.segments) =
+      (struct history_file){number, bytes, header.last_index, header.last_term};
+  return true;
+}
+
+static bool load_snapshot(struct disk *disk, const char *name, uint64_t index, uint64_t bytes) {
+  struct snapshot_reader *reader;
+  struct disk_fault ignored;
+  if (index >= own_number(disk, HISTORY_SNAPSHOT) ||
+      snapshot_reader_open(disk->files, name, &reader, &ignored) != 0)
+    return false;
+  const bool is_ours = stamp_equal(snapshot_reader_stamp(reader), &disk->meta.stamp);
+  snapshot_reader_free(reader);
+  if (is_ours)
+    *(struct history_base *)queue_push(&disk->history.bases) =
+        (struct history_base){.index = index, .bytes = bytes};
+  return is_ours;
+}
+
+/* The first note that includes a base tells its age. */
+static bool load_notes(struct disk *disk, const char *name, uint64_t number, uint64_t bytes) {
+  struct history_keeper *h = &disk->history;
+  struct queue notes = QUEUE_OF(struct history_note);
+  notes_read(disk->files, name, &disk->meta.stamp, &notes);
+  const struct history_note *last = notes.n > 0 ? queue_at(&notes, notes.n - 1) : NULL;
+  const bool is_kept = last != NULL && last->index <= log_last_index(disk->log);
+  for (size_t i = 0, next = 0; is_kept && i < h->bases.n; i++) {
+    struct history_base *base = base_at(h, i);
+    if (base->time_ms != 0 || base->index > last->index) continue;
+    while (((const struct history_note *)queue_at(&notes, next))->index < base->index) next++;
+    base->time_ms = ((const struct history_note *)queue_at(&notes, next))->time_ms;
+    base->age_ms = h->wall_ms - smaller_of(h->wall_ms, base->time_ms);
+  }
+  if (is_kept)
+    *(struct history_file *)queue_push(&h->notes) =
+        (struct history_file){.number = number, .bytes = bytes, .last_index = last->index};
+  queue_close(&notes);
+  return is_kept;
+}
+
+/* Files that are foreign or have a damaged header become garbage, and with --history off all do. */
+static int load_files(struct disk *disk, enum history_kind kind,
+                      bool (*load)(struct disk *, const char *name, uint64_t number, uint64_t bytes),
+                      struct disk_fault *fault) {
+  struct history_keeper *h = &disk->history;
+  uint64_t *numbers;
+  size_t n;
+  const int error = suffixed_list(disk->files, HISTORY_FOLDER, history_suffixes[kind], &numbers, &n, fault);
+  for (size_t i = 0; i < n; i++) {
+    char name[FILES_NAME_BYTES_MAX];
+    history_name(kind, numbers[i], name);
+    const uint64_t bytes = io_size_of(disk->files, name);
+    if (disk->options.history_ms > 0 && load(disk, name, numbers[i], bytes))
+      h->bytes += bytes;
+    else
+      discard(h, kind, numbers[i], bytes);
+    if (kind == HISTORY_NOTES && numbers[i] > h->notes_number) h->notes_number = numbers[i];
+  }
+  free(numbers);
+  return error;
+}
+
+bool history_load(struct disk *disk) {
+  struct history_keeper *h = &disk->history;
+  const bool is_on = disk->options.history_ms > 0;
+  struct disk_fault fault;
+  history_close(disk);
+  h->bytes = h->garbage_bytes = 0;
+  int failures = load_files(disk, HISTORY_SEGMENT, load_segment, &fault) != 0;
+  const struct history_file *oldest = queue_at(&h->segments, 0);
+  const bool begins_empty = oldest != NULL
+                                ? oldest->last_index == 0
+                                : disk->log->segments_n > 0 && disk->log->segments[0].last_index == 0;
+  if (is_on && (begins_empty || disk->snapshot == 0)) queue_push(&h->bases);
+  failures += load_files(disk, HISTORY_SNAPSHOT, load_snapshot, &fault) != 0;
+  if (is_on && disk->snapshot > 0) ((struct history_base *)queue_push(&h->bases))->index = disk->snapshot;
+  failures += load_files(disk, HISTORY_NOTES, load_notes, &fault) != 0;
+  if (failures > 0) history_warn(disk, &fault);
+  if (is_on) {
+    history_begin_notes(disk);
+    discard_unreachable(disk);
+  }
+  return failures == 0;
+}
+
+void history_start(struct disk *disk) {
+  for (enum history_kind kind = HISTORY_SEGMENT; disk->options.history_ms > 0 && kind <= HISTORY_SNAPSHOT;
+       kind++) {
+    const char *folder = history_source(kind);
+    struct disk_fault ignored;
+    uint64_t *numbers;
+    size_t n;
+    if (suffixed_list(disk->files, folder, "", &numbers, &n, &ignored) != 0) continue;
+    for (size_t i = 0; i < n && numbers[i] < own_number(disk, kind); i++) move_in(disk, kind, numbers[i]);
+    free(numbers);
+  }
+  history_load(disk);
+}
+
+/* ---- Erasing ---- */
+
+/* The folder is read again, since a file that could not be deleted earlier is in no list. */
+int history_forget(struct disk *disk, uint64_t index, struct disk_fault *fault) {
+  const struct files *files = disk->files;
+  struct history_keeper *h = &disk->history;
+  char name[FILES_NAME_BYTES_MAX];
+  disk_close_removed(disk);
+  if (!history_load(disk)) {
+    disk_fault_set(fault, "cannot list the folder " HISTORY_FOLDER);
+    return CORACLE_EIO;
+  }
+  while (h->bases.n > 1 && base_at(h, 0)->index < index) drop_oldest_base(disk);
+  while (history_take_garbage(h, name)) {
+    const int error = io_remove(files, name, fault);
+    if (error != 0) return error;
+  }
+  const int error = files->sync_directory(files->context, HISTORY_FOLDER);
+  return error == 0 || error == -ENOENT ? 0 : disk_fault_system(fault, error, "sync", HISTORY_FOLDER);
+}

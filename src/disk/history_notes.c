@@ -1,0 +1,149 @@
+/* The files with the notes of time. history.h says what a note means.
+ *
+ * A file is only appended to, and only by the process that began it. So the last note of a file is followed
+ * by a gap, unless the file is the newest; where there was no gap, the next file repeats that note. */
+#include "disk/internal.h"
+
+#include "base/memory.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+enum {
+  NOTE_BYTES = 32,
+  NOTE_CHECKED_BYTES = 28,
+  NOTES_FILE_BYTES_MAX = 128 * 1024, /* an hour of writes */
+};
+
+enum { NOTE_GAP = 1, NOTE_CLOCK_SET = 2 };
+
+static const char stamp_notes[4] = {'C', 'R', 'C', 'T'};
+
+/* ---- Writing ---- */
+
+static void put_note(struct bytes *b, const struct history_note *note) {
+  put_u64(b, note->time_ms);
+  put_u64(b, note->index);
+  put_u64(b, note->term);
+  put_u32(b, (note->has_gap ? NOTE_GAP : 0) | (note->clock_was_set ? NOTE_CLOCK_SET : 0));
+  put_u32(b, (uint32_t)XXH3_64bits(b->data + b->n - NOTE_CHECKED_BYTES, NOTE_CHECKED_BYTES));
+}
+
+void history_end_notes(struct disk *disk) {
+  if (disk->history.notes_file >= 0) disk->files->close(disk->files->context, disk->history.notes_file);
+  disk->history.notes_file = -1;
+}
+
+/* A note is lost, so the next file must not continue this one. A full disk is reported elsewhere. */
+static void fail(struct disk *disk, int error) {
+  char name[FILES_NAME_BYTES_MAX];
+  struct disk_fault fault;
+  history_name(HISTORY_NOTES, disk->history.notes_number, name);
+  if (disk_fault_system(&fault, error, "write", name) != CORACLE_EFULL) history_warn(disk, &fault);
+  history_end_notes(disk);
+  disk->history.last = (struct history_note){0};
+}
+
+void history_begin_notes(struct disk *disk) {
+  const struct files *files = disk->files;
+  struct history_keeper *h = &disk->history;
+  char name[FILES_NAME_BYTES_MAX];
+  struct bytes content = {0};
+  history_end_notes(disk);
+  history_name(HISTORY_NOTES, ++h->notes_number, name);
+  int file = files->open(files->context, name, FILES_CREATE);
+  if (file == -ENOENT && (file = files->make_directory(files->context, HISTORY_FOLDER)) == 0)
+    file = files->open(files->context, name, FILES_CREATE);
+  if (file < 0) {
+    fail(disk, file);
+    return;
+  }
+  h->notes_file = file;
+  position_put(&content, stamp_notes, &disk->meta.stamp, (struct coracle_raft_position){0});
+  if (h->last.index > 0) put_note(&content, &h->last);
+  const int error = files->write(files->context, file, 0, content.data, content.n);
+  if (error == 0) {
+    *(struct history_file *)queue_push(&h->notes) =
+        (struct history_file){.number = h->notes_number, .bytes = content.n, .last_index = h->last.index};
+    h->bytes += content.n;
+  } else {
+    fail(disk, error);
+    files->remove(files->context, name);
+  }
+  bytes_close(&content);
+}
+
+void disk_note_time(struct disk *disk, const struct disk_note *given) {
+  const struct history_note note = {given->time_ms, given->commit.index, given->commit.term, given->has_gap,
+                                    given->clock_was_set};
+  struct history_keeper *h = &disk->history;
+  if (h->bases.n == 0 || !disk_has_identity(disk, &given->commit)) return;
+  struct history_file *file = h->notes_file >= 0 ? queue_at(&h->notes, h->notes.n - 1) : NULL;
+  if (file == NULL || file->bytes >= NOTES_FILE_BYTES_MAX) {
+    history_begin_notes(disk);
+    if (h->notes_file < 0) return;
+    file = queue_at(&h->notes, h->notes.n - 1);
+  }
+  struct bytes content = {0};
+  put_note(&content, &note);
+  const int error =
+      disk->files->write(disk->files->context, h->notes_file, file->bytes, content.data, content.n);
+  bytes_close(&content);
+  if (error != 0) {
+    fail(disk, error);
+    return;
+  }
+  file->bytes += NOTE_BYTES;
+  file->last_index = note.index;
+  h->bytes += NOTE_BYTES;
+  h->last = note;
+  for (size_t i = 0; i < h->bases.n; i++) {
+    struct history_base *base = queue_at(&h->bases, i);
+    if (base->time_ms == 0 && base->index <= note.index) base->time_ms = note.time_ms;
+  }
+}
+
+/* ---- Reading ---- */
+
+static void mark_gap(struct queue *notes) {
+  if (notes->n > 0) ((struct history_note *)queue_at(notes, notes->n - 1))->has_gap = true;
+}
+
+bool notes_read(const struct files *files, const char *name, const struct stamp *ours, struct queue *notes) {
+  struct coracle_raft_position unused;
+  struct disk_fault ignored;
+  struct stamp stamp;
+  size_t n = 0;
+  uint8_t *content = memory_alloc(NOTES_FILE_BYTES_MAX);
+  int error = io_read_file(files, name, content, NOTES_FILE_BYTES_MAX, &n, &ignored);
+  mark_gap(notes);
+
+  /* A power cut may leave zeros, or end the file anywhere. That is no damage. */
+  const bool has_header =
+      error == 0 && n >= POSITION_FILE_BYTES && !is_all_zero(content, POSITION_FILE_BYTES);
+  if (has_header)
+    error = position_get(content, POSITION_FILE_BYTES, stamp_notes, name, &stamp, &unused, &ignored);
+  bool is_intact = error == 0 || error == CORACLE_ENOTFOUND;
+  if (!has_header || error != 0 || !stamp_equal(&stamp, ours)) n = 0;
+  for (size_t at = POSITION_FILE_BYTES; at + NOTE_BYTES <= n; at += NOTE_BYTES) {
+    const struct history_note *before = notes->n > 0 ? queue_at(notes, notes->n - 1) : NULL;
+    struct reader r = reader_of(content + at, NOTE_BYTES);
+    struct history_note note;
+    note.time_ms = get_u64(&r);
+    note.index = get_u64(&r);
+    note.term = get_u64(&r);
+    const uint32_t flags = get_u32(&r);
+    note.has_gap = (flags & NOTE_GAP) != 0;
+    note.clock_was_set = (flags & NOTE_CLOCK_SET) != 0;
+    const bool is_good = get_u32(&r) == (uint32_t)XXH3_64bits(content + at, NOTE_CHECKED_BYTES);
+    if (is_good && (before == NULL || before->index <= note.index)) {
+      *(struct history_note *)queue_push(notes) = note;
+    } else {
+      mark_gap(notes);
+      is_intact = is_intact && (is_good || is_all_zero(content + at, NOTE_BYTES));
+    }
+  }
+  free(content);
+  return is_intact;
+}

@@ -1,0 +1,581 @@
+/* Goal: the history gives back exactly the committed entries, keeps to its bounds, and never harms the node.
+ * Method: a node's disk on simulated files. An entry's bytes follow from its index and term, so everything
+ * that the reader gives out is compared with the terms that were committed. */
+#include "disk/internal.h"
+#include "fake_files.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "unit.h"
+
+enum {
+  SEGMENT_BYTES = 8192,
+  ENTRY_BYTES = 3000, /* two in a segment */
+  ROUND = 6,          /* entries between two snapshots */
+  INDEX_MAX = 400,
+  HOUR_MS = 3600 * 1000,
+};
+#define DISK_BYTES (UINT64_C(100) << 30)
+
+static struct scene {
+  struct fake_files *fake;
+  struct files files;
+  struct disk_options options;
+  struct disk *disk;
+  struct disk_fault fault, warning;
+  struct disk_commit commit;
+  struct history_measures measures;
+  uint64_t sequence, term, last, now_ms, wall_ms;
+  uint64_t terms[INDEX_MAX]; /* of the entries as last written */
+} s;
+
+/* ---- The node ---- */
+
+static int write_step(const struct coracle_raft_persist *persist, bool own_image) {
+  struct batch *batch = batch_new();
+  batch_add(batch, ++s.sequence, persist, own_image);
+  const int error = disk_write(s.disk, batch, &s.fault);
+  batch_free(batch);
+  return error;
+}
+
+static void next_term(void) {
+  assert_int_equal(write_step(&(struct coracle_raft_persist){.vote_changed = true, .term = ++s.term}, false),
+                   0);
+}
+
+static void start(void) {
+  struct disk_found found;
+  disk_free(s.disk);
+  s.options.start_min = s.wall_ms;
+  s.options.salt_seed++;
+  assert_int_equal(disk_open(&s.files, &s.options, &s.disk, &found, &s.fault), 0);
+  s.last = found.last_index;
+  disk_found_close(&found);
+}
+
+static int begin(void **state) {
+  (void)state;
+  s = (struct scene){.fake = fake_files_new(1),
+                     .options = {.fresh_id = 1,
+                                 .segment_bytes = SEGMENT_BYTES,
+                                 .trailing_bytes = SEGMENT_BYTES,
+                                 .history_ms = HOUR_MS},
+                     .commit.id = 1,
+                     .now_ms = 1,
+                     .wall_ms = 1000ull * HOUR_MS};
+  s.files = *fake_files_table(s.fake);
+  start();
+  next_term();
+  return 0;
+}
+
+static int end(void **state) {
+  (void)state;
+  disk_free(s.disk);
+  fake_files_free(s.fake);
+  return 0;
+}
+
+static uint8_t filling(uint64_t index, uint64_t term) {
+  return (uint8_t)(index * 7 + term);
+}
+
+static int append(void) {
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, ENTRY_BYTES);
+  entry->index = s.last + 1;
+  entry->term = s.terms[entry->index] = s.term;
+  memset(entry->data, filling(entry->index, s.term), ENTRY_BYTES);
+  const int error = write_step(&(struct coracle_raft_persist){.entries = &entry, .entries_n = 1}, false);
+  coracle_raft_entry_unref(entry);
+  s.last += error == 0;
+  return error;
+}
+
+static void append_uncommitted(int n) {
+  while (n-- > 0) assert_int_equal(append(), 0);
+}
+
+static int commit(void) {
+  s.commit.index = s.last;
+  s.commit.term = s.terms[s.last];
+  disk_note_time(s.disk, &(struct disk_note){.commit = s.commit, .time_ms = s.wall_ms});
+  return disk_note_commit(s.disk, &s.commit, &s.fault);
+}
+
+static int tidy(void) {
+  int error = 0;
+  for (bool is_done = false; error == 0 && !is_done;)
+    error = disk_tidy_some(s.disk, 4096, &is_done, &s.fault);
+  return error;
+}
+
+/* An own snapshot of the whole log, or the leader's of a later index. */
+static int snapshot(uint64_t index) {
+  static const uint8_t image[ENTRY_BYTES];
+  const bool is_own = index == s.last;
+  const struct coracle_raft_snapshot of = {.index = index,
+                                           .term = s.term,
+                                           .bytes = sizeof image,
+                                           .configuration_index = 1,
+                                           .configuration = {1, {{.id = 1, .voter = true}}}};
+  s.last = index;
+  s.terms[index] = s.term;
+  return write_step(
+      &(struct coracle_raft_persist){
+          .chunk = {.snapshot = &of, .data = image, .n = sizeof image, .installs = true, .keep_log = is_own}},
+      is_own);
+}
+
+static int try_rounds(int n) {
+  int error = 0;
+  for (int i = 1; error == 0 && i <= n * ROUND; i++) {
+    error = append();
+    if (error == 0) error = commit();
+    if (error == 0 && i % ROUND == 0) error = snapshot(s.last);
+    if (error == 0) error = tidy();
+  }
+  return error;
+}
+
+static void rounds(int n) {
+  assert_int_equal(try_rounds(n), 0);
+}
+
+static void look(uint64_t passed_ms, uint64_t free_bytes) {
+  const struct disk_look now = {s.now_ms += passed_ms, s.wall_ms += passed_ms, DISK_BYTES, free_bytes, false};
+  if (disk_tend_history(s.disk, &now, &s.measures, &s.warning)) assert_int_equal(tidy(), 0);
+}
+
+static void wait_for(uint64_t ms) {
+  look(ms, DISK_BYTES);
+}
+
+/* ---- The reader ---- */
+
+static void check_entries(struct history *history, uint64_t after, uint64_t last) {
+  struct log_record entry;
+  for (uint64_t index = after + 1; index <= last; index++) {
+    assert_int_equal(history_next(history, &entry, &s.fault), 0);
+    assert_int_equal(entry.index, index);
+    assert_int_equal(entry.term, s.terms[index]);
+    assert_int_equal((uint8_t)entry.data.at[ENTRY_BYTES - 1], filling(index, entry.term));
+  }
+}
+
+/* Rebuilds every revision, and returns the ranges as "0-12 20-26". */
+static const char *ranges(void) {
+  static char text[256];
+  struct history *history;
+  assert_int_equal(history_open(&s.files, 0, &history, &s.fault), 0);
+  const struct history_contents *contents = history_contents(history);
+  int n = 0;
+  text[0] = '\0';
+  for (const struct history_range *range = contents->ranges; range < contents->ranges + contents->ranges_n;
+       range++) {
+    n += snprintf(text + n, sizeof text - (size_t)n, "%s%d-%d", n > 0 ? " " : "", (int)range->first,
+                  (int)range->last);
+    for (uint64_t revision = range->first; revision <= range->last; revision++) {
+      struct snapshot_reader *image;
+      assert_int_equal(history_seek(history, revision, &image, &s.fault), 0);
+      const uint64_t base = image != NULL ? snapshot_reader_of(image)->index : 0;
+      assert_true(base >= range->first && base <= revision);
+      snapshot_reader_free(image);
+      check_entries(history, base, revision == range->first ? range->last : revision);
+    }
+  }
+  history_free(history);
+  return text;
+}
+
+static struct history_contents contents(void) {
+  struct history *history;
+  assert_int_equal(history_open(&s.files, 0, &history, &s.fault), 0);
+  const struct history_contents found = *history_contents(history);
+  history_free(history);
+  return found;
+}
+
+/* ---- What comes back ---- */
+
+static void all_revisions_come_back_after_snapshots_and_restarts(void **state) {
+  (void)state;
+  assert_string_equal(ranges(), "");
+  rounds(3);
+  start(); /* with a trailing segment */
+  append_uncommitted(ROUND);
+  assert_int_equal(snapshot(s.last), 0);
+  start(); /* before the old files were moved */
+  rounds(2);
+  assert_string_equal(ranges(), "0-36");
+  assert_true(fake_files_exists(s.fake, "history/0000000000000001.log"));
+  assert_false(fake_files_exists(s.fake, "log/0000000000000001"));
+  assert_true(fake_files_exists(s.fake, "history/0000000000000012.snapshot"));
+}
+
+static void entries_that_were_not_committed_never_come_back(void **state) {
+  (void)state;
+  rounds(1);
+  append_uncommitted(5);
+  assert_string_equal(ranges(), "0-6");
+  next_term();
+  assert_int_equal(write_step(&(struct coracle_raft_persist){.truncate_from = 8}, false), 0);
+  s.last = 7;
+  rounds(2);
+  append_uncommitted(1);
+  assert_string_equal(ranges(), "0-19");
+}
+
+static void a_snapshot_from_the_leader_leaves_a_gap(void **state) {
+  (void)state;
+  rounds(1);
+  append_uncommitted(2);
+  assert_int_equal(commit(), 0); /* only the note will tell of this */
+  append_uncommitted(4);
+  next_term();
+  assert_int_equal(snapshot(10), 0); /* the old log has another entry 10 */
+  rounds(2);
+  assert_string_equal(ranges(), "0-8 10-22");
+
+  struct history *history;
+  struct snapshot_reader *image;
+  struct log_record entry;
+  assert_int_equal(history_open(&s.files, 0, &history, &s.fault), 0);
+  assert_int_equal(history_seek(history, 9, &image, &s.fault), CORACLE_ENOTFOUND);
+  assert_int_equal(history_seek(history, 23, &image, &s.fault), CORACLE_ENOTFOUND);
+  assert_int_equal(history_seek(history, 8, &image, &s.fault), 0);
+  check_entries(history, 6, 8);
+  assert_int_equal(history_next(history, &entry, &s.fault), 0);
+  assert_int_equal(entry.index, 0);
+  snapshot_reader_free(image);
+  history_free(history);
+}
+
+static void a_reader_follows_files_that_move_and_reports_those_that_go(void **state) {
+  (void)state;
+  struct history *history;
+  struct snapshot_reader *image;
+  struct log_record entry;
+  rounds(2);
+  append_uncommitted(4);
+  assert_int_equal(commit(), 0);
+  assert_int_equal(history_open(&s.files, 13, &history, &s.fault), 0);
+  assert_int_equal(history_contents(history)->ranges[0].first, 12); /* nothing older was read */
+  rounds(2);
+  assert_int_equal(history_seek(history, 13, &image, &s.fault), 0);
+  check_entries(history, 12, 13);
+  snapshot_reader_free(image);
+  wait_for(0);
+  wait_for(HOUR_MS);
+  int error;
+  while ((error = history_next(history, &entry, &s.fault)) == 0) assert_int_not_equal(entry.index, 0);
+  assert_int_equal(error, CORACLE_EDAMAGED);
+  assert_non_null(strstr(s.fault.text, "may have deleted"));
+  history_free(history);
+}
+
+static void notes_have_gaps_only_where_some_are_missing(void **state) {
+  (void)state;
+  enum { NOTES = 5000 }; /* more than a file holds */
+  struct history_note *notes;
+  size_t n;
+  append_uncommitted(1);
+  for (int i = 0; i < NOTES; i++, s.wall_ms++) assert_int_equal(commit(), 0);
+  fake_files_flip(s.fake, "history/0000000000000001.times", 64 + 10 * 32, 1);
+  assert_int_equal(history_read_notes(&s.files, &notes, &n, &s.fault), 0);
+  assert_int_equal(n, NOTES);
+  for (size_t i = 0; i + 1 < n; i++)
+    assert_int_equal(notes[i].has_gap, notes[i + 1].time_ms != notes[i].time_ms + 1);
+  assert_true(notes[9].has_gap && !notes[n - 1].has_gap);
+  free(notes);
+
+  start();
+  assert_int_equal(history_read_notes(&s.files, &notes, &n, &s.fault), 0);
+  assert_true(notes[n - 1].has_gap);
+  free(notes);
+}
+
+/* ---- Bounds ---- */
+
+static void a_base_stays_until_its_successor_is_old_enough(void **state) {
+  (void)state;
+  wait_for(0);
+  rounds(2);
+  const uint64_t first_ms = s.wall_ms;
+  wait_for(100ull * HOUR_MS);
+  rounds(1);
+  wait_for(HOUR_MS - 1);
+  assert_string_equal(ranges(), "12-18");
+  assert_int_equal(s.measures.since_ms, first_ms);
+  start();
+  wait_for(0);
+  assert_string_equal(ranges(), "12-18");
+  assert_int_equal(s.measures.since_ms, first_ms);
+  wait_for(1);
+  assert_string_equal(ranges(), "18-18");
+  assert_int_equal(s.measures.limit, HISTORY_NOT_LIMITED);
+  assert_true(contents().bytes < 1024);
+}
+
+static void setting_the_clock_deletes_nothing(void **state) {
+  (void)state;
+  wait_for(0);
+  rounds(2);
+  s.wall_ms += 1000ull * HOUR_MS;
+  wait_for(1000);
+  assert_string_equal(ranges(), "0-12");
+}
+
+static void the_bytes_are_bounded(void **state) {
+  (void)state;
+  s.options.history_bytes = 8 * SEGMENT_BYTES;
+  start();
+  for (int i = 0; i < 8; i++) {
+    rounds(1);
+    assert_true(contents().bytes <= s.options.history_bytes);
+  }
+  wait_for(0);
+  assert_string_equal(ranges(), "36-48");
+  assert_int_equal(s.measures.limit, HISTORY_LIMITED_BY_BYTES);
+  assert_int_equal(s.measures.bytes, contents().bytes);
+}
+
+static void snapshots_within_one_segment_are_not_kept(void **state) {
+  (void)state;
+  disk_free(s.disk);
+  s.disk = NULL;
+  s.options.segment_bytes = 64 * SEGMENT_BYTES;
+  start();
+  rounds(5);
+  assert_string_equal(ranges(), "0-30");
+  assert_true(contents().bytes < ENTRY_BYTES);
+}
+
+static void a_margin_of_the_disk_stays_free(void **state) {
+  (void)state;
+  const uint64_t margin = UINT64_C(1) << 30;
+  rounds(4);
+  look(0, margin);
+  assert_string_equal(ranges(), "0-24");
+  look(1000, margin - 4 * SEGMENT_BYTES);
+  assert_string_equal(ranges(), "12-24");
+  assert_int_equal(s.measures.limit, HISTORY_LIMITED_BY_DISK);
+  assert_int_equal(s.measures.bytes_max, UINT64_C(4) << 30);
+}
+
+/* The disk is just large enough for a node without a history, and for the newest notes. */
+static void the_history_gives_way_on_a_full_disk(void **state) {
+  for (int copies_on_write = 0; copies_on_write < 2; copies_on_write++) {
+    uint64_t room = 0;
+    for (bool fits = false; !fits; room += FAKE_BLOCK_BYTES) {
+      end(state);
+      begin(state);
+      s.options.history_ms = 0;
+      start();
+      assert_int_equal(tidy(), 0);
+      if (copies_on_write) fake_files_copy_on_write(s.fake);
+      fake_files_set_room(s.fake, room);
+      fits = try_rounds(3) == 0 && !disk_image_refused(s.disk);
+    }
+    for (uint64_t more = 0; more < 12 * SEGMENT_BYTES; more += FAKE_BLOCK_BYTES) {
+      end(state);
+      begin(state);
+      if (copies_on_write) fake_files_copy_on_write(s.fake);
+      rounds(6);
+      fake_files_set_room(s.fake, room + more);
+      rounds(6);
+      assert_false(disk_image_refused(s.disk));
+      fake_files_set_room(s.fake, fake_files_used(s.fake));
+      start();
+      ranges();
+    }
+  }
+}
+
+static void turning_it_off_deletes_it(void **state) {
+  (void)state;
+  rounds(3);
+  s.options.history_ms = 0;
+  start();
+  rounds(1);
+  wait_for(0);
+  assert_int_equal(contents().files_n, 0);
+  assert_int_equal(s.measures.seconds, 0);
+  assert_string_equal(ranges(), "24-24");
+}
+
+static void erasing_keeps_later_bases_and_survives_a_power_cut(void **state) {
+  (void)state;
+  rounds(4);
+  assert_int_equal(s.files.sync_directory(s.files.context, ""), 0);
+  assert_int_equal(s.files.sync_directory(s.files.context, HISTORY_FOLDER), 0);
+  fake_files_fail(s.fake, FAKE_BIT(FAKE_REMOVE), 0, -EIO);
+  assert_int_equal(history_forget(s.disk, 11, &s.fault), CORACLE_EIO);
+  assert_int_equal(history_forget(s.disk, 11, &s.fault), 0);
+  assert_string_equal(ranges(), "12-24");
+  disk_free(s.disk);
+  s.disk = NULL;
+  fake_files_cut_power(s.fake, FAKE_LOSE_ALL);
+  assert_false(fake_files_exists(s.fake, "history/0000000000000001.log"));
+  assert_false(fake_files_exists(s.fake, "history/0000000000000006.snapshot"));
+}
+
+/* ---- Faults ---- */
+
+static void another_identity_has_another_history(void **state) {
+  (void)state;
+  struct batch *batch = batch_new();
+  rounds(3);
+  s.commit.id = 2;
+  batch_add_identity(batch, s.commit.id, s.commit.cluster);
+  assert_int_equal(disk_write(s.disk, batch, &s.fault), 0);
+  batch_free(batch);
+  assert_string_equal(ranges(), "");
+  s.last = 0;
+  next_term();
+  rounds(2);
+  assert_string_equal(ranges(), "0-12");
+  assert_false(fake_files_exists(s.fake, "history/0000000000000001.log"));
+}
+
+static void a_restored_copy_drops_the_history_of_its_future(void **state) {
+  (void)state;
+  size_t n;
+  rounds(1);
+  struct fake_files *copy = fake_files_copy(s.fake, 2);
+  rounds(3);
+  char **names = fake_files_names(s.fake, &n);
+  for (size_t i = 0; i < n; i++) {
+    struct bytes content = {0};
+    if (strncmp(names[i], "history/", 8) == 0 && fake_files_content(s.fake, names[i], &content))
+      fake_files_put(copy, names[i], content.data, content.n);
+    bytes_close(&content);
+    free(names[i]);
+  }
+  free(names);
+  end(state);
+  s.disk = NULL;
+  s.fake = copy;
+  s.files = *fake_files_table(copy);
+  start();
+  assert_int_equal(tidy(), 0);
+  assert_string_equal(ranges(), "0-6");
+}
+
+static void damage_costs_only_a_part_of_the_history(void **state) {
+  static const struct {
+    const char *name;
+    uint64_t offset;
+    const char *left;
+  } cases[] = {
+      {"history/0000000000000005.log", 20, "0-8 12-24"}, {"history/0000000000000005.log", 5000, "0-9 12-24"},
+      {"history/0000000000000006.snapshot", 20, "0-24"}, {"history/0000000000000006.snapshot", 2000, "0-24"},
+      {"history/0000000000000001.times", 20, "0-24"},    {"history/0000000000000001.times", 100, "0-24"},
+  };
+  for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    end(state);
+    begin(state);
+    rounds(4);
+    fake_files_flip(s.fake, cases[i].name, cases[i].offset, 0x10);
+    assert_string_equal(ranges(), cases[i].left);
+    assert_non_null(strstr(contents().damage.text, cases[i].name));
+    start();
+    rounds(1);
+    assert_non_null(strstr(ranges(), "-30"));
+  }
+}
+
+static int refusing_open(void *context, const char *name, enum files_mode mode) {
+  return strstr(name, "history") != NULL ? -EIO : fake_files_table(s.fake)->open(context, name, mode);
+}
+
+static int refusing_rename(void *context, const char *from, const char *to) {
+  return strstr(to, "history") != NULL ? -EIO : fake_files_table(s.fake)->rename(context, from, to);
+}
+
+static int refusing_remove(void *context, const char *name) {
+  return strstr(name, "history") != NULL ? -EIO : fake_files_table(s.fake)->remove(context, name);
+}
+
+static void errors_in_the_folder_only_cause_a_warning(void **state) {
+  (void)state;
+  rounds(2);
+  s.files.open = refusing_open;
+  s.files.rename = refusing_rename;
+  s.files.remove = refusing_remove;
+  rounds(2);
+  wait_for(0);
+  assert_non_null(strstr(s.warning.text, "cannot rename a file to history/"));
+  assert_false(fake_files_exists(s.fake, "log/0000000000000008"));
+  wait_for(HOUR_MS);
+  start();
+  rounds(1);
+}
+
+/* The run moves files, trims them, and restarts. It ends at each of its changes to the disk in turn. */
+static void no_crash_loses_an_entry(void **state) {
+  enum { KILL = FAKE_RANDOM + 1 };
+  bool has_crashed = true;
+  for (uint64_t changes = 0; has_crashed; changes++) {
+    struct disk_found found;
+    end(state);
+    begin(state);
+    s.options.history_bytes = 5 * SEGMENT_BYTES;
+    fake_files_crash_after(s.fake, changes);
+    for (int i = 0; i < 2 && s.disk != NULL && try_rounds(2) == 0; i++) {
+      disk_free(s.disk);
+      s.disk = NULL;
+      if (disk_open(&s.files, &s.options, &s.disk, &found, &s.fault) == 0) disk_found_close(&found);
+    }
+    has_crashed = fake_files_has_crashed(s.fake);
+    disk_free(s.disk);
+    s.disk = NULL;
+    const struct scene crashed = s;
+    for (int loss = FAKE_LOSE_ALL; loss <= KILL; loss++) {
+      s = crashed;
+      s.fake = fake_files_copy(crashed.fake, changes);
+      s.files = *fake_files_table(s.fake);
+      if (loss != KILL) fake_files_cut_power(s.fake, (enum fake_loss)loss);
+      ranges();
+      s.options.history_bytes = 0;
+      start();
+      assert_true(s.last >= crashed.last);
+      rounds(1);
+      assert_int_equal(strtoull(strrchr(ranges(), '-') + 1, NULL, 10), s.last);
+      if (loss == KILL) assert_null(strchr(ranges(), ' '));
+      end(state);
+    }
+    s = crashed;
+  }
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+
+UNIT(history) {
+  const struct CMUnitTest tests[] = {
+      TEST(all_revisions_come_back_after_snapshots_and_restarts),
+      TEST(entries_that_were_not_committed_never_come_back),
+      TEST(a_snapshot_from_the_leader_leaves_a_gap),
+      TEST(a_reader_follows_files_that_move_and_reports_those_that_go),
+      TEST(notes_have_gaps_only_where_some_are_missing),
+      TEST(a_base_stays_until_its_successor_is_old_enough),
+      TEST(setting_the_clock_deletes_nothing),
+      TEST(the_bytes_are_bounded),
+      TEST(snapshots_within_one_segment_are_not_kept),
+      TEST(a_margin_of_the_disk_stays_free),
+      TEST(the_history_gives_way_on_a_full_disk),
+      TEST(turning_it_off_deletes_it),
+      TEST(erasing_keeps_later_bases_and_survives_a_power_cut),
+      TEST(another_identity_has_another_history),
+      TEST(a_restored_copy_drops_the_history_of_its_future),
+      TEST(damage_costs_only_a_part_of_the_history),
+      TEST(errors_in_the_folder_only_cause_a_warning),
+      TEST(no_crash_loses_an_entry),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
