@@ -470,6 +470,12 @@ uint64_t node_fresh_ms(const struct node *node, uint64_t now_ms) {
   return now_ms;
 }
 
+struct last_backup *node_last_backup(struct node *node) {
+  static struct last_backup none;
+  (void)node;
+  return &none;
+}
+
 void node_summary(struct node *node, struct bytes *out) {
   (void)node;
   bytes_append_string(out, "a fake");
