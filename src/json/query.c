@@ -312,12 +312,15 @@ static size_t direction_bytes(struct slice item) {
 }
 
 bool query_set_order(struct query *q, struct slice members, struct bytes *fault) {
-  struct slice item, member;
+  struct slice item = {0}, member;
   struct bytes decoded = {0};
   bool is_right = true;
-  while (is_right && query_next_item(&members, &item)) {
-    const bool descends = item.n > 0 && item.at[0] == '-';
-    if (item.n > 0 && (item.at[0] == ' ' || item.at[0] == '+')) {
+  while (is_right && members.at != NULL) {
+    /* The minus is taken first, because a name in quotes may follow it. */
+    const bool descends = members.n > 0 && members.at[0] == '-';
+    if (descends) members = (struct slice){members.at + 1, members.n - 1};
+    query_next_item(&members, &item);
+    if (!descends && item.n > 0 && (item.at[0] == ' ' || item.at[0] == '+')) {
       bytes_printf(fault,
                    "The parameter sort has a plus or space in front of \"%.*s\" (in a URL, a plus means a "
                    "space). Remove that character: ascending order needs no sign. For example, "
@@ -326,7 +329,6 @@ bool query_set_order(struct query *q, struct slice members, struct bytes *fault)
       is_right = false;
       continue;
     }
-    if (descends) item = (struct slice){item.at + 1, item.n - 1};
     const size_t direction = direction_bytes(item);
     if (direction > 0) {
       const int n = (int)(item.n - direction);

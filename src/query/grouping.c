@@ -107,9 +107,12 @@ static size_t find_column(const struct grouping *g, struct slice name) {
   return found;
 }
 
-static bool add_sort_key(struct grouping *g, struct slice item, struct bytes *message) {
-  const bool descends = item.n > 0 && item.at[0] == '-';
-  if (descends) item = (struct slice){item.at + 1, item.n - 1};
+/* Takes the first item off `sort`. The minus is taken first, because a name in quotes may follow it. */
+static bool add_sort_key(struct grouping *g, struct slice *sort, struct bytes *message) {
+  const bool descends = sort->n > 0 && sort->at[0] == '-';
+  struct slice item = {0};
+  if (descends) *sort = (struct slice){sort->at + 1, sort->n - 1};
+  query_next_item(sort, &item);
   if (item.n > 1 && item.at[0] == '"' && item.at[item.n - 1] == '"')
     item = (struct slice){item.at + 1, item.n - 2};
   const size_t column = find_column(g, item);
@@ -137,7 +140,7 @@ bool grouping_read(struct grouping *g, const struct slice lists[COLUMN_KINDS], s
     for (struct slice list = lists[kind]; query_next_item(&list, &item);)
       if (!add_column(g, kind, item, message)) return false;
   }
-  while (query_next_item(&sort, &item))
-    if (!add_sort_key(g, item, message)) return false;
+  while (sort.at != NULL)
+    if (!add_sort_key(g, &sort, message)) return false;
   return true;
 }

@@ -141,9 +141,9 @@ static void an_order_is_read(void **state) {
   (void)state;
   struct query query = {0};
   struct bytes fault = {0};
-  assert_true(query_set_order(&query, slice_of("-price,address.city,\"last, first\""), &fault));
+  assert_true(query_set_order(&query, slice_of("-price,address.city,-\"last, first\""), &fault));
   assert_int_equal(query.keys_n, 3);
-  assert_true(query.keys[0].descends && !query.keys[1].descends);
+  assert_true(query.keys[0].descends && !query.keys[1].descends && query.keys[2].descends);
   assert_true(slice_is(query.paths.paths[query.keys[2].path].steps[0].name, "last, first"));
   query_close(&query);
   static const char *const wrong[][2] = {{" price", "plus"},
