@@ -1,71 +1,88 @@
-// The documents of a collection: conditions, the table, its pages, and what changes in it meanwhile.
+// The documents of a collection: filters, the table, its pages, and what changes in it meanwhile.
 
+import { ActionBar } from './action_bar.js';
+import { Advice } from './advice.js';
+import { ChangeDialog } from './change_dialog.js';
 import { clusterId } from './cluster.js';
 import { countOf, documents, onCounts } from './collections.js';
-import { button, fill, make, renew, say, set } from './dom.js';
+import { ColumnChooser, listOf, TTL } from './columns.js';
+import { conditionOf, fitted, pairOf } from './conditions.js';
+import { button, fill, make, say, set } from './dom.js';
 import { follow, publish } from './feed.js';
+import { Fields } from './fields.js';
 import { Filters } from './filters.js';
-import { count, isCountedLater, load, ROWS } from './list.js';
-import { isRefusal, pause, Problem } from './request.js';
-import { changed, conditionsOf, go, hashOf, valueOf } from './route.js';
+import { openIndexes } from './indexes.js';
+import { count, load } from './list.js';
+import { couldShow, showPages } from './pages.js';
+import { Refresher } from './refresher.js';
+import { isRefusal, messageOf, pathOf, pause, Problem } from './request.js';
+import { may, onRights } from './rights.js';
+import { changed, conditionsOf, go, hashOf, queryText, valueOf, withValue } from './route.js';
+import { Selection } from './selection.js';
 import { DocumentTable } from './table.js';
 import { written } from './written.js';
 
 const AGAIN_MS = 2000;
-const COUNT_SHARE = 20; // counting takes a node at most one part in so many of its time
+
+/** Returns the part of an address that decides which rows are shown. @param {Pairs} query */
+const rowsKey = (query) => queryText(query.filter(([name]) => !['columns', 'group', 'sum'].includes(name)));
 
 export class CollectionView {
-  /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'drop', () => void>} acts */
+  /** @param {string} name @param {Record<'create' | 'import' | 'export' | 'drop' | 'showCurl', () => void>} acts */
   constructor(name, acts) {
     this.name = name;
+    this.showCurl = acts.showCurl;
     this.closing = new AbortController();
     this.loading = new AbortController();
     /** @type {Page | undefined} */
     this.page = undefined;
     /** @type {number | undefined} */
     this.matches = undefined;
-    /** The query of that page. @type {string | undefined} */
+    /** The rowsKey() of that page. @type {string | undefined} */
     this.shown = undefined;
     this.unseen = 0;
-    /** Which list is being counted. @type {AbortSignal | undefined} */
-    this.counting = undefined;
-    this.isDue = false;
     /** @type {Route} */
     this.route = { collection: name, query: [] };
+    this.fields = new Fields(name);
+    this.counter = new Refresher((signal) => this.recount(signal));
+
+    const goTo = (/** @type {Pairs} */ query, isSmall = false) => go({ collection: name, query }, isSmall);
+    this.filters = new Filters(this.fields, goTo);
+    this.chooser = new ColumnChooser(this.fields, (list) => goTo(withValue(this.route.query, 'columns', list), true));
+    this.selection = new Selection(() => this.showActions(), (action) => this.openChange(action, false));
+    this.bar = new ActionBar(this.selection, (action, isForAll) => this.openChange(action, isForAll));
+    this.advice = new Advice(name);
+    const sort = (/** @type {string} */ order) => goTo(changed(this.route.query, 'sort', order));
+    this.table = new DocumentTable(this.selection, sort, (id) => hashOf({ ...this.route, id }));
+    this.buttons = {
+      create: button('New', acts.create, { class: 'main' }),
+      import: button('Import', acts.import),
+      export: button('Export', acts.export),
+      indexes: button('Indexes', () => openIndexes(name)),
+      drop: button('Drop', acts.drop),
+    };
+    const columns = button('Columns', () => {
+      this.chooser.element.hidden = !this.chooser.element.hidden;
+      set(columns, { 'aria-expanded': String(!this.chooser.element.hidden) });
+    });
+    set(columns, { class: 'toggle', 'aria-expanded': 'false' });
+    this.filters.chips.before(make('div', { class: 'actions' }, columns));
+
     this.total = make('p', { class: 'total', role: 'status' });
-    const actions = make(
-      'div',
-      { class: 'actions' },
-      button('New', acts.create, { class: 'main' }),
-      button('Import', acts.import),
-      button('Export', acts.export),
-      button('Drop', acts.drop),
-    );
-    this.filters = new Filters((query, isSmall) => go({ collection: name, query }, isSmall));
-    const sort = (/** @type {string} */ order) =>
-      go({ collection: name, query: changed(this.route.query, 'sort', order) });
-    this.table = new DocumentTable(sort, (id) => hashOf({ ...this.route, id }));
-    this.scroll = make(
-      'div',
-      { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The documents' },
-      this.table.element,
-    );
+    this.tools = make('div', { class: 'tools' }, this.bar.element, this.advice.element);
+    const region = { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The documents' };
+    this.scroll = make('div', region, this.table.element);
     this.message = make('p', { class: 'message' });
     this.news = button('', () => this.reload(), { class: 'news', hidden: true });
     this.pages = make('nav', { class: 'pages', 'aria-label': 'Pages' });
     const back = make('a', { href: '#/', class: 'back' }, 'Collections');
+    const actions = make('div', { class: 'actions' }, ...Object.values(this.buttons));
     const head = make('header', {}, back, make('h1', { title: name }, name), this.total, actions);
-    this.element = make(
-      'section',
-      { class: 'collection' },
-      head,
-      this.filters.element,
-      this.message,
-      this.scroll,
-      this.news,
-      this.pages,
-    );
+    const above = [head, this.filters.element, this.chooser.element, this.tools, this.message];
+    this.element = make('section', { class: 'collection', tabindex: -1 }, ...above, this.scroll, this.news, this.pages);
     onCounts(() => this.showTotal(), this.closing.signal);
+    onRights(() => this.showActions(), this.closing.signal);
+    this.table.countDown(name, this.closing.signal);
   }
 
   close() {
@@ -73,11 +90,32 @@ export class CollectionView {
     this.loading.abort();
   }
 
+  get conditions() {
+    return conditionsOf(this.route.query);
+  }
+
+  /** Returns the request that lists the same documents and columns, from /v1 on. */
+  path() {
+    const { query } = this.route;
+    const { columns } = this.table;
+    const list = this.page && this.shown === rowsKey(query) ? this.page.query : undefined;
+    let pairs = list ?? changed(this.conditions, 'sort', valueOf(query, 'sort'));
+    pairs = withValue(pairs, 'offset', valueOf(query, 'offset'));
+    if (valueOf(query, 'columns')) pairs = withValue(pairs, 'fields', listOf(columns.filter((one) => one !== TTL)));
+    return pathOf(this.name) + queryText(withValue(pairs, 'with', columns.includes(TTL) ? 'expires_in' : ''));
+  }
+
   /** @param {Route} route */
   show(route) {
-    const isSame = this.page && JSON.stringify(route.query) === JSON.stringify(this.route.query);
+    const before = this.route.query;
     this.route = route;
-    if (!isSame) this.reload();
+    if (queryText(conditionsOf(before)) !== queryText(this.conditions)) {
+      this.matches = undefined;
+      this.selection.reset();
+    }
+    this.filters.show(route.query);
+    if (!this.page || rowsKey(route.query) !== rowsKey(before)) this.reload();
+    else if (queryText(route.query) !== queryText(before) && this.shown === rowsKey(before)) this.showTable();
   }
 
   async reload() {
@@ -85,126 +123,127 @@ export class CollectionView {
     this.loading = new AbortController();
     const { signal } = this.loading;
     const { query } = this.route;
-    this.filters.show(query, this.table.columns); // what is wrong with it has to be seen, too
     set(this.scroll, { 'aria-busy': true });
+    this.showTotal();
     try {
       const page = await load(this.name, query, signal);
       this.showPage(page);
-      await this.watch(page, signal);
+      this.advice.showCost(page.query, page.cost, signal);
+      if (page.total === undefined) this.counter.request(signal);
+      if (page.rows.length === 0) this.fitFilters(signal);
+      const since = `${await clusterId()}-${page.revision}`;
+      await follow([['collection', this.name], ...conditionsOf(query)], since, signal, (change) => this.take(change));
     } catch (error) {
       if (signal.aborted) return;
-      // What was there stays, unless the token has ended. Since when it is old, the foot of the page says.
+      // The old rows stay, unless the token has ended. The foot of the page says how old they are.
       if (isRefusal(error)) this.page = this.shown = undefined;
-      if (this.shown !== JSON.stringify(query)) this.say(error instanceof Error ? error.message : String(error));
+      if (this.shown !== rowsKey(query)) this.say(messageOf(error));
       if (error instanceof Problem && error.status > 0 && error.status < 500) return;
       await pause(AGAIN_MS);
       if (!signal.aborted) this.reload();
     }
   }
 
-  /** In the place of the table. @param {string} text @param {Child[]} more */
-  say(text, ...more) {
-    fill(this.message, text, ...more);
+  /** An address with tags:eq=bug finds nothing if tags is an array. Corrects it. @param {AbortSignal} signal */
+  async fitFilters(signal) {
+    const { query } = this.route;
+    const fit = async (/** @type {Pair} */ pair) =>
+      /:(eq|in)(:or)?$/.test(pair[0]) ? pairOf(await fitted(conditionOf(pair), this.fields)) : pair;
+    const better = await Promise.all(query.map(fit));
+    if (!signal.aborted && queryText(better) !== queryText(query)) go({ ...this.route, query: better }, true);
+  }
+
+  /** Shows a text in place of the table. @param {string} text */
+  say(text) {
+    fill(this.message, text);
     this.message.hidden = text === '';
     this.scroll.hidden = text !== '';
     set(this.scroll, { 'aria-busy': undefined });
+    if (this.shown !== rowsKey(this.route.query)) this.advice.say('');
+    this.showTotal();
   }
 
   /** @param {Page} page */
   showPage(page) {
     const { query } = this.route;
     this.page = page;
-    this.shown = JSON.stringify(query);
+    this.shown = rowsKey(query);
     this.matches = page.total;
     this.unseen = 0;
     this.news.hidden = true;
-    this.table.show(page, valueOf(query, 'sort') ?? '');
-    this.filters.show(query, this.table.columns);
-    this.say(page.rows.length > 0 ? '' : this.emptiness(query));
-    this.showTotal();
-    this.showPages(page);
+    this.fields.learn(page.rows);
+    this.filters.show(query);
+    this.showTable(page);
+    this.advice.showOrder(page);
+    if (page.rows.length > 0) this.say('');
+    else if (page.offset > 0) this.say('This page of the list has no documents any more.');
+    else if (this.conditions.length > 0) this.say('No document matches the filters.');
+    else this.say(`This collection has no documents.${may('write', this.name) ? ' Add one with New or Import.' : ''}`);
   }
 
-  /** @param {Pairs} query */
-  emptiness(query) {
-    if (valueOf(query, 'offset')) return 'This page of the list has no documents any more.';
-    if (conditionsOf(query).length > 0) return 'No document matches the filters.';
-    return 'This collection has no documents. Add one with New or Import.';
+  /** @param {Page} [page] without it, the table keeps its rows */
+  showTable(page) {
+    const { query } = this.route;
+    this.table.show(page, query);
+    this.chooser.show(this.table.columns, valueOf(query, 'columns') !== undefined);
+    if (this.page) showPages(this.pages, this.page, this.route);
+    this.showCurl();
   }
 
   showTotal() {
     const all = countOf(this.name);
-    const isPart = conditionsOf(this.route.query).length > 0;
     const matches = this.matches === undefined ? '…' : written(this.matches);
     const total = all === undefined ? '' : documents(all);
-    say(this.total, isPart ? `${matches} of ${total}` : total);
+    say(this.total, this.conditions.length > 0 ? `${matches} of ${total}` : total);
+    this.showActions();
   }
 
-  /** @param {Page} page */
-  showPages({ rows, offset, isLast }) {
-    const to = (/** @type {number} */ place) =>
-      hashOf({
-        collection: this.name,
-        query: changed(this.route.query, 'offset', place > 0 ? String(place) : ''),
-      });
-    const link = (/** @type {string} */ text, /** @type {number} */ place) =>
-      make('a', { href: to(place), 'data-key': text }, text);
-    const end = offset + rows.length;
-    this.pages.hidden = isLast && offset === 0;
-    renew(
-      this.pages,
-      offset > 0 && link('First', 0),
-      offset > 0 && link('Previous', Math.max(0, offset - ROWS)),
-      make('span', {}, rows.length > 0 ? `${written(offset + 1)} to ${written(end)}` : ''),
-      !isLast && link('Next', end),
-    );
+  showActions() {
+    const mayWrite = may('write', this.name);
+    const isFiltered = this.conditions.length > 0;
+    this.buttons.create.hidden = this.buttons.import.hidden = !mayWrite;
+    this.buttons.export.hidden = this.buttons.indexes.hidden = !may('read', this.name);
+    this.buttons.drop.hidden = !mayWrite || isFiltered; // it would also take the documents that are not shown
+    this.table.element.classList.toggle('choosable', mayWrite);
+    this.bar.element.hidden = !mayWrite || !this.page || this.scroll.hidden;
+    this.bar.show(isFiltered ? this.matches : (countOf(this.name) ?? this.matches), isFiltered);
   }
 
-  /** What changes from this page on. @param {Page} page @param {AbortSignal} signal */
-  async watch(page, signal) {
-    const conditions = conditionsOf(this.route.query);
-    if (isCountedLater(this.route.query)) this.recount();
-    const since = `${await clusterId()}-${page.revision}`;
-    await follow([['collection', this.name], ...conditions], since, signal, (change) => this.take(change));
+  /** @param {'change' | 'delete'} action @param {boolean} isForAll */
+  openChange(action, isForAll) {
+    const target = isForAll ? { filters: this.conditions } : { rows: [...this.selection.chosen.values()] };
+    new ChangeDialog(this.fields, action, target, {
+      begin: () => isForAll && this.loading.abort(), // a million change events would keep the page busy
+      end: (skipped) => {
+        if (this.closing.signal.aborted) return;
+        this.selection.reset(skipped);
+        // The button that had the focus is gone, or goes with the rows.
+        this.element.focus({ preventScroll: true });
+        this.reload();
+      },
+    });
   }
 
-  /** @param {Change} change @returns {boolean} false: all begins anew */
+  /** @param {Change} change @returns {boolean} false if the list is loaded again */
   take(change) {
     publish(change);
     if (change.reset || (change.document && this.page?.rows.length === 0)) {
       this.reload();
       return false;
     }
-    if (conditionsOf(this.route.query).length > 0) this.recount();
-    if (this.table.take(change) || !this.couldShow(change.id ?? '')) return true;
+    if (this.conditions.length > 0) this.counter.request(this.loading.signal);
+    if (this.table.take(change) || !this.page || !couldShow(this.page, change.id ?? '')) return true;
     this.unseen++;
     say(this.news, `Show ${written(this.unseen)} more ${this.unseen === 1 ? 'change' : 'changes'}`);
     this.news.hidden = false;
     return true;
   }
 
-  /** Whether a document that is new to the table would stand on this page. @param {string} id */
-  couldShow(id) {
-    const { rows, offset, isLast } = /** @type {Page} */ (this.page);
-    if (valueOf(this.route.query, 'sort')) return true;
-    return (offset === 0 || id > rows[0].id) && (isLast || id < rows[rows.length - 1].id);
-  }
-
-  /** Counts matches anew, rarely enough to cost the node little. */
-  async recount() {
-    const { signal } = this.loading;
-    this.isDue = true;
-    if (this.counting === signal) return;
-    this.counting = signal;
-    while (this.isDue && !signal.aborted) {
-      this.isDue = false;
-      const began = performance.now();
-      const matches = await count(this.name, this.route.query, signal).catch(() => undefined);
-      if (signal.aborted) return;
-      this.matches = matches ?? this.matches;
-      this.showTotal();
-      await pause(Math.max(AGAIN_MS, COUNT_SHARE * (performance.now() - began)));
-    }
-    if (this.counting === signal) this.counting = undefined;
+  /** @param {AbortSignal} signal */
+  async recount(signal) {
+    const { total, cost } = await count(this.name, this.conditions, { signal, isQuiet: true });
+    this.matches = total;
+    this.showTotal();
+    if (this.page) this.advice.showCost(this.page.query, cost, signal);
   }
 }

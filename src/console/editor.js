@@ -14,6 +14,7 @@ import { tell } from './notices.js';
 import { messageOf, newKey, pathOf, Problem, write } from './request.js';
 import { may, onRights } from './rights.js';
 import { lifetime, remove, restore, revision, stored, unchanged } from './stored.js';
+import { tellUndo } from './undo_line.js';
 
 const NEW = '{\n  \n}';
 const WAITING_MS = 1500; // without a word
@@ -237,7 +238,8 @@ export class Editor {
         () => tell(`Restored ${id}.`),
         (error) => tell(error.message),
       );
-    return tell(`Deleted ${id}.`, 'Undo', back);
+    const before = Number(base.etag.replace(/\D/g, ''));
+    return tellUndo(`Deleted ${id}.`, { collection, id, before }, 'Undo', back);
   }
 
   mayLeave() {

@@ -1,123 +1,139 @@
-// The search and the conditions of a list.
+// The search and the conditions of a list. The form offers the operators and values that fit the chosen field.
 
-import { pathTo } from './columns.js';
-import { button, fill, make } from './dom.js';
+import { asAlternative, clausesOf, conditionOf, fitted, pairOf, sentenceOf } from './conditions.js';
+import { operandFor, operatorsFor, takesList } from './conditions.js';
+import { button, fill, make, set } from './dom.js';
 import { changed, valueOf } from './route.js';
 
 const TYPING_MS = 250;
-const OPERATORS = {
-  eq: 'is',
-  ne: 'is not',
-  lt: 'is less than',
-  lte: 'is at most',
-  gt: 'is more than',
-  gte: 'is at least',
-  contains: 'contains',
-  startsWith: 'starts with',
-  endsWith: 'ends with',
-  in: 'is one of',
-  'exists=true': 'exists',
-  'exists=false': 'does not exist',
-};
 
-/** A condition as a sentence. @param {[string, string]} pair */
-function sentence([name, value]) {
-  const colon = name.lastIndexOf(':');
-  const operator = name.slice(colon + 1);
-  const words = /** @type {Record<string, string>} */ (OPERATORS);
-  const alone = words[`${operator}=${value}`];
-  return `${name.slice(0, colon)} ${alone ?? `${words[operator] ?? operator} ${value === '' ? '""' : value}`}`;
-}
+/** @param {string} label @param {string} list the id of its suggestions */
+const input = (label, list) =>
+  make('input', {
+    list,
+    'aria-label': label,
+    placeholder: label.toLowerCase(),
+    required: true,
+    autocomplete: 'off',
+    spellcheck: 'false',
+  });
+
+/** @param {HTMLDataListElement} list @param {Iterable<string>} values */
+export const suggest = (list, values) => fill(list, ...Array.from(values, (value) => make('option', { value })));
 
 export class Filters {
-  /** @param {(query: Pairs, isSmall: boolean) => void} onQuery */
-  constructor(onQuery) {
+  /** @param {import('./fields.js').Fields} fields @param {(query: Pairs, isSmall: boolean) => void} onQuery */
+  constructor(fields, onQuery) {
+    this.fields = fields;
     this.onQuery = onQuery;
     /** @type {Pairs} */
     this.query = [];
-    /** @type {string[]} */
-    this.columns = [];
     this.search = make('input', {
       type: 'search',
       'aria-label': 'Search all text fields',
       placeholder: 'Search all text fields',
+      onchange: () => this.applySearch(), // before a button acts on the list
+      oninput: () => {
+        clearTimeout(this.typing);
+        this.typing = setTimeout(() => this.applySearch(), TYPING_MS);
+      },
     });
-    this.search.addEventListener('input', () => {
-      clearTimeout(this.typing);
-      this.typing = setTimeout(
-        () => this.onQuery(changed(this.query, 'q', this.search.value), true),
-        TYPING_MS,
-      );
-    });
-    this.member = make('input', {
-      list: 'members',
-      'aria-label': 'Field',
-      placeholder: 'field',
-      required: true,
-      autocomplete: 'off',
-      spellcheck: 'false',
-    });
-    this.members = make('datalist', { id: 'members' });
-    this.operator = make('select', { 'aria-label': 'Operator' });
-    for (const [value, words] of Object.entries(OPERATORS))
-      this.operator.append(make('option', { value }, words));
-    this.value = make('input', {
-      'aria-label': 'Value',
-      placeholder: 'value',
-      autocomplete: 'off',
-      spellcheck: 'false',
-    });
-    this.operator.addEventListener('change', () => (this.value.hidden = this.operator.value.includes('=')));
-    const fields = [this.member, this.members, this.operator, this.value, make('button', {}, 'Add')];
-    const form = make('form', { class: 'condition', 'aria-label': 'A condition' }, ...fields);
-    form.addEventListener('submit', (event) => {
+    this.joint = make('select', { 'aria-label': 'And or or' }, make('option', {}, 'and'), make('option', {}, 'or'));
+    this.field = input('Field', 'fields');
+    this.names = make('datalist', { id: 'fields' });
+    this.operator = make('select', { 'aria-label': 'Operator', onchange: () => this.offerValues() });
+    this.value = input('Value', 'values');
+    this.values = make('datalist', { id: 'values' });
+    this.field.addEventListener('input', () => this.offerOperators());
+    const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
       this.add();
-    });
+    };
+    const parts = [this.joint, this.field, this.names, this.operator, this.value, this.values];
+    const form = make('form', { class: 'condition', 'aria-label': 'A condition', onsubmit }, ...parts);
+    form.append(make('button', {}, 'Add'));
     this.chips = make('ul', { class: 'chips', 'aria-label': 'Conditions' });
     this.more = make('details', {}, make('summary', {}, 'Add a condition'), form);
     this.element = make('div', { class: 'filters', role: 'search' }, this.search, this.more, this.chips);
+    this.offerOperators();
   }
 
-  add() {
-    const typed = this.member.value.trim();
-    const path = this.columns.includes(typed) ? pathTo(typed) : typed;
+  applySearch() {
+    clearTimeout(this.typing);
+    const words = this.search.value.trim();
+    if (words !== (valueOf(this.query, 'q') ?? '')) this.onQuery(changed(this.query, 'q', words), true);
+  }
+
+  get conditions() {
+    return this.query.filter(([name]) => name.includes(':'));
+  }
+
+  get typedField() {
+    return this.fields.known.get(this.fields.pathFor(this.field.value));
+  }
+
+  offerOperators() {
+    const operators = operatorsFor(this.typedField);
+    const words = this.operator.selectedOptions[0]?.text;
+    const option = (/** @type {[string, string]} */ [value, text]) =>
+      make('option', { value, selected: text === words && this.operator.selectedIndex > 0 }, text);
+    fill(this.operator, ...Array.from(operators, option));
+    this.offerValues();
+  }
+
+  offerValues() {
+    const operator = this.operator.value;
+    const example = operator === 'prefix' ? '2026-12-01, 2026-12' : 'value';
+    this.value.hidden = this.value.disabled = operator.includes('=');
+    set(this.value, { placeholder: takesList(operator) ? 'one, another' : example });
+    suggest(this.values, operator === 'prefix' ? [] : (this.typedField?.values ?? []));
+  }
+
+  async add() {
+    const path = this.fields.pathFor(this.field.value);
     const [operator, fixed] = this.operator.value.split('=');
-    this.onQuery([...changed(this.query, ''), [`${path}:${operator}`, fixed ?? this.value.value]], false);
+    const value = fixed ?? operandFor(operator, this.value.value);
+    if (!path || !value) {
+      const blank = path ? this.value : this.field;
+      blank.value = '';
+      blank.reportValidity();
+      return;
+    }
+    const isAlternative = this.joint.value === 'or' && this.conditions.length > 0;
     this.value.value = '';
-    this.member.focus();
+    this.field.focus();
+    const added = pairOf(await fitted({ path, operator, value, isAlternative }, this.fields));
+    // "Or" joins the alternatives that exist, or else the last condition.
+    const { conditions } = this;
+    const partner = isAlternative && !conditions.some((pair) => conditionOf(pair).isAlternative) && conditions.at(-1);
+    const query = this.query.map((pair) => (pair === partner ? asAlternative(pair, true) : pair));
+    this.onQuery([...changed(query, ''), added], false);
   }
 
-  /** @param {[string, string]} pair */
-  chip(pair) {
-    const text = sentence(pair);
-    const remove = () => {
-      this.onQuery(
-        changed(
-          this.query.filter((other) => other !== pair),
-          '',
-        ),
-        false,
-      );
-      this.search.focus();
-    };
-    return make(
-      'li',
-      {},
-      make('span', { title: text }, text),
-      button('×', remove, { 'aria-label': `Remove: ${text}` }),
-    );
+  /** @param {Pair} pair @param {Pairs} clause */
+  remove(pair, clause) {
+    const lone = clause.length === 2 && clause.find((other) => other !== pair);
+    const rest = this.query.filter((other) => other !== pair);
+    this.onQuery(changed(rest.map((other) => (other === lone ? asAlternative(other, false) : other)), ''), false);
+    this.search.focus();
   }
 
-  /** @param {Pairs} query @param {string[]} columns */
-  show(query, columns) {
+  /** @param {Pairs} clause */
+  chip(clause) {
+    const parts = clause.flatMap((pair, n) => {
+      const text = sentenceOf(pair, this.fields);
+      const remove = button('×', () => this.remove(pair, clause), { 'aria-label': `Remove: ${text}` });
+      return [n > 0 && make('b', {}, 'or'), make('span', { title: text }, text), remove];
+    });
+    return make('li', {}, ...parts);
+  }
+
+  /** @param {Pairs} query */
+  show(query) {
     this.query = query;
-    this.columns = ['id', ...columns];
-    const text = valueOf(query, 'q') ?? '';
-    if (document.activeElement !== this.search) this.search.value = text;
-    fill(this.members, ...this.columns.map((value) => make('option', { value })));
-    const conditions = query.filter(([name]) => name.includes(':'));
-    fill(this.chips, ...conditions.map((pair) => this.chip(pair)));
-    this.chips.hidden = conditions.length === 0;
+    if (document.activeElement !== this.search) this.search.value = valueOf(query, 'q') ?? '';
+    suggest(this.names, Array.from(this.fields.known.keys(), (path) => this.fields.nameOf(path)));
+    fill(this.chips, ...clausesOf(this.conditions).map((clause) => this.chip(clause)));
+    this.chips.hidden = this.joint.hidden = this.conditions.length === 0;
   }
 }

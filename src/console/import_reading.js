@@ -1,8 +1,9 @@
 // How a file is read before its documents are imported: what the page has found out, what it has to ask, the id, and
 // the first documents as a table.
 
-import { cell, columnsOf, restOf } from './columns.js';
+import { cell, columnsOf, isNumeric, restOf } from './columns.js';
 import { button, make, renew } from './dom.js';
+import { labelOf, valueAt } from './fields.js';
 import { read } from './json.js';
 import { JsonFile } from './json_file.js';
 import { TableFile } from './table_file.js';
@@ -158,7 +159,6 @@ export class Reading {
   /** @param {Row[]} rows */
   show(rows) {
     const columns = columnsOf(rows);
-    const names = ['id', ...columns];
     const hasRest = rows.some((row) => restOf(row, columns) > 0);
     const isNew = (/** @type {Row} */ { members }) => !members.has('id');
     const lines = rows.slice(0, SHOWN).map((row) =>
@@ -166,13 +166,13 @@ export class Reading {
         'tr',
         {},
         isNew(row) ? make('td', { class: 'word' }, 'new') : cell(row.members.get('id')),
-        ...columns.map((name) => cell(row.members.get(name))),
+        ...columns.map((path) => cell(valueAt(row, path))),
         hasRest && make('td', { class: 'word' }, `+${restOf(row, columns)}`),
       ),
     );
-    const isNumber = (/** @type {string} */ name) =>
-      rows.every(({ members }) => (members.get(name)?.kind ?? 'number') === 'number');
-    const heads = names.map((name) => make('th', { scope: 'col', class: isNumber(name) && 'number' }, name));
+    const heads = ['id', ...columns].map((path) =>
+      make('th', { scope: 'col', class: isNumeric(rows, path) && 'number' }, labelOf(path)),
+    );
     const more = hasRest && make('th', { scope: 'col' }, 'more');
     const head = make('thead', {}, make('tr', {}, ...heads, more));
     const table = make('table', {}, head, make('tbody', {}, ...lines));

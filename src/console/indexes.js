@@ -2,11 +2,11 @@
 
 import { ActionDialog, radios, VERBATIM } from './action_dialog.js';
 import { askNode, cluster } from './cluster.js';
-import { pathTo } from './columns.js';
 import { curl } from './curl.js';
 import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
 import { button, fill, make, refresh, say } from './dom.js';
+import { pathTo } from './fields.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { ask, askText, hasCode, messageOf, pathOf, Problem, rest, write } from './request.js';
@@ -153,8 +153,9 @@ function duplicates(collection, documents) {
   ];
 }
 
-/** @param {string} collection @param {string} [name] of the proposed index, such as "status,created" or "*" */
-export function openNewIndex(collection, name = '') {
+/** @param {string} collection @param {string} [name] of the proposed index, such as "status,created" or "*"
+ * @param {() => void} [onMade] */
+export function openNewIndex(collection, name = '', onMade) {
   const kind = radios(
     'Kind',
     [
@@ -184,6 +185,7 @@ export function openNewIndex(collection, name = '') {
       try {
         const { status } = await ask(target, { method: 'PUT' });
         dialog.close();
+        onMade?.();
         return tell(status === 201 ? `Made ${title}.` : `Nothing was changed: ${title} exists already.`);
       } catch (error) {
         if (hasCode(error, 'outcome_unknown')) continue; // the check takes longer than one request

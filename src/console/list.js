@@ -1,19 +1,37 @@
-// Documents of a collection, a page at a time. Every page costs the same, wherever it is: the next one
-// begins behind the last document, which the node finds at once.
+// Requests for the documents of a collection, a page at a time. Every page costs the same, wherever it is: the next
+// one begins after the last document, which the node finds at once.
 
 import { read } from './json.js';
-import { askText, nextOf, pathOf } from './request.js';
+import { askText, isOldNode, nextOf, pathOf, Problem } from './request.js';
 import { changed, conditionsOf, queryText, valueOf } from './route.js';
+import { SECOND } from './written.js';
 
 export const ROWS = 50;
+const SAMPLE_ROWS = 10;
+const SMALL_MAX = 20000; // documents; sorting so many by id costs no noticeable time
+const DIGITS = /^\d{1,30}$/;
 
-/** Where pages begin that were seen to follow another: the list and the offset to the `after` of its URL.
+/** The `after` parameter of each page that was seen to follow another, by offset and list.
  * @type {Map<string, string>} */
 const beginnings = new Map();
 
-/** Counting what meets conditions takes the node a look at every document, so the page does not wait for it.
- * @param {Pairs} query */
-export const isCountedLater = (query) => conditionsOf(query).length > 0 && !valueOf(query, 'sort');
+/** @param {string} collection @param {Pairs} query @param {Asking} [request] */
+export async function askList(collection, query, request) {
+  const began = performance.now();
+  const { text, headers } = await askText(pathOf(collection) + queryText(query), request);
+  // An old node takes * for the name of a field, and would silently select other documents.
+  if (isOldNode(headers) && query.some(([name]) => /[./]\*[./:]/.test(name)))
+    throw new Problem(400, 'A * in a field needs Coracle 0.2 or later.', { code: 'invalid_parameter' }, headers);
+  const total = headers.get('X-Total-Count');
+  const examined = Number(/examined;desc=(\d+)/.exec(headers.get('Server-Timing') ?? '')?.[1] ?? 0);
+  return {
+    text,
+    next: nextOf(headers),
+    total: total === null ? undefined : Number(total),
+    revision: Number(headers.get('Coracle-Revision')),
+    cost: { examined, ms: performance.now() - began },
+  };
+}
 
 /** @param {Value | undefined} value a document @param {number} revision @returns {Row} */
 export function rowOf(value, revision) {
@@ -22,39 +40,104 @@ export function rowOf(value, revision) {
   return { id: id?.text ?? id?.source ?? '', revision, members };
 }
 
-/** @param {string} collection @param {Pairs} query @param {AbortSignal} signal @returns {Promise<Page>} */
-export async function load(collection, query, signal) {
-  const offset = Number(valueOf(query, 'offset') ?? 0);
-  const list = pathOf(collection) + queryText(changed(query, 'offset'));
-  const after = beginnings.get(`${offset} ${list}`);
+/** Reads a list that was requested `with` revisions. @param {string} text @returns {Row[]} */
+export const rowsOf = (text) =>
+  (read(text, 3).items ?? []).map(({ members }) => {
+    const seconds = Number(members?.get('expires_in')?.source); // NaN for null
+    const row = rowOf(members?.get('document'), Number(members?.get('revision')?.source));
+    return { ...row, expires: seconds >= 0 ? Date.now() + seconds * SECOND : undefined };
+  });
+
+/** Returns the filter for exactly these documents. @param {Row[]} rows @returns {Pair} */
+export const filterFor = (rows) => ['id:in', rows.map(({ members }) => members.get('id')?.source).join(',')];
+
+/** Returns a few documents that match. @param {string} collection @param {Pairs} filters */
+export async function sample(collection, filters) {
   /** @type {Pairs} */
-  const place = after ? [['after', after]] : offset ? [['offset', String(offset)]] : [];
-  /** @type {Pairs} */
-  const how = [['limit', String(ROWS)], ['with', 'revision']]; // prettier-ignore
-  if (isCountedLater(query)) how.push(['count', 'false']);
-  const path = pathOf(collection) + queryText([...changed(query, 'offset'), ...place, ...how]);
-  const { text, headers } = await askText(path, { signal });
-  const items = read(text, 3).items ?? [];
-  const rows = items.map(({ members }) =>
-    rowOf(members?.get('document'), Number(members?.get('revision')?.source)),
-  );
-  const next = nextOf(headers);
-  const follows = new URLSearchParams(next.split('?')[1]).get('after');
-  if (follows) beginnings.set(`${offset + rows.length} ${list}`, follows);
-  const total = headers.get('X-Total-Count');
-  return {
-    rows,
-    offset,
-    isLast: !next,
-    total: total === null ? undefined : Number(total),
-    revision: Number(headers.get('Coracle-Revision')),
-  };
+  const how = [['limit', String(SAMPLE_ROWS)], ['count', 'false'], ['with', 'revision']];
+  return rowsOf((await askList(collection, [...filters, ...how], { isQuiet: true })).text);
 }
 
-/** How many meet the conditions. @param {string} collection @param {Pairs} query
- * @param {AbortSignal} signal */
-export async function count(collection, query, signal) {
-  const parameters = queryText([...conditionsOf(query), ['limit', '1'], ['fields', 'id']]);
-  const { headers } = await askText(pathOf(collection) + parameters, { signal, isQuiet: true });
-  return Number(headers.get('X-Total-Count'));
+/** Lists documents with their revisions and, unless the node is too old, their time to live.
+ * @param {string} collection @param {Pairs} query @param {Asking} request */
+export async function askRows(collection, query, request) {
+  const answer = await askList(collection, [...query, ['with', 'revision,expires_in']], request).catch((error) => {
+    if (!(error instanceof Problem && error.status === 400 && isOldNode(error.headers))) throw error;
+    return askList(collection, [...query, ['with', 'revision']], request);
+  });
+  return { ...answer, rows: rowsOf(answer.text) };
+}
+
+/** Counts the documents that match. @param {string} collection @param {Pairs} filters @param {Asking} request */
+export async function count(collection, filters, request) {
+  const answer = await askList(collection, [...filters, ['limit', '1'], ['fields', 'id']], request);
+  return { ...answer, total: answer.total ?? 0 };
+}
+
+/** Finds out whether the ids are numbers or strings of digits, and whether sorting by them is cheap.
+ * @param {string} collection @param {AbortSignal} signal @returns {Promise<IdOrder>} */
+async function idOrderOf(collection, signal) {
+  const { text, total = 0 } = await askList(collection, [['limit', String(ROWS)], ['fields', 'id']], { signal });
+  /** @type {unknown[]} */
+  const ids = JSON.parse(text).map((/** @type {any} */ { id }) => id);
+  const isSmall = total <= SMALL_MAX;
+  if (!ids.some((id) => typeof id === 'number'))
+    return { kind: ids.length > 0 && ids.every((id) => DIGITS.test(String(id))) ? 'digits' : 'text', isSmall };
+  const indexes = isSmall ? [] : JSON.parse((await askText('/v1/indexes', { signal })).text);
+  const index = indexes.find((/** @type {any} */ one) => one.collection === collection && one.member === 'id');
+  return { kind: 'numbers', isSmall, index: index?.state };
+}
+
+/** Compares ids that are whole numbers of any size. @param {string} a @param {string} b */
+export const compareDigits = (a, b) => a.length - b.length || Number(a > b) - Number(a < b);
+
+/** A node sorts "10" before "2". So the console gets all matching ids of a small collection, and sorts them itself.
+ * @param {string} collection @param {Pairs} query @param {AbortSignal} signal
+ * @returns {Promise<Omit<Page, 'order' | 'query'> | undefined>} undefined if some id is no number */
+async function loadByDigits(collection, query, signal) {
+  const filters = conditionsOf(query);
+  const offset = Number(valueOf(query, 'offset') ?? 0);
+  const headers = { Accept: 'application/x-ndjson' };
+  const { text, revision, cost } = await askList(collection, [...filters, ['fields', 'id']], { signal, headers });
+  const ids = text.split('\n').flatMap((line) => (line ? [JSON.parse(line).id] : []));
+  if (!ids.every((id) => typeof id === 'string' && DIGITS.test(id))) return undefined;
+  const direction = valueOf(query, 'sort') === '-id' ? -1 : 1;
+  const wanted = ids.sort((a, b) => direction * compareDigits(a, b)).slice(offset, offset + ROWS);
+  const { rows } = await askRows(collection, [...filters, ['id:in', wanted.join(',')]], { signal });
+  rows.sort((a, b) => direction * compareDigits(a.id, b.id));
+  return { rows, offset, isLast: offset + ROWS >= ids.length, total: ids.length, revision, cost };
+}
+
+/** Returns the `sort` to send: numeric ids are sorted by value where that is cheap.
+ * @param {string} sort as in the address @param {IdOrder} order */
+function sortFor(sort, { kind, isSmall, index }) {
+  if (kind !== 'numbers') return sort;
+  if (!sort) return isSmall || index === 'ready' ? 'id' : '';
+  return isSmall && !/^-?id$|,/.test(sort) ? `${sort},id` : sort;
+}
+
+/** @param {string} collection @param {Pairs} address the query of the view @param {AbortSignal} signal
+ * @returns {Promise<Page>} */
+export async function load(collection, address, signal) {
+  const order = await idOrderOf(collection, signal);
+  const filters = conditionsOf(address);
+  const sort = sortFor(valueOf(address, 'sort') ?? '', order);
+  const query = changed(filters, 'sort', sort);
+  if (order.kind === 'digits' && order.isSmall && /^(-?id)?$/.test(sort)) {
+    const page = await loadByDigits(collection, address, signal);
+    if (page) return { ...page, order, query };
+    order.kind = 'text';
+  }
+  const offset = Number(valueOf(address, 'offset') ?? 0);
+  const list = pathOf(collection) + queryText(query);
+  const after = beginnings.get(`${offset} ${list}`);
+  /** @type {Pairs} */
+  const how = [['limit', String(ROWS)]];
+  if (after || offset) how.push(after ? ['after', after] : ['offset', String(offset)]);
+  // Counting may read every document, so the page does not wait for it. A sort without an index reads them anyway.
+  if (filters.length > 0 && (!sort || order.index)) how.push(['count', 'false']);
+  const { rows, next, total, revision, cost } = await askRows(collection, [...query, ...how], { signal });
+  const follows = new URLSearchParams(next.split('?')[1]).get('after');
+  if (follows) beginnings.set(`${offset + rows.length} ${list}`, follows);
+  return { rows, offset, isLast: !next, total, revision, cost, order, query };
 }

@@ -11,8 +11,8 @@ import { headHealth, showHealth } from './health_line.js';
 import { here, onMove } from './nodes.js';
 import { hush, tell } from './notices.js';
 import { keepUpWithMembers } from './policy.js';
-import { pathOf, pause } from './request.js';
-import { go, hashOf, queryText, route } from './route.js';
+import { pause } from './request.js';
+import { go, hashOf, route } from './route.js';
 import { onToken } from './token.js';
 
 const REST_MS = 300; // after the first view
@@ -60,9 +60,7 @@ async function documentsFor(view) {
 }
 
 function showCurl() {
-  const { collection, query } = current;
-  const other = tokens ? '/v1/tokens' : '/v1/cluster';
-  const path = collection === undefined ? other : pathOf(collection) + queryText(query);
+  const path = list?.path() ?? (tokens ? '/v1/tokens' : '/v1/cluster');
   line.show(curl(here().url + path));
 }
 
@@ -73,6 +71,7 @@ function newList(name, { CollectionView, Editor, openDrop, openExport, openImpor
     import: () => openImport(name),
     export: () => openExport(name, current.query),
     drop: () => openDrop(name, countOf(name)),
+    showCurl,
   });
 }
 

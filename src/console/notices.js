@@ -1,7 +1,7 @@
 // What has just happened, at the edge of the page. One at a time; it goes by itself unless something can be
 // done about it.
 
-import { button, byId, fill } from './dom.js';
+import { button, byId, fill, make } from './dom.js';
 
 const SHOWN_MS = 6000;
 const place = byId('notice');
@@ -12,8 +12,9 @@ export function hush() {
   fill(place);
 }
 
-/** @param {string} text @param {string} [action] what can be done @param {() => void} [act] */
-export function tell(text, action = '', act = () => {}) {
+/** @param {string} text @param {string} [action] what can be done @param {() => void} [act]
+ * @param {Node} [details] are shown below the text */
+export function tell(text, action = '', act = () => {}, details) {
   clearTimeout(timer);
   const press = () => {
     hush();
@@ -21,9 +22,10 @@ export function tell(text, action = '', act = () => {}) {
   };
   fill(
     place,
-    text,
+    make('span', {}, text),
     action && button(action, press),
     button('×', hush, { class: 'quiet', 'aria-label': 'Close this message' }),
+    details,
   );
-  if (!action) timer = setTimeout(hush, SHOWN_MS);
+  if (!action && !details) timer = setTimeout(hush, SHOWN_MS);
 }

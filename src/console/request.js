@@ -42,8 +42,16 @@ async function problemOf(response) {
 /** @param {unknown} error @param {string} code */
 export const hasCode = (error, code) => error instanceof Problem && error.code === code;
 
+/** After a failover the console may talk to a node of version 0.1. @param {Headers} headers of its response */
+export const isOldNode = (headers) => /^coracle\/0\.1\./.test(headers.get('Server') ?? '');
+
 /** @param {unknown} error */
-export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
+export function messageOf(error) {
+  if (!(error instanceof Error)) return String(error);
+  const isUnknown = hasCode(error, 'invalid_parameter') || hasCode(error, 'method_not_allowed');
+  if (!(isUnknown && error instanceof Problem && isOldNode(error.headers))) return error.message;
+  return `This node runs Coracle 0.1, which may lack that feature. Upgrade it, or use another node. ${error.message}`;
+}
 
 /** Whether a node would not do it for this token, or without one. @param {unknown} error */
 export const isRefusal = (error) => error instanceof Problem && [401, 403].includes(error.status);

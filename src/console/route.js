@@ -3,7 +3,10 @@
 //
 //     #/                                        the cluster
 //     #/c/items?price:lt=5&sort=-price          documents; the parameters are those of the API
+//     #/c/items?columns=id,price                with these columns
 //     #/c/items/ID?…                            and one of them, open
+
+const PARAMETER = /^(q|sort|offset|columns)$|:/;
 
 /** Of a query, as people would write it. @param {string} text */
 const escaped = (text) => encodeURIComponent(text).replace(/%(3A|2C|2F)/g, decodeURIComponent);
@@ -17,12 +20,15 @@ export const queryText = (pairs) =>
 /** @param {Pairs} query @param {string} wanted */
 export const valueOf = (query, wanted) => query.find(([name]) => name === wanted)?.[1];
 
-/** The same query with another value, or without one, and from its first page on.
+/** The same query with another value, or without one.
  * @param {Pairs} query @param {string} name @param {string} [value] @returns {Pairs} */
-export function changed(query, name, value) {
-  const rest = query.filter(([other]) => other !== name && other !== 'offset');
+export function withValue(query, name, value) {
+  const rest = query.filter(([other]) => other !== name);
   return value ? [...rest, [name, value]] : rest;
 }
+
+/** The same, from the first page on. @param {Pairs} query @param {string} name @param {string} [value] */
+export const changed = (query, name, value) => withValue(withValue(query, 'offset'), name, value);
 
 /** Those that make a list smaller. @param {Pairs} query */
 export const conditionsOf = (query) => query.filter(([name]) => name === 'q' || name.includes(':'));
@@ -40,7 +46,7 @@ export function route() {
   try {
     const [kind, collection, id] = path.split('/').slice(1).map(decodeURIComponent);
     if (kind !== 'c' || !collection) return { query: [] };
-    const query = [...new URLSearchParams(search)].filter(([name]) => /^(q|sort|offset)$|:/.test(name));
+    const query = [...new URLSearchParams(search)].filter(([name]) => PARAMETER.test(name));
     return { collection, id: id || undefined, query };
   } catch {
     return { query: [] };

@@ -1,78 +1,92 @@
-// The table of documents. What changes is changed where it stands: no row moves under somebody's eyes.
+// The table of documents. A row that changes stays in its place, so nothing moves while the user reads or chooses.
 
-import { cell, columnsOf, pathTo, restOf, sortBy } from './columns.js';
-import { button, make, renew } from './dom.js';
+import { cell, columnsOf, isNumeric, restOf, titleOf, TTL, ttlOf } from './columns.js';
+import { button, make, renew, say, set } from './dom.js';
+import { itemOf, valueAt } from './fields.js';
 import { read } from './json.js';
-import { ROWS, rowOf } from './list.js';
+import { askRows, filterFor, ROWS, rowOf } from './list.js';
+import { pause } from './request.js';
+import { valueOf } from './route.js';
+import { SECOND } from './written.js';
 
 const MARKED_MS = 2500;
+const FILTER_LENGTH_MAX = 600; // characters; escaped, they still fit into a URL
 
 export class DocumentTable {
   /**
+   * @param {import('./selection.js').Selection} selection
    * @param {(sort: string) => void} onSort
    * @param {(id: string) => string} hrefOf where a document opens
    */
-  constructor(onSort, hrefOf) {
-    this.element = make('table');
+  constructor(selection, onSort, hrefOf) {
+    this.element = make('table', { class: 'rows' });
+    this.selection = selection;
     this.onSort = onSort;
     this.hrefOf = hrefOf;
     /** @type {Map<string, {row: Row, line: HTMLTableRowElement}>} */
     this.shown = new Map();
     /** @type {string[]} */
     this.columns = [];
+    /** Rows whose time to live may be wrong, because a change event does not have it. @type {Set<Row>} */
+    this.unsure = new Set();
     this.isAll = false;
   }
 
-  /** @param {Page} page @param {string} sort as in the URL */
-  show(page, sort) {
+  /** @param {Page | undefined} page undefined: only the columns have changed @param {Pairs} query as in the address */
+  show(page, query) {
+    const chosen = valueOf(query, 'columns');
+    const rows = page?.rows ?? [...this.shown.values()].filter(({ line }) => !line.title).map(({ row }) => row);
+    const focused = document.activeElement;
+    if (page) {
+      this.isAll = page.isLast && page.offset === 0;
+      this.unsure.clear();
+    }
     this.shown.clear();
-    this.columns = columnsOf(page.rows);
-    this.hasRest = page.rows.some((row) => restOf(row, this.columns) > 0);
-    this.isAll = page.isLast && page.offset === 0;
-    const isNumber = (/** @type {string} */ name) =>
-      page.rows.every(({ members }) => (members.get(name)?.kind ?? 'number') === 'number');
-    const heads = ['id', ...this.columns].map((name) => this.head(name, sort, isNumber(name)));
+    this.selection.offered.clear();
+    this.columns = columnsOf(rows, chosen);
+    this.hasRest = !chosen && rows.some((row) => restOf(row, this.columns) > 0);
+    const sort = valueOf(query, 'sort');
+    const heads = ['id', ...this.columns].map((path) => this.head(path, sort, path !== 'id' && isNumeric(rows, path)));
     if (this.hasRest) heads.push(make('th', { scope: 'col' }, 'more'));
-    this.body = make('tbody', {}, ...page.rows.map((row) => this.add(row)));
-    renew(this.element, make('thead', {}, make('tr', {}, ...heads)), this.body);
+    const all = make('td', { class: 'choose' }, make('label', {}, this.selection.all));
+    this.body = make('tbody', {}, ...rows.map((row) => this.add(row)));
+    renew(this.element, make('thead', {}, make('tr', {}, all, ...heads)), this.body);
+    if (focused === this.selection.all) this.selection.all.focus(); // it has moved to the new head
+    this.selection.show();
   }
 
-  /** @param {string} name @param {string} sort @param {boolean} isNumber */
-  head(name, sort, isNumber) {
-    const up = sortBy(pathTo(name), false);
-    const down = sortBy(pathTo(name), true);
+  /** @param {string} path @param {string | undefined} sort @param {boolean} isNumber */
+  head(path, sort, isNumber) {
+    if (path === TTL) return make('th', { scope: 'col' }, titleOf(path));
+    const up = itemOf(path);
+    const down = `-${up}`;
     const order = sort === up ? 'ascending' : sort === down ? 'descending' : undefined;
     const next = sort === up ? down : sort === down ? '' : up;
-    const press = button(name || '""', () => this.onSort(next), { title: name, 'data-key': up });
+    const press = button(titleOf(path), () => this.onSort(next), { title: titleOf(path), 'data-key': `sort ${up}` });
     return make('th', { scope: 'col', 'aria-sort': order, class: isNumber && 'number' }, press);
   }
 
   /** @param {Row} row */
   add(row) {
-    const line = make('tr');
+    const text = row.id.trim() ? row.id : JSON.stringify(row.id);
+    const line = make(
+      'tr',
+      {},
+      make('td', { class: 'choose' }, make('label', {}, this.selection.offer(row))),
+      make('th', { scope: 'row' }, make('a', { href: this.hrefOf(row.id), title: row.id }, text)),
+    );
     this.shown.set(row.id, { row, line });
     this.write(line, row);
     return line;
   }
 
-  /** The id stays where it is, and with it the focus. @param {HTMLTableRowElement} line @param {Row} row */
+  /** The checkbox and the id stay, and with them the focus. @param {HTMLTableRowElement} line @param {Row} row */
   write(line, row) {
-    const first =
-      line.cells[0] ??
-      make(
-        'th',
-        { scope: 'row' },
-        make(
-          'a',
-          { href: this.hrefOf(row.id), title: row.id },
-          row.id.trim() ? row.id : JSON.stringify(row.id),
-        ),
-      );
-    const cells = this.columns.map((name) => cell(row.members.get(name)));
+    const ttl = () => make('td', { class: row.expires ? 'ttl' : 'ttl word' }, ttlOf(row));
+    const cells = this.columns.map((path) => (path === TTL ? ttl() : cell(valueAt(row, path))));
     const rest = restOf(row, this.columns);
     if (this.hasRest) cells.push(make('td', { class: 'word' }, rest > 0 && `+${rest}`));
-    if (line.cells.length === 0) line.append(first);
-    while (line.cells.length > 1) line.cells[1].remove();
+    while (line.cells.length > 2) line.cells[2].remove();
     line.append(...cells);
   }
 
@@ -83,34 +97,64 @@ export class DocumentTable {
     setTimeout(() => line?.classList.remove('changed'), MARKED_MS);
   }
 
-  /** @param {HTMLTableRowElement} line @param {string} why it is gone; '' if it is not */
-  leave(line, why) {
-    line.className = why && 'gone';
-    line.title = why;
+  /** @param {string} id @param {string} reason */
+  strike(id, reason) {
+    const line = this.shown.get(id)?.line;
+    if (line) set(line, { class: 'gone', title: reason });
+    this.selection.withdraw(id);
   }
 
-  /** False: it cannot be seen here. @param {Change} change */
+  /** Returns false if the table cannot show the change. @param {Change} change */
   take(change) {
+    const { id = '', revision = 0 } = change;
     if (change.dropped) {
-      for (const { line } of this.shown.values()) this.leave(line, 'The collection was dropped');
+      for (const other of this.shown.keys()) this.strike(other, 'The collection was dropped');
+      this.selection.reset();
       return true;
     }
-    const shown = this.shown.get(change.id ?? '');
-    const revision = change.revision ?? 0;
+    const shown = this.shown.get(id);
     if (shown && revision <= shown.row.revision) return true;
     if (!change.document) {
-      const why = change.deleted ? 'Deleted' : 'This document no longer matches the filters';
-      if (shown) this.leave(shown.line, why);
+      this.strike(id, change.deleted ? 'Deleted' : 'This document no longer matches the filters');
       return true;
     }
     if (!shown && (!this.isAll || this.shown.size === ROWS)) return false;
     const row = rowOf(read(change.line ?? '', 1).members?.get('document'), revision);
     if (shown) {
+      row.expires = shown.row.expires;
+      this.unsure.delete(shown.row);
       shown.row = row;
-      this.leave(shown.line, '');
+      set(shown.line, { class: undefined, title: undefined });
+      this.selection.offer(row);
       this.write(shown.line, row);
     } else this.body?.append(this.add(row));
-    this.mark(this.shown.get(row.id)?.line);
+    this.unsure.add(row);
+    this.selection.show();
+    this.mark(this.shown.get(id)?.line);
     return true;
+  }
+
+  /** Counts the times to live down, and asks for those of changed rows.
+   * @param {string} collection @param {AbortSignal} signal */
+  async countDown(collection, signal) {
+    for (; !signal.aborted; await pause(SECOND)) {
+      if (!this.columns.includes(TTL) || document.hidden) continue;
+      let length = 0;
+      const asked = [...this.unsure].filter(({ id }, n) => (length += id.length) <= FILTER_LENGTH_MAX || n === 0);
+      if (asked.length > 0) {
+        const request = askRows(collection, [filterFor(asked), ['fields', 'id']], { signal, isQuiet: true });
+        const { rows } = await request.catch(() => ({ rows: [] }));
+        for (const { id, expires } of rows) {
+          const shown = this.shown.get(id);
+          if (shown) shown.row.expires = expires;
+        }
+        for (const row of asked) this.unsure.delete(row);
+      }
+      for (const { row, line } of this.shown.values()) {
+        const ttl = line.querySelector('.ttl');
+        ttl?.classList.toggle('word', !row.expires);
+        if (ttl) say(ttl, ttlOf(row));
+      }
+    }
   }
 }

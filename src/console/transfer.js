@@ -10,6 +10,7 @@ import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { ask, messageOf, pathOf, write } from './request.js';
 import { conditionsOf, queryText, route } from './route.js';
+import { revisionBefore, tellUndo } from './undo_line.js';
 import { sizeOf } from './written.js';
 
 export const NDJSON = 'application/x-ndjson';
@@ -100,13 +101,13 @@ export function openDrop(collection, count) {
     line: () => curl(here().url + pathOf(collection), { method: 'DELETE' }),
     act: async (dialog) => {
       if (name.value !== collection) throw new Error(`The name does not match. Type ${collection} to confirm.`);
-      await write('DELETE', pathOf(collection));
+      const { headers } = await write('DELETE', pathOf(collection));
       dialog.close();
-      tell(`Dropped ${collection}.`);
+      tellUndo(`Dropped ${collection}.`, { collection, before: revisionBefore(headers) });
       await load();
     },
   }).open(
-    make('p', {}, `${count === undefined ? 'All documents' : documents(count)} will be deleted permanently.`),
+    make('p', {}, `${count === undefined ? 'All documents' : documents(count)} will be deleted.`),
     make('label', {}, 'Type the collection name to confirm', name),
   );
 }

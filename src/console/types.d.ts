@@ -175,24 +175,6 @@ interface Value {
   items?: Value[];
 }
 
-interface Row {
-  id: string;
-  revision: number;
-  members: Map<string, Value>;
-}
-
-/** Of a list. */
-interface Page {
-  rows: Row[];
-  /** Of its first row. */
-  offset: number;
-  isLast: boolean;
-  /** Of those that meet the conditions, where the node knew it at once. */
-  total?: number;
-  /** That it is as of. */
-  revision: number;
-}
-
 /** An event of GET /v1/changes. */
 interface Change {
   collection?: string;

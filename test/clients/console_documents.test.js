@@ -2,11 +2,10 @@
 // is open. The line for curl gives the same.
 
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
-import { LIMIT_MS, open, press, row, shows, type } from './console/browser.js';
+import { LIMIT_MS, open, press, row, runLine, shows, type } from './console/browser.js';
 
 const cluster = withCluster();
 const NDJSON = { 'content-type': 'application/x-ndjson' };
@@ -19,12 +18,6 @@ const put = (collection, documents) =>
 const id = (i) => `t${String(i).padStart(3, '0')}`;
 const ids = (from, to) =>
   Array.from({ length: Math.abs(to - from) + 1 }, (_, i) => id(from < to ? from + i : from - i));
-
-/** What a shell makes of the line at the foot of the page, or of a window over it. */
-async function run(page) {
-  const line = await page.getByLabel('The same request with curl').last().textContent();
-  return execFileSync('sh', ['-c', `${line} --silent --show-error`], { encoding: 'utf8', timeout: LIMIT_MS });
-}
 
 test('conditions, a search, an order and pages', { timeout: LIMIT_MS }, async (t) => {
   await put(
@@ -58,7 +51,7 @@ test('conditions, a search, an order and pages', { timeout: LIMIT_MS }, async (t
   await shows(page, [id(3), id(1)]);
   await page.getByText('2 of 120 documents').waitFor();
   assert.deepEqual(
-    JSON.parse(await run(page)).map(({ n }) => n),
+    JSON.parse(await runLine(page)).map(({ n }) => n),
     [3, 1],
   );
   await press(page, 'Remove: a.b is less than 5');
@@ -108,13 +101,13 @@ test('texts stay texts, whatever is in them', { timeout: LIMIT_MS }, async (t) =
       .evaluateAll((links, text) => links.find(({ title }) => title === text).click(), document.id);
     await page.getByText(/As of revision/).waitFor();
     assert.deepEqual(JSON.parse(await page.getByLabel('The document as JSON').inputValue()), document);
-    assert.deepEqual(JSON.parse(await run(page)), document);
+    assert.deepEqual(JSON.parse(await runLine(page)), document);
     await press(page, 'Close');
   }
   for (const text of NASTY.slice(0, 3)) {
     await page.getByRole('columnheader', { name: text }).getByRole('button').click();
     await page.locator('[aria-sort=ascending]').waitFor();
-    assert.equal(JSON.parse(await run(page))[0].id, text); // the only one that has the member
+    assert.equal(JSON.parse(await runLine(page))[0].id, text); // the only one that has the member
   }
   assert.equal(await page.title(), 'nasty · Coracle');
 });

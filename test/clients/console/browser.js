@@ -1,8 +1,10 @@
 // The page of a node in Chromium, for the suites console_*.test.js, and what went wrong in it.
 
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { after, before } from 'node:test';
 import { launch } from '../lib/chromium.js';
+import { ask } from '../lib/client.js';
 
 const WAIT_MS = 30000; // for something to be seen; a hang takes longer
 export const LIMIT_MS = 240000; // for a test
@@ -41,11 +43,29 @@ export async function open(t, url, options = {}, expected = EXPECTED) {
 /** Waits for the rest of the page, which comes after the first view: the node that has it may be killed after that. */
 export const whole = (page) => page.evaluate(() => import('/page/documents.js').then(() => true));
 
-export const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
-export const type = (page, label, text) => page.getByLabel(label, { exact: true }).fill(text);
+export const button = (page, name) => page.getByRole('button', { name, exact: true });
+export const label = (page, text) => page.getByLabel(text, { exact: true });
+export const see = (page, text) => page.getByText(text).first().waitFor();
+export const press = (page, name) => button(page, name).click();
+export const type = (page, name, text) => label(page, name).fill(text);
 export const editor = (page) => page.getByLabel('The document as JSON');
 export const row = (page, id) =>
   page.getByRole('row').filter({ has: page.getByRole('link', { name: id, exact: true }) });
+
+/** Runs the last curl line of the page, which is that of its dialog if it has one. Returns the output. */
+export async function runLine(page, variables = {}) {
+  const line = await page.getByLabel('The same request with curl').last().textContent();
+  const options = { encoding: 'utf8', timeout: LIMIT_MS, env: { ...process.env, ...variables } };
+  return execFileSync('sh', ['-c', `${line} --silent --show-error`], options);
+}
+
+/** Imports documentOf(1) to documentOf(count). */
+export async function fillWith(node, collection, count, documentOf) {
+  const body = Array.from({ length: count }, (_, i) => `${JSON.stringify(documentOf(i + 1))}\n`).join('');
+  const headers = { 'content-type': 'application/x-ndjson' };
+  const answer = await ask(node, 'POST', `/v1/collections/${collection}`, { body, headers });
+  assert.equal(answer.status, 200, answer.text);
+}
 
 /** Waits until the table has these ids, in this order. */
 export async function shows(page, ids) {

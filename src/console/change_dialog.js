@@ -1,0 +1,232 @@
+// The dialog that changes or deletes the chosen rows, or all documents that match. It shows their count first. Its
+// filters are fixed when it opens, so the count, the curl line and the request always have the same ones.
+
+import { changeByFilter, curlByFilter, curlForRows, Transactions } from './bulk_writes.js';
+import { countOf, documents } from './collections.js';
+import { clausesOf, sentenceOf } from './conditions.js';
+import { CurlLine } from './curl_line.js';
+import { Dialog } from './dialog.js';
+import { button, fill, make, say, set } from './dom.js';
+import { count } from './list.js';
+import { PatchForm } from './patch_form.js';
+import { mayHaveHappened, messageOf, Problem } from './request.js';
+import { revisionBefore, tellUndo } from './undo_line.js';
+import { written } from './written.js';
+
+const NAMED_MAX = 8; // ids in a sentence
+
+/** @param {string[]} ids */
+const named = (ids) =>
+  ids.slice(0, NAMED_MAX).join(', ') + (ids.length > NAMED_MAX ? ` and ${written(ids.length - NAMED_MAX)} more` : '');
+
+export class ChangeDialog {
+  /**
+   * @param {import('./fields.js').Fields} fields
+   * @param {'change' | 'delete'} action
+   * @param {Target} target
+   * @param {{begin: () => void, end: (skipped: string[]) => void}} listener is told of the first write, and later
+   *   that the dialog has closed
+   */
+  constructor(fields, action, target, listener) {
+    this.collection = fields.collection;
+    this.target = target;
+    this.listener = listener;
+    this.form = action === 'change' ? new PatchForm(fields) : undefined;
+    this.verb = this.form ? 'Change' : 'Delete';
+    this.done = this.form ? 'changed' : 'deleted';
+    /** The count that the user sees. */
+    this.count = target.rows?.length;
+    /** By requests by filter; after an interruption it is a lower bound. */
+    this.changed = 0;
+    /** The revision before the first write. @type {number | undefined} */
+    this.before = undefined;
+    /** @type {Transactions | undefined} */
+    this.transactions = undefined;
+    this.hasRecounted = this.hasBegun = this.isInterrupted = this.isBusy = this.shallStop = false;
+
+    this.window = new Dialog(`${this.verb} documents of ${this.collection}`, 'change');
+    this.window.mayLeave = () => !this.isBusy;
+    this.scope = make('p', { role: 'status' });
+    this.state = make('p', { class: 'about', role: 'status' });
+    this.submit = make('button', { class: this.form ? 'main' : 'danger' });
+    this.stop = button('Stop', () => (this.shallStop = true), { hidden: true });
+    this.line = new CurlLine();
+    const clauses = clausesOf(target.filters ?? []).map((clause) => clause.map((pair) => sentenceOf(pair, fields)));
+    const chips = clauses.map((clause) => make('li', {}, make('span', {}, clause.join(' or '))));
+    const onsubmit = (/** @type {Event} */ event) => {
+      event.preventDefault();
+      this.act(() => this.confirm());
+    };
+    const footer = make('footer', { class: 'actions' }, this.submit, this.stop);
+    this.window.open(
+      this.scope,
+      chips.length > 0 && make('ul', { class: 'chips', 'aria-label': 'The filters' }, ...chips),
+      make('form', { onsubmit, oninput: () => this.preview() }, this.form?.element, this.state, footer),
+      this.line.element,
+    );
+    const { signal } = this.window.closing;
+    signal.addEventListener('abort', () => this.end());
+    addEventListener('beforeunload', (event) => this.isBusy && event.preventDefault(), { signal });
+    this.preview();
+    if (target.filters) this.recount().catch((error) => say(this.state, messageOf(error)));
+  }
+
+  /** The API takes no change without a filter. @returns {Pairs} */
+  get filters() {
+    return this.target.filters?.length ? this.target.filters : [['id:exists', 'true']];
+  }
+
+  /** @returns {Edit} @throws {Error} if the form is incomplete */
+  edit() {
+    return this.form?.read() ?? { isRepeatable: true, words: '' };
+  }
+
+  /** Returns the revision at which the matches were counted. */
+  async recount() {
+    const { total, revision } = await count(this.collection, this.filters, { signal: this.window.closing.signal });
+    this.count = total;
+    this.show();
+    return revision;
+  }
+
+  /** Says what the form would do. */
+  preview() {
+    this.transactions = undefined;
+    this.show();
+    try {
+      say(this.state, this.edit().words);
+    } catch (error) {
+      say(this.state, messageOf(error));
+    }
+  }
+
+  show() {
+    const { collection, count: n, target } = this;
+    const number = make('b', {}, documents(n ?? 0));
+    if (target.rows) fill(this.scope, number, ` chosen: ${named(target.rows.map(({ id }) => id))}`);
+    else if (n === undefined) fill(this.scope, 'Counting the documents…');
+    else if (n > 0 && n === countOf(collection)) fill(this.scope, number, ': the whole collection');
+    else fill(this.scope, number, n === 1 ? ' matches:' : ' match:');
+    say(this.submit, this.isInterrupted ? 'Continue' : `${this.verb} ${n === undefined ? 'documents' : documents(n)}`);
+    set(this.submit, { 'aria-disabled': this.isBusy || !n }); // a disabled button would lose the focus
+    if (this.form) this.form.element.disabled = this.isInterrupted;
+    let line = '';
+    try {
+      if (target.rows) line = curlForRows(collection, target.rows, this.edit());
+      else if (n) line = curlByFilter(collection, this.filters, n, this.edit());
+    } catch {
+      // The form is incomplete, which preview() says.
+    }
+    // Running an increment's line after an interruption would count twice.
+    this.line.element.hidden = line === '' || (this.isInterrupted && this.transactions !== undefined);
+    this.line.show(line);
+  }
+
+  /** @param {() => Promise<void>} work */
+  async act(work) {
+    if (this.isBusy) return;
+    this.isBusy = true;
+    this.show();
+    await work().catch((error) => say(this.state, messageOf(error)));
+    if (this.form) this.form.element.inert = false;
+    this.isBusy = false;
+    this.show();
+  }
+
+  async confirm() {
+    const edit = this.edit();
+    this.submit.focus();
+    if (this.form) this.form.element.inert = true;
+    if (this.transactions || this.target.rows) return this.runTransactions(edit, this.count ?? 0);
+    const seen = this.count;
+    const revision = await this.recount();
+    if (!this.count) return say(this.state, 'No document matches.');
+    if (seen === undefined) return say(this.state, 'Check the count, and confirm.');
+    // The count of a busy collection never stands still, so the dialog asks only once.
+    if (seen !== this.count && (!this.hasRecounted || seen === 0)) {
+      this.hasRecounted = true;
+      return say(this.state, `The count has changed from ${written(seen)} to ${written(this.count)}. Confirm again.`);
+    }
+    this.count = seen;
+    return edit.isRepeatable ? this.runByFilter(edit, seen, revision) : this.runTransactions(edit, seen);
+  }
+
+  begin() {
+    if (!this.hasBegun) this.listener.begin();
+    this.hasBegun = true;
+  }
+
+  /** @param {Edit} edit @param {number} limit @param {number} revision at which the matches were counted */
+  async runByFilter(edit, limit, revision) {
+    this.begin();
+    say(this.state, `Waiting until ${documents(limit)} are ${this.done}…`);
+    try {
+      const { changed, headers } = await changeByFilter(this.collection, this.filters, limit, edit);
+      this.before ??= revisionBefore(headers);
+      this.outcome = `${this.verb}d ${documents(changed)}${this.isInterrupted ? ' after the interruption' : ''}.`;
+      this.window.close();
+    } catch (error) {
+      const problem = error instanceof Problem ? error : new Problem(0, '');
+      const { changed = 0, id, problem: cause } = problem.body;
+      const isUnknown = mayHaveHappened(problem);
+      const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
+      if (!isUnknown && changed === 0) throw new Error(reason);
+      this.before ??= revisionBefore(problem.headers) ?? revision;
+      this.changed += changed;
+      this.isInterrupted = true;
+      this.outcome = `The request was interrupted. Some documents may be ${this.done}.`;
+      const news = isUnknown ? 'The request was interrupted, because a node was lost.' : reason;
+      say(this.state, `${news} Some documents may be ${this.done}.`);
+      const progress = await this.progressOf(edit, limit).catch(() => 'The cluster cannot count the rest yet.');
+      say(this.state, `${news} ${progress} It is safe to continue.`);
+    }
+  }
+
+  /** Finds out how far an interrupted change has come. @param {Edit} edit @param {number} total */
+  async progressOf({ json, pending }, total) {
+    await this.recount();
+    if (json && !pending) return `At least ${written(this.changed)} of ${documents(total)} are changed.`;
+    const rest = pending ? (await count(this.collection, [...this.filters, pending], {})).total : (this.count ?? 0);
+    return `${written(Math.max(0, total - rest))} of ${documents(total)} are ${this.done}, and ${written(rest)} remain.`;
+  }
+
+  /** @param {Edit} edit @param {number} limit */
+  async runTransactions(edit, limit) {
+    this.begin();
+    const job = (this.transactions ??= new Transactions(this.collection, this.target, limit, edit));
+    const progress = () => `${this.verb}d ${written(job.changed)} of ${documents(job.limit)}.`;
+    let news = 'Stopped.';
+    let isUnknown = false;
+    this.shallStop = this.stop.hidden = false;
+    try {
+      while (!job.isDone && !this.shallStop) {
+        say(this.state, progress());
+        await job.step();
+      }
+    } catch (error) {
+      news = messageOf(error);
+      isUnknown = mayHaveHappened(error) || (error instanceof Problem && error.status >= 500);
+    }
+    this.stop.hidden = true;
+    this.submit.focus();
+    this.before ??= job.before;
+    this.isInterrupted ||= job.changed > 0 || isUnknown;
+    this.outcome = job.changed === job.limit ? `${this.verb}d ${documents(job.changed)}.` : progress();
+    if (isUnknown) this.outcome += ' One more batch may have been written.';
+    if (job.skipped.length > 0) this.outcome += ` Left out: ${named(job.skipped)}.`;
+    if (!job.isDone || news !== 'Stopped.') say(this.state, `${news} ${progress()} Continuing changes none twice.`);
+    else {
+      if (job.skipped.length > 0 && !job.hasMisfits) this.outcome += ' Somebody else has written them meanwhile.';
+      this.window.close();
+    }
+  }
+
+  end() {
+    if (!this.hasBegun) return;
+    const { collection, outcome, before, target } = this;
+    const rest = this.transactions?.queue.map(({ id }) => id) ?? [];
+    const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
+    if (outcome) tellUndo(outcome, { collection, id, before, onlyMissing: !this.form });
+    this.listener.end([...(this.transactions?.skipped ?? []), ...rest]);
+  }
+}

@@ -1,0 +1,136 @@
+// The fields of a collection: how the API writes their paths, and which kinds of values they have. Documents have no
+// schema, so the console learns the fields from the documents that it loads.
+
+import { sample } from './list.js';
+
+const FIELDS_MAX = 300;
+const LEVELS_MAX = 3;
+const VALUES_MAX = 40; // suggestions for one field
+const VALUE_LENGTH_MAX = 80;
+const DATE = /^\d{4}-\d\d-\d\d(?:$|[T ])/;
+
+/** @param {string[]} steps */
+export const pointerTo = (steps) =>
+  steps.map((step) => `/${step.replaceAll('~', '~0').replaceAll('/', '~1')}`).join('');
+
+/** Returns a path with dots, or a JSON pointer if a name has unusual characters. @param {string[]} steps */
+export const pathTo = (...steps) =>
+  steps.every((step, n) => /^[A-Za-z_]\w*$/.test(step) || (n > 0 && /^(\*|\d+)$/.test(step)))
+    ? steps.join('.')
+    : pointerTo(steps);
+
+/** @param {string} path */
+export const stepsOf = (path) =>
+  path.startsWith('/')
+    ? path.slice(1).split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'))
+    : path.split('.');
+
+/** Returns the name that people see. @param {string} path */
+export const labelOf = (path) => stepsOf(path).join('.') || '""';
+
+/** @param {Row} row @param {string} path @returns {Value | undefined} */
+export function valueAt({ members }, path) {
+  const [first, ...rest] = stepsOf(path);
+  return rest.reduce((value, step) => value?.members?.get(step) ?? value?.items?.[Number(step)], members.get(first));
+}
+
+/** Writes a path as an item of `sort`, `group` or a similar parameter. @param {string} path */
+export const itemOf = (path) => (/^"|[,:]/.test(path) ? JSON.stringify(path) : path);
+
+/** Splits a list at the commas that are not in quotes. Items keep their quotes. @param {string} list */
+export const itemsOf = (list) =>
+  Array.from(list.matchAll(/\s*("(?:[^"\\]|\\.)*"[^,]*|[^,]+)/gs), ([, item]) => item.trim()).filter(Boolean);
+
+/** The reverse of itemOf(). @param {string} item @returns {string} */
+export function unquoted(item) {
+  try {
+    return item.startsWith('"') ? JSON.parse(item) : item;
+  } catch {
+    return item;
+  }
+}
+
+/** Writes a value for a filter. A string gets quotes if the node could read it as something else.
+ * @param {Value} value */
+export const operandOf = ({ text, source }) =>
+  text === undefined || /^$|^["([{'\s]|\s$|[,\u0000-\u001f]|^(true|false|null|-?\d[\d.eE+-]*)$/.test(text)
+    ? source
+    : text;
+
+/** @param {Value} value @returns {FieldKind | undefined} undefined for null, which fits any field */
+function kindOf({ kind, text, source }) {
+  if (kind === 'word') return source === 'null' ? undefined : 'boolean';
+  return kind === 'string' && DATE.test(text ?? '') ? 'date' : kind;
+}
+
+export class Fields {
+  /** @param {string} collection */
+  constructor(collection) {
+    this.collection = collection;
+    /** By path, in the order in which they were seen. @type {Map<string, Field>} */
+    this.known = new Map();
+  }
+
+  /** @param {Row[]} rows */
+  learn(rows) {
+    for (const { members } of rows) this.learnObject([], members);
+  }
+
+  /** @param {string[]} steps @param {Map<string, Value>} members */
+  learnObject(steps, members) {
+    let seen = 0;
+    for (const [name, value] of members) {
+      if (++seen > FIELDS_MAX) break;
+      const path = pathTo(...steps, name);
+      if (this.known.size < FIELDS_MAX || this.known.has(path)) this.learnValue(path, value);
+      if (steps.length + 1 >= LEVELS_MAX) continue;
+      if (value.members) this.learnObject([...steps, name], value.members);
+      else if (value.items?.[0]?.members) this.learnObject([...steps, name, '*'], value.items[0].members);
+    }
+  }
+
+  /** @param {string} path @param {Value} value */
+  learnValue(path, value) {
+    const field = this.known.get(path) ?? { kinds: new Set(), values: new Set() };
+    const kind = kindOf(value);
+    this.known.set(path, field);
+    if (kind) field.kinds.add(kind);
+    for (const one of value.items?.slice(0, VALUES_MAX) ?? [value]) {
+      const isShort = !one.members && !one.items && one.source.length <= VALUE_LENGTH_MAX;
+      if (isShort && field.values.size < VALUES_MAX) field.values.add(operandOf(one));
+    }
+  }
+
+  /** Asks the node about a field that no loaded document has. @param {string} path */
+  async lookUp(path) {
+    if (this.known.get(path)?.kinds.size) return;
+    const rows = await sample(this.collection, [[`${path}:exists`, 'true'], [`${path}:ne`, 'null']]).catch(() => []);
+    for (const value of rows.map((row) => valueAt(row, path))) if (value) this.learnValue(path, value);
+  }
+
+  /** Returns the known fields, except the id and the fields of array elements. */
+  plainPaths() {
+    return [...this.known.keys()].filter((path) => path !== 'id' && !stepsOf(path).includes('*', 1));
+  }
+
+  /** @param {string} path @param {FieldKind} kind */
+  has(path, kind) {
+    return this.known.get(path)?.kinds.has(kind) ?? false;
+  }
+
+  /** @param {string} path @param {FieldKind} kind */
+  hasOnly(path, kind) {
+    return this.has(path, kind) && this.known.get(path)?.kinds.size === 1;
+  }
+
+  /** Returns the path that the user means: "a.b" may be the name of one field. @param {string} typed */
+  pathFor(typed) {
+    const named = [typed, pathTo(typed), pathTo(typed.trim())].find((path) => this.known.has(path));
+    return named ?? typed.trim();
+  }
+
+  /** Returns a text for which pathFor() finds this path. @param {string} path */
+  nameOf(path) {
+    return this.pathFor(labelOf(path)) === path ? labelOf(path) : path;
+  }
+}

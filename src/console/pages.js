@@ -1,0 +1,33 @@
+// The links from one page of a list to the others, and which ids belong on a page.
+
+import { make, renew } from './dom.js';
+import { compareDigits, ROWS } from './list.js';
+import { changed, hashOf, valueOf } from './route.js';
+import { written } from './written.js';
+
+/** @param {HTMLElement} element @param {Page} page @param {Route} route */
+export function showPages(element, { rows, offset, isLast }, { collection, query }) {
+  const link = (/** @type {string} */ text, /** @type {number} */ first) => {
+    const href = hashOf({ collection, query: changed(query, 'offset', first > 0 ? String(first) : '') });
+    return make('a', { href, 'data-key': text }, text);
+  };
+  const end = offset + rows.length;
+  element.hidden = isLast && offset === 0;
+  renew(
+    element,
+    offset > 0 && link('First', 0),
+    offset > 0 && link('Previous', Math.max(0, offset - ROWS)),
+    make('span', {}, rows.length > 0 ? `${written(offset + 1)} to ${written(end)}` : ''),
+    !isLast && link('Next', end),
+  );
+}
+
+/** Whether a document that is new to the table may belong on this page. @param {Page} page @param {string} id */
+export function couldShow({ rows, offset, isLast, order, query }, id) {
+  const sort = valueOf(query, 'sort');
+  if (sort && sort !== 'id') return true;
+  const isByNumber = order.kind === 'numbers' ? sort === 'id' : order.kind === 'digits' && order.isSmall;
+  /** @type {(a: string, b: string) => boolean} */
+  const isBefore = (a, b) => (isByNumber ? compareDigits(a, b) < 0 : a < b);
+  return (offset === 0 || isBefore(rows[0].id, id)) && (isLast || isBefore(id, rows[rows.length - 1].id));
+}

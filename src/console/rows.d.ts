@@ -1,0 +1,82 @@
+/* The types of a collection's view, for `tsc --checkJs`; no browser sees this file. */
+
+interface Row {
+  id: string;
+  revision: number;
+  members: Map<string, Value>;
+  /** When the document is deleted, by this machine's clock. */
+  expires?: number;
+}
+
+/** What a list has cost. */
+interface Cost {
+  /** The number of documents that the node has read. */
+  examined: number;
+  ms: number;
+}
+
+/** The ids of a collection, as far as they decide its order. */
+interface IdOrder {
+  /** JSON numbers, strings of digits, or other strings. */
+  kind: 'numbers' | 'digits' | 'text';
+  /** Sorting the collection is cheap. */
+  isSmall: boolean;
+  /** The state of the index on id, if a large collection has one. */
+  index?: string;
+}
+
+/** A page of a list. */
+interface Page {
+  rows: Row[];
+  /** The filters and the order that were sent. */
+  query: Pairs;
+  order: IdOrder;
+  /** The offset of its first row. */
+  offset: number;
+  isLast: boolean;
+  /** The number of matches, if the node has counted them. */
+  total?: number;
+  /** The revision that it shows. */
+  revision: number;
+  cost: Cost;
+}
+
+type FieldKind = 'string' | 'date' | 'number' | 'boolean' | 'array' | 'object';
+
+/** What the console has seen of a field. */
+interface Field {
+  kinds: Set<FieldKind>;
+  /** Some values or array elements, written as for a filter. */
+  values: Set<string>;
+}
+
+/** A parameter of a query. */
+type Pair = Pairs[number];
+
+/** A filter in its parts. */
+interface Condition {
+  path: string;
+  operator: string;
+  value: string;
+  isAlternative: boolean;
+}
+
+/** The documents to change: chosen rows, or all that match the filters. */
+interface Target {
+  rows?: Row[];
+  filters?: Pairs;
+}
+
+/** What to do with each document. */
+interface Edit {
+  /** The patch. Without one, the document is deleted. */
+  json?: string;
+  /** The new time to live. */
+  seconds?: string;
+  /** Applying it twice has the same result as applying it once. */
+  isRepeatable: boolean;
+  /** A filter for the documents that it has not reached yet. */
+  pending?: Pair;
+  /** A sentence that describes it. */
+  words: string;
+}
