@@ -38,6 +38,7 @@ enum history_limit { HISTORY_NOT_LIMITED, HISTORY_LIMITED_BY_BYTES, HISTORY_LIMI
 struct history_measures {
   uint64_t seconds;  /* --history; 0: the node keeps none */
   uint64_t since_ms; /* the oldest moment in it, since 1970 */
+  uint64_t reach_s;  /* from then until now */
   uint64_t bytes, bytes_max;
   enum history_limit limit;
 };

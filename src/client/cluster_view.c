@@ -152,6 +152,10 @@ int cluster_view_parse(struct cluster_view *view, struct slice body) {
   view->uptime_ms = number_of(root, "uptime_ms");
   view->clock_ms = number_of(root, "clock_ms");
   view->data_bytes = number_of(root, "data_bytes");
+  const json_t *history = json_object_get(root, "history");
+  view->has_history_off = json_is_null(history);
+  view->history_reach_s = number_of(history, "reach_s");
+  view->history_bytes = number_of(history, "bytes");
   const json_t *backup = json_object_get(root, "last_backup");
   view->reports_backups = backup != NULL;
   view->backup_age_s = number_of(backup, "age_s");

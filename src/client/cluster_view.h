@@ -69,6 +69,9 @@ struct cluster_view {
   struct cluster_number uptime_ms; /* of the node's process */
   struct cluster_number clock_ms;  /* the cluster clock, by which documents expire */
   struct cluster_number data_bytes;
+  bool has_history_off;                  /* the node says that it keeps none */
+  struct cluster_number history_reach_s; /* how far back the node's history reaches */
+  struct cluster_number history_bytes;
   bool reports_backups;               /* false for a node before 0.2.0 */
   struct cluster_number backup_age_s; /* of the last whole backup */
   char *backup_time;                  /* empty: the node knows of none */

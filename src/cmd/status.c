@@ -75,9 +75,9 @@ static void append_last_backup(const struct cluster_view *view, struct bytes *ou
 }
 
 void status_text(const struct survey *survey, const struct health *health, struct bytes *out) {
-  static const char *const head[] = {"NAME",   "ROLE", "HERE",      "CONTACT", "LOG",
-                                     "BEHIND", "DISK", "DOCUMENTS", "UPTIME",  "VERSION"};
-  struct table table = {.columns = sizeof head / sizeof *head, .right = "0000110110"};
+  static const char *const head[] = {"NAME", "ROLE",      "HERE",   "CONTACT", "LOG",    "BEHIND",
+                                     "DISK", "DOCUMENTS", "UPTIME", "HISTORY", "VERSION"};
+  struct table table = {.columns = sizeof head / sizeof *head, .right = "00001101110"};
   const struct cluster_view *view = health->view;
   const size_t members_n = view != NULL ? view->members_n : 0;
   bytes_printf(out, "%s: ", health_verdict_text(health->verdict));
@@ -87,7 +87,10 @@ void status_text(const struct survey *survey, const struct health *health, struc
   for (size_t i = 0; i < members_n; i++) {
     const struct standing standing = standing_of(survey, view, &view->members[i]);
     const struct survey_node *node = standing.node;
-    char uptime[CLUSTER_TEXT_SPAN_MAX] = "?", version[SURVEY_VERSION_MAX];
+    char uptime[CLUSTER_TEXT_SPAN_MAX] = "?", history[CLUSTER_TEXT_SPAN_MAX] = "?",
+         version[SURVEY_VERSION_MAX];
+    if (node != NULL && node->view.history_reach_s.known)
+      cluster_text_span(node->view.history_reach_s.n * 1000, history);
     if (node != NULL && node->view.uptime_ms.known) cluster_text_span(node->view.uptime_ms.n, uptime);
     table_cell(&table, "%s", standing.member->name);
     table_cell(&table, "%s", cluster_text_role(standing.member));
@@ -98,6 +101,7 @@ void status_text(const struct survey *survey, const struct health *health, struc
     table_cell(&table, "%s", standing.storage[0] != '\0' ? standing.storage : "?");
     cluster_text_number(node != NULL ? node->documents : (struct cluster_number){0}, &table);
     table_cell(&table, "%s", uptime);
+    table_cell(&table, "%s", node != NULL && node->view.has_history_off ? "off" : history);
     table_cell(&table, "%s", node != NULL ? survey_version(survey, node, version) : "?");
   }
   table_end(&table, out);
@@ -139,6 +143,9 @@ static json_t *json_standing(const struct survey *survey, const struct standing 
   json_object_set_new(object, "why_not", json_text(member->why_not));
   json_object_set_new(object, "documents", json_number(node != NULL ? node->documents : none));
   json_object_set_new(object, "uptime_ms", json_number(node != NULL ? node->view.uptime_ms : none));
+  json_object_set_new(object, "history_reach_s",
+                      json_number(node != NULL ? node->view.history_reach_s : none));
+  json_object_set_new(object, "history_bytes", json_number(node != NULL ? node->view.history_bytes : none));
   json_object_set_new(object, "version", json_text(node != NULL ? node->version : NULL));
   json_object_set_new(object, "commit", json_text(node != NULL ? node->commit : NULL));
   json_object_set_new(object, "protocol_version", json_number(survey_protocol(survey, member->id)));

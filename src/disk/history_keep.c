@@ -58,6 +58,14 @@ void history_warn(struct disk *disk, const struct disk_fault *fault) {
   disk_fault_set(&h->warning, "the history may have a gap: %s. The documents are not affected", fault->text);
 }
 
+/* Returns false, for callers that pass it on. */
+static bool warn_of_unreadable(struct disk *disk, const char *name) {
+  struct disk_fault fault;
+  disk_fault_set(&fault, "%s is damaged or unreadable", name);
+  history_warn(disk, &fault);
+  return false;
+}
+
 /* ---- Giving up the oldest part ---- */
 
 static void discard(struct history_keeper *h, enum history_kind kind, uint64_t number, uint64_t bytes) {
@@ -172,8 +180,11 @@ bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct h
            cut_short(disk, HISTORY_LIMITED_BY_DISK))
       continue;
     if (base_at(h, 0)->age_ms >= disk->options.history_ms) h->limit = HISTORY_NOT_LIMITED;
+    const uint64_t since_ms = base_at(h, 0)->time_ms;
+    const bool is_past = since_ms > 0 && since_ms < look->wall_ms;
     *measures = (struct history_measures){.seconds = disk->options.history_ms / 1000,
-                                          .since_ms = base_at(h, 0)->time_ms,
+                                          .since_ms = since_ms,
+                                          .reach_s = is_past ? (look->wall_ms - since_ms) / 1000 : 0,
                                           .bytes = h->bytes + h->garbage_bytes,
                                           .bytes_max = h->bytes_max,
                                           .limit = h->limit};
@@ -205,7 +216,10 @@ static uint64_t move_in(struct disk *disk, enum history_kind kind, uint64_t numb
   numbered_name(history_source(kind), number, from);
   history_name(kind, number, to);
   const uint64_t bytes = io_size_of(files, from);
-  if (bytes == 0) return 0;
+  if (bytes == 0) {
+    warn_of_unreadable(disk, from);
+    return 0;
+  }
   int error = files->rename(files->context, from, to);
   if (error == -ENOENT && (error = files->make_directory(files->context, HISTORY_FOLDER)) == 0)
     error = files->rename(files->context, from, to);
@@ -253,9 +267,10 @@ static bool load_segment(struct disk *disk, const char *name, uint64_t number, u
   struct segment_header header;
   struct disk_fault ignored;
   bool good;
-  if (number >= own_number(disk, HISTORY_SEGMENT) ||
-      segment_read_header(disk->files, name, &header, &good, &ignored) != 0 || !good ||
-      header.number != number || !stamp_equal(&header.stamp, &disk->meta.stamp))
+  if (segment_read_header(disk->files, name, &header, &good, &ignored) != 0 || !good ||
+      header.number != number)
+    return warn_of_unreadable(disk, name);
+  if (number >= own_number(disk, HISTORY_SEGMENT) || !stamp_equal(&header.stamp, &disk->meta.stamp))
     return false;
   *(struct history_file *)queue_push(&disk->history.segments) =
       (struct history_file){number, bytes, header.last_index, header.last_term};
@@ -265,9 +280,8 @@ static bool load_segment(struct disk *disk, const char *name, uint64_t number, u
 static bool load_snapshot(struct disk *disk, const char *name, uint64_t index, uint64_t bytes) {
   struct snapshot_reader *reader;
   struct disk_fault ignored;
-  if (index >= own_number(disk, HISTORY_SNAPSHOT) ||
-      snapshot_reader_open(disk->files, name, &reader, &ignored) != 0)
-    return false;
+  if (index >= own_number(disk, HISTORY_SNAPSHOT)) return false;
+  if (snapshot_reader_open(disk->files, name, &reader, &ignored) != 0) return warn_of_unreadable(disk, name);
   const bool is_ours = stamp_equal(snapshot_reader_stamp(reader), &disk->meta.stamp);
   snapshot_reader_free(reader);
   if (is_ours)
@@ -280,7 +294,7 @@ static bool load_snapshot(struct disk *disk, const char *name, uint64_t index, u
 static bool load_notes(struct disk *disk, const char *name, uint64_t number, uint64_t bytes) {
   struct history_keeper *h = &disk->history;
   struct queue notes = QUEUE_OF(struct history_note);
-  notes_read(disk->files, name, &disk->meta.stamp, &notes);
+  if (!notes_read(disk->files, name, &disk->meta.stamp, &notes)) warn_of_unreadable(disk, name);
   const struct history_note *last = notes.n > 0 ? queue_at(&notes, notes.n - 1) : NULL;
   const bool is_kept = last != NULL && last->index <= log_last_index(disk->log);
   for (size_t i = 0, next = 0; is_kept && i < h->bases.n; i++) {
@@ -309,7 +323,8 @@ static int load_files(struct disk *disk, enum history_kind kind,
     char name[FILES_NAME_BYTES_MAX];
     history_name(kind, numbers[i], name);
     const uint64_t bytes = io_size_of(disk->files, name);
-    if (disk->options.history_ms > 0 && load(disk, name, numbers[i], bytes))
+    if (bytes == 0 && kind != HISTORY_NOTES) warn_of_unreadable(disk, name);
+    if (disk->options.history_ms > 0 && bytes > 0 && load(disk, name, numbers[i], bytes))
       h->bytes += bytes;
     else
       discard(h, kind, numbers[i], bytes);
@@ -346,10 +361,10 @@ void history_start(struct disk *disk) {
   for (enum history_kind kind = HISTORY_SEGMENT; disk->options.history_ms > 0 && kind <= HISTORY_SNAPSHOT;
        kind++) {
     const char *folder = history_source(kind);
-    struct disk_fault ignored;
+    struct disk_fault fault;
     uint64_t *numbers;
     size_t n;
-    if (suffixed_list(disk->files, folder, "", &numbers, &n, &ignored) != 0) continue;
+    if (suffixed_list(disk->files, folder, "", &numbers, &n, &fault) != 0) history_warn(disk, &fault);
     for (size_t i = 0; i < n && numbers[i] < own_number(disk, kind); i++) move_in(disk, kind, numbers[i]);
     free(numbers);
   }

@@ -318,6 +318,13 @@ static void append_document_metrics(const struct exchange *x, struct bytes *out)
                measures->disk_bytes);
   append_gauge(out, "coracle_disk_free_bytes", "Disk space available to this process in the data directory.",
                measures->disk_free_bytes);
+  const struct history_measures *history = &measures->history;
+  if (history->seconds == 0) return;
+  append_gauge(out, "coracle_history_bytes", "Disk space that the node's history takes.", history->bytes);
+  append_gauge(out, "coracle_history_limit_bytes", "Limit on that space (--history-bytes).",
+               history->bytes_max);
+  append_gauge(out, "coracle_history_reach_seconds", "How far back the node's history reaches.",
+               history->reach_s);
 }
 
 /* The metrics named process_* use the standard names of the Prometheus client libraries. */

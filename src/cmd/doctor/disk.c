@@ -49,7 +49,8 @@ static void check_room(struct examination *e, const char *folder) {
   else
     findings_add(&e->findings, mib < ROOM_GOOD_MIB ? VERDICT_LOOK : VERDICT_OK, "disk room",
                  mib < ROOM_GOOD_MIB
-                     ? "This is enough for a small data set; snapshots need twice the size of the documents."
+                     ? "This is enough for a small data set; snapshots need twice the size of the documents. "
+                       "The history for 'coracle undo' is cut short when the disk is nearly full."
                      : NULL,
                  "%s has %" PRIu64 " MiB left", folder, mib);
 }
@@ -227,6 +228,7 @@ static bool check_files(struct examination *e, const char *path) {
   try_file(&refused, data, "", "acknowledged", O_RDONLY);
   try_folder(&refused, data, "log", O_RDWR);
   try_folder(&refused, data, "snapshot", O_RDONLY);
+  try_folder(&refused, data, HISTORY_FOLDER, O_RDONLY);
   close(data);
   if (refused.n == 0) return true;
   user_name(geteuid(), user);
