@@ -18,9 +18,12 @@ place(SYSCONFDIR "${CMAKE_INSTALL_SYSCONFDIR}")
 set(LIBDIR "${CMAKE_INSTALL_PREFIX}/lib") # where systemd looks, whatever the processor
 set(destdir "$ENV{DESTDIR}")
 
-# write_unit(NAME): from the variables that the file names.
-function(write_unit name)
-  configure_file("${PACKAGING}/systemd/coracle.service.in" "${destdir}${LIBDIR}/systemd/system/${name}" @ONLY
+file(READ "${PACKAGING}/systemd/sandbox.conf" SANDBOX) # the restrictions that all services share
+string(STRIP "${SANDBOX}" SANDBOX)
+
+# write_unit(NAME TEMPLATE): from the variables that the template names.
+function(write_unit name template)
+  configure_file("${PACKAGING}/systemd/${template}" "${destdir}${LIBDIR}/systemd/system/${name}" @ONLY
     FILE_PERMISSIONS OWNER_READ OWNER_WRITE GROUP_READ WORLD_READ)
   message(STATUS "Installing: ${destdir}${LIBDIR}/systemd/system/${name}")
 endfunction()
@@ -29,14 +32,17 @@ set(DESCRIPTION "Coracle, a replicated store of JSON documents")
 set(AFTER "network-online.target")
 set(ENVIRONMENT "Environment=CORACLE_DATA_DIR=%S/coracle/main CORACLE_HTTP=127.0.0.1:8001")
 set(ENVIRONMENT_FILE "${SYSCONFDIR}/coracle/coracle.env")
-write_unit(coracle.service)
+write_unit(coracle.service coracle.service.in)
 
 # Without a word they and the one above are a cluster on this host. That one has port 8001, so it starts first.
 set(DESCRIPTION "Coracle, node %i on this host")
 set(AFTER "network-online.target coracle.service")
 set(ENVIRONMENT "Environment=CORACLE_DATA_DIR=%S/coracle/%i CORACLE_NAME=%l-%i")
 set(ENVIRONMENT_FILE "${SYSCONFDIR}/coracle/%i.env")
-write_unit(coracle@.service)
+write_unit(coracle@.service coracle.service.in)
+
+write_unit(coracle-backup.service coracle-backup.service.in)
+write_unit(coracle-backup.timer coracle-backup.timer)
 
 file(INSTALL DESTINATION "${LIBDIR}/sysusers.d" TYPE FILE FILES "${PACKAGING}/systemd/coracle.sysusers" RENAME coracle.conf)
 if(NOT EXISTS "${destdir}${SYSCONFDIR}/coracle/coracle.env")

@@ -32,29 +32,21 @@ spec:
             runAsGroup: 800
             fsGroup: 800
             seccompProfile: {type: RuntimeDefault}
-          initContainers:
+          containers:
             - name: backup
               image: localhost/coracle
               imagePullPolicy: IfNotPresent
-              args: [coracle, backup, --overwrite, /var/lib/backup/new.ndjson]
+              args: [coracle, backup, --keep, "7", /var/lib/backup]
               env:
                 - {name: CORACLE_NODE, value: "coracle-client:8001"}
                 - {name: CORACLE_TOKEN_FILE, value: /etc/coracle-token/token}
-              securityContext: &restricted
+              securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
                 capabilities: {drop: [ALL]}
               volumeMounts:
                 - {name: backup, mountPath: /var/lib/backup}
                 - {name: token, mountPath: /etc/coracle-token, readOnly: true}
-          # Coracle's image has no shell, so another one names the finished file after the day of the week.
-          containers:
-            - name: rename
-              image: busybox
-              args: [sh, -c, mv /var/lib/backup/new.ndjson /var/lib/backup/all-$(date +%u).ndjson]
-              securityContext: *restricted
-              volumeMounts:
-                - {name: backup, mountPath: /var/lib/backup}
           volumes:
             - name: backup
               persistentVolumeClaim: {claimName: coracle-backup}

@@ -118,6 +118,27 @@ groups:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Clients will reject the node after that. Overwrite the file with a new certificate; the node loads it within a minute."
 
+      # Both rules ignore a time in the future, which a node with a wrong clock may report.
+      - alert: CoracleBackupOld
+        expr: time() - max by (job, cluster) ((coracle_last_backup_timestamp_seconds > 0) < time() + 300) > 26 * 3600
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last backup is {{ $value | humanizeDuration }} old"
+          description: "The nightly backup fails or does not run. With the package's timer, see: journalctl -u coracle-backup"
+
+      - alert: CoracleNoBackup
+        expr: |
+          max by (job, cluster) (coracle_documents and coracle_last_backup_timestamp_seconds) > 0
+            unless max by (job, cluster) ((coracle_last_backup_timestamp_seconds > 0) < time() + 300)
+        for: 26h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster has documents, but no backup"
+          description: "Replication does not protect against mistakes. On one host, run: systemctl enable --now coracle-backup.timer"
+
       - alert: CoracleSlowWrites
         expr: |
           histogram_quantile(0.99, sum by (job, instance, le) (

@@ -230,7 +230,9 @@ static bool send_backup_with_retries(struct client *client, struct backup_source
     return client_fail(client, "the leader is too old for --without-tokens; filter the tokens out of the "
                                "backup instead: grep -v '^{\"token\"' FILE | coracle restore --edited -");
   client_print_error(client);
-  if (source->text.verdict == BACKUP_MISMATCH && client->reply.status == 400 && !options->edited)
+  const bool is_changed =
+      source->text.verdict == BACKUP_MISMATCH || source->text.verdict == BACKUP_MISCOUNTED;
+  if (is_changed && client->reply.status == 400 && !options->edited)
     fputs("To restore a backup that you edited on purpose, pass --edited.\n", stderr);
   if (client->reply.status == 0 && source->text.bytes > 0)
     fputs("Some documents may be stored. Restore the backup again with --existing replace.\n", stderr);

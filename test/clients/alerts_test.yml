@@ -148,6 +148,38 @@ tests:
               summary: The token shop expires in 10d 0h 0m 0s
               description: "Its clients will be rejected after that. Give them a new token: coracle token renew shop --expires-in 90d"
 
+  - name: backups are nightly, have stopped, or were never made
+    interval: 5m
+    input_series:
+      - {series: 'coracle_last_backup_timestamp_seconds{job="coracle", cluster="nightly", instance="a"}', values: '0x10 3000x288 89400x100'}
+      - {series: 'coracle_last_backup_timestamp_seconds{job="coracle", cluster="nightly", instance="new"}', values: '0x400'}
+      - {series: 'coracle_last_backup_timestamp_seconds{job="coracle", cluster="stopped", instance="a"}', values: '0x12 3600x388'}
+      - {series: 'coracle_last_backup_timestamp_seconds{job="coracle", cluster="stopped", instance="wrong clock"}', values: '9000000x400'}
+      - {series: 'coracle_last_backup_timestamp_seconds{job="coracle", cluster="never", instance="a"}', values: '0x400'}
+      - {series: 'coracle_last_backup_timestamp_seconds{job="coracle", cluster="empty", instance="a"}', values: '0x400'}
+      - {series: 'coracle_documents{job="coracle", cluster="nightly", instance="a"}', values: '5x400'}
+      - {series: 'coracle_documents{job="coracle", cluster="stopped", instance="a"}', values: '5x400'}
+      - {series: 'coracle_documents{job="coracle", cluster="never", instance="a"}', values: '5x400'}
+      - {series: 'coracle_documents{job="coracle", cluster="empty", instance="a"}', values: '0x400'}
+      - {series: 'coracle_documents{job="coracle", cluster="of 0.1.0", instance="a"}', values: '5x400'}
+    alert_rule_test:
+      - {eval_time: 25h, alertname: CoracleNoBackup}
+      - {eval_time: 27h, alertname: CoracleBackupOld}
+      - eval_time: 28h
+        alertname: CoracleBackupOld
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coracle, cluster: stopped}
+            exp_annotations:
+              summary: The last backup is 1d 3h 0m 0s old
+              description: "The nightly backup fails or does not run. With the package's timer, see: journalctl -u coracle-backup"
+      - eval_time: 28h
+        alertname: CoracleNoBackup
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coracle, cluster: never}
+            exp_annotations:
+              summary: The cluster has documents, but no backup
+              description: "Replication does not protect against mistakes. On one host, run: systemctl enable --now coracle-backup.timer"
+
   - name: documents have no more room
     interval: 1m
     input_series:

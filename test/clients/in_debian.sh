@@ -176,6 +176,23 @@ move_data() {
   expect oar GET /v1/collections/boats/oar
 }
 
+# The timer is off at first. Its service saves a private backup of a closed cluster, and deletes the oldest.
+back_up() {
+  local folder=/var/lib/coracle-backup year
+  ! systemctl --quiet is-enabled coracle-backup.timer || fail "the timer of backups is on by default"
+  quietly systemctl enable --now coracle-backup.timer
+  install -d -o coracle -g coracle $folder
+  for year in 2001 2002 2003 2004 2005 2006 2007; do touch $folder/coracle-${year}0101T030000Z.ndjson; done
+  quietly coracle token set anyone --may nothing --yes
+  quietly systemctl start coracle-backup
+  quietly coracle token set anyone --may manage
+  set -- "$folder"/*
+  [ "$# $1" = "7 $folder/coracle-20020101T030000Z.ndjson" ] || fail "the rotation has left $*"
+  [ "$(stat -c '%U %a' $folder "$7" | xargs)" = "coracle 700 coracle 600" ] || fail "others may read the backups"
+  quietly coracle restore --check "$7"
+  expect '"last_backup":{' GET /v1/cluster
+}
+
 use_service() {
   local before pid
   quietly dpkg -i /packages/new.deb
@@ -183,6 +200,8 @@ use_service() {
   quietly systemctl enable --now coracle@b coracle@c
   wait_for "three nodes on one host are a cluster" tells coracle "leader, 3 of 3 voters up, 1 may fail"
   expect 201 PUT /v1/collections/boats/oar '{"name":"oar"}'
+
+  back_up
 
   before=$(pids)
   quietly systemctl reload coracle
@@ -214,7 +233,8 @@ use_service() {
 
   quietly dpkg -P coracle
   [ -d /srv/fast/coracle/main ] || fail "purging took data that lies elsewhere"
-  rm -r /srv/fast /etc/systemd/system/coracle.service.d
+  [ -d /var/lib/coracle-backup ] || fail "purging took the backups"
+  rm -r /srv/fast /etc/systemd/system/coracle.service.d /var/lib/coracle-backup
   check_purged
 }
 

@@ -165,6 +165,7 @@ def about(alert):
 def test_a_rolling_restart_is_no_trouble(trio, authority, tmp_path):
     """Goal: all nodes are scraped by HTTPS; while they are restarted and written to, no alert fires, and none stays
     pending."""
+    assert trio.nodes[0].request("POST", "/v1/cluster/backups").status == 204
     with Prometheus(tmp_path, trio.nodes, patience=None, authority=authority) as prometheus:
         assert prometheus.ask("sum(coracle_is_leader)") == {None: "1"}
         with Writer(trio.nodes) as writer:
@@ -206,6 +207,16 @@ def test_nodes_that_are_lost(make_cluster, tmp_path):
         prometheus.wait_fires("CoracleNoneMayFail", of=[node.address for node in cluster.running])
         followers[1].kill()
         prometheus.wait_fires("CoracleNoLeader", of=[leader.address])
+
+
+def test_missing_backups(make_cluster, tmp_path):
+    """Goal: a cluster has documents and no backup; then it has one that is two days old."""
+    node = make_cluster(1).start().wait_leader()
+    assert node.put("a", "{}").status == 201
+    with Prometheus(tmp_path, [node]) as prometheus:
+        prometheus.wait_fires("CoracleNoBackup", of=["coracle"])
+        assert node.request("POST", f"/v1/cluster/backups?age_ms={2 * 86400_000}").status == 204
+        prometheus.wait_fires("CoracleBackupOld", of=["coracle"])
 
 
 def test_another_secret(make_cluster, tmp_path):

@@ -267,7 +267,7 @@ def check_backup(nodes):
     (token,) = type_commands("kubernetes-backup.yaml", nodes)
     specs = objects("kubernetes-backup.yaml")
     pod = specs["CronJob", "coracle-backup"]["jobTemplate"]["spec"]["template"]["spec"]
-    (container,), (rename,) = pod["initContainers"], pod["containers"]
+    (container,) = pod["containers"]
     volumes = {volume["name"]: volume for volume in pod["volumes"]}
     (data, claim), (path, secret) = ((m["mountPath"], volumes[m["name"]]) for m in container["volumeMounts"])
     assert ("PersistentVolumeClaim", claim["persistentVolumeClaim"]["claimName"]) in specs
@@ -277,9 +277,6 @@ def check_backup(nodes):
     folder = nodes[0].folder.parent / "backup"
     job = Container(folder, nodes[0].place, "backup", "backup", container["args"], variables, data, files)
     job.run(job.words)
-    assert rename["volumeMounts"] == container["volumeMounts"][:1]
-    job.variables = {"PATH": "/usr/bin:/bin"}
-    job.run(rename["args"])
     (saved,) = (job.folder / "volume").iterdir()
-    assert re.fullmatch(r"all-[1-7]\.ndjson", saved.name)
+    assert re.fullmatch(r"coracle-\d{8}T\d{6}Z\.ndjson", saved.name)
     assert '"id":"oar"' in saved.read_text() and '{"end":true,"documents":1,' in saved.read_text()

@@ -34,6 +34,7 @@ def test_archive(unpack, architecture, tmp_path):
     assert (tmp_path / "share/doc/coracle/LICENSE").read_text() == (SOURCE / "LICENSE").read_text()
     assert (tmp_path / "share/man/man1/coracle-serve.1").read_text().startswith(".TH ")
     assert "ExecStart=/usr/local/bin/coracle serve\n" in (tmp_path / "lib/systemd/system/coracle.service").read_text()
+    assert (tmp_path / "lib/systemd/system/coracle-backup.timer").is_file()
     assert not (tmp_path / "etc").exists(), "an upgrade would replace the configuration"
 
 

@@ -106,6 +106,8 @@ def test_all_is_there(stage):
         "usr/bin/coracle",
         "usr/lib/systemd/system/coracle.service",
         "usr/lib/systemd/system/coracle@.service",
+        "usr/lib/systemd/system/coracle-backup.service",
+        "usr/lib/systemd/system/coracle-backup.timer",
         "usr/lib/sysusers.d/coracle.conf",
         "usr/share/bash-completion/completions/coracle",
         "usr/share/doc/coracle/LICENSE",
@@ -134,12 +136,14 @@ def test_systemd_takes_the_units(stage, tmp_path):
     """Goal: systemd knows every line of them, and finds little that they could still do."""
     if shutil.which("systemd-analyze") is None:
         pytest.skip("not installed: systemd-analyze")
-    for name in ("coracle.service", "coracle@.service"):
+    backup = "coracle-backup.service", "coracle-backup.timer"
+    for name in ("coracle.service", "coracle@.service", *backup):
         text = (stage / "usr/lib/systemd/system" / name).read_text()
         (tmp_path / name).write_text(text.replace("/usr/bin/coracle", PROGRAM))
-    for name in ("coracle.service", "coracle@b.service"):
+    for name in ("coracle.service", "coracle@b.service", *backup):
         assert run("systemd-analyze", "verify", "--man=no", tmp_path / name) == ""
-    run("systemd-analyze", "security", "--offline=true", "--threshold=15", "--no-pager", tmp_path / "coracle.service")
+    for name in ("coracle.service", "coracle-backup.service"):
+        run("systemd-analyze", "security", "--offline=true", "--threshold=15", "--no-pager", tmp_path / name)
 
 
 # ---- Options that are written down

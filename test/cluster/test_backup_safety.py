@@ -1,0 +1,156 @@
+"""A damaged backup stores nothing, rotation keeps the good backups, and every node knows the age of the last one."""
+
+import json
+import os
+import re
+import subprocess
+
+import pytest
+from client import wait_until
+from process import run
+
+ALL = "/v1/collections"
+NDJSON = {"Accept": "application/x-ndjson"}
+CHANGED = "was changed or damaged"
+
+
+def command_at(folder, node):
+    return lambda *words, **more: run(folder, *words, "--node", node.address, **more)
+
+
+@pytest.fixture
+def saved(make_cluster, tmp_path):
+    """(a node without documents, the command for it, a backup with every kind of line)"""
+    node = make_cluster(1).start().wait_leader()
+    coracle = command_at(tmp_path, node)
+    assert node.request("PUT", f"{ALL}/items/a?expires_in=900", '{"n":1}').status == 201
+    assert node.request("PUT", f"{ALL}/items/b", '{\n"n":2}').status == 201
+    assert node.request("PUT", f"{ALL}/items/indexes/n").status == 201
+    assert node.request("POST", "/v1/tokens", '{"name":"shop","may":"read"}').status == 201
+    coracle("backup", "--tokens", tmp_path / "all", status=0)
+    assert node.request("DELETE", f"{ALL}/items").status == 204
+    return node, coracle, (tmp_path / "all").read_bytes()
+
+
+def check_refused(saved, folder, files):
+    node, coracle, _ = saved
+    revision = node.view()["commit"]
+    for data in files:
+        (folder / "changed").write_bytes(data)
+        done = coracle("restore", "--existing=replace", folder / "changed")
+        assert done.returncode == 1 and re.search(f"{CHANGED}|is not a backup|is truncated", done.stderr), (data, done)
+    assert node.view()["commit"] == revision and node.get(ALL).json() == []
+
+
+def with_changed_byte(whole, positions):
+    return [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :] for at in positions]
+
+
+def test_a_changed_backup_is_refused_and_nothing_is_written(saved, tmp_path):
+    """Goal: that holds for a changed letter, a lost, doubled or swapped line, and a checksum that was removed."""
+    whole = saved[2]
+    lines = whole.splitlines(keepends=True)
+    files = with_changed_byte(whole, range(2, len(whole), 97))
+    for i in range(len(lines)):
+        files += [b"".join(lines[:i] + lines[i + 1 :]), b"".join(lines[: i + 1] + lines[i:])]
+    files += [b"".join([*lines[:i], lines[i + 1], lines[i], *lines[i + 2 :]]) for i in range(len(lines) - 1)]
+    files += [re.sub(rb',"checksum":"%s"' % value, b"", whole) for value in (rb"[0-9a-f]{64}", rb"blake2b-256")]
+    check_refused(saved, tmp_path, files)
+
+
+@pytest.mark.long
+def test_every_changed_letter_is_refused(saved, tmp_path):
+    check_refused(saved, tmp_path, with_changed_byte(saved[2], range(len(saved[2]))))
+
+
+def test_checking_and_editing(saved, tmp_path):
+    """Goal: b2sum and --check agree; an edited backup needs --edited; a pipe tells what it has stored."""
+    node, coracle, whole = saved
+    first, *_, last = map(json.loads, whole.splitlines())
+    b2sum = subprocess.check_output("head -n -1 all | b2sum -l 256", shell=True, cwd=tmp_path, text=True)
+    assert b2sum.split()[0] == last["checksum"]
+    assert run(tmp_path, "restore", "--check", tmp_path / "all", status=0).stdout == (
+        f"The backup has 2 documents as of revision {first['revision']} at {first['time']}, and the tokens. "
+        "Its checksum is right.\n"
+    )
+    (tmp_path / "old").write_bytes(re.sub(rb',"(time|checksum)":"[^"]*"', b"", whole))
+    assert json.loads(run(tmp_path, "restore", "--check", "--output=json", tmp_path / "old", status=0).stdout) == {
+        "documents": 2, "revision": first["revision"], "time": None, "tokens": True, "partial": False,
+        "checksum_verified": False,
+    }  # fmt: skip
+
+    edited = tmp_path / "edited"
+    edited.write_bytes(b"".join(line for line in whole.splitlines(keepends=True) if b'"text"' not in line))
+    assert "--edited" in run(tmp_path, "restore", "--check", edited, status=1).stderr
+    with open(edited) as file:
+        assert CHANGED in coracle("restore", "--without-tokens", "-", stdin=file, status=1).stderr
+    assert node.get(ALL).json() == []
+    with subprocess.Popen(["cat", edited], stdout=subprocess.PIPE) as cat:
+        piped = coracle("restore", "--without-tokens", "-", stdin=cat.stdout, status=1)
+    assert "1 documents are stored" in piped.stderr and "pass --edited" in piped.stderr
+    assert coracle("restore", "--existing=replace", "--edited", edited, status=0).stdout.startswith("1 documents")
+
+
+def test_rotation(make_cluster, tmp_path):
+    """Goal: only a good backup replaces older ones, and it stays even if the clock has gone back."""
+    node = make_cluster(1).start().wait_leader()
+    coracle = command_at(tmp_path, node)
+    future = [f"coracle-{year}0101T030000Z.ndjson" for year in (9001, 9002, 9003)]
+    others = ["coracle-20000101T030000Z.ndjson.gz", "notes"]
+
+    def rotate(status=0, **variables):
+        """Returns the old files that are left, and the number of new ones."""
+        folder = tmp_path / f"backups-{len(os.listdir(tmp_path))}"
+        folder.mkdir()
+        for name in future + others:
+            (folder / name).touch()
+        coracle("backup", "--keep", "2", folder, status=status, **variables)
+        left = set(os.listdir(folder))
+        return left & {*future, *others}, len(left - {*future, *others})
+
+    everything = {*future, *others}
+    assert rotate() == (everything, 1), "the cluster is empty"
+    assert node.put("a", "{}").status == 201
+    token = node.request("POST", "/v1/tokens", '{"name":"t","may":"read","collections":["items"]}').json()["token"]
+    assert rotate(CORACLE_TOKEN=token) == (everything, 1), "the backup is partial"
+    assert rotate() == ({future[-1], *others}, 1)
+    assert "is not a directory" in coracle("backup", "--keep", "2", tmp_path / "missing", status=1).stderr
+    node.kill()
+    assert rotate(status=1) == (everything, 0)
+
+
+def last_backup(node):
+    return (node.view()["last_backup"] or {}).get("time")
+
+
+@pytest.mark.elections
+def test_every_node_knows_the_last_backup(make_cluster, tmp_path):
+    """Goal: the time reaches all nodes, outlives the node that served the backup and restarts, and is not that of a
+    backup which could not be stored. A damaged or unwritable file does not stop a node."""
+    cluster = make_cluster(3).start()
+    leader, (asked, other) = cluster.wait_formed()
+    coracle = command_at(tmp_path, asked)
+    with open("/dev/full", "w") as full:
+        coracle("backup", stdout=full, status=1)
+    status = coracle("status", status=0).stdout
+    assert status.startswith("healthy") and "\nLast backup: none known\n" in status
+
+    coracle("backup", tmp_path / "all", status=0)
+    time = last_backup(asked)
+    assert time is not None
+    for node in cluster.nodes:
+        wait_until("the node has saved the time", lambda n=node: (n.data_dir / "last-backup").exists() and last_backup(n))
+    assert re.search(rf"\nLast backup: [\d.]+s ago, at {time}\n", coracle("status").stdout)
+    assert json.loads(coracle("status", "--output=json").stdout)["last_backup"]["time"] == time
+
+    assert other.stop() == 0
+    cluster.kill_all()
+    (leader.data_dir / "last-backup").write_text("x" * 100)
+    (asked.data_dir / "last-backup").unlink()
+    (asked.data_dir / "last-backup").mkdir()
+    for node in cluster.nodes:
+        node.start()
+    for node in cluster.nodes:
+        wait_until("the node knows the time again", lambda n=node: last_backup(n) == time)
+    wait_until("the node warns", lambda: asked.logged("last-backup: "))
+    cluster.wait_formed()
