@@ -23,7 +23,7 @@ enum {
 
 /* A document as the leader acknowledged it. */
 struct kept {
-  char path[HTTP_CLIENT_TEXT_MAX];
+  char path[HTTP_CLIENT_LOCATION_MAX];
   char etag[HTTP_CLIENT_TEXT_MAX];
   struct bytes body; /* owned */
 };
