@@ -28,6 +28,7 @@
   X(restore, "restore the documents of a backup into a cluster")                                             \
   X(import, "import documents from a CSV, JSON or NDJSON file")                                              \
   X(csv, "convert a CSV file to JSON documents")                                                             \
+  X(history, "show what has changed in a collection, and when")                                              \
   X(secret, "generate a cluster secret")                                                                     \
   X(inspect, "show the contents of a data directory and check it for damage")                                \
   X(recover, "start a new cluster from one node after most nodes are lost")

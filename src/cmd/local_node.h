@@ -25,6 +25,11 @@ struct local_node_options {
         .help = "The most memory for rebuilding earlier documents. The command stops if it needs more.",     \
   }
 
+/* Begins the row of an option whose text is for moment_parse(). */
+#define MOMENT_OPTION(name, offset)                                                                          \
+  TEXT_OPTION(name, "WHEN", offset), .max = 100, .allowed = MOMENT_FORMS, .refuse = local_node_refuse_moment
+const char *local_node_refuse_moment(const void *field);
+
 struct local_node {
   char *path;                  /* of the data directory; owned */
   struct data_dir_owner owner; /* its node and cluster */
@@ -43,7 +48,8 @@ void local_node_close(struct local_node *);
 /* Checks the arguments COLLECTION [ID]. Returns false, and appends the reason, if they are not valid. */
 bool local_node_read_subject(const struct option_arguments *, struct past_subject *, struct bytes *why);
 
-/* Appends a space and the text as one word of a shell command, quoted if necessary. */
+/* Appends a space and the text as one word of a shell command. It is quoted if necessary, and characters that
+ * could control a terminal are escaped. */
 void append_shell_word(struct bytes *out, struct slice text);
 
 #endif

@@ -3,10 +3,13 @@
 #include "cmd/recover.h"
 
 #include "base/memory.h"
+#include "cli/clock.h"
 #include "cli/options.h"
 #include "client/client.h"
 #include "cmd/commands.h"
+#include "cmd/local_node.h"
 #include "join/join.h"
+#include "offline/past.h"
 #include "store/image.h"
 
 #include <assert.h>
@@ -30,7 +33,7 @@ static int check_recoverable(const struct disk_found *found, const struct recove
                              struct disk_fault *fault) {
   const struct coracle_raft_member *self = coracle_raft_configuration_find(configuration, found->id);
   const bool is_alone = self != NULL && self->voter && coracle_raft_configuration_voters(configuration) == 1;
-  const uint64_t until = request->until, first = state_first_revision(found);
+  const uint64_t until = request->until;
   if (cluster_id_is_none(found->cluster)) {
     disk_fault_set(fault,
                    "this node belongs to no cluster, so there is nothing to recover: start it normally");
@@ -43,12 +46,6 @@ static int check_recoverable(const struct disk_found *found, const struct recove
   } else if (until != UINT64_MAX && until > found->last_index) {
     disk_fault_set(fault, "there is no revision %" PRIu64 " yet: the newest in this directory is %" PRIu64,
                    until, found->last_index);
-  } else if (until < first) {
-    disk_fault_set(fault,
-                   "revision %" PRIu64
-                   " has been compacted into a snapshot; this directory has revisions %" PRIu64 " to %" PRIu64
-                   ". Each node compacts at its own time, so another node may have older revisions",
-                   until, first, found->last_index);
   } else {
     return 0;
   }
@@ -67,12 +64,40 @@ static void free_loaded_data(struct loaded_data *loaded_data) {
   disk_free(loaded_data->disk);
 }
 
-/* Builds the documents at the requested revision. Then replays the rest of the log, to find the changes that
- * the recovery will undo. */
-static int replay_log_for_recovery(const struct disk_found *found, const uint8_t key[STORE_HASH_KEY_BYTES],
-                                   struct recovery *recovery, struct loaded_data *loaded_data,
-                                   struct disk_fault *fault) {
-  int error = state_build(found, recovery->until, key, &loaded_data->store, fault);
+static int open_past(const struct files *files, bool in_use, const uint8_t key[STORE_HASH_KEY_BYTES],
+                     struct past **past, struct disk_fault *fault) {
+  struct past_options options = {.memory_bytes = UINT64_MAX, .in_use = in_use};
+  memcpy(options.key, key, sizeof options.key);
+  return past_open(files, &options, past, fault);
+}
+
+/* Builds the documents at a revision that is older than the node's snapshot. */
+static int build_from_history(const struct files *files, const struct disk_found *found, uint64_t until,
+                              const uint8_t key[STORE_HASH_KEY_BYTES], struct store **store,
+                              struct disk_fault *fault) {
+  const uint64_t first = state_first_revision(found);
+  struct past *past;
+  int error = open_past(files, false, key, &past, fault);
+  if (error != 0) return error;
+  error = past_build_store(past, until, store, fault);
+  if (error == CORACLE_ENOTFOUND && past_oldest(past) >= first)
+    disk_fault_set(fault,
+                   "revision %" PRIu64
+                   " has been compacted into a snapshot; this directory has revisions %" PRIu64 " to %" PRIu64
+                   ". Each node compacts at its own time, so another node may have older revisions",
+                   until, first, found->last_index);
+  past_free(past);
+  return error;
+}
+
+/* Builds the documents at the requested revision. Then builds the newest ones, to find the changes that the
+ * recovery will undo. */
+static int replay_log_for_recovery(const struct files *files, const struct disk_found *found,
+                                   const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery *recovery,
+                                   struct loaded_data *loaded_data, struct disk_fault *fault) {
+  const bool is_in_log = recovery->until >= state_first_revision(found);
+  int error = is_in_log ? state_build(found, recovery->until, key, &loaded_data->store, fault)
+                        : build_from_history(files, found, recovery->until, key, &loaded_data->store, fault);
   if (error != 0) return error;
   loaded_data->view = store_view_take(loaded_data->store);
   const struct store_numbers *numbers = store_view_numbers(loaded_data->view);
@@ -84,7 +109,13 @@ static int replay_log_for_recovery(const struct disk_found *found, const uint8_t
   recovery->rights = state_rights(loaded_data->store);
   if (recovery->until == recovery->last_index) return 0;
   const struct state_hash tokens = store_tokens_hash(loaded_data->store);
-  error = state_replay(found, loaded_data->store, recovery->until, recovery->last_index, fault);
+  if (is_in_log) {
+    error = state_replay(found, loaded_data->store, recovery->until, recovery->last_index, fault);
+  } else {
+    store_free(loaded_data->store);
+    loaded_data->store = NULL;
+    error = state_build(found, recovery->last_index, key, &loaded_data->store, fault);
+  }
   if (error != 0) return error;
   recovery->reverts_rights = !state_hash_equal(tokens, store_tokens_hash(loaded_data->store));
   struct store_view *newest = store_view_take(loaded_data->store);
@@ -117,7 +148,7 @@ static int try_load_data(const struct files *files, const struct recovery_reques
       break;
   }
   error = check_recoverable(&found, request, &recovery->configuration, fault);
-  if (error == 0) error = replay_log_for_recovery(&found, key, recovery, loaded_data, fault);
+  if (error == 0) error = replay_log_for_recovery(files, &found, key, recovery, loaded_data, fault);
   disk_found_close(&found);
   if (error != 0) free_loaded_data(loaded_data);
   return error;
@@ -391,15 +422,13 @@ static bool ask_confirmation(const struct recover_options *options) {
 
 static struct recovered_node_identity generate_recovery_identity(void) {
   struct recovered_node_identity identity;
-  struct timespec now;
   do randombytes_buf(&identity.id, sizeof identity.id);
   while (identity.id == 0);
   randombytes_buf(identity.cluster, sizeof identity.cluster);
   /* A current timestamp in the cluster id makes the node treat the cluster as new and wait for others. */
   cluster_id_set_created_ms(identity.cluster, (uint64_t)time(NULL) * 1000);
   randombytes_buf(&identity.salt_seed, sizeof identity.salt_seed);
-  clock_gettime(CLOCK_REALTIME, &now);
-  identity.start_min = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+  identity.start_min = clock_wall_ms();
   return identity;
 }
 
@@ -431,9 +460,26 @@ static int recover_into_directory(const struct files *files, struct recovery_req
   return error;
 }
 
+/* Sets request->until from the option. For a time, this appends to `out` which revision it means. */
+static int find_revision(const struct files *files, const char *until,
+                         const uint8_t key[STORE_HASH_KEY_BYTES], struct recovery_request *request,
+                         struct bytes *out, struct disk_fault *fault) {
+  struct moment moment;
+  struct past *past;
+  int error = moment_parse(until, clock_wall_ms(), &moment, fault);
+  request->until = moment.revision;
+  if (error != 0 || !moment.is_time) return error;
+  error = open_past(files, request->in_use, key, &past, fault);
+  if (error != 0) return error;
+  error = past_find_revision(past, &moment, NULL, &request->until, fault);
+  past_free(past);
+  bytes_printf(out, "%s is revision %" PRIu64 ".\n\n", TIME_TEXT(moment.wall_ms), request->until);
+  return error;
+}
+
 /* Describes the recovery, asks for confirmation, and performs it. Returns the exit status. */
 static int confirm_and_run_recovery(const struct files *files, const struct recover_options *options) {
-  struct recovery_request request = {.until = options->until, .uses_new_directory = options->into != NULL};
+  struct recovery_request request = {.until = UINT64_MAX, .uses_new_directory = options->into != NULL};
   uint8_t key[STORE_HASH_KEY_BYTES];
   char cluster[CLUSTER_ID_TEXT_BYTES], message[MESSAGE_BYTES_MAX];
   struct disk_fault fault = {0};
@@ -444,7 +490,8 @@ static int confirm_and_run_recovery(const struct files *files, const struct reco
   if (request.uses_new_directory &&
       data_dir_look(options->path, &request.in_use, message, sizeof message) != 0)
     request.in_use = false;
-  int error = recovery_plan(files, &request, key, &recovery, &fault);
+  int error = options->until != NULL ? find_revision(files, options->until, key, &request, &text, &fault) : 0;
+  if (error == 0) error = recovery_plan(files, &request, key, &recovery, &fault);
   if (error != 0) goto done;
   recovery_append_description(options, &recovery, &text);
   client_print(&text);
@@ -558,12 +605,11 @@ static int recover(const struct recover_options *options) {
 int recover_command(int argc, char **argv) {
   static const struct option table[] = {
       {
-          NUMBER_OPTION("until", "REVISION", offsetof(struct recover_options, until)),
-          .initial_help = "the newest",
-          .min = 1,
-          .max = UINT64_MAX,
-          .help = "Recover the documents as of this revision, for example from before a collection was "
-                  "dropped. 'coracle inspect DATA --log' shows what each revision changed.",
+          MOMENT_OPTION("until", offsetof(struct recover_options, until)),
+          .initial_help = "the newest revision",
+          .help =
+              "Recover the documents as of this revision or time, for example from before a collection was "
+              "dropped. 'coracle history COLLECTION' shows what has changed when.",
       },
       {
           PATH_OPTION("into", "DIR", offsetof(struct recover_options, into)),
@@ -587,7 +633,7 @@ int recover_command(int argc, char **argv) {
       .argument = "DATA",
       .argument_offset = offsetof(struct recover_options, path),
   };
-  struct recover_options options = {.until = UINT64_MAX};
+  struct recover_options options = {0};
   int status = options_read(&command, argc, argv, &options);
   return status == OPTIONS_GO_ON ? recover(&options) : status;
 }

@@ -15,7 +15,7 @@
 
 struct recover_options {
   const char *path;
-  uint64_t until;   /* the revision to recover; UINT64_MAX means the newest */
+  const char *until; /* the revision or time to recover; NULL means the newest revision */
   const char *into; /* the directory for the new cluster; NULL replaces the contents of `path` */
   bool yes;         /* do not ask for confirmation */
 };

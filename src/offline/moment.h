@@ -8,7 +8,7 @@
 struct moment {
   bool is_time;
   uint64_t revision; /* unless it is a time */
-  uint64_t wall_ms;  /* a time, since 1970 */
+  uint64_t wall_ms;  /* a time, since 1970; also for a bare number that could be a Unix time */
   uint64_t now_ms;   /* the wall clock when the text was read */
   bool is_relative;  /* the time counts back from now_ms */
 };
@@ -18,7 +18,7 @@ struct moment {
   "a revision, or a time such as '10 minutes ago', 14:30, '2026-12-24 14:30:05' or 2026-12-24T13:30:05Z"
 
 /* Fails with CORACLE_EMALFORMED if the text is none of these forms, is in the future, or is a local time that
- * daylight saving time repeats or skips. */
+ * daylight saving time repeats or skips. The message is to follow the text: "is in the future". */
 MUST_CHECK int moment_parse(const char *text, uint64_t now_ms, struct moment *, struct disk_fault *);
 
 /* Formats a time in the local zone, as "2026-12-24 14:30:05 +01:00", which moment_parse() reads back. The

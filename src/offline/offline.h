@@ -1,7 +1,9 @@
 /* Reads a data directory from outside, without running a node. Nothing here changes a file.
  *
  *   scan.c   checks every file of a data directory separately
- *   state.c  rebuilds the documents of a data directory, and compares two revisions of them */
+ *   state.c  rebuilds the documents of a data directory, and compares two revisions of them
+ *
+ * past.h reaches further back, into the node's history. */
 #ifndef CORACLE_OFFLINE_OFFLINE_H
 #define CORACLE_OFFLINE_OFFLINE_H
 

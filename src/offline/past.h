@@ -1,7 +1,7 @@
 /* The past of a data directory: its documents at an earlier revision or time, and the changes since. They are
  * rebuilt from the node's history and log (disk/history.h). No file is changed, and the node may be running.
  *
- *     past_open(&files, key, memory_bytes, &past, &fault);
+ *     past_open(&files, &options, &past, &fault);
  *     past_find_revision(past, &moment, &subject, &revision, &fault);
  *     past_compare(past, &subject, revision, &then, &now, &fault);
  *
@@ -21,14 +21,28 @@
 
 struct past;
 
-/* `files` must outlive the result. `key` is a random hash key. A replay may take `memory_bytes`. */
-MUST_CHECK int past_open(const struct files *, const uint8_t key[STORE_HASH_KEY_BYTES], uint64_t memory_bytes,
-                         struct past **, struct disk_fault *);
+struct past_options {
+  uint8_t key[STORE_HASH_KEY_BYTES]; /* a random hash key */
+  uint64_t memory_bytes;             /* the most that the documents of a replay may take */
+  bool in_use;                       /* a node is running in the directory */
+};
+
+/* `files` must outlive the result. */
+MUST_CHECK int past_open(const struct files *, const struct past_options *, struct past **,
+                         struct disk_fault *);
 void past_free(struct past *); /* accepts NULL */
 
 /* Returns the newest revision that the directory knew to be committed when it was opened. That lags a running
  * node by a moment: open the directory again to see more. */
 uint64_t past_newest(const struct past *);
+
+/* Returns the oldest revision that the directory can rebuild, where 0 is the empty store. It reads all files.
+ */
+uint64_t past_oldest(struct past *);
+
+/* Returns the wall clock when the node first noted the revision, or 0 if that is not known. The revision was
+ * written in the second before, unless the node was away then. *was_away tells that; it may be NULL. */
+uint64_t past_time_of(const struct past *, uint64_t revision, bool *was_away);
 
 /* One collection, or one document of it. */
 struct past_subject {
@@ -55,5 +69,38 @@ void past_documents_close(struct past_documents *); /* all zero is fine; they ma
  * is the same record in both. After an error both are all zero. */
 MUST_CHECK int past_compare(struct past *, const struct past_subject *, uint64_t revision,
                             struct past_documents *then, struct past_documents *now, struct disk_fault *);
+
+/* Rebuilds the whole store as of `revision`. The caller frees it. */
+MUST_CHECK int past_build_store(struct past *, uint64_t revision, struct store **, struct disk_fault *);
+
+enum past_change_kind {
+  PAST_CREATED,
+  PAST_REPLACED,
+  PAST_DELETED,
+  PAST_EXPIRED, /* deleted in the way that the leader deletes, when the document was due or nearly so */
+  PAST_DROPPED,
+  PAST_EXISTED, /* no change, but the state at which a stretch of changes begins */
+  PAST_UNKNOWN, /* the changes from `revision` up to the next PAST_EXISTED are missing or damaged */
+};
+
+struct past_change {
+  enum past_change_kind kind;
+  uint64_t revision;
+  uint64_t documents;                /* the number of the subject's documents that it concerns */
+  bool is_bulk;                      /* part of an import, a restore or a change by filter */
+  struct slice id;                   /* empty unless one document was written */
+  const struct store_record *record; /* the version from now on, if the subject is one document; or NULL */
+};
+
+struct past_visitor {
+  void (*change)(void *argument, const struct past_change *); /* which is borrowed during the call */
+  void *argument;
+};
+
+/* Reports the changes of the subject after revision `since` and up to `until`, in order. Writes that were
+ * rejected or repeated changed nothing, and are left out. Damage is no error here: the fault then names the
+ * first damage, and is otherwise empty. */
+MUST_CHECK int past_visit_changes(struct past *, const struct past_subject *, uint64_t since, uint64_t until,
+                                  const struct past_visitor *, struct disk_fault *);
 
 #endif

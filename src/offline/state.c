@@ -1,9 +1,9 @@
 /* The documents that a data directory holds, put together as a starting node does it, and the differences
  * between two states of them. */
-#include "offline/offline.h"
+#include "offline/internal.h"
 
 #include "auth/grants.h"
-#include "store/image.h"
+#include "store/unique.h"
 #include "json/text.h"
 
 #include <assert.h>
@@ -11,10 +11,16 @@
 
 /* ---- Images ---- */
 
-int state_read_image(struct snapshot_reader *reader, const char *name,
-                     const uint8_t key[STORE_HASH_KEY_BYTES], struct store **store,
-                     struct disk_fault *fault) {
-  struct image_decoder *decoder = image_decoder_new(key);
+uint64_t state_memory_bytes(const struct store *store) {
+  /* What each takes beside its own bytes, in records, tables and trees. The allocator adds a sixteenth. */
+  enum { DOCUMENT_BYTES = 56, EXPIRING_BYTES = 96, IDEMPOTENCY_KEY_BYTES = 72 };
+  return store_bytes(store) + store_bytes(store) / 16 + store_documents(store) * DOCUMENT_BYTES +
+         store_expiring(store) * EXPIRING_BYTES + store_idempotency_key_count(store) * IDEMPOTENCY_KEY_BYTES +
+         store_unique_memory_bytes(store);
+}
+
+int state_decode_image(struct snapshot_reader *reader, const char *name, struct image_decoder *decoder,
+                       uint64_t memory_bytes, struct store **store, struct disk_fault *fault) {
   struct slice block = {0};
   int error;
   snapshot_reader_rewind(reader);
@@ -24,11 +30,20 @@ int state_read_image(struct snapshot_reader *reader, const char *name,
       disk_fault_set(fault, "%s has valid checksums, but this version cannot read its snapshot format", name);
       error = CORACLE_EDAMAGED;
     }
+    if (error == 0 && state_memory_bytes(image_decoder_store(decoder)) > memory_bytes) error = CORACLE_EFULL;
   } while (error == 0 && block.n > 0);
   if (error == 0 && image_decoder_finish(decoder, store) != 0) {
     disk_fault_set(fault, "%s has valid checksums, but its documents do not match its state hash", name);
     error = CORACLE_EDAMAGED;
   }
+  return error;
+}
+
+int state_read_image(struct snapshot_reader *reader, const char *name,
+                     const uint8_t key[STORE_HASH_KEY_BYTES], struct store **store,
+                     struct disk_fault *fault) {
+  struct image_decoder *decoder = image_decoder_new(key);
+  const int error = state_decode_image(reader, name, decoder, UINT64_MAX, store, fault);
   image_decoder_free(decoder);
   return error;
 }
@@ -71,26 +86,32 @@ const char *state_entry_error(uint8_t entry_type, const void *data, size_t n) {
   }
 }
 
+int state_apply(struct store *store, const struct log_record *entry, struct store_result *result,
+                struct disk_fault *fault) {
+  enum { DROPPED_AT_ONCE = 4096 }; /* documents: nobody waits in between */
+  const char *refused = state_entry_error(entry->entry_type, entry->data.at, entry->data.n);
+  *result = (struct store_result){0};
+  if (refused == NULL && entry->entry_type == CORACLE_RAFT_COMMAND &&
+      store_apply(store, entry->index, entry->data.at, entry->data.n, result) != 0)
+    refused = "cannot be applied";
+  while (store_is_busy(store)) store_go_on(store, DROPPED_AT_ONCE);
+  if (refused == NULL) return 0;
+  disk_fault_set(fault, "entry %" PRIu64 " of the log %s: a newer version may have written the entry",
+                 entry->index, refused);
+  return CORACLE_ELIMIT;
+}
+
 int state_replay(const struct disk_found *found, struct store *store, uint64_t after, uint64_t until,
                  struct disk_fault *fault) {
-  enum { DROPPED_AT_ONCE = 4096 }; /* documents: nobody waits in between */
   for (size_t i = 0; i < found->entries_n; i++) {
     const struct coracle_raft_entry *entry = found->entries[i];
+    const struct log_record record = {
+        .index = entry->index, .entry_type = entry->type, .data = {(const char *)entry->data, entry->bytes}};
     struct store_result result;
     if (entry->index <= after || entry->index > until) continue;
-    const char *refused = state_entry_error(entry->type, entry->data, entry->bytes);
-    if (refused == NULL && entry->type == CORACLE_RAFT_COMMAND) {
-      if (store_apply(store, entry->index, entry->data, entry->bytes, &result) == 0) {
-        store_result_close(&result);
-        while (store_is_busy(store)) store_go_on(store, DROPPED_AT_ONCE);
-      } else {
-        refused = "cannot be applied";
-      }
-    }
-    if (refused == NULL) continue;
-    disk_fault_set(fault, "entry %" PRIu64 " of the log %s: a newer version may have written the entry",
-                   entry->index, refused);
-    return CORACLE_ELIMIT;
+    const int error = state_apply(store, &record, &result, fault);
+    if (error != 0) return error;
+    store_result_close(&result);
   }
   return 0;
 }

@@ -1,0 +1,56 @@
+/* What the files of this module share.
+ *
+ *   past.c    the revisions and times that a directory has
+ *   replay.c  rebuilds documents from its history, and finds their changes */
+#ifndef CORACLE_OFFLINE_INTERNAL_H
+#define CORACLE_OFFLINE_INTERNAL_H
+
+#include "disk/history.h"
+#include "offline/offline.h"
+#include "offline/past.h"
+#include "store/image.h"
+
+/* ---- state.c ---- */
+
+/* Estimates the memory of a store whose indexes for lists are not built. */
+uint64_t state_memory_bytes(const struct store *);
+/* Like state_read_image(), with the caller's decoder. Fails with CORACLE_EFULL, and leaves the message to the
+ * caller, once the store takes more than `memory_bytes`. */
+MUST_CHECK int state_decode_image(struct snapshot_reader *, const char *name, struct image_decoder *,
+                                  uint64_t memory_bytes, struct store **, struct disk_fault *);
+/* Applies a log entry of any type. The caller closes *result. Fails with CORACLE_ELIMIT. */
+MUST_CHECK int state_apply(struct store *, const struct log_record *, struct store_result *,
+                           struct disk_fault *);
+
+/* ---- past.c ---- */
+
+struct past {
+  const struct files *files;
+  struct past_options options;
+  uint64_t newest;
+  struct history *history;    /* owned; NULL if it must be opened again */
+  uint64_t history_from;      /* the oldest revision that it was opened for */
+  struct history_note *notes; /* owned */
+  size_t notes_n;
+};
+
+/* Makes past->history cover the revisions from `from` on, as far as the directory has them. */
+MUST_CHECK int past_read_files(struct past *, uint64_t from, struct disk_fault *);
+/* Does history_seek() in past->history, and tries again if the node has deleted a file meanwhile. */
+MUST_CHECK int past_seek(struct past *, uint64_t revision, struct snapshot_reader **, struct disk_fault *);
+/* Puts the reason and what the directory has instead into the fault, and returns CORACLE_ENOTFOUND. */
+__attribute__((format(printf, 3, 4))) int past_refuse(struct past *, struct disk_fault *, const char *format,
+                                                      ...);
+
+/* Tells whether a PUT, DELETE or DROP concerns the subject. NULL stands for all documents. */
+bool subject_is_target(const struct past_subject *, const struct command *);
+
+/* The writes of a log entry: its operations, or the command itself if that is a PUT, DELETE or DROP. */
+struct entry_writes {
+  struct command command; /* all zero if the entry holds none */
+  bool is_taken;
+};
+struct entry_writes entry_writes_of(const struct log_record *);
+bool entry_writes_next(struct entry_writes *, struct command *write);
+
+#endif

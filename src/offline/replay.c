@@ -1,0 +1,358 @@
+/* Replays a node's history into a store that keeps few bodies, to rebuild documents and to find their
+ * changes. */
+#include "offline/internal.h"
+
+#include "base/memory.h"
+#include "store/unique.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct replay {
+  struct past *past;
+  const struct past_subject *subject; /* NULL keeps all bodies */
+  uint64_t bodies_after;              /* the subject's bodies are kept from the next revision on */
+  uint64_t other_bytes;               /* memory that the caller holds, which counts towards the limit */
+  const struct past_visitor *visitor; /* NULL if nobody wants the changes */
+
+  struct bytes unique_collections; /* names, each with a NUL: unique indexes read their bodies */
+  struct image_decoder *decoder;   /* borrowed while the snapshot's unique indexes are yet to be noted */
+  struct store *store;             /* owned */
+  uint64_t origin;                 /* the revision at which the replay was started */
+  uint64_t applied;                /* the index of the last entry in the store */
+  uint64_t reported;               /* the visitor knows the changes up to this revision */
+};
+
+static void replay_close(struct replay *replay) {
+  store_free(replay->store);
+  bytes_close(&replay->unique_collections);
+}
+
+/* ---- The bodies that are kept ---- */
+
+static bool has_unique_index(const struct replay *replay, struct slice collection) {
+  for (size_t at = 0; at < replay->unique_collections.n;) {
+    const struct slice name = slice_of((const char *)replay->unique_collections.data + at);
+    if (slice_equal(name, collection)) return true;
+    at += name.n + 1;
+  }
+  return false;
+}
+
+/* Returns false if that was known already. */
+static bool note_unique_index(struct replay *replay, struct slice collection) {
+  if (has_unique_index(replay, collection)) return false;
+  bytes_append_slice(&replay->unique_collections, collection);
+  bytes_append(&replay->unique_collections, "", 1);
+  return true;
+}
+
+static void note_unique_indexes_of(struct replay *replay, const struct store *store) {
+  struct store_index index;
+  for (size_t i = 0; store_index_at(store, i, &index); i++) {
+    const struct store_unique unique = store_find_unique(store, index.collection, index.member);
+    if (unique.enforced != UNIQUE_NONE || unique.checking != UNIQUE_NONE)
+      note_unique_index(replay, index.collection);
+  }
+}
+
+static bool keeps_body(void *argument, struct slice collection, struct slice id, uint64_t revision) {
+  struct replay *replay = argument;
+  if (replay->decoder != NULL) note_unique_indexes_of(replay, image_decoder_store(replay->decoder));
+  replay->decoder = NULL;
+  const struct command write = {.type = COMMAND_PUT, .collection = collection, .id = id};
+  return (revision > replay->bodies_after && subject_is_target(replay->subject, &write)) ||
+         has_unique_index(replay, collection);
+}
+
+static void configure_store(struct replay *replay, struct store *store) {
+  store_set_index_memory_budget(store, (struct index_budget){.is_used_up = true});
+  store_limit_deletions(store, 1);
+  if (replay->subject != NULL) store_filter_bodies(store, (struct store_body_filter){keeps_body, replay});
+}
+
+static uint64_t memory_for_store(const struct replay *replay) {
+  const uint64_t limit = replay->past->options.memory_bytes;
+  return limit - smaller_of(limit, replay->other_bytes);
+}
+
+static int fail_for_memory(const struct replay *replay, struct disk_fault *fault) {
+  disk_fault_set(fault,
+                 "rebuilding the documents needs more than %" PRIu64
+                 " MiB of memory. Raise --replay-mib if this host can "
+                 "spare more, or copy the data directory to a host that can",
+                 replay->past->options.memory_bytes >> 20);
+  return CORACLE_EFULL;
+}
+
+/* ---- Changes ---- */
+
+/* The leader deletes expired documents in batches, on condition of their revisions. So does a deletion by
+ * filter, and the entry does not say what time it is. But the log carries the clock every 20 s while
+ * documents expire. */
+static bool is_expiry(const struct store *store, const struct command *command, const struct command *write) {
+  enum { CLOCK_AGE_MS_MAX = 21000 };
+  if (command->type != COMMAND_BATCH || write->type != COMMAND_DELETE ||
+      write->condition != COMMAND_IF_REVISION)
+    return false;
+  const struct store_record *record = store_get(store, write->collection, write->id);
+  if (record == NULL || record->revision != write->revision) return true; /* it fails, and proves nothing */
+  return record->expires && store_record_expires_ms(record) <= store_clock_ms(store) + CLOCK_AGE_MS_MAX;
+}
+
+static uint64_t count_documents(const struct store *store, const struct past_subject *subject) {
+  if (subject->id.n == 0) return store_count(store, subject->collection);
+  return store_get(store, subject->collection, subject->id) != NULL;
+}
+
+/* Applies an entry, and tells the visitor what it did to the subject. */
+static int apply_and_report(struct replay *replay, const struct log_record *entry, struct entry_writes writes,
+                            struct disk_fault *fault) {
+  const struct past_subject *subject = replay->subject;
+  const struct command command = writes.command;
+  struct entry_writes preview = writes;
+  struct command write;
+  struct store_result result;
+  bool expires = true;
+  while (expires && entry_writes_next(&preview, &write))
+    expires = is_expiry(replay->store, &command, &write) || !subject_is_target(subject, &write);
+  const uint64_t dropped = command.type == COMMAND_DROP ? count_documents(replay->store, subject) : 0;
+  const int error = state_apply(replay->store, entry, &result, fault);
+  if (error != 0) return error;
+
+  const bool has_operations = command.operations_n > 0;
+  const bool took_effect = !result.replayed && (!has_operations || result.outcome == STORE_DONE);
+  for (size_t i = 0; took_effect && entry_writes_next(&writes, &write); i++) {
+    const struct store_operation done =
+        has_operations ? result.operations[i] : (struct store_operation){result.outcome, result.record};
+    struct past_change change = {.revision = entry->index,
+                                 .documents = 1,
+                                 .id = write.id,
+                                 .is_bulk =
+                                     command.type == COMMAND_BATCH && command.operations_n > 1 && !expires};
+    if (!subject_is_target(subject, &write)) continue;
+    if (done.outcome == STORE_CREATED || done.outcome == STORE_REPLACED) {
+      change.kind = done.outcome == STORE_CREATED ? PAST_CREATED : PAST_REPLACED;
+      if (subject->id.n > 0) change.record = done.record;
+    } else if (done.outcome == STORE_DELETED) {
+      change.kind = expires ? PAST_EXPIRED : PAST_DELETED;
+    } else if (done.outcome == STORE_DROPPED && dropped > 0) {
+      change.kind = PAST_DROPPED;
+      change.documents = dropped;
+    } else {
+      continue;
+    }
+    replay->visitor->change(replay->visitor->argument, &change);
+  }
+  store_result_close(&result);
+  replay->reported = entry->index;
+  return 0;
+}
+
+/* ---- Replaying ---- */
+
+/* Makes a new store from the newest snapshot at or before the origin. */
+static int load_snapshot(struct replay *replay, struct disk_fault *fault) {
+  char name[FILES_NAME_BYTES_MAX];
+  struct snapshot_reader *image;
+  store_free(replay->store);
+  replay->store = NULL;
+  int error = past_seek(replay->past, replay->origin, &image, fault);
+  if (error == CORACLE_ENOTFOUND)
+    return past_refuse(replay->past, fault, "revision %" PRIu64 " is not in this node's history",
+                       replay->origin);
+  if (error != 0) return error;
+  replay->applied = image != NULL ? snapshot_reader_of(image)->index : 0;
+  if (image == NULL) {
+    replay->store = store_new(replay->past->options.key);
+    configure_store(replay, replay->store);
+    return 0;
+  }
+
+  snprintf(name, sizeof name, "the snapshot of revision %" PRIu64, replay->applied);
+  struct image_decoder *decoder = replay->decoder = image_decoder_new(replay->past->options.key);
+  configure_store(replay, image_decoder_store(decoder));
+  error = state_decode_image(image, name, decoder, memory_for_store(replay), &replay->store, fault);
+  replay->decoder = NULL;
+  image_decoder_free(decoder);
+  snapshot_reader_free(image);
+  if (error == 0) note_unique_indexes_of(replay, replay->store); /* the snapshot may have had no document */
+  return error == CORACLE_EFULL ? fail_for_memory(replay, fault) : error;
+}
+
+/* A unique index is declared on documents whose bodies were left out, so the replay must start again. This
+ * first looks for more declarations, so that once is enough. */
+static int restart_with_more_bodies(struct replay *replay, uint64_t until, struct disk_fault *fault) {
+  struct log_record entry;
+  while (history_next(replay->past->history, &entry, fault) == 0 && entry.index != 0 &&
+         entry.index <= until) {
+    const struct command command = entry_writes_of(&entry).command;
+    if (command.type == COMMAND_DECLARE_UNIQUE) note_unique_index(replay, command.collection);
+  }
+  return load_snapshot(replay, fault);
+}
+
+static int replay_until(struct replay *replay, uint64_t until, struct disk_fault *fault) {
+  int error = 0;
+  while (error == 0 && replay->applied < until) {
+    struct log_record entry;
+    struct store_result result;
+    error = history_next(replay->past->history, &entry, fault);
+    if (error != 0) return error;
+    if (entry.index == 0)
+      return past_refuse(replay->past, fault, "this node's history lacks the entries after revision %" PRIu64,
+                         replay->applied);
+    const struct entry_writes writes = entry_writes_of(&entry);
+    const struct command *command = &writes.command;
+    if (command->type == COMMAND_DECLARE_UNIQUE && replay->subject != NULL &&
+        note_unique_index(replay, command->collection) &&
+        store_count(replay->store, command->collection) > 0) {
+      error = restart_with_more_bodies(replay, until, fault);
+      continue;
+    }
+    if (replay->visitor != NULL && entry.index > replay->reported) {
+      error = apply_and_report(replay, &entry, writes, fault);
+    } else {
+      error = state_apply(replay->store, &entry, &result, fault);
+      store_result_close(&result);
+    }
+    if (error != 0) return error;
+    replay->applied = entry.index;
+    if (state_memory_bytes(replay->store) > memory_for_store(replay)) return fail_for_memory(replay, fault);
+  }
+  return error;
+}
+
+/* Builds the store as of a revision. */
+static int replay_start(struct replay *replay, uint64_t revision, struct disk_fault *fault) {
+  replay->origin = replay->reported = revision;
+  const int error = load_snapshot(replay, fault);
+  return error != 0 ? error : replay_until(replay, revision, fault);
+}
+
+/* ---- What a replay gives ---- */
+
+int past_build_store(struct past *past, uint64_t revision, struct store **store, struct disk_fault *fault) {
+  struct replay replay = {.past = past};
+  const int error = replay_start(&replay, revision, fault);
+  if (error == 0) {
+    *store = replay.store;
+    replay.store = NULL;
+  }
+  replay_close(&replay);
+  return error;
+}
+
+void past_documents_close(struct past_documents *documents) {
+  for (size_t i = 0; i < documents->n; i++) store_record_unref(documents->records[i]);
+  free(documents->records);
+  *documents = (struct past_documents){0};
+}
+
+/* Runs the replay up to the revision, takes the subject's records, and closes the replay. */
+static int rebuild_documents(struct replay *replay, uint64_t revision, struct past_documents *documents,
+                             struct disk_fault *fault) {
+  const struct past_subject *subject = replay->subject;
+  const int error = replay_start(replay, revision, fault);
+  if (error == 0) {
+    const size_t n = (size_t)count_documents(replay->store, subject);
+    struct slice after = {0};
+    *documents = (struct past_documents){memory_alloc(n * sizeof(struct store_record *)), n, revision,
+                                         store_clock_ms(replay->store)};
+    for (size_t i = 0; i < n; i++) {
+      struct store_record *record = subject->id.n > 0
+                                        ? store_get(replay->store, subject->collection, subject->id)
+                                        : store_after(replay->store, subject->collection, after);
+      documents->records[i] = store_record_ref(record);
+      after = store_record_id(record);
+    }
+  }
+  replay_close(replay);
+  return error;
+}
+
+/* Replaces each record of `now` that is no newer than `then`, and so may lack its body, by the one in `then`.
+ */
+static int share_unchanged_records(const struct past_documents *then, struct past_documents *now,
+                                   struct disk_fault *fault) {
+  for (size_t i = 0, j = 0; i < now->n; i++) {
+    struct store_record *record = now->records[i];
+    if (record->revision > then->revision) continue;
+    while (j < then->n && !slice_equal(store_record_id(then->records[j]), store_record_id(record))) j++;
+    if (j == then->n || then->records[j]->revision != record->revision) {
+      disk_fault_set(fault, "this node's history does not agree with its snapshot: run this on another node");
+      return CORACLE_EDAMAGED;
+    }
+    now->records[i] = store_record_ref(then->records[j]);
+    store_record_unref(record);
+  }
+  return 0;
+}
+
+int past_compare(struct past *past, const struct past_subject *subject, uint64_t revision,
+                 struct past_documents *then, struct past_documents *now, struct disk_fault *fault) {
+  enum { RECORD_BYTES = 48 }; /* its head, its deadline and its place in the array */
+  struct replay older = {.past = past, .subject = subject};
+  struct replay newer = {.past = past, .subject = subject, .bodies_after = revision};
+  *then = *now = (struct past_documents){0};
+  int error = rebuild_documents(&older, revision, then, fault);
+  for (size_t i = 0; i < then->n; i++) {
+    const struct store_record *record = then->records[i];
+    newer.other_bytes += RECORD_BYTES + subject->collection.n + record->id_bytes + record->body_bytes +
+                         record->body_bytes / 16;
+  }
+  if (error == 0) error = rebuild_documents(&newer, past->newest, now, fault);
+  if (error == 0) error = share_unchanged_records(then, now, fault);
+  if (error == 0) return 0;
+  past_documents_close(then);
+  past_documents_close(now);
+  return error;
+}
+
+/* Returns the first revision after `revision` at which a range begins, or UINT64_MAX. */
+static uint64_t find_next_range(struct past *past, uint64_t revision) {
+  struct disk_fault ignored; /* there is no range to continue with then */
+  if (past_read_files(past, revision, &ignored) != 0) return UINT64_MAX;
+  const struct history_contents *contents = history_contents(past->history);
+  for (size_t i = 0; i < contents->ranges_n; i++)
+    if (contents->ranges[i].first > revision) return contents->ranges[i].first;
+  return UINT64_MAX;
+}
+
+int past_visit_changes(struct past *past, const struct past_subject *subject, uint64_t since, uint64_t until,
+                       const struct past_visitor *visitor, struct disk_fault *fault) {
+  struct replay replay = {.past = past,
+                          .subject = subject,
+                          .visitor = visitor,
+                          .bodies_after = subject->id.n > 0 ? 0 : UINT64_MAX};
+  struct disk_fault damage = {0};
+  int error = 0;
+  for (bool is_lost = false, continues = false; since <= until;) {
+    error = replay_start(&replay, since, fault);
+    if (error == 0 && !continues) {
+      struct past_change start = {
+          .kind = PAST_EXISTED, .revision = since, .documents = count_documents(replay.store, subject)};
+      if (subject->id.n > 0) start.record = store_get(replay.store, subject->collection, subject->id);
+      visitor->change(visitor->argument, &start);
+      is_lost = false;
+    }
+    if (error == 0) error = replay_until(&replay, until, fault);
+    if (error != CORACLE_ENOTFOUND && error != CORACLE_EDAMAGED && error != CORACLE_EIO) break;
+    if (error != CORACLE_ENOTFOUND && *damage.text == '\0') damage = *fault;
+    error = 0;
+
+    /* Nothing is lost if a snapshot begins just where the entries end. */
+    since = find_next_range(past, replay.reported > since ? replay.reported - 1 : since);
+    continues = since == replay.reported;
+    if (continues || is_lost) continue;
+    visitor->change(visitor->argument,
+                    &(struct past_change){.kind = PAST_UNKNOWN, .revision = replay.reported + 1});
+    is_lost = true;
+  }
+  replay_close(&replay);
+  if (error != 0) return error;
+  if (*damage.text == '\0' && past->history != NULL && history_contents(past->history)->damaged_n > 0)
+    damage = history_contents(past->history)->damage;
+  *fault = damage;
+  return 0;
+}

@@ -1,0 +1,108 @@
+"""`coracle history`, and `coracle recover --until` with a time: what a person sees after a mistake."""
+
+import json
+import re
+import shlex
+import time
+
+from client import wait_until
+from lines import NDJSON
+from process import run
+
+ITEMS = "/v1/collections/items"
+
+
+def history(node, *arguments, status=0, **settings):
+    return run(node.folder, "history", "--data-dir", node.data_dir, *arguments, status=status, **settings)
+
+
+def changes(node, *arguments):
+    return json.loads(history(node, "--output", "json", *arguments).stdout)["changes"]
+
+
+def wait_noted(node, collection, revision):
+    """Waits until the node has noted the time of that revision, which is the collection's last change."""
+
+    def is_noted():
+        last = changes(node, collection)[-1]
+        return last["revision"] == revision and last.keys() & {"unix_ms", "by_unix_ms"}
+
+    wait_until(f"the time of revision {revision}", is_noted)
+
+
+def test_many_changes_are_few_rows(make_cluster):
+    """Goal: an import, a change by filter and a drop are a row each, and later writes do not push them out. The
+    output ends with the command that undoes the drop."""
+    node = make_cluster(1).start().wait_leader()
+    lines = "".join(f'{{"id":"d{number}","price":1}}\n' for number in range(1000))
+    assert node.request("POST", ITEMS, lines, {"Content-Type": NDJSON}).status == 200
+    assert node.request("PATCH", f"{ITEMS}?price:eq=1&limit=all", '{"price":0}').json() == {"changed": 1000}
+    drop = int(node.request("DELETE", ITEMS).header("coracle-revision"))
+    last = [node.put(f"n{number}", "{}").revision for number in range(30)][-1]
+    wait_noted(node, "items", last)
+
+    text = history(node, "items", "--limit", 6, TZ="EAST-5:30").stdout
+    assert re.findall(r"\+05:30 +[\d-]+  (.*)", text) == [
+        "had 0 documents", "IN BULK: 1,000 created", "IN BULK: 1,000 replaced", "DROPPED with 1,000 documents",
+        "29 created", "created n29",
+    ], text  # fmt: skip
+    assert text.endswith(f"  coracle undo items --to {drop - 1} --data-dir {node.data_dir}\n")
+    assert f"pass --until {drop - 1}." in history(node, "items", "--limit", 2).stdout
+    rows = changes(node, "items", "--since", drop - 1, "--until", drop)
+    assert [(row["kind"], row["documents"]) for row in rows] == [("state", 1000), ("drop", 1000)]
+
+
+def test_the_versions_of_a_document(make_cluster):
+    """Goal: each version shows with its bytes, but no rejected or repeated write. Expiry is told from a deletion. An
+    id and a body cannot control the terminal, and the printed command gives the id back to a shell."""
+    node = make_cluster(1).start().wait_leader()
+    name, once = "-it's $(x) \u202e", {"Idempotency-Key": "k"}
+    assert node.put(name, '{"n": 1.10}', headers=once).status == 201
+    assert node.put(name, '{"n": "\u009b2J"}'.encode()).status == 200
+    assert node.put(name, '{"n": 1.10}', headers=once).header("idempotency-replayed")
+    assert node.put(name, '{"n": 3}', headers={"If-Match": '"1"'}).status == 412
+    assert node.request("PUT", f"{ITEMS}/brief?expires_in=1", "{}").status == 201
+    wait_until("the expiry", lambda: changes(node, "items", "brief")[-1].get("expired"))
+
+    _, first, second = changes(node, "--", "items", name)
+    assert (first["created"], second["replaced"], second["document"]["n"]) == (1, 1, "\u009b2J")
+    assert '"n": 1.10}' in history(node, "--output", "json", "--", "items", name).stdout
+    text = history(node, "--", "items", name).stdout + history(node, "items").stdout
+    assert not re.search("[\u009b\u202e]", text)
+    word = re.search(r"coracle undo --to \d+ --data-dir \S+ -- items (.*)", text)[1]
+    echoed = run(node.folder, wrapper=["bash", "-c", f"printf %s {word}"]).stdout
+    assert echoed == name, shlex.quote(text)
+
+
+def test_the_data_directory_is_found(make_cluster, tmp_path):
+    """Goal: without --data-dir the command takes the running node's default directory, and says what to do if there
+    is none, or if the choice is unclear."""
+    share = tmp_path / ".local/share/coracle"
+    nodes = [make_cluster(1).nodes[0] for _ in range(2)]
+    for number, node in enumerate(nodes):
+        node.data_dir = share / f"node{number}"
+        node.start().wait_ready()
+    refusal = run(tmp_path, "history", "items", status=1).stderr
+    assert "several clusters" in refusal and str(nodes[0].data_dir) in refusal
+    assert nodes[0].stop() == 0
+    assert f"From the history in {nodes[1].data_dir}:" in run(tmp_path, "history", "items", status=0).stdout
+    assert "not a data directory" in run(tmp_path, "history", "items", "--data-dir", share, status=1).stderr
+    assert "name a collection" in run(tmp_path, "history", status=2).stderr
+    assert "not a collection's name" in run(tmp_path, "history", "~tokens", status=2).stderr
+
+
+def test_recover_takes_a_time(make_cluster):
+    """Goal: a time between two writes means the first one. One before the history, or in the future, is refused."""
+    node = make_cluster(1).start().wait_leader()
+    kept = node.put("a", "{}").revision
+    wait_noted(node, "items", kept)
+    between = time.time()
+    wait_noted(node, "items", int(node.request("DELETE", ITEMS).header("coracle-revision")))
+
+    def recover(until, status):
+        return run(node.folder, "recover", node.data_dir, "--until", until, "--into", node.folder / "to", status=status)
+
+    assert re.search(r"before this node's history.* revisions 1 to \d+", recover("1 day ago", 1).stderr)
+    assert "in the future" in recover("2999-01-01 12:00", 2).stderr
+    told = recover(f"@{between}", 0).stdout
+    assert f" is revision {kept}.\n" in told and re.search(r"items +1 deleted", told), told

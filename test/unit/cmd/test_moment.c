@@ -1,0 +1,97 @@
+/* Goal: every form of a time means the right instant, and unclear ones are refused. The zone is given as a
+ * rule, so the test needs no zone files: Central European Time, with summer time from March 29 to October 25
+ * in 2026. */
+#include "offline/moment.h"
+
+#include "unit.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static const uint64_t NOW_MS = 1798128000500; /* 2026-12-24 16:00:00.5 UTC, 17:00 local */
+static const uint64_t HOUR_MS = 3600000;
+
+static void use_zone(const char *zone) {
+  assert_int_equal(setenv("TZ", zone, 1), 0);
+}
+#define CENTRAL_EUROPE "CET-1CEST,M3.5.0,M10.5.0/3"
+
+static void assert_refused(const char *text, const char *message) {
+  struct moment moment;
+  struct disk_fault fault;
+  if (moment_parse(text, NOW_MS, &moment, &fault) != CORACLE_EMALFORMED) fail_msg("'%s' is accepted", text);
+  if (strstr(fault.text, message) == NULL) fail_msg("'%s' %s", text, fault.text);
+}
+
+static void test_each_form_means_its_instant(void **state) {
+  (void)state;
+  const struct {
+    const char *text;
+    uint64_t before_ms;
+  } rows[] = {
+      {"10 minutes ago", 600000},
+      {"an hour ago", HOUR_MS},
+      {"1h30m ago", 5400000},
+      {"1 day 2 Seconds ago", 24 * HOUR_MS + 2000},
+      {"16:00", HOUR_MS + 500},
+      {"today 0:00:00", 17 * HOUR_MS + 500},
+      {"yesterday 17:00:00.25", 24 * HOUR_MS + 250},
+      {"15:00 UTC", HOUR_MS + 500},
+      {"2026-12-24 16:00", HOUR_MS + 500},
+      {"2026-12-24T15:00:00.5000Z", HOUR_MS},
+      {"2026-12-24 09:30:00 -05:30", HOUR_MS + 500},
+      {"2026-12-24T17:00:00+0200", HOUR_MS + 500},
+      {"2026-10-24 18:00", HOUR_MS * 24 * 61 + 500}, /* in summer time */
+      {"@1798127999.5", 1000},
+  };
+  struct moment moment;
+  struct disk_fault fault;
+  use_zone(CENTRAL_EUROPE);
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    if (moment_parse(rows[i].text, NOW_MS, &moment, &fault) != 0)
+      fail_msg("'%s' %s", rows[i].text, fault.text);
+    if (!moment.is_time || NOW_MS - moment.wall_ms != rows[i].before_ms) fail_msg("'%s'", rows[i].text);
+    assert_true(moment.is_relative == (strstr(rows[i].text, "ago") != NULL));
+  }
+  assert_string_equal(TIME_TEXT(NOW_MS), "2026-12-24 17:00:00 +01:00");
+  assert_int_equal(moment_parse("1430", NOW_MS, &moment, &fault), 0);
+  assert_true(!moment.is_time && moment.revision == 1430);
+}
+
+static void test_unclear_times_are_refused(void **state) {
+  (void)state;
+  static const char *const malformed[] = {"0",
+                                          "-5",
+                                          "10 minutes",
+                                          "ago",
+                                          "5 weeks ago",
+                                          "1h ago now",
+                                          "18446744073709551616",
+                                          "24:00",
+                                          "12:00 pm",
+                                          "12:00 CET",
+                                          "2026-12-24",
+                                          "2026-02-30 12:00",
+                                          "@",
+                                          "0001-01-01 00:00"};
+  use_zone(CENTRAL_EUROPE);
+  for (size_t i = 0; i < sizeof malformed / sizeof *malformed; i++)
+    assert_refused(malformed[i], "is not a revision");
+  assert_refused("17:00:01", "is in the future: this host's time is 2026-12-24 17:00:00 +01:00");
+  assert_refused("2026-10-25 02:30", "'2026-10-25 02:30:00 +02:00' or '2026-10-25 02:30:00 +01:00'");
+  assert_refused("2026-03-29 02:30", "'2026-03-29 01:30:00 +01:00' or '2026-03-29 03:30:00 +02:00'");
+  use_zone("Europe/Atlantis");
+  assert_refused("12:00", "does not know");
+}
+
+UNIT(moment) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(test_each_form_means_its_instant),
+      cmocka_unit_test(test_unclear_times_are_refused),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
