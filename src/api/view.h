@@ -128,6 +128,11 @@ struct api_view {
   bool lacks_tokens;           /* the cluster has access tokens that this node has not received yet */
   uint64_t tokens_known_by_ms; /* until this time, a new node may not know yet if tokens exist; or 0 */
 
+  /* These fields say how far this node has come with the last forget that its store has applied. */
+  uint64_t forgotten_revision; /* the last forget that this node has finished, or 0 */
+  bool forget_lacks_space;     /* the disk had no space for the forget's snapshot */
+  bool forget_keeps_history;   /* the disk could not delete all of the history */
+
   /* These fields say whether the leader accepts writes. Each string is an error message, or else NULL. */
   bool committed_own_term;    /* the leader has committed an entry of its term, so it may serve */
   bool is_transferring;       /* leadership is being transferred, so writes wait */

@@ -190,6 +190,25 @@ int disk_tidy_some(struct disk *disk, uint64_t bytes, bool *is_done, struct disk
   return 0;
 }
 
+/* Unlike tidying, this keeps no trailing segment, and syncs the folders: a power cut must bring nothing back.
+ * An unfinished snapshot needs no care, since the installed one has replaced any that is older. */
+static int forget(struct disk *disk, uint64_t index, struct disk_fault *fault) {
+  assert(disk->meta.snapshot >= index);
+  int error = log_leave_replaced_segment(disk->log, fault);
+  if (error != 0) return error;
+  disk->removable = disk->meta.snapshot;
+  disk->trailing = 0;
+  error = remove_needless(disk, fault);
+  if (error == 0) error = io_sync_directory(disk->files, LOG_FOLDER, fault);
+  if (error == 0) error = io_sync_directory(disk->files, SNAPSHOT_FOLDER, fault);
+  /* Every start comes here, so a damaged history must not end the process. */
+  if (error == 0 && history_forget(disk, index, fault) != 0) {
+    history_warn(disk, fault);
+    disk->forget_failed = true;
+  }
+  return error;
+}
+
 /* ---- Images ---- */
 
 /* Steps of an image for which there was no room are passed over. */
@@ -339,6 +358,7 @@ static int write_steps(struct disk *disk, const struct batch *batch, struct disk
       }
       break;
     case BATCH_LOG:
+      if (step->begins_segment) log_end_segment(disk->log);
       error = log_append(disk->log, arena + step->at, step->n, fault);
       break;
     case BATCH_CHUNK:
@@ -346,6 +366,9 @@ static int write_steps(struct disk *disk, const struct batch *batch, struct disk
       break;
     case BATCH_INSTALL:
       error = install(disk, step, fault);
+      break;
+    case BATCH_FORGET:
+      error = forget(disk, step->forget_index, fault);
       break;
     case BATCH_ACKNOWLEDGED:
       error = acknowledged_write(disk, step->acknowledged, fault);
@@ -373,6 +396,12 @@ bool disk_image_refused(struct disk *disk) {
   const bool refused = disk->image_refused;
   disk->image_refused = false;
   return refused;
+}
+
+bool disk_forget_failed(struct disk *disk) {
+  const bool failed = disk->forget_failed;
+  disk->forget_failed = false;
+  return failed;
 }
 
 size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]) {

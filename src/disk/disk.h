@@ -140,6 +140,13 @@ void batch_add_identity(struct batch *, uint64_t id, const uint8_t cluster[CLUST
  * own_image: the image in it is the node's own. If there is no room for that, it is left out
  * (disk_image_refused()). For any other image the writer waits until there is room. */
 void batch_add(struct batch *, uint64_t sequence, const struct coracle_raft_persist *, bool own_image);
+/* Deletes all segments, snapshots and history from before the forget of that index, durably. An earlier step
+ * or process must have installed a snapshot of at least that index. It does no harm to repeat this.
+ *
+ * A forget is an entry whose command is this one byte. It always begins a segment, so that its snapshot makes
+ * all that was written before it needless. */
+enum { DISK_FORGET_COMMAND = 15 };
+void batch_add_forget(struct batch *, uint64_t index);
 bool batch_is_empty(const struct batch *);
 uint64_t batch_sequence(const struct batch *); /* added last; 0: none */
 size_t batch_bytes(const struct batch *);      /* of memory, about */
@@ -151,6 +158,8 @@ MUST_CHECK int disk_write(struct disk *, struct batch *, struct disk_fault *);
 /* True once, after a batch with an own image for which there was no room: nothing of that image is on the
  * disk. */
 bool disk_image_refused(struct disk *);
+/* True once, after a batch with a forget that could not delete all of the history. */
+bool disk_forget_failed(struct disk *);
 
 struct disk_commit {
   uint64_t id;                       /* of the node whose log it is */

@@ -263,6 +263,11 @@ void log_free(struct log *); /* NULL is fine; closes its files */
  * most FRAME_RECORDS_BYTES_MAX of them. CORACLE_EFULL: nothing has changed, and it may be called again.
  * CORACLE_EIO: the log must not be used any more. */
 MUST_CHECK int log_append(struct log *, const void *records, size_t n, struct disk_fault *);
+/* Makes the next append begin a segment, unless the newest one is empty. */
+void log_end_segment(struct log *);
+/* If a snapshot has replaced the whole log, this begins the next segment now instead of with the next append.
+ * The segment with the replaced entries is then needless. Errors as log_append(). */
+MUST_CHECK int log_leave_replaced_segment(struct log *, struct disk_fault *);
 uint64_t log_last_index(const struct log *); /* of the log, or of the snapshot before it */
 /* The number of the newest segment; 0: there is none. The meta files must have it before the records in it
  * are acknowledged. */
@@ -300,6 +305,7 @@ enum batch_step_type {
   BATCH_CHUNK,        /* of an image */
   BATCH_INSTALL,      /* the image is complete: it takes its place, and a record in the log says so */
   BATCH_ACKNOWLEDGED, /* the entry that the log lacks */
+  BATCH_FORGET,       /* all files from before a forget are deleted */
 };
 
 struct batch_step {
@@ -313,6 +319,8 @@ struct batch_step {
   struct coracle_raft_snapshot *snapshot;    /* CHUNK, INSTALL; owned */
   uint64_t offset;                           /* CHUNK: in the image */
   bool own_image;                            /* CHUNK, INSTALL */
+  bool begins_segment;                       /* LOG: its first record is a forget */
+  uint64_t forget_index;                     /* FORGET */
   bool keep_log;                             /* INSTALL */
 };
 
@@ -460,6 +468,7 @@ struct disk {
   struct snapshot_writer *writer; /* owned; NULL: no image is under way */
   uint64_t refused_index;         /* of an own image there was no room for; 0: none */
   bool image_refused;             /* to be told by disk_image_refused() */
+  bool forget_failed;             /* to be told by disk_forget_failed() */
   uint64_t removable; /* a snapshot of this index has made others, and segments, needless; 0: none has */
   size_t trailing;    /* so many of those segments stay all the same */
   uint64_t trails;    /* some are left before the snapshot of this index; 0: none is */

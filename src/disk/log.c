@@ -170,9 +170,12 @@ void batch_add_identity(struct batch *batch, uint64_t id, const uint8_t cluster[
 static void add_record(struct batch *batch, const struct log_record *record) {
   enum { HEAD_BYTES_MAX = 32 }; /* of a record, beside an entry's data */
   struct batch_step *step = last_step(batch);
-  if (step == NULL || step->type != BATCH_LOG ||
+  const bool is_forget = record->entry_type == CORACLE_RAFT_COMMAND && record->data.n == 1 &&
+                         record->data.at[0] == DISK_FORGET_COMMAND;
+  if (step == NULL || step->type != BATCH_LOG || is_forget ||
       step->n + HEAD_BYTES_MAX + record->data.n > FRAME_RECORDS_BYTES_MAX)
     step = push(batch, BATCH_LOG);
+  if (is_forget) step->begins_segment = true;
   log_record_put(&batch->arena, record);
   step->n = batch->arena.n - step->at;
   assert(step->n <= FRAME_RECORDS_BYTES_MAX);
@@ -217,6 +220,10 @@ void batch_add(struct batch *batch, uint64_t sequence, const struct coracle_raft
                                            .entry_type = entry->type,
                                            .data = {(const char *)entry->data, entry->bytes}});
   }
+}
+
+void batch_add_forget(struct batch *batch, uint64_t index) {
+  push(batch, BATCH_FORGET)->forget_index = index;
 }
 
 /* ---- The log as a whole ---- */
@@ -420,19 +427,34 @@ static int append_frame(struct log *log, const void *records, size_t n, struct d
   return 0;
 }
 
+static int append_owed_record(struct log *log, struct disk_fault *fault) {
+  if (!log->owes_record) return 0;
+  log->records.n = 0;
+  log_record_put(&log->records, &log->owed);
+  const int error = append_frame(log, log->records.data, log->records.n, fault);
+  log->owes_record = error != 0;
+  return error;
+}
+
 int log_append(struct log *log, const void *records, size_t n, struct disk_fault *fault) {
-  int error = 0;
   if (log->failed) {
     disk_fault_set(fault, "cannot append to the log after an earlier write error");
     return CORACLE_EIO;
   }
-  if (log->owes_record) {
-    log->records.n = 0;
-    log_record_put(&log->records, &log->owed);
-    error = append_frame(log, log->records.data, log->records.n, fault);
-    log->owes_record = error != 0;
-  }
+  int error = append_owed_record(log, fault);
   if (error == 0) error = append_frame(log, records, n, fault);
+  log->failed = error != 0 && error != CORACLE_EFULL;
+  return error;
+}
+
+void log_end_segment(struct log *log) {
+  if (log->end > SEGMENT_FRAMES_OFFSET) log->roll = true;
+}
+
+int log_leave_replaced_segment(struct log *log, struct disk_fault *fault) {
+  if (log->segments_n == 0) return 0;
+  int error = append_owed_record(log, fault);
+  if (error == 0 && log->roll && log->place.reset) error = begin_segment(log, 0, fault);
   log->failed = error != 0 && error != CORACLE_EFULL;
   return error;
 }

@@ -192,6 +192,7 @@ enum api_action cluster_get(struct exchange *x) {
   field_bool(&body, "reachable", facts.is_reachable);
   field_u64_or_null(&body, "tokens_expire_in", facts.token_expiry_s > 0, facts.token_expiry_s);
   append_last_backup(&body, x);
+  forget_append_json_field(&body, x);
   health_append_json_field(&body, view, &facts);
   field_bool_or_null(&body, "writes_taken", leads, facts.writes_refused == NULL);
   if (facts.writes_refused != NULL) field_text(&body, "writes_refused", facts.writes_refused);

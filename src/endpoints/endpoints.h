@@ -42,6 +42,12 @@ endpoint root_get, livez_get, readyz_get, cluster_get, events_get;
 bool respond_with_failure_tolerance(struct exchange *);
 extern const struct parameter events_parameters[];
 
+/* Erasing the past: forget.c */
+endpoint forget_post;
+bool forget_validate(struct exchange *);
+/* Appends the field `forget` of GET /v1/cluster to the JSON object that is open in `out`. */
+void forget_append_json_field(struct bytes *out, const struct exchange *);
+
 /* Membership changes, metrics and the web console: membership.c, metrics.c and console.c */
 endpoint leader_transfer_post, member_delete, cluster_size_put, replication_upgrade_get;
 endpoint metrics_get;

@@ -47,6 +47,8 @@ enum {
   TIMES_MAX = 32, /* notes of time that may wait for a slow disk */
 };
 
+_Static_assert((int)DISK_FORGET_COMMAND == (int)COMMAND_FORGET, "the disk must recognise a forget");
+
 enum disk_work { WORK_WRITE, WORK_NOTE, WORK_LOAD, WORK_LOOK, WORK_TIDY, WORK_END };
 
 struct disk_thread {
@@ -81,6 +83,7 @@ struct disk_thread {
   struct histogram writes;
   uint64_t persisted;
   bool image_refused; /* and not told yet */
+  bool forget_failed; /* likewise */
   bool full;
   struct disk_fault why;
   bool ended;
@@ -278,6 +281,7 @@ static bool write_batch(struct disk_thread *t) {
   t->persisted = batch_sequence(t->writing);
   histogram_add(&t->writes, took_us, 1);
   if (disk_image_refused(t->disk)) t->image_refused = true;
+  if (disk_forget_failed(t->disk)) t->forget_failed = true;
   uv_mutex_unlock(&t->mutex);
   uv_async_send(&t->news);
   t->untidied_bytes += batch_bytes(t->writing);
@@ -444,6 +448,7 @@ static void on_news(uv_async_t *async) {
   struct bytes loaded = t->loaded;
   const struct disk_news news = {.persisted = t->persisted,
                                  .image_refused = t->image_refused,
+                                 .forget_failed = t->forget_failed,
                                  .full = t->full,
                                  .why = why.text,
                                  .writes = &writes,
@@ -454,7 +459,7 @@ static void on_news(uv_async_t *async) {
                                  .loaded = slice_of_bytes(&loaded),
                                  .gone = t->gone,
                                  .ended = t->ended};
-  t->image_refused = t->has_loaded = false;
+  t->image_refused = t->forget_failed = t->has_loaded = false;
   t->loaded = (struct bytes){0};
   uv_mutex_unlock(&t->mutex);
   t->tell(t->argument, &news);
@@ -502,6 +507,7 @@ void disk_thread_add(struct disk_thread *t, const struct node_persist *persist) 
   uv_mutex_lock(&t->mutex);
   if (persist->identity) batch_add_identity(t->gathered, persist->id, persist->cluster);
   batch_add(t->gathered, persist->sequence, persist->raft, persist->own_image);
+  if (persist->forget_revision != 0) batch_add_forget(t->gathered, persist->forget_revision);
   uv_mutex_unlock(&t->mutex);
   t->added = true;
 }

@@ -58,7 +58,8 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
     shell->persisted = news->persisted;
     shell_step(shell, (struct node_event){.type = NODE_PERSISTED,
                                           .sequence = news->persisted,
-                                          .image_refused = news->image_refused});
+                                          .image_refused = news->image_refused,
+                                          .forget_failed = news->forget_failed});
   }
   if (news->has_loaded) {
     size_t n;

@@ -286,6 +286,7 @@ void consensus_restore(struct node *node, const struct node_restored *restored) 
   node->raft_wakeup_ms = effects->wakeup_ms;
   log_configuration(node);
   log_own_copy(node);
+  forget_on_restore(node);
 }
 
 /* Drops everything of the old identity: streams, log and documents. Waiting requests get their answer. */
@@ -304,6 +305,7 @@ static void start_afresh(struct node *node) {
   node->leaders = (struct leaders){0};
   node->handover = (struct handover){0};
   node->followers = (struct followers){0};
+  node->forget = (struct forget){0};
   node->committed_configuration = 0;
   node->texts_index = node->texts_term = 0;
   consensus_changed(node);
@@ -576,6 +578,7 @@ bool consensus_settle(struct node *node) {
     any = true;
   }
   while (tend_snapshots(node)) any = true;
+  any = forget_continue(node) || any;
   any = resources_report_to_leader(node) || any;
   any = integrity_check_hashes(node) || any;
   any = answer_results(node) || any;

@@ -156,6 +156,15 @@ struct logged {
   enum storage_condition storage;
 };
 
+/* This node's progress with forgets. The first three fields are revisions of forgets, or 0. */
+struct forget {
+  uint64_t deleting; /* the last one that the disk was given */
+  uint64_t done;     /* the last one whose deletions are durable */
+  uint64_t logged;   /* the last one that needs no more line in the log */
+  uint64_t sequence; /* of storage, for `deleting` */
+  uint64_t retry_ms; /* when the disk is asked again, after it has failed; 0: it has not failed */
+};
+
 struct node {
   struct node_options options;
   char name[NODE_NAME_BYTES_MAX + 1];
@@ -195,6 +204,7 @@ struct node {
   struct handover handover;
   struct sent_hashes sent_hashes;
   struct events events;
+  struct forget forget;
   struct {
     uint64_t applied;  /* store_unique_steps() when the last step was due */
     uint64_t retry_ms; /* when another is due, even if that number is the same */
@@ -320,6 +330,15 @@ void integrity_exit_if_directory_gone(struct node *);
 /* Returns when unique_steps_propose() has something to do; UINT64_MAX: never. */
 uint64_t unique_steps_wakeup_ms(const struct node *);
 void unique_steps_propose(struct node *);
+
+/* forget.c */
+/* The store was loaded from the data directory. A start repeats its last forget, without a line in the log.
+ */
+void forget_on_restore(struct node *);
+/* The disk could not delete all of the history. To be called before its sequence counts as durable. */
+void forget_on_failure(struct node *);
+/* Takes the next step of a forget. Returns true if it has given the disk something to do. */
+bool forget_continue(struct node *);
 
 /* events.c */
 void events_close(struct events *);

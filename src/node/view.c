@@ -225,6 +225,9 @@ const struct api_view *node_view(struct node *node) {
                         .committed_own_term = raft->committed_own_term && replica_knows_clock(node->replica),
                         .freshness_known = fresh_ms != 0};
   memcpy(view->cluster, cluster, sizeof view->cluster);
+  view->forgotten_revision = node->forget.done;
+  view->forget_lacks_space = replica_forget_lacks_space(node->replica);
+  view->forget_keeps_history = node->forget.retry_ms != 0;
   view->incomplete = node->member && replica_is_incomplete(node->replica, raft, &view->complete_at);
   view->lacks_tokens =
       !replica_knows_tokens(node->replica) || (view->incomplete && peers_heard_of_tokens(node->peers));

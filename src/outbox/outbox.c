@@ -230,8 +230,9 @@ void storage_close(struct storage *s) {
   queue_close(&s->unstored);
 }
 
-/* Gives the data its sequence, and with durable storage to the disk. `raft` NULL: an identity alone. */
-static void put(struct storage *s, const struct coracle_raft_persist *raft, bool own_image) {
+/* Gives the data its sequence, and with durable storage to the disk. It completes `persist`. */
+static void put(struct storage *s, struct node_persist persist) {
+  const struct coracle_raft_persist *raft = persist.raft;
   size_t bytes = sizeof(struct persist_copy);
   if (raft != NULL) {
     bytes += raft->chunk.n;
@@ -250,7 +251,8 @@ static void put(struct storage *s, const struct coracle_raft_persist *raft, bool
     copy->persist.identity = s->identity_due;
     copy->persist.id = s->id;
     memcpy(copy->persist.cluster, s->cluster, CLUSTER_ID_BYTES);
-    copy->persist.own_image = own_image;
+    copy->persist.own_image = persist.own_image;
+    copy->persist.forget_revision = persist.forget_revision;
     struct node_effect *effect = outbox_push(s->outbox, NODE_PERSIST, NULL);
     effect->persist = &copy->persist;
     CONTAINER_OF(effect, struct queued_effect, effect)->persists = copy;
@@ -259,15 +261,25 @@ static void put(struct storage *s, const struct coracle_raft_persist *raft, bool
 }
 
 void storage_persist(struct storage *s, const struct coracle_raft_persist *raft) {
-  if (raft->sequence != 0) put(s, raft, false);
+  if (raft->sequence != 0) put(s, (struct node_persist){.raft = raft});
+}
+
+/* Data that the core does not know of takes the core's sequence of the data before it. */
+static uint64_t last_core_sequence(const struct storage *s) {
+  const struct unstored *before = queue_at(&s->unstored, s->unstored.n - 1);
+  return before != NULL ? before->core_sequence : 0;
 }
 
 uint64_t storage_persist_image(struct storage *s, const struct coracle_raft_persist *chunk) {
-  /* The core does not know of the chunk, which takes the core's sequence of the data before it. */
-  const struct unstored *before = queue_at(&s->unstored, s->unstored.n - 1);
   struct coracle_raft_persist raft = *chunk;
-  raft.sequence = before != NULL ? before->core_sequence : 0;
-  put(s, &raft, true);
+  raft.sequence = last_core_sequence(s);
+  put(s, (struct node_persist){.raft = &raft, .own_image = true});
+  return s->sequence;
+}
+
+uint64_t storage_persist_forget(struct storage *s, uint64_t revision) {
+  const struct coracle_raft_persist nothing = {.sequence = last_core_sequence(s)};
+  put(s, (struct node_persist){.raft = &nothing, .forget_revision = revision});
   return s->sequence;
 }
 
@@ -281,7 +293,7 @@ void storage_begin_identity(struct storage *s, uint64_t id, const uint8_t *clust
 }
 
 void storage_end_identity(struct storage *s) {
-  if (s->identity_due) put(s, NULL, false);
+  if (s->identity_due) put(s, (struct node_persist){0});
 }
 
 struct persist_copy *persist_copy_new(const struct coracle_raft_persist *raft) {

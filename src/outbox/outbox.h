@@ -131,6 +131,8 @@ void storage_close(struct storage *);
 void storage_persist(struct storage *, const struct coracle_raft_persist *);
 /* Takes a chunk of an image of the replica's own. Returns the node's sequence for it. */
 uint64_t storage_persist_image(struct storage *, const struct coracle_raft_persist *);
+/* Has the disk delete everything from before the forget of that revision. Returns the sequence for it. */
+uint64_t storage_persist_forget(struct storage *, uint64_t revision);
 
 /* Founding, adopting, yielding: a new identity begins, and is given to the disk together with the first data
  * of the new core, or alone. The new core is told nothing of the data that the one before had on its way. */

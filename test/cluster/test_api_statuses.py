@@ -13,6 +13,7 @@ from client import NETWORK_ERRORS, observe, request_bytes, wait_until
 COLLECTION, DOCUMENT = "/v1/collections/statuses", "/v1/collections/statuses/d"
 TRANSACTIONS = "/v1/transactions"
 LEADER = "/v1/cluster/leader"
+FORGET = "/v1/cluster/forget"
 SIZE, MEMBERS = "/v1/cluster/size", "/v1/cluster/members/"
 INDEX, INDEXES = COLLECTION + "/indexes/n", "/v1/indexes"
 TOKENS, TOKEN = "/v1/tokens", "/v1/tokens/t"
@@ -275,6 +276,17 @@ def test_changes_of_members_are_refused(shared_trio):
     assert shared_trio.wait_formed()[0] is leader
 
 
+def test_a_forget_is_for_the_leader(shared_trio):
+    leader, followers = shared_trio.wait_formed()
+    assert leader.request("OPTIONS", FORGET).status == 204
+    assert leader.request("OPTIONS", FORGET, headers={"Host": "example.org"}).status == 403
+    assert leader.request("POST", FORGET, headers={"Origin": "https://example.org"}).status == 403
+    assert leader.request("POST", FORGET + "?collection=users").code == "invalid_parameter"
+    assert leader.request("POST", FORGET, headers={"If-Match": '"1"'}).code == "invalid_precondition"
+    assert followers[0].request("POST", FORGET).header("location") == leader.url + FORGET
+    assert leader.request("POST", FORGET).status == 202
+
+
 def test_changes_of_tokens_are_refused(shared_trio):
     """Goal: what is wrong with a change of the tokens is said, and what is right is done once."""
     leader, followers = shared_trio.wait_formed()
@@ -298,7 +310,7 @@ def test_members_and_tokens_without_others(make_cluster):
     """Goal: a leader that hangs and dies with the requests is taken out by the next; and then there is none."""
     cluster = make_cluster(3, ["--follower-writes", "forward"]).start()
     leader, (follower, other) = cluster.wait_formed()
-    changes = [("PUT", SIZE, '{"size":3}'), ("DELETE", MEMBERS + other.name, None)]
+    changes = [("PUT", SIZE, '{"size":3}'), ("DELETE", MEMBERS + other.name, None), ("POST", FORGET, None)]
     changes += [change[:3] for change in CHANGES_OF_TOKENS]
     leader.pause()
     with contextlib.ExitStack() as stack:

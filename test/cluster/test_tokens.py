@@ -88,6 +88,7 @@ NEEDS = {
     "DELETE /v1/cluster/members/{id}": ("manage", "", None, None),
     "PUT /v1/cluster/size": ("manage", "", "{}", JSON),
     "POST /v1/cluster/leader": ("manage", "", '{"none":1}', JSON),
+    "POST /v1/cluster/forget": ("manage", "?unknown=1", None, None),
     "GET /v1/tokens": ("manage", "", None, None),
     "POST /v1/tokens": ("manage", "", "{}", JSON),
     "PUT /v1/tokens/{id}": ("manage", "", '{"may":"read"}', JSON),

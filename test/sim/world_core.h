@@ -129,6 +129,7 @@ struct listener {
 
 /* One NODE_PERSIST, not yet durable. */
 struct world_write {
+  size_t entries_done; /* those that are on the disk */
   unsigned parts_done; /* see world_disk_write_part() */
   struct persist_copy *copy;
 };
@@ -188,6 +189,7 @@ enum bind_report { BIND_NOTHING, BIND_WON, BIND_TAKEN };
 
 /* What was true of a node after its last turn. */
 struct checked {
+  uint64_t forgotten; /* revision of the last forget that it has finished */
   uint64_t id, term, commit, applied, leading_term;
   bool established; /* it had a configuration of two voters in its log */
   uint64_t match[CORACLE_RAFT_MEMBERS_MAX],

@@ -295,7 +295,7 @@ bool directory_start(struct world *w, int node) {
   d->started = d->found.start;
   d->replaced = false;
   d->torn = d->found.cut[0] != '\0'; /* it is passed over, and there until more is written */
-  d->harmed = d->refused = d->image_refused = d->compacted = false;
+  d->harmed = d->refused = d->image_refused = d->forget_failed = d->compacted = false;
   d->refused_image = d->noted_commit = 0;
   check_commit(w, d);
   return true;
@@ -335,6 +335,7 @@ void directory_begin_batch(struct world *w, int node, size_t n) {
     const struct coracle_raft_persist *raft = &write->copy->raft; /* zero: there is none */
     if (persist->identity) batch_add_identity(d->batch, persist->id, persist->cluster);
     batch_add(d->batch, persist->sequence, persist->raft, persist->own_image);
+    if (persist->forget_revision != 0) batch_add_forget(d->batch, persist->forget_revision);
     if (raft->chunk.snapshot != NULL && raft->chunk.offset == 0) d->refused_image = 0;
   }
 }
@@ -372,6 +373,7 @@ enum directory_result directory_write(struct world *w, int node) {
   if (w->options.disk_faults && world_dice(w, TRY_ONE_IN) == 0) fake_files_picture_one(d->files);
   const int error = disk_write(d->writer, d->batch, &fault);
   note_refused_image(w, node);
+  if (disk_forget_failed(d->writer)) d->forget_failed = true;
   return result_of(w, node, error, &fault);
 }
 

@@ -133,10 +133,23 @@ static void write_vote(struct world *w, int node, const struct coracle_raft_pers
   disk->voted_for = raft->voted_for;
 }
 
-static void write_log(struct world *w, struct world_disk *disk, const struct coracle_raft_persist *raft) {
+static bool is_forget(const struct coracle_raft_entry *entry) {
+  return entry->type == CORACLE_RAFT_COMMAND && entry->bytes == 1 && entry->data[0] == COMMAND_FORGET;
+}
+
+/* Appends the entries of one frame. A forget begins a frame, since it begins a segment. */
+static void write_frame(struct world *w, struct world_disk *disk, struct world_write *write, bool is_begun) {
+  const struct coracle_raft_persist *raft = &write->copy->raft;
+  for (; write->entries_done < raft->entries_n; is_begun = true) {
+    if (is_begun && is_forget(raft->entries[write->entries_done])) return;
+    append(w, disk, raft->entries[write->entries_done++]);
+  }
+}
+
+static void write_log(struct world *w, struct world_disk *disk, struct world_write *write) {
+  const struct coracle_raft_persist *raft = &write->copy->raft;
   if (raft->truncate_from != 0) cut_from(disk, raft->truncate_from);
-  for (size_t i = 0; raft->chunk.snapshot == NULL && i < raft->entries_n; i++)
-    append(w, disk, raft->entries[i]);
+  if (raft->chunk.snapshot == NULL) write_frame(w, disk, write, true);
 }
 
 /* The parts of a write: identity, term and vote; what the log lacks; entries, which go and come together, and
@@ -153,19 +166,20 @@ bool world_disk_write_part(struct world *w, int node) {
   case IDENTITY:
     if (persist->identity) write_identity(disk, persist);
     if (raft->vote_changed) write_vote(w, node, raft);
-    if (persist->identity) write_log(w, disk, raft);
+    if (persist->identity) write_log(w, disk, write);
     return true;
   case ACKNOWLEDGED:
     if (raft->acknowledged_changed) disk->acknowledged = raft->acknowledged;
     return true;
   case LOG:
-    if (!persist->identity) write_log(w, disk, raft);
+    if (!persist->identity) write_log(w, disk, write);
     return true;
   case IMAGE:
     if (has_image && !is_refused(disk, write)) write_chunk(w, disk, raft);
     return true;
   default:
-    for (size_t i = 0; has_image && i < raft->entries_n; i++) append(w, disk, raft->entries[i]);
+    write_frame(w, disk, write, false);
+    if (write->entries_done < raft->entries_n) return true;
     disk->done = persist->sequence;
     persist_copy_free(write->copy);
     queue_pop(&disk->writes);
@@ -366,11 +380,12 @@ void world_disk_feed(struct world *w, int node) {
     return;
   }
   disk->told = disk->done;
-  const bool image_refused = disk->directory.image_refused;
-  disk->directory.image_refused = false;
-  process_step(
-      w, node,
-      (struct node_event){.type = NODE_PERSISTED, .sequence = disk->told, .image_refused = image_refused});
+  const struct node_event persisted = {.type = NODE_PERSISTED,
+                                       .sequence = disk->told,
+                                       .image_refused = disk->directory.image_refused,
+                                       .forget_failed = disk->directory.forget_failed};
+  disk->directory.image_refused = disk->directory.forget_failed = false;
+  process_step(w, node, persisted);
 }
 
 void world_disk_free(struct world_disk *disk) {

@@ -94,6 +94,11 @@ bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct h
   return false;
 }
 
+bool disk_forget_failed(struct disk *disk) {
+  (void)disk;
+  return false;
+}
+
 bool disk_image_refused(struct disk *disk) {
   (void)disk;
   const bool refused = played.refuses_image;
