@@ -383,6 +383,8 @@ static bool do_fault(struct sim *s, enum fault fault) {
     return change_index_in_storm(s, node);
   case FAULT_DROP:
     return drop_and_fill(s);
+  case FAULT_FORGET:
+    return forget_in_storm(s);
   case FAULT_SENDER:
     return lose_sender(s);
   case FAULTS_N:

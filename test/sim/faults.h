@@ -51,5 +51,6 @@ void room_for_all(struct sim *);
 bool change_index_in_storm(struct sim *, int node);
 bool drop_and_fill(struct sim *);
 bool lose_sender(struct sim *);
+bool forget_in_storm(struct sim *);
 
 #endif

@@ -1,5 +1,5 @@
 /* Faults around the store: indexes that are declared while memory is short, a collection that is dropped
- * beside the clients' writes, and a leader that is lost while it sends a snapshot. */
+ * beside the clients' writes, a forget, and a leader that is lost while it sends a snapshot. */
 #include "faults.h"
 
 #include <stdio.h>
@@ -34,6 +34,12 @@ bool drop_and_fill(struct sim *s) {
                        fill = {.type = COMMAND_BATCH, .operations = puts, .operations_n = n};
   return world_propose(s->world, writing_leader(s), &drop) &&
          world_propose(s->world, writing_leader(s), &fill);
+}
+
+bool forget_in_storm(struct sim *s) {
+  const int leader = writing_leader(s);
+  if (leader < 0 || s->plan.older != 0) return false; /* this goes past the gate for older nodes */
+  return world_propose(s->world, leader, &(struct command){.type = COMMAND_FORGET});
 }
 
 /* First a follower that receives a snapshot runs out of memory, and drops its documents. The next time, its

@@ -70,6 +70,10 @@ void node_unburden(struct node *node, size_t bytes) {
   node->storage.unstored_bytes -= bytes;
 }
 
+uint64_t node_forgotten(const struct node *node) {
+  return node->forget.done;
+}
+
 bool node_disk_is_full(const struct node *node) {
   return node->storage.full;
 }

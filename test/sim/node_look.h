@@ -33,6 +33,8 @@ size_t node_unstored_bytes(const struct node *); /* on the way to the disk, and 
 void node_burden(struct node *, size_t bytes);
 void node_unburden(struct node *, size_t bytes);
 bool node_disk_is_full(const struct node *);
+/* The revision of the last forget that it has finished. */
+uint64_t node_forgotten(const struct node *);
 
 /* ---- Streams ---- */
 

@@ -175,6 +175,7 @@ static void draw_eviction(struct plan *plan) {
 /* Likewise. A snapshot is on its way for a moment only, so that fault is tried often. */
 static void draw_store(struct plan *plan) {
   struct random random = {.state = plan->seed * 0x94d049bb133111ebu + 1};
+  if (plan->seed % 5 == 0) plan->every_ms[FAULT_FORGET] = 300 << plan->seed / 5 % 5;
   if (!one_in(&random, 3)) return;
   plan->every_ms[FAULT_INDEX] = draw_rate(&random, 500, 5000);
   plan->every_ms[FAULT_DROP] = draw_rate(&random, 500, 5000);
@@ -192,7 +193,7 @@ static void draw_crowd(struct plan *plan, struct random *random) {
   plan->readers = plan->lockers = 0;
   plan->expiring_percent = 0;
   plan->tokens = plan->limited = false;
-  if (!plan->durable) plan->compact_bytes = plan->every_ms[FAULT_SENDER] = 0;
+  if (!plan->durable) plan->compact_bytes = plan->every_ms[FAULT_SENDER] = plan->every_ms[FAULT_FORGET] = 0;
   if (one_in(random, 2)) plan->follower_writes = API_FORWARD_WRITES;
   for (int i = 0; i < plan->nodes; i++) plan->drift_ppm[i] /= TAMED;
   if (plan->workload != WORKLOAD_SIGNUPS) return;
@@ -281,7 +282,8 @@ const char *fault_text(enum fault fault) {
                                               [FAULT_PORT] = "closed port",
                                               [FAULT_INDEX] = "index",
                                               [FAULT_DROP] = "drop",
-                                              [FAULT_SENDER] = "lost sender"};
+                                              [FAULT_SENDER] = "lost sender",
+                                              [FAULT_FORGET] = "forget"};
   return texts[fault];
 }
 

@@ -143,7 +143,7 @@ static bool tells_schemes(struct world *w, const struct join_situation *led) {
   return true;
 }
 
-/* All that run follow one leader, and have applied all that it has. */
+/* All that run follow one leader, have applied all that it has, and have finished its last forget. */
 static bool is_converged(const struct sim *s) {
   struct world *w = s->world;
   const int leader = world_leader(w);
@@ -164,6 +164,7 @@ static bool is_converged(const struct sim *s) {
         follows.raft.commit_index != led.raft.last_index ||
         replica_applied(node_replica(node)) != led.raft.last_index)
       return false;
+    if (node_forgotten(node) != store_forget_revision(replica_store(node_replica(node)))) return false;
     if (memcmp(join_cluster(node_join(node)), join_cluster(node_join(world_node(w, leader))),
                CLUSTER_ID_BYTES) != 0)
       return false;

@@ -63,6 +63,7 @@ enum fault {
   FAULT_INDEX,     /* an index is declared or removed, and a process may have little memory for it */
   FAULT_DROP,      /* a collection beside that of the clients is dropped, and filled again */
   FAULT_SENDER,    /* a leader is lost while it sends a snapshot to a follower without memory */
+  FAULT_FORGET,    /* every node is to delete its past */
   FAULTS_N,
 };
 

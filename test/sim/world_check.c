@@ -3,9 +3,15 @@
  *   - A node that does not lead has no streams to followers; what waits is within its limits.
  *   - Terms, commit and applied indexes never go back; applied <= commit <= last; a leader's knowledge of its
  *     peers' logs never goes back in its term, unless an older copy took the place of such a log.
+ *   - A node that has finished a forget holds no older entry or snapshot, even after a power cut.
  *   - What it has done to the log of its cluster fits everything that was done there (world_record.c,
  *     world_durable.c). */
 #include "world_core.h"
+
+#include "disk/format.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
 
 enum {
   HELD_BYTES_MAX = 96 * 1024 * 1024, /* the node's own limit, and what one more of everything may take */
@@ -36,6 +42,47 @@ static void check_peers(struct world *w, int node, const struct coracle_raft_sta
   }
   for (size_t i = status->peers_n; i < CORACLE_RAFT_MEMBERS_MAX; i++) seen->match_id[i] = 0;
   seen->match_term = status->term;
+}
+
+static int note_lowest_entry(void *lowest, const struct log_record *record, uint64_t offset) {
+  (void)offset;
+  if (record->type == LOG_ENTRY) *(uint64_t *)lowest = smaller_of(*(uint64_t *)lowest, record->index);
+  return 0;
+}
+
+/* Returns the index of a snapshot, or the lowest one in a segment, whatever the file's name. */
+static uint64_t lowest_index_in(struct world *w, struct fake_files *files, const char *name) {
+  struct bytes content = {0};
+  uint64_t lowest = UINT64_MAX;
+  WORLD_CHECK(w, fake_files_content(files, name, &content));
+  if (content.n >= STAMP_BYTES + sizeof lowest && memcmp(content.data, "CRCS", 4) == 0) {
+    struct reader r = reader_of(content.data + STAMP_BYTES, sizeof lowest);
+    lowest = get_u64(&r);
+  } else if (content.n >= STAMP_BYTES && memcmp(content.data, "CRCL", 4) == 0) {
+    const struct segment_visitor visitor = {.record = note_lowest_entry, .argument = &lowest};
+    struct segment_scan scan;
+    struct disk_fault fault;
+    WORLD_CHECK(w, segment_read(fake_files_table(files), name, &visitor, &scan, &fault) == 0);
+  }
+  bytes_close(&content);
+  return lowest;
+}
+
+static void check_forgotten(struct world *w, int node, const struct coracle_raft_status *status) {
+  const uint64_t revision = node_forgotten(w->processes[node].node);
+  WORLD_CHECK(w, status->first_index >= revision);
+  if (!w->options.durable) return;
+  struct fake_files *files = fake_files_copy(w->processes[node].disk.directory.files, revision);
+  size_t n;
+  fake_files_cut_power(files, FAKE_LOSE_ALL);
+  char **names = fake_files_names(files, &n);
+  for (size_t i = 0; i < n; i++) {
+    if (lowest_index_in(w, files, names[i]) < revision)
+      world_fail(w, "%c keeps %s after the forget at %" PRIu64, 'a' + node, names[i], revision);
+    free(names[i]);
+  }
+  free(names);
+  fake_files_free(files);
 }
 
 void check_process(struct world *w, int node) {
@@ -69,6 +116,8 @@ void check_process(struct world *w, int node) {
   if (leads) check_peers(w, node, &status);
   if (replica_is_established(node_replica(p->node))) record_established(w, node, cluster);
   seen->established |= coracle_raft_configuration_voters(coracle_raft_latest_configuration(raft)) > 1;
+  if (node_forgotten(p->node) != seen->forgotten) check_forgotten(w, node, &status);
+  seen->forgotten = node_forgotten(p->node);
   seen->leading_term = leads ? status.term : 0;
   seen->term = status.term;
   seen->commit = status.commit_index;

@@ -322,6 +322,7 @@ static enum store_outcome apply(struct world *w, struct model *m, uint64_t index
   case COMMAND_DECLARE_UNIQUE:
   case COMMAND_CHECK_UNIQUE:
   case COMMAND_REMOVE_INDEX:
+  case COMMAND_FORGET:
     model_unique_apply(w, m, c);
     return STORE_DONE;
   default:

@@ -96,8 +96,21 @@ static void advance_check(struct model *m, size_t work) {
   u->checking = UNIQUE_NONE;
 }
 
+static void move_cursor_to_existing_id(struct model *m) {
+  struct model_change document;
+  struct slice last = slice_of("");
+  for (size_t at = 0; next_document(m, &at, &document);)
+    if (slice_compare(document.id, slice_of(m->unique.cursor)) <= 0 && slice_compare(document.id, last) > 0)
+      last = document.id;
+  snprintf(m->unique.cursor, sizeof m->unique.cursor, "%.*s", (int)last.n, last.at);
+}
+
 void model_unique_apply(struct world *w, struct model *m, const struct command *c) {
   struct model_unique *u = &m->unique;
+  if (c->type == COMMAND_FORGET) {
+    move_cursor_to_existing_id(m);
+    return;
+  }
   if (c->type == COMMAND_DECLARE_UNIQUE && u->enforced == UNIQUE_NONE && u->checking == UNIQUE_NONE) {
     snprintf(u->collection, sizeof u->collection, "%.*s", (int)c->collection.n, c->collection.at);
     snprintf(u->field, sizeof u->field, "%.*s", (int)c->id.n, c->id.at);
