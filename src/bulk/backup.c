@@ -1,14 +1,18 @@
 /* The format of backups (backup.h): reading a line, and the checksum. */
 #include "bulk/backup.h"
 
+#include <assert.h>
 #include <inttypes.h>
+#define XXH_STATIC_LINKING_ONLY /* declares the hash's state */
+#include <xxhash.h>
 
 #include "json/text.h"
 
 /* ---- Lines ---- */
 
-/* Takes the word off the front, with white space before it. */
-static bool take(struct slice *rest, const char *word) {
+/* Takes the word off the front, with white space before it. Inlined, the comparisons are a few instructions.
+ */
+static inline bool take(struct slice *rest, const char *word) {
   const size_t n = strlen(word);
   *rest = json_trim(*rest);
   if (rest->n < n || memcmp(rest->at, word, n) != 0) return false;
@@ -85,36 +89,33 @@ void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line
 
 /* ---- The checksum ---- */
 
-enum { CHECKSUM_BYTES = 32 };
+static_assert(sizeof(XXH64_state_t) == sizeof((struct backup_checksum){0}.state), "the state must fit");
 
-static void load_state(const struct backup_checksum *checksum, crypto_generichash_state *state) {
+static void load_state(const struct backup_checksum *checksum, XXH64_state_t *state) {
   if (checksum->has_begun)
     memcpy(state, checksum->state, sizeof *state);
   else
-    crypto_generichash_init(state, NULL, 0, CHECKSUM_BYTES);
+    XXH64_reset(state, 0);
 }
 
 static void add(struct backup_checksum *checksum, struct slice text, bool ends_line) {
-  crypto_generichash_state state;
+  XXH64_state_t state;
   load_state(checksum, &state);
-  if (text.n > 0) crypto_generichash_update(&state, (const uint8_t *)text.at, text.n);
-  if (ends_line) crypto_generichash_update(&state, (const uint8_t *)"\n", 1);
+  XXH64_update(&state, text.at, text.n);
+  if (ends_line) XXH64_update(&state, "\n", 1);
   memcpy(checksum->state, &state, sizeof state);
   checksum->has_begun = true;
 }
 
 void backup_checksum_add(struct backup_checksum *checksum, struct slice piece) {
-  add(checksum, piece, false);
+  if (piece.n > 0) add(checksum, piece, false);
 }
 
 void backup_append_last_line(const struct backup_checksum *checksum, uint64_t documents, struct bytes *out) {
-  crypto_generichash_state state;
-  uint8_t digest[CHECKSUM_BYTES];
-  char hex[2 * CHECKSUM_BYTES + 1];
+  XXH64_state_t state;
   load_state(checksum, &state);
-  crypto_generichash_final(&state, digest, sizeof digest);
-  bytes_printf(out, "{\"end\":true,\"documents\":%" PRIu64 ",\"checksum\":\"%s\"}\n", documents,
-               sodium_bin2hex(hex, sizeof hex, digest, sizeof digest));
+  bytes_printf(out, "{\"end\":true,\"documents\":%" PRIu64 ",\"checksum\":\"%016" PRIx64 "\"}\n", documents,
+               (uint64_t)XXH64_digest(&state));
 }
 
 void backup_verifier_take(struct backup_verifier *verifier, struct slice text,

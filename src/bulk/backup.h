@@ -2,23 +2,24 @@
  * tokens. export.c writes it, restore.c reads it.
  *
  *     {"coracle_backup":1,"revision":1234,"documents":2,"time":"2027-01-15T03:00:07.123Z",
- *      "checksum":"blake2b-256"}
+ *      "checksum":"xxh64"}
  *     {"collection":"items","document":{"id":"a"}}
  *     {"collection":"items","text":"{\n  \"id\": 17\n}"}
  *     {"collection":"items","expires_in":27,"document":{"id":"b"}}
  *     {"collection":"items","index":"price"}
  *     {"collection":"users","unique":"caseless","index":"email"}
  *     {"token":"shop","expires_in":7776000,"expires_at_ms":1806000000000,"record":"AQQAAB..."}
- *     {"end":true,"documents":2,"checksum":"5d1c...9e"}
+ *     {"end":true,"documents":2,"checksum":"5d1c0b7e42a6f39e"}
  *
  * A document has its own bytes. A document that goes over several lines stands as a string, or it would lose
  * its line breaks. "expires_in" has the seconds that a document had left; it lives that long from the moment
  * when it is restored. Indexes and then tokens come behind the first line. A backup without the last line was
  * cut off.
  *
- * The checksum covers all lines before the last: `head -n -1 FILE | b2sum -l 256` prints it. The first line
+ * The checksum covers all lines before the last: `head -n -1 FILE | xxhsum` prints it. The first line
  * announces it, so that its removal is noticed. Version 0.1.0 neither writes nor reads "time" and "checksum",
- * so they need no new version of the format.
+ * so they need no new version of the format. The checksum finds damage, not forgery: BLAKE2b would make a
+ * backup much slower, and a forger could compute it too.
  *
  * A client that may read only some collections gets a partial backup. Its first line also has
  * "partial":true and "rights_of":"NAME". Commands of 0.1.0 read no more than 256 bytes of that line.
@@ -32,8 +33,6 @@
  * From version 5 on, the first line of a backup with tokens also has "tokens":true. */
 #ifndef CORACLE_BULK_BACKUP_H
 #define CORACLE_BULK_BACKUP_H
-
-#include <sodium.h>
 
 #include "store/command.h"
 
@@ -80,13 +79,13 @@ void backup_line_read(struct slice text, const uint8_t *seed, struct backup_line
 
 /* ---- The checksum ---- */
 
-#define BACKUP_CHECKSUM_NAME "blake2b-256"
-enum { BACKUP_CHECKSUM_BYTES_PER_UNIT = 4 }; /* the cost of hashing, in units of work (base/node.h) */
+#define BACKUP_CHECKSUM_NAME "xxh64"
+enum { BACKUP_CHECKSUM_BYTES_PER_UNIT = 16 }; /* the cost of hashing, in units of work (base/node.h) */
 
 /* Start with a zeroed struct. */
 struct backup_checksum {
   bool has_begun;
-  uint8_t state[sizeof(crypto_generichash_state)]; /* as bytes: malloc() does not align it enough */
+  uint8_t state[88]; /* an XXH64_state_t, whose header stays in backup.c */
 };
 
 /* Adds a piece of a backup that is being written. */

@@ -54,7 +54,7 @@ def test_a_changed_backup_is_refused_and_nothing_is_written(saved, tmp_path):
     for i in range(len(lines)):
         files += [b"".join(lines[:i] + lines[i + 1 :]), b"".join(lines[: i + 1] + lines[i:])]
     files += [b"".join([*lines[:i], lines[i + 1], lines[i], *lines[i + 2 :]]) for i in range(len(lines) - 1)]
-    files += [re.sub(rb',"checksum":"%s"' % value, b"", whole) for value in (rb"[0-9a-f]{64}", rb"blake2b-256")]
+    files += [re.sub(rb',"checksum":"%s"' % value, b"", whole) for value in (rb"[0-9a-f]{16}", rb"xxh64")]
     check_refused(saved, tmp_path, files)
 
 
@@ -64,11 +64,9 @@ def test_every_changed_letter_is_refused(saved, tmp_path):
 
 
 def test_checking_and_editing(saved, tmp_path):
-    """Goal: b2sum and --check agree; an edited backup needs --edited; a pipe tells what it has stored."""
+    """Goal: --check needs no cluster; an edited backup needs --edited; a pipe tells what it has stored."""
     node, coracle, whole = saved
-    first, *_, last = map(json.loads, whole.splitlines())
-    b2sum = subprocess.check_output("head -n -1 all | b2sum -l 256", shell=True, cwd=tmp_path, text=True)
-    assert b2sum.split()[0] == last["checksum"]
+    first = json.loads(whole.splitlines()[0])
     assert run(tmp_path, "restore", "--check", tmp_path / "all", status=0).stdout == (
         f"The backup has 2 documents as of revision {first['revision']} at {first['time']}, and the tokens. "
         "Its checksum is right.\n"

@@ -9,15 +9,13 @@
 #define ACCEPT "Accept: application/x-ndjson\r\n"
 #define NDJSON "Content-Type: application/x-ndjson\r\n"
 
-/* The checksum is from `head -n -1 | b2sum -l 256`. */
+/* The checksum is from `head -n -1 | xxhsum`. */
 #define FIRST                                                                                                \
   "{\"coracle_backup\":1,\"revision\":18,\"documents\":2,\"time\":\"2027-01-15T08:00:00.000Z\","             \
-  "\"checksum\":\"blake2b-256\"}"
+  "\"checksum\":\"xxh64\"}"
 #define LINE_A "{\"collection\":\"items\",\"document\":{\"id\":\"a\"}}"
 #define LINE_B "{\"collection\":\"items\",\"document\":{\"id\":\"b\"}}"
-#define LAST                                                                                                 \
-  "{\"end\":true,\"documents\":2,"                                                                           \
-  "\"checksum\":\"5e3dce0ece7c4951b16120db939c9e50f6db42b0ecd2582249048d637fe35b4f\"}"
+#define LAST "{\"end\":true,\"documents\":2,\"checksum\":\"b1b930e4af3aa2ff\"}"
 #define BACKUP FIRST "\n" LINE_A "\n" LINE_B "\n" LAST "\n"
 
 static const uint64_t NOW_MS = 1800000000000;
@@ -30,7 +28,7 @@ static void open_with_documents(struct client *c) {
   ask(c, "PUT", ITEMS "/b", JSON, "{\"id\":\"b\"}");
 }
 
-static void the_checksum_is_that_of_b2sum(void **state) {
+static void the_checksum_is_that_of_xxhsum(void **state) {
   (void)state;
   struct client c;
   open_with_documents(&c);
@@ -130,7 +128,7 @@ static void the_latest_time_wins_unless_it_is_in_the_future(void **state) {
 
 UNIT(backup_checksum) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(the_checksum_is_that_of_b2sum),
+      cmocka_unit_test(the_checksum_is_that_of_xxhsum),
       cmocka_unit_test(only_the_lines_of_the_backup_are_restored),
       cmocka_unit_test(only_a_whole_and_current_backup_is_recorded),
       cmocka_unit_test(the_latest_time_wins_unless_it_is_in_the_future),

@@ -28,7 +28,7 @@ static struct bytes with_checksum(const char *lines, uint64_t documents) {
   struct bytes all = {0};
   bytes_printf(&all,
                "{\"coracle_backup\":4,\"revision\":9,\"documents\":%d,\"time\":\"2027-01-15T08:00:00.000Z\","
-               "\"checksum\":\"blake2b-256\"}\n%s",
+               "\"checksum\":\"xxh64\"}\n%s",
                (int)documents, lines);
   backup_checksum_add(&checksum, slice_of_bytes(&all));
   backup_append_last_line(&checksum, documents, &all);
