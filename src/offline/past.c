@@ -189,17 +189,20 @@ struct occurrences {
 };
 
 static struct occurrences find_occurrences(const struct past *past, uint64_t wall_ms) {
-  enum { NOTE_INTERVAL_MS = 1200 }; /* at most, while entries come */
+  enum { PRECISION_MS = 1200 }; /* a little more than the time between two notes while entries come */
   struct occurrences found = {0};
   for (size_t i = 0; i < past->notes_n; i++) {
     const struct history_note *note = &past->notes[i], *next = i + 1 < past->notes_n ? note + 1 : NULL;
     if (wall_ms >= note->time_ms && (next == NULL || wall_ms < next->time_ms)) {
       if (found.n++ == 0) found.first = note;
-      found.last_revision = next != NULL && note->has_gap ? next->index : note->index;
-      found.is_open = next == NULL && (note->has_gap || !past->options.in_use);
-      /* A node that was frozen may have caught up before it notes the gap. */
-      if (next == NULL && wall_ms - note->time_ms > NOTE_INTERVAL_MS && past->newest > note->index)
-        found.last_revision = past->newest;
+      found.last_revision = note->index;
+      const bool is_long_after = wall_ms - note->time_ms > PRECISION_MS;
+      if (is_long_after && next != NULL && note->has_gap) found.last_revision = next->index;
+      if (is_long_after && next == NULL) {
+        found.is_open = note->has_gap || !past->options.in_use;
+        /* A node that was frozen may have caught up before it notes the gap. */
+        if (past->newest > note->index) found.last_revision = past->newest;
+      }
     }
     if (found.n > 0 && (note->clock_was_set || (next != NULL && next->time_ms < note->time_ms)))
       found.step = note;
@@ -236,8 +239,9 @@ static int find_revision_of_time(struct past *past, const struct moment *moment,
                    time, *revision, found.last_revision);
   else if (found.is_open)
     disk_fault_set(fault,
-                   "this node does not know the revision at %s: it has been down or out of contact since %s, "
-                   "at revision %" PRIu64 ". Give a revision or an earlier time, or run this on another node",
+                   "this node does not know the revision at %s: it is down or out of contact, and its last "
+                   "note is from %s, at revision %" PRIu64
+                   ". Give a revision or an earlier time, or run this on another node",
                    time, TIME_TEXT(found.first->time_ms), *revision);
   else
     disk_fault_set(fault,

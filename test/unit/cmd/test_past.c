@@ -321,6 +321,7 @@ static void test_a_time_is_a_revision_or_is_refused(void **state) {
       {"@99", "orders", .message = "before this node's history. This directory has revisions 1 to 6 (from "},
       {"@100.999", "orders", .revision = 1},
       {"@101", "orders", .revision = 2},
+      {"@111", "users", .revision = 2},
       {"@115", "orders", .revision = 2},
       {"@115", "users", .message = "noted revision 2 at"},
       {"@124", "orders", .revision = 4},
