@@ -54,6 +54,7 @@ nftables
 btrfs-progs
 e2fsprogs
 strace
+libfaketime
 '
 all='
 g++
