@@ -186,7 +186,7 @@ export function openNewIndex(collection, name = '', onMade) {
         const { status } = await ask(target, { method: 'PUT' });
         dialog.close();
         onMade?.();
-        return tell(status === 201 ? `Made ${title}.` : `Nothing was changed: ${title} exists already.`);
+        return tell(status === 201 ? `Made ${title}.` : `${collection} has ${title} already.`);
       } catch (error) {
         if (hasCode(error, 'outcome_unknown')) continue; // the check takes longer than one request
         const documents = error instanceof Problem ? error.body.documents : undefined;

@@ -103,12 +103,17 @@ for (const [width, height] of SCREENS) {
     await page.getByText(/As of revision/).waitFor();
     await fits('a document');
     await press(page, 'Close');
-    for (const name of ['Import', 'Export', 'Drop', 'New']) {
+    for (const name of ['Import', 'Export', 'Drop', 'New', 'Indexes']) {
       await press(page, name);
       await page.getByRole('dialog').waitFor();
       await fits(name);
       await page.keyboard.press('Escape');
     }
+    const token = { name: LONG.slice(0, 64), may: 'read', collections: [LONG] };
+    await ask(cluster.leader, 'POST', '/v1/tokens', { body: token });
+    await page.goto(`${cluster.leader.url}/#/tokens`);
+    await page.getByText('may read in').waitFor();
+    await fits('tokens');
   });
 }
 

@@ -115,12 +115,9 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
 
   await page.goto(`${cluster.leader.url}/#/c/secrets`);
   await page.getByText('The token shop may write in items; this needs to read here.').waitFor();
-  await press(page, 'New');
-  await press(page, 'Create');
-  await page.getByRole('dialog').getByText('this needs to write here.').waitFor();
-  const line = page.getByRole('dialog').getByLabel('The same request with curl');
-  assert.match(await line.textContent(), /^curl -H "Authorization: Bearer \$CORACLE_TOKEN" http/);
-  await page.keyboard.press('Escape');
+  assert.equal(await page.getByRole('button', { name: 'New', exact: true }).count(), 0);
+  const line = page.getByLabel('The same request with curl');
+  assert.match(await line.textContent(), /^curl -H "Authorization: Bearer \$CORACLE_TOKEN" '?http/);
   await page.goto(`${cluster.leader.url}/#/`);
   await page.getByRole('heading', { name: 'Elections' }).click();
   await page.getByText('this needs the right to watch, for all collections.').waitFor();
@@ -139,6 +136,7 @@ test('what a token may do is done, and what it may not do is said', { timeout: L
 test('the node that served the page stands still, and the token is removed', { timeout: LIMIT_MS }, async (t) => {
   const [home, other] = cluster.followers;
   const page = await open(t, `${home.url}/#/c/items`);
+  await manage('PATCH', '/v1/tokens/reader', { may: 'write' });
   await signIn(page, tokens.reader);
   await shows(page, ['oar', 'sail', 'tar']);
   await page.getByText(/^healthy/).waitFor();
@@ -152,6 +150,7 @@ test('the node that served the page stands still, and the token is removed', { t
   await page.getByRole('link', { name: 'oar' }).click();
   await page.getByText(/As of revision/).waitFor();
   await editor(page).fill('{"id": "oar", "price": 14}');
+  await manage('PATCH', '/v1/tokens/reader', { may: 'read' }, other);
   await press(page, 'Save');
   await page.getByText('The token reader may read; this needs to write here.').waitFor();
   await manage('DELETE', '/v1/tokens/reader', undefined, other);
@@ -161,18 +160,20 @@ test('the node that served the page stands still, and the token is removed', { t
   await page.getByText('Saved oar.').waitFor();
 });
 
-test('anyone may read, so a token is asked for when something is saved', { timeout: LIMIT_MS }, async (t) => {
+test('anyone may read, so writes are offered after signing in', { timeout: LIMIT_MS }, async (t) => {
   await anyone('read');
   t.after(() => anyone('nothing'));
   const page = await open(t, `${cluster.leader.url}/#/c/secrets`);
   await shows(page, ['a']);
-  await page.getByRole('button', { name: 'Sign in' }).waitFor();
-  await press(page, 'New');
-  await editor(page).fill('{"id": "b"}');
-  await press(page, 'Create');
+  await page.getByRole('button', { name: 'Export' }).waitFor();
+  assert.equal(await page.getByRole('button', { name: 'New', exact: true }).count(), 0);
+  await press(page, 'Sign in');
   await signIn(page, tokens.former);
   await page.getByText('The token is not known here: it was removed, has expired').waitFor();
   await signIn(page, tokens.boss);
+  await press(page, 'New');
+  await editor(page).fill('{"id": "b"}');
+  await press(page, 'Create');
   await page.getByText('Created b.').waitFor();
   await shows(page, ['a', 'b']);
   await page.getByRole('button', { name: 'Sign out' }).waitFor();
