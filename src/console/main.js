@@ -13,6 +13,7 @@ import { hush, tell } from './notices.js';
 import { keepUpWithMembers } from './policy.js';
 import { pause } from './request.js';
 import { go, hashOf, route } from './route.js';
+import { afterSignIn } from './sign_in.js';
 import { onToken } from './token.js';
 
 const REST_MS = 300; // after the first view
@@ -111,6 +112,7 @@ async function show() {
     return opened.editor.window.leave();
   }
   const parts = collection === undefined && !wantsTokens() ? undefined : await documentsFor(next);
+  if (id !== undefined) await afterSignIn(); // the editor would cover that dialog
   if (hashOf(route()) !== hashOf(next)) return undefined; // meanwhile the user has gone on
   current = next;
   const isSameView = list?.name === collection && Boolean(tokens) === wantsTokens();

@@ -7,6 +7,7 @@ import { keepToken, token } from './token.js';
 
 const PATIENCE_MS = 5000;
 const NEEDED = "You need an access token. To create one, run 'coracle token add' on a host of the cluster.";
+const UNKNOWN = 'The token is not known here: it was removed, has expired, or belongs to another cluster.';
 
 /** Why a node refuses. Without a token its words are for programs, and others help here.
  * @param {string} detail its words */
@@ -15,13 +16,19 @@ export const reason = (detail) => (token() && detail) || NEEDED;
 /** @type {Promise<boolean> | undefined} */
 let asking;
 
+/** Resolves when the user is not being asked for a token. */
+export const afterSignIn = () => asking;
+
 /** What the node says against a token; '' if it takes it. @param {string} text */
 async function refusal(text) {
   const headers = { Authorization: `Bearer ${text}` };
   const signal = AbortSignal.timeout(PATIENCE_MS);
   try {
+    await fetch(`${here().url}/readyz`, { signal, cache: 'no-store' }); // a follower knows the newest tokens after this
     const response = await fetch(`${here().url}/v1/cluster`, { headers, signal, cache: 'no-store' });
-    return response.status === 401 ? (await response.json()).detail : '';
+    const body = await response.json().catch(() => ({}));
+    if (response.status === 401) return body.detail ?? UNKNOWN;
+    return body.rights?.name === 'anyone' ? UNKNOWN : ''; // where anyone has rights, an unknown token gets those
   } catch {
     return 'The node did not answer. Try again in a moment.';
   }

@@ -8,6 +8,7 @@ import { button, make } from './dom.js';
 import { tell } from './notices.js';
 import { hasCode } from './request.js';
 import { isSignedInAs, rights } from './rights.js';
+import { signIn } from './sign_in.js';
 import { keepToken, token } from './token.js';
 import { isManagerProven, knownTokens, lineOf, makeToken, send, sendRemoval, tokenRequest } from './token_requests.js';
 import { DAY_S, spanOf } from './written.js';
@@ -248,8 +249,15 @@ function confirmClosing(made) {
 export function openClosing() {
   if (isSignedInAs(rights().name)) return confirmClosing();
   const name = make('input', { ...NAME, value: grantOf('admin') ? '' : 'admin' });
-  return adding('Close the cluster', name, () => ({ may: 'manage' }), confirmClosing).open(
+  const dialog = adding('Close the cluster', name, () => ({ may: 'manage' }), confirmClosing);
+  const useOther = () => {
+    dialog.close();
+    signIn();
+  };
+  const hasManager = knownTokens().some((grant) => grant.tokens && grant.may === 'manage');
+  return dialog.open(
     make('p', {}, 'First make a token that may manage, so that you are not locked out.'),
+    hasManager && make('p', {}, 'If you have one, ', button('sign in', useOther, { class: 'link' }), ' instead.'),
     make('label', {}, 'Name', name),
   );
 }
