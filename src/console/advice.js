@@ -14,13 +14,19 @@ export class Advice {
   constructor(collection) {
     this.collection = collection;
     this.element = make('p', { class: 'advice', role: 'status' });
-    /** The list whose plan was asked for. @type {AbortSignal | undefined} */
-    this.explained = undefined;
+    /** The signal of the page that was last reported as slow. @type {AbortSignal | undefined} */
+    this.reported = undefined;
+    /** @type {{list: string, index: Promise<string | undefined>} | undefined} */
+    this.plan = undefined;
   }
 
   /** @param {string} text @param {string} [index] the fields of the index to offer */
   say(text, index) {
-    const offer = () => openNewIndex(this.collection, index, () => this.say(''));
+    const onMade = () => {
+      this.plan = undefined;
+      this.say('');
+    };
+    const offer = () => openNewIndex(this.collection, index, onMade);
     const mayMake = index !== undefined && may('write', this.collection);
     fill(this.element, text, mayMake && ' ', mayMake && button('Make this index', offer, { class: 'link' }));
   }
@@ -34,17 +40,25 @@ export class Advice {
     else this.say('The ids sort as text. An index on id would sort them as numbers.', 'id');
   }
 
-  /** Asks for the plan of a list that has read many documents. That runs the list again, so it is done only once.
-   * @param {Pairs} query @param {Cost} cost of its page or its count @param {AbortSignal} signal */
+  /** @param {Pairs} query @param {Cost} cost of its page or its count @param {AbortSignal} signal */
   async showCost(query, { examined, ms }, signal) {
-    if (examined < SLOW_EXAMINED || this.explained === signal || queryText(query) === '') return;
-    this.explained = signal;
-    const text = `This list is slow: it read ${written(examined)} documents in ${written(Math.round(ms))} ms.`;
-    const quietly = { signal, isQuiet: true };
-    const request = askList(this.collection, [...query, ['limit', String(ROWS)], ['explain', 'true']], quietly);
-    const advice = await request.then((answer) => JSON.parse(answer.text).advice).catch(() => undefined);
+    const list = queryText(query);
+    if (examined < SLOW_EXAMINED || this.reported === signal || list === '') return;
+    this.reported = signal;
+    // Asking for the plan runs the list again, so further pages use the same advice.
+    if (this.plan?.list !== list) this.plan = { list, index: this.askForIndex(query) };
+    const index = await this.plan.index;
     if (signal.aborted) return;
-    const index = advice ? decodeURIComponent(advice.split('/').pop()) : undefined;
+    const text = `This list is slow: it read ${written(examined)} documents in ${written(Math.round(ms))} ms.`;
     this.say(index ? `${text} An index ${index === '*' ? 'of words' : `on ${index}`} would help.` : text, index);
+  }
+
+  /** Returns the fields of the index that would help, if the node knows one. @param {Pairs} query */
+  async askForIndex(query) {
+    /** @type {Pairs} */
+    const how = [['limit', String(ROWS)], ['explain', 'true']];
+    const request = askList(this.collection, [...query, ...how], { isQuiet: true });
+    const advice = await request.then(({ text }) => JSON.parse(text).advice).catch(() => undefined);
+    return advice ? decodeURIComponent(advice.split('/').pop()) : undefined;
   }
 }

@@ -78,6 +78,8 @@ export class Transactions {
     this.tries = new Map();
     this.size = OPERATIONS_MAX;
     this.sent = { json: '', key: '' };
+    /** That transaction has no result yet, so it may have taken effect. */
+    this.isUnsure = false;
     this.changed = 0;
     /** The ids of the documents that were left out. @type {string[]} */
     this.skipped = [];
@@ -119,10 +121,12 @@ export class Transactions {
     if (this.sent.json !== json) this.sent = { json, key: newKey() };
     try {
       const { headers } = await write('POST', '/v1/transactions', { ...this.sent, headers: MINIMAL });
+      this.isUnsure = false;
       this.before ??= Number(headers.get('ETag')?.replace(/\D/g, '')) - 1;
       this.changed += this.queue.splice(0, n).length;
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
+      this.isUnsure = error.status === 0 || error.status >= 500;
       if (error.status === 413 && n > 1) this.size = Math.ceil(n / 2);
       else if (error.code === 'transaction_failed') this.leaveOut(error.body);
       else throw error;

@@ -24,8 +24,8 @@ export class ChangeDialog {
    * @param {import('./fields.js').Fields} fields
    * @param {'change' | 'delete'} action
    * @param {Target} target
-   * @param {{begin: () => void, end: (skipped: string[]) => void}} listener is told of the first write, and later
-   *   that the dialog has closed
+   * @param {{begin: () => void, end: (skipped: string[], rest: Row[]) => void}} listener is told of the first write,
+   *   and later that the dialog has closed, with the chosen rows that were left out or not reached
    */
   constructor(fields, action, target, listener) {
     this.collection = fields.collection;
@@ -44,7 +44,7 @@ export class ChangeDialog {
     this.transactions = undefined;
     this.hasRecounted = this.hasBegun = this.isInterrupted = this.isBusy = this.shallStop = false;
 
-    this.window = new Dialog(`${this.verb} documents of ${this.collection}`, 'change');
+    this.window = new Dialog(`${this.verb} in ${this.collection}`, 'change');
     this.window.mayLeave = () => !this.isBusy;
     this.scope = make('p', { role: 'status' });
     this.state = make('p', { class: 'about', role: 'status' });
@@ -195,38 +195,35 @@ export class ChangeDialog {
     this.begin();
     const job = (this.transactions ??= new Transactions(this.collection, this.target, limit, edit));
     const progress = () => `${this.verb}d ${written(job.changed)} of ${documents(job.limit)}.`;
-    let news = 'Stopped.';
-    let isUnknown = false;
+    /** @type {unknown} */
+    let error;
     this.shallStop = this.stop.hidden = false;
-    try {
-      while (!job.isDone && !this.shallStop) {
-        say(this.state, progress());
-        await job.step();
-      }
-    } catch (error) {
-      news = messageOf(error);
-      isUnknown = mayHaveHappened(error) || (error instanceof Problem && error.status >= 500);
+    while (!job.isDone && !this.shallStop && !error) {
+      say(this.state, progress());
+      await job.step().catch((thrown) => (error = thrown));
     }
     this.stop.hidden = true;
     this.submit.focus();
     this.before ??= job.before;
-    this.isInterrupted ||= job.changed > 0 || isUnknown;
-    this.outcome = job.changed === job.limit ? `${this.verb}d ${documents(job.changed)}.` : progress();
-    if (isUnknown) this.outcome += ' One more batch may have been written.';
-    if (job.skipped.length > 0) this.outcome += ` Left out: ${named(job.skipped)}.`;
-    if (!job.isDone || news !== 'Stopped.') say(this.state, `${news} ${progress()} Continuing changes none twice.`);
-    else {
-      if (job.skipped.length > 0 && !job.hasMisfits) this.outcome += ' Somebody else has written them meanwhile.';
-      this.window.close();
-    }
+    this.isInterrupted ||= job.changed > 0 || job.isUnsure;
+    const sentences = [
+      job.changed === job.limit ? `${this.verb}d ${documents(job.changed)}.` : progress(),
+      job.isUnsure && 'One more transaction may have taken effect.',
+      job.skipped.length > 0 && `Left out: ${named(job.skipped)}.`,
+      job.skipped.length > 0 && !job.hasMisfits && 'Somebody else has written them meanwhile.',
+    ];
+    this.outcome = sentences.filter(Boolean).join(' ');
+    if (job.isDone && !error) return this.window.close();
+    const hint = 'Only this dialog can continue without changing a document twice.';
+    return say(this.state, `${error ? messageOf(error) : 'Stopped.'} ${this.outcome} ${this.target.rows ? '' : hint}`);
   }
 
   end() {
     if (!this.hasBegun) return;
     const { collection, outcome, before, target } = this;
-    const rest = this.transactions?.queue.map(({ id }) => id) ?? [];
+    const job = target.rows && this.transactions;
     const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
     if (outcome) tellUndo(outcome, { collection, id, before, onlyMissing: !this.form });
-    this.listener.end([...(this.transactions?.skipped ?? []), ...rest]);
+    this.listener.end(job?.skipped ?? [], job?.queue ?? target.rows ?? []);
   }
 }

@@ -19,6 +19,7 @@ import { isRefusal, messageOf, pathOf, pause, Problem } from './request.js';
 import { may, onRights } from './rights.js';
 import { changed, conditionsOf, go, hashOf, queryText, valueOf, withValue } from './route.js';
 import { Selection } from './selection.js';
+import { Summary } from './summary.js';
 import { DocumentTable } from './table.js';
 import { written } from './written.js';
 
@@ -52,6 +53,7 @@ export class CollectionView {
     this.selection = new Selection(() => this.showActions(), (action) => this.openChange(action, false));
     this.bar = new ActionBar(this.selection, (action, isForAll) => this.openChange(action, isForAll));
     this.advice = new Advice(name);
+    this.summary = new Summary(this.fields, goTo);
     const sort = (/** @type {string} */ order) => goTo(changed(this.route.query, 'sort', order));
     this.table = new DocumentTable(this.selection, sort, (id) => hashOf({ ...this.route, id }));
     this.buttons = {
@@ -61,12 +63,7 @@ export class CollectionView {
       indexes: button('Indexes', () => openIndexes(name)),
       drop: button('Drop', acts.drop),
     };
-    const columns = button('Columns', () => {
-      this.chooser.element.hidden = !this.chooser.element.hidden;
-      set(columns, { 'aria-expanded': String(!this.chooser.element.hidden) });
-    });
-    set(columns, { class: 'toggle', 'aria-expanded': 'false' });
-    this.filters.chips.before(make('div', { class: 'actions' }, columns));
+    this.filters.chips.before(make('div', { class: 'actions' }, this.summary.toggle, this.chooser.toggle));
 
     this.total = make('p', { class: 'total', role: 'status' });
     this.tools = make('div', { class: 'tools' }, this.bar.element, this.advice.element);
@@ -78,7 +75,7 @@ export class CollectionView {
     const back = make('a', { href: '#/', class: 'back' }, 'Collections');
     const actions = make('div', { class: 'actions' }, ...Object.values(this.buttons));
     const head = make('header', {}, back, make('h1', { title: name }, name), this.total, actions);
-    const above = [head, this.filters.element, this.chooser.element, this.tools, this.message];
+    const above = [head, this.filters.element, this.chooser.element, this.summary.element, this.tools, this.message];
     this.element = make('section', { class: 'collection', tabindex: -1 }, ...above, this.scroll, this.news, this.pages);
     onCounts(() => this.showTotal(), this.closing.signal);
     onRights(() => this.showActions(), this.closing.signal);
@@ -88,6 +85,7 @@ export class CollectionView {
   close() {
     this.closing.abort();
     this.loading.abort();
+    this.summary.loading.abort();
   }
 
   get conditions() {
@@ -159,7 +157,10 @@ export class CollectionView {
     this.message.hidden = text === '';
     this.scroll.hidden = text !== '';
     set(this.scroll, { 'aria-busy': undefined });
-    if (this.shown !== rowsKey(this.route.query)) this.advice.say('');
+    if (this.shown !== rowsKey(this.route.query)) {
+      this.advice.say('');
+      this.summary.element.hidden = true;
+    }
     this.showTotal();
   }
 
@@ -186,6 +187,7 @@ export class CollectionView {
     const { query } = this.route;
     this.table.show(page, query);
     this.chooser.show(this.table.columns, valueOf(query, 'columns') !== undefined);
+    this.summary.show(query);
     if (this.page) showPages(this.pages, this.page, this.route);
     this.showCurl();
   }
@@ -214,11 +216,12 @@ export class CollectionView {
     const target = isForAll ? { filters: this.conditions } : { rows: [...this.selection.chosen.values()] };
     new ChangeDialog(this.fields, action, target, {
       begin: () => isForAll && this.loading.abort(), // a million change events would keep the page busy
-      end: (skipped) => {
+      end: (skipped, rest) => {
         if (this.closing.signal.aborted) return;
-        this.selection.reset(skipped);
+        this.selection.reset(skipped, rest);
         // The button that had the focus is gone, or goes with the rows.
         this.element.focus({ preventScroll: true });
+        this.summary.reload();
         this.reload();
       },
     });
@@ -227,6 +230,7 @@ export class CollectionView {
   /** @param {Change} change @returns {boolean} false if the list is loaded again */
   take(change) {
     publish(change);
+    this.summary.refresh();
     if (change.reset || (change.document && this.page?.rows.length === 0)) {
       this.reload();
       return false;

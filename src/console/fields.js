@@ -50,12 +50,13 @@ export function unquoted(item) {
   }
 }
 
+/** Whether a string could be taken for a number, true, false or null. @param {string} text */
+export const looksLikeJson = (text) => /^(true|false|null|-?\d+(\.\d+)?([eE][+-]?\d+)?)$/.test(text);
+
 /** Writes a value for a filter. A string gets quotes if the node could read it as something else.
  * @param {Value} value */
 export const operandOf = ({ text, source }) =>
-  text === undefined || /^$|^["([{'\s]|\s$|[,\u0000-\u001f]|^(true|false|null|-?\d[\d.eE+-]*)$/.test(text)
-    ? source
-    : text;
+  text === undefined || looksLikeJson(text) || /^$|^["([{'\s]|\s$|[,\u0000-\u001f]/.test(text) ? source : text;
 
 /** @param {Value} value @returns {FieldKind | undefined} undefined for null, which fits any field */
 function kindOf({ kind, text, source }) {

@@ -120,10 +120,10 @@ export class Filters {
 
   /** @param {Pairs} clause */
   chip(clause) {
-    const parts = clause.flatMap((pair, n) => {
+    const parts = clause.map((pair, n) => {
       const text = sentenceOf(pair, this.fields);
       const remove = button('×', () => this.remove(pair, clause), { 'aria-label': `Remove: ${text}` });
-      return [n > 0 && make('b', {}, 'or'), make('span', { title: text }, text), remove];
+      return make('div', {}, n > 0 && make('b', {}, 'or'), make('span', { title: text }, text), remove);
     });
     return make('li', {}, ...parts);
   }

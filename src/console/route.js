@@ -4,9 +4,10 @@
 //     #/                                        the cluster
 //     #/c/items?price:lt=5&sort=-price          documents; the parameters are those of the API
 //     #/c/items?columns=id,price                with these columns
+//     #/c/items?group=kind&sum=price            with a summary
 //     #/c/items/ID?…                            and one of them, open
 
-const PARAMETER = /^(q|sort|offset|columns)$|:/;
+const PARAMETER = /^(q|sort|offset|columns|group|sum)$|:/;
 
 /** Of a query, as people would write it. @param {string} text */
 const escaped = (text) => encodeURIComponent(text).replace(/%(3A|2C|2F)/g, decodeURIComponent);

@@ -80,3 +80,20 @@ interface Edit {
   /** A sentence that describes it. */
   words: string;
 }
+
+/** What a summary counts by, and what it adds up. */
+interface Grouping {
+  path: string;
+  /** Only so many characters of a string count; 0 for all. */
+  characters: number;
+  /** The path of the field to add up. */
+  sum?: string;
+}
+
+interface Group {
+  /** Missing for the documents that lack the field. */
+  value?: Value;
+  count: number;
+  /** An exact decimal. */
+  sum?: string;
+}

@@ -69,9 +69,10 @@ export class Selection {
     this.show();
   }
 
-  /** Chooses only these rows, in the version that the page shows now. @param {string[]} ids */
-  reset(ids = []) {
-    this.chosen.clear();
+  /** Chooses only these rows.
+   * @param {string[]} ids in the version that the page shows now @param {Row[]} rows in the version that they have */
+  reset(ids = [], rows = []) {
+    this.chosen = new Map(rows.map((row) => [row.id, row]));
     this.choose(this.ids.filter((id) => ids.includes(id)), true);
   }
 

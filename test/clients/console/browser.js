@@ -53,8 +53,8 @@ export const row = (page, id) =>
   page.getByRole('row').filter({ has: page.getByRole('link', { name: id, exact: true }) });
 
 /** Runs the last curl line of the page, which is that of its dialog if it has one. Returns the output. */
-export async function runLine(page, variables = {}) {
-  const line = await page.getByLabel('The same request with curl').last().textContent();
+export async function runLine(page, variables = {}, name = 'The same request with curl') {
+  const line = await page.getByLabel(name).last().textContent();
   const options = { encoding: 'utf8', timeout: LIMIT_MS, env: { ...process.env, ...variables } };
   return execFileSync('sh', ['-c', `${line} --silent --show-error`], options);
 }

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { ask } from '../lib/client.js';
 import { withCluster } from '../lib/cluster.js';
-import { open, press, type } from './browser.js';
+import { label, open, press, see, type } from './browser.js';
 import { fillHelpDesk } from './help_desk.js';
 
 const SCREENS = [[360, 740], [768, 1024], [1440, 900]]; // prettier-ignore
@@ -17,13 +17,42 @@ const folder = process.env.SCREENSHOTS;
 const only = new RegExp(process.env.ONLY ?? '');
 const cluster = withCluster();
 
-const see = (page, text) => page.getByText(text).first().waitFor();
-
 /** By name: the view's address behind #, and what is done there before the picture is taken. */
 const VIEWS = {
   home: ['/', (page) => see(page, 'up to date')],
   backup: ['/', (page) => press(page, 'Download a backup').then(() => see(page, 'as of one moment'))],
   tickets: ['/c/tickets', (page) => see(page, 'Cannot sign in')],
+  chosen: [
+    '/c/tickets?status:eq=open&tags:contains:or=bug&team:eq:or=product',
+    async (page) => {
+      await page.getByText('Add a condition').click();
+      await type(page, 'Field', 'tags');
+      for (const n of [1, 3, 4]) await page.getByRole('checkbox').nth(n).check();
+    },
+  ],
+  change: [
+    '/c/tickets?status:eq=closed',
+    async (page) => {
+      await press(page, 'Change all 300');
+      await label(page.getByRole('dialog'), 'Field').fill('team');
+      await label(page.getByRole('dialog'), 'Value').fill('archive');
+      await see(page, 'Change 300 documents');
+    },
+  ],
+  delete: ['/c/tickets?status:eq=closed', (page) => press(page, 'Delete all 300').then(() => see(page, 'Delete 300'))],
+  undo: [
+    '/c/mail',
+    async (page) => {
+      await press(page, 'Change all 3');
+      await label(page.getByRole('dialog'), 'Field').fill('state');
+      await label(page.getByRole('dialog'), 'Value').fill('ready');
+      await press(page, 'Change 3 documents');
+      await see(page, 'coracle undo');
+    },
+  ],
+  sessions: ['/c/sessions', (page) => press(page, 'Columns').then(() => see(page, 'never expires'))],
+  summary: ['/c/tickets?group=status&sum=billed', (page) => see(page, 'sum of billed')],
+  days: ['/c/tickets?status:eq=closed&group=created:10', (page) => see(page, 'highest')],
   editor: ['/c/tickets/17', (page) => see(page, 'As of revision')],
   indexes: ['/c/tickets', (page) => press(page, 'Indexes').then(() => see(page, 'compound'))],
   duplicates: [
