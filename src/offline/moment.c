@@ -225,6 +225,7 @@ int moment_parse(const char *text, uint64_t now_ms, struct moment *moment, struc
   if (!parse_unix_time(text, moment) && !parse_time_ago(text, moment) &&
       !parse_clock_time(text, moment, fault))
     return CORACLE_EMALFORMED;
+  *fault->text = '\0';
   if (moment->wall_ms <= now_ms) return 0;
   disk_fault_set(fault,
                  "is in the future: this host's time is %s. For an earlier day, write the date or "

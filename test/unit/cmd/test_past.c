@@ -193,6 +193,30 @@ static void test_each_revision_comes_back(void **state) {
   }
 }
 
+static void test_a_unique_index_in_a_snapshot_rejects_a_transaction(void **state) {
+  (void)state;
+  const struct command both[] = {put_command("orders", "a", "{}"), put_command("users", "b", "{\"v\":1}")};
+  const struct past_subject orders = subject_of("orders", "");
+  struct past_documents then, now;
+  struct node node;
+  open_node(&node);
+  commit(&node, (struct command){.type = COMMAND_DECLARE_UNIQUE,
+                                 .collection = slice_of("users"),
+                                 .id = slice_of("v"),
+                                 .unique = UNIQUE_EXACT,
+                                 .work = 4});
+  commit(&node, put_command("users", "a", "{\"v\":1}"));
+  take_snapshot(&node);
+  commit(&node, (struct command){.type = COMMAND_TRANSACTION, .operations = both, .operations_n = 2});
+  struct past *past = open_past(&node, UINT64_MAX, true);
+  assert_int_equal(past_compare(past, &orders, node.last, &then, &now, &node.fault), 0);
+  assert_int_equal(then.n + now.n, 0);
+  past_documents_close(&then);
+  past_documents_close(&now);
+  past_free(past);
+  close_node(&node);
+}
+
 static void test_only_the_subject_takes_memory(void **state) {
   (void)state;
   char body[2000], id[8];
@@ -274,6 +298,11 @@ static void test_changes_are_those_that_took_effect(void **state) {
   (void)state;
   struct node node;
   open_node(&node);
+  const struct command_once once = once_of(1000, 1);
+  struct command repeated = put_command("orders", "a", "{}");
+  repeated.once = &once;
+  commit(&node, repeated);
+  commit(&node, repeated);
   write_randomly(&node, 3, REVISIONS_MAX);
   assert_int_equal(follow_all(&node).gaps, 0);
 
@@ -331,7 +360,7 @@ static void test_a_time_is_a_revision_or_is_refused(void **state) {
       {"@155", "orders", .revision = 6},
       {"155 seconds ago", "orders", .message = "clock was set after revision 6"},
       {"1 minute ago", "orders", .revision = 6},
-      {"@250", "orders", .is_stopped = true, .message = "down or out of contact since"},
+      {"@250", "orders", .is_stopped = true, .message = "it is down or out of contact"},
       {"4", "orders", .revision = 4},
       {"7", "orders", .message = "no revision 7 here yet"},
       {"121", "orders", .message = "a revision or a Unix time"},
@@ -354,6 +383,7 @@ static void test_a_time_is_a_revision_or_is_refused(void **state) {
 UNIT(past) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_each_revision_comes_back),
+      cmocka_unit_test(test_a_unique_index_in_a_snapshot_rejects_a_transaction),
       cmocka_unit_test(test_only_the_subject_takes_memory),
       cmocka_unit_test(test_changes_are_those_that_took_effect),
       cmocka_unit_test(test_a_time_is_a_revision_or_is_refused),
