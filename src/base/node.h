@@ -40,4 +40,11 @@ enum storage_condition {
   STORAGE_UNKNOWN,          /* another node has not reported it */
 };
 
+/* What the disk has left undone of a forget. The node then asks it again. */
+enum forget_rest {
+  FORGET_REST_NONE,
+  FORGET_REST_TIDYING, /* files are still being deleted, in steps between the batches */
+  FORGET_REST_HISTORY, /* some file of the history cannot be deleted */
+};
+
 #endif

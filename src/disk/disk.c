@@ -190,21 +190,30 @@ int disk_tidy_some(struct disk *disk, uint64_t bytes, bool *is_done, struct disk
   return 0;
 }
 
-/* Unlike tidying, this keeps no trailing segment, and syncs the folders: a power cut must bring nothing back.
- * An unfinished snapshot needs no care, since the installed one has replaced any that is older. */
+/* Deleting gigabytes takes seconds, and all nodes would stop writing at once. So the first call leaves the
+ * files to disk_tidy_some(). The call that finds it finished deletes what is left, and syncs the folders, so
+ * that a power cut brings nothing back. An unfinished snapshot is no concern: the installed one has replaced
+ * any that is older. */
 static int forget(struct disk *disk, uint64_t index, struct disk_fault *fault) {
   assert(disk->meta.snapshot >= index);
   int error = log_leave_replaced_segment(disk->log, fault);
   if (error != 0) return error;
+  const bool is_tidying = disk->removable > 0 || disk->removed_bytes > 0 || disk->history.garbage.n > 0;
+  history_discard_before(disk, index);
   disk->removable = disk->meta.snapshot;
   disk->trailing = 0;
+  if (disk->forget_index != index || is_tidying) {
+    disk->forget_index = index;
+    disk->forget_rest = FORGET_REST_TIDYING;
+    return 0;
+  }
   error = remove_needless(disk, fault);
   if (error == 0) error = io_sync_directory(disk->files, LOG_FOLDER, fault);
   if (error == 0) error = io_sync_directory(disk->files, SNAPSHOT_FOLDER, fault);
   /* Every start comes here, so a damaged history must not end the process. */
   if (error == 0 && history_forget(disk, index, fault) != 0) {
     history_warn(disk, fault);
-    disk->forget_failed = true;
+    disk->forget_rest = FORGET_REST_HISTORY;
   }
   return error;
 }
@@ -398,10 +407,10 @@ bool disk_image_refused(struct disk *disk) {
   return refused;
 }
 
-bool disk_forget_failed(struct disk *disk) {
-  const bool failed = disk->forget_failed;
-  disk->forget_failed = false;
-  return failed;
+enum forget_rest disk_forget_rest(struct disk *disk) {
+  const enum forget_rest rest = disk->forget_rest;
+  disk->forget_rest = FORGET_REST_NONE;
+  return rest;
 }
 
 size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]) {

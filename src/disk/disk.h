@@ -31,6 +31,7 @@
 #include "base/bytes.h"
 #include "base/cluster_id.h"
 #include "base/measures.h"
+#include "base/node.h"
 #include "coracle/raft.h"
 #include "disk/files.h"
 
@@ -141,7 +142,8 @@ void batch_add_identity(struct batch *, uint64_t id, const uint8_t cluster[CLUST
  * (disk_image_refused()). For any other image the writer waits until there is room. */
 void batch_add(struct batch *, uint64_t sequence, const struct coracle_raft_persist *, bool own_image);
 /* Deletes all segments, snapshots and history from before the forget of that index, durably. An earlier step
- * or process must have installed a snapshot of at least that index. It does no harm to repeat this.
+ * or process must have installed a snapshot of at least that index. It must be repeated, with tidying in
+ * between, until disk_forget_rest() says that nothing is left.
  *
  * A forget is an entry whose command is this one byte. It always begins a segment, so that its snapshot makes
  * all that was written before it needless. */
@@ -158,8 +160,8 @@ MUST_CHECK int disk_write(struct disk *, struct batch *, struct disk_fault *);
 /* True once, after a batch with an own image for which there was no room: nothing of that image is on the
  * disk. */
 bool disk_image_refused(struct disk *);
-/* True once, after a batch with a forget that could not delete all of the history. */
-bool disk_forget_failed(struct disk *);
+/* Tells once, after a batch with a forget, what is left of it. */
+enum forget_rest disk_forget_rest(struct disk *);
 
 struct disk_commit {
   uint64_t id;                       /* of the node whose log it is */

@@ -373,6 +373,11 @@ void history_start(struct disk *disk) {
 
 /* ---- Erasing ---- */
 
+void history_discard_before(struct disk *disk, uint64_t index) {
+  struct history_keeper *h = &disk->history;
+  while (h->bases.n > 1 && base_at(h, 0)->index < index) drop_oldest_base(disk);
+}
+
 /* The folder is read again, since a file that could not be deleted earlier is in no list. */
 int history_forget(struct disk *disk, uint64_t index, struct disk_fault *fault) {
   const struct files *files = disk->files;
@@ -383,7 +388,7 @@ int history_forget(struct disk *disk, uint64_t index, struct disk_fault *fault) 
     disk_fault_set(fault, "cannot list the folder " HISTORY_FOLDER);
     return CORACLE_EIO;
   }
-  while (h->bases.n > 1 && base_at(h, 0)->index < index) drop_oldest_base(disk);
+  history_discard_before(disk, index);
   while (history_take_garbage(h, name)) {
     const int error = io_remove(files, name, fault);
     if (error != 0) return error;

@@ -434,6 +434,8 @@ bool history_keep_segment(struct disk *, const struct log_segment *);
 bool history_give_way(struct disk *);
 /* Names the next file that the caller is to delete. False: there is none. */
 bool history_take_garbage(struct history_keeper *, char name[FILES_NAME_BYTES_MAX]);
+/* Gives up the bases before `index`, so that their files become garbage. */
+void history_discard_before(struct disk *, uint64_t index);
 /* Deletes, durably, all segments and snapshots that only a base before `index` needs. The node's own snapshot
  * has at least that index. CORACLE_EIO, CORACLE_EFULL: some may be left. */
 MUST_CHECK int history_forget(struct disk *, uint64_t index, struct disk_fault *);
@@ -468,7 +470,8 @@ struct disk {
   struct snapshot_writer *writer; /* owned; NULL: no image is under way */
   uint64_t refused_index;         /* of an own image there was no room for; 0: none */
   bool image_refused;             /* to be told by disk_image_refused() */
-  bool forget_failed;             /* to be told by disk_forget_failed() */
+  uint64_t forget_index;          /* of the last forget that was begun; 0: none */
+  enum forget_rest forget_rest;   /* to be told by disk_forget_rest() */
   uint64_t removable; /* a snapshot of this index has made others, and segments, needless; 0: none has */
   size_t trailing;    /* so many of those segments stay all the same */
   uint64_t trails;    /* some are left before the snapshot of this index; 0: none is */

@@ -9,9 +9,7 @@
 #include "endpoints/endpoints.h"
 
 bool forget_validate(struct exchange *x) {
-  return preconditions_require_none(x, "A forget has no ETag; leave If-Match and If-None-Match out.") &&
-         idempotency_require_no_key(x, "A forget does not support Idempotency-Key; leave it out.") &&
-         require_leader_version(x, PROTOCOL_FORGET, "forget");
+  return require_leader_version(x, PROTOCOL_FORGET, "forget");
 }
 
 static bool is_forgetting(const struct exchange *x) {
@@ -55,6 +53,9 @@ static void release(struct job *job) {
 
 enum api_action forget_post(struct exchange *x) {
   static const struct job_type type = {propose, respond_with_revision, release};
+  if (!preconditions_require_none(x, "A forget has no ETag; leave If-Match and If-None-Match out.") ||
+      !idempotency_require_no_key(x, "A forget does not support Idempotency-Key; leave it out."))
+    return API_RESPONDED;
   return job_begin(x, memory_zalloc(sizeof(struct job)), &type);
 }
 

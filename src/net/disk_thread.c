@@ -83,7 +83,7 @@ struct disk_thread {
   struct histogram writes;
   uint64_t persisted;
   bool image_refused; /* and not told yet */
-  bool forget_failed; /* likewise */
+  enum forget_rest forget_rest; /* likewise */
   bool full;
   struct disk_fault why;
   bool ended;
@@ -281,7 +281,8 @@ static bool write_batch(struct disk_thread *t) {
   t->persisted = batch_sequence(t->writing);
   histogram_add(&t->writes, took_us, 1);
   if (disk_image_refused(t->disk)) t->image_refused = true;
-  if (disk_forget_failed(t->disk)) t->forget_failed = true;
+  const enum forget_rest rest = disk_forget_rest(t->disk);
+  if (rest != FORGET_REST_NONE) t->forget_rest = rest;
   uv_mutex_unlock(&t->mutex);
   uv_async_send(&t->news);
   t->untidied_bytes += batch_bytes(t->writing);
@@ -448,7 +449,7 @@ static void on_news(uv_async_t *async) {
   struct bytes loaded = t->loaded;
   const struct disk_news news = {.persisted = t->persisted,
                                  .image_refused = t->image_refused,
-                                 .forget_failed = t->forget_failed,
+                                 .forget_rest = t->forget_rest,
                                  .full = t->full,
                                  .why = why.text,
                                  .writes = &writes,
@@ -459,7 +460,8 @@ static void on_news(uv_async_t *async) {
                                  .loaded = slice_of_bytes(&loaded),
                                  .gone = t->gone,
                                  .ended = t->ended};
-  t->image_refused = t->forget_failed = t->has_loaded = false;
+  t->image_refused = t->has_loaded = false;
+  t->forget_rest = FORGET_REST_NONE;
   t->loaded = (struct bytes){0};
   uv_mutex_unlock(&t->mutex);
   t->tell(t->argument, &news);

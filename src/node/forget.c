@@ -4,7 +4,7 @@
  *    older segments, truncated entries and torn frames included.
  * 2. The store applies the entry, and keeps its revision. Snapshots hold that revision too.
  * 3. The replica takes a snapshot, unless the revision came with one, and drops the older entries and images.
- * 4. This file has the disk delete all older files. The forget is done when that is durable.
+ * 4. This file asks the disk to delete all older files, again and again until that is complete and durable.
  *
  * Each step follows from the store's revision, and may be repeated. So nothing records how far a node has
  * come: after a restart it goes through the steps again. */
@@ -17,21 +17,22 @@ void forget_on_restore(struct node *node) {
     node->forget.logged = store_forget_revision(replica_store(node->replica));
 }
 
-void forget_on_failure(struct node *node) {
-  enum { RETRY_MS = 3000 };
+void forget_on_rest(struct node *node, enum forget_rest rest) {
+  enum { TIDYING_POLL_MS = 50, HISTORY_RETRY_MS = 3000 };
   struct forget *f = &node->forget;
-  if (f->retry_ms == 0)
-    outbox_log(&node->outbox, NODE_LOG_WARN,
-               "forget: cannot delete all of the folder 'history' in the data directory. Delete it by hand");
   f->deleting = f->done;
-  f->retry_ms = node->outbox.now_ms + RETRY_MS;
+  f->retry_ms = node->outbox.now_ms + (rest == FORGET_REST_HISTORY ? HISTORY_RETRY_MS : TIDYING_POLL_MS);
+  if (rest != FORGET_REST_HISTORY || f->keeps_history) return;
+  f->keeps_history = true;
+  outbox_log(&node->outbox, NODE_LOG_WARN,
+             "forget: cannot delete all of the folder 'history' in the data directory. Delete it by hand");
 }
 
 bool forget_continue(struct node *node) {
   struct forget *f = &node->forget;
   if (f->deleting > f->done && storage_has(&node->storage, f->sequence)) {
     f->done = f->deleting;
-    f->retry_ms = 0;
+    f->keeps_history = false;
   }
   if (f->done > f->logged) {
     f->logged = f->done;
@@ -41,8 +42,8 @@ bool forget_continue(struct node *node) {
     outbox_log_number(&node->outbox, "revision", f->done);
   }
   const uint64_t revision = store_forget_revision(replica_store(node->replica));
-  if (revision <= f->deleting || !replica_snapshot_covers_forget(node->replica)) return false;
-  if (node->outbox.now_ms < f->retry_ms) return false;
+  if (revision <= f->done || !replica_snapshot_covers_forget(node->replica)) return false;
+  if (f->deleting > f->done || node->outbox.now_ms < f->retry_ms) return false;
   f->deleting = revision;
   f->sequence = storage_persist_forget(&node->storage, revision);
   return true;

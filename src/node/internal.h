@@ -162,7 +162,8 @@ struct forget {
   uint64_t done;     /* the last one whose deletions are durable */
   uint64_t logged;   /* the last one that needs no more line in the log */
   uint64_t sequence; /* of storage, for `deleting` */
-  uint64_t retry_ms; /* when the disk is asked again, after it has failed; 0: it has not failed */
+  uint64_t retry_ms; /* the disk is not asked again before */
+  bool keeps_history; /* the disk could not delete all of the history */
 };
 
 struct node {
@@ -335,8 +336,8 @@ void unique_steps_propose(struct node *);
 /* The store was loaded from the data directory. A start repeats its last forget, without a line in the log.
  */
 void forget_on_restore(struct node *);
-/* The disk could not delete all of the history. To be called before its sequence counts as durable. */
-void forget_on_failure(struct node *);
+/* The disk has left something undone. To be called before its sequence counts as durable. */
+void forget_on_rest(struct node *, enum forget_rest);
 /* Takes the next step of a forget. Returns true if it has given the disk something to do. */
 bool forget_continue(struct node *);
 

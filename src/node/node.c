@@ -413,7 +413,7 @@ void node_step(struct node *node, const struct node_event *event) {
     break;
   case NODE_PERSISTED:
     if (event->image_refused && node->member) handle_refused_image(node);
-    if (event->forget_failed) forget_on_failure(node);
+    if (event->forget_rest != FORGET_REST_NONE) forget_on_rest(node, event->forget_rest);
     consensus_persisted(node, event->sequence);
     break;
   case NODE_LOADED:

@@ -88,7 +88,7 @@ NEEDS = {
     "DELETE /v1/cluster/members/{id}": ("manage", "", None, None),
     "PUT /v1/cluster/size": ("manage", "", "{}", JSON),
     "POST /v1/cluster/leader": ("manage", "", '{"none":1}', JSON),
-    "POST /v1/cluster/forget": ("manage", "?unknown=1", None, None),
+    "POST /v1/cluster/forget": ("manage", "", None, None),
     "GET /v1/tokens": ("manage", "", None, None),
     "POST /v1/tokens": ("manage", "", "{}", JSON),
     "PUT /v1/tokens/{id}": ("manage", "", '{"may":"read"}', JSON),
@@ -171,6 +171,8 @@ class Client:
         path = path.replace("{collection}", collection).replace("{member}", "n").replace("{id}", "a") + query
         filled = body and body.replace("COLLECTION", collection)
         accept = {"Accept": JSON} if route in ("GET /v1/changes", "GET /") else {}
+        if route == "POST /v1/cluster/forget":
+            headers["If-Match"] = "*"  # gets 400 if the token may forget
         return self.ask(method, path.replace("COLLECTION", collection), filled, accept | headers, kind)
 
 

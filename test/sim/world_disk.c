@@ -383,8 +383,9 @@ void world_disk_feed(struct world *w, int node) {
   const struct node_event persisted = {.type = NODE_PERSISTED,
                                        .sequence = disk->told,
                                        .image_refused = disk->directory.image_refused,
-                                       .forget_failed = disk->directory.forget_failed};
-  disk->directory.image_refused = disk->directory.forget_failed = false;
+                                       .forget_rest = disk->directory.forget_rest};
+  disk->directory.image_refused = false;
+  disk->directory.forget_rest = FORGET_REST_NONE;
   process_step(w, node, persisted);
 }
 

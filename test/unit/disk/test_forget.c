@@ -38,14 +38,31 @@ static void end(struct process *p) {
   disk_free(p->disk);
 }
 
-static bool write_step(struct process *p, struct coracle_raft_persist persist, uint64_t forget_index) {
+static bool write_step(struct process *p, struct coracle_raft_persist persist) {
   struct batch *batch = batch_new();
   batch_add(batch, 1, &persist, persist.chunk.keep_log);
-  if (forget_index != 0) batch_add_forget(batch, forget_index);
-  const bool is_done = disk_write(p->disk, batch, &p->fault) == 0 && !disk_forget_failed(p->disk) &&
-                       disk_tidy(p->disk, &p->fault) == 0;
+  const bool is_done = disk_write(p->disk, batch, &p->fault) == 0 && disk_tidy(p->disk, &p->fault) == 0;
   batch_free(batch);
   return is_done;
+}
+
+/* Asks after each step of tidying, as a node may. No request deletes a file while tidying has some left. */
+static bool delete_the_past(struct process *p) {
+  struct batch *batch = batch_new();
+  enum forget_rest rest = FORGET_REST_TIDYING;
+  bool is_tidy = false;
+  int error = 0;
+  batch_add_forget(batch, FORGET);
+  while (error == 0 && rest == FORGET_REST_TIDYING) {
+    const uint64_t removed = fake_files_count(p->files, FAKE_BIT(FAKE_REMOVE));
+    error = disk_write(p->disk, batch, &p->fault);
+    rest = disk_forget_rest(p->disk);
+    assert_true(is_tidy || fake_files_count(p->files, FAKE_BIT(FAKE_REMOVE)) <= removed + 2); /* of spares */
+    if (error == 0) error = disk_tidy_some(p->disk, SEGMENT_BYTES, &is_tidy, &p->fault);
+    if (error == CORACLE_EFULL && is_tidy) error = 0; /* no space for the spare */
+  }
+  batch_free(batch);
+  return error == 0 && rest == FORGET_REST_NONE;
 }
 
 static struct coracle_raft_entry *entry_of(uint64_t index, uint64_t term, const char *text) {
@@ -67,7 +84,7 @@ static bool write_snapshot(struct process *p, uint64_t index, uint64_t term, con
                                                          .n = strlen(image),
                                                          .installs = true,
                                                          .keep_log = is_own}};
-  return write_step(p, persist, 0);
+  return write_step(p, persist);
 }
 
 /* The address is in the history, in a snapshot, in several segments, and in entries that will be truncated.
@@ -75,10 +92,10 @@ static bool write_snapshot(struct process *p, uint64_t index, uint64_t term, con
 static struct fake_files *directory_with_a_past(void) {
   struct process p = {.files = fake_files_new(1), .history_ms = DAY_MS};
   start(&p);
-  assert_true(write_step(&p, (struct coracle_raft_persist){.vote_changed = true, .term = 2}, 0));
+  assert_true(write_step(&p, (struct coracle_raft_persist){.vote_changed = true, .term = 2}));
   for (uint64_t index = 1; index <= OLD_ENTRIES; index++) {
     struct coracle_raft_entry *entry = entry_of(index, 1, ERASED);
-    assert_true(write_step(&p, (struct coracle_raft_persist){.entries = &entry, .entries_n = 1}, 0));
+    assert_true(write_step(&p, (struct coracle_raft_persist){.entries = &entry, .entries_n = 1}));
     coracle_raft_entry_unref(entry);
     if (index % 8 == 0) assert_true(write_snapshot(&p, index - 1, 1, ERASED, true));
   }
@@ -96,15 +113,15 @@ static bool forget_by_log(struct process *p) {
   const struct coracle_raft_persist append = {
       .truncate_from = FORGET - 1, .entries = entries, .entries_n = 4};
   const bool has_snapshot = p->found.snapshot.index == OWN_SNAPSHOT ||
-                            (write_step(p, append, 0) && write_snapshot(p, OWN_SNAPSHOT, 2, "clean", true));
+                            (write_step(p, append) && write_snapshot(p, OWN_SNAPSHOT, 2, "clean", true));
   for (size_t i = 0; i < 4; i++) coracle_raft_entry_unref(entries[i]);
-  return has_snapshot && write_step(p, (struct coracle_raft_persist){0}, FORGET);
+  return has_snapshot && delete_the_past(p);
 }
 
 static bool forget_by_snapshot(struct process *p) {
   return (p->found.snapshot.index == LEADERS_SNAPSHOT ||
           write_snapshot(p, LEADERS_SNAPSHOT, 2, "clean", false)) &&
-         write_step(p, (struct coracle_raft_persist){0}, FORGET);
+         delete_the_past(p);
 }
 
 static size_t files_with_the_address(const struct fake_files *files) {
@@ -173,11 +190,28 @@ static void a_repeated_forget_needs_no_space(void **state) {
   end(&p);
   start(&p);
   fake_files_set_room(p.files, fake_files_used(p.files));
-  struct batch *batch = batch_new();
-  batch_add_forget(batch, FORGET);
-  assert_int_equal(disk_write(p.disk, batch, &p.fault), 0);
-  batch_free(batch);
+  assert_true(delete_the_past(&p));
   end(&p);
+  fake_files_free(p.files);
+}
+
+static void a_repeated_forget_keeps_the_later_history(void **state) {
+  (void)state;
+  struct process p = {.files = directory_with_a_past(), .history_ms = DAY_MS};
+  start(&p);
+  assert_true(forget_by_log(&p));
+  for (uint64_t index = FORGET + 3; index < FORGET + 40; index++) {
+    struct coracle_raft_entry *entry = entry_of(index, 2, ERASED);
+    assert_true(write_step(&p, (struct coracle_raft_persist){.entries = &entry, .entries_n = 1}));
+    coracle_raft_entry_unref(entry);
+  }
+  assert_true(write_snapshot(&p, FORGET + 39, 2, "clean", true));
+  end(&p);
+  const size_t before = files_with_the_address(p.files);
+  start(&p);
+  assert_true(delete_the_past(&p));
+  end(&p);
+  assert_true(before > 2 && files_with_the_address(p.files) == before);
   fake_files_free(p.files);
 }
 
@@ -186,6 +220,7 @@ UNIT(forget) {
       cmocka_unit_test(a_forget_in_the_log_leaves_nothing_older),
       cmocka_unit_test(a_forget_in_a_snapshot_leaves_nothing_older),
       cmocka_unit_test(a_repeated_forget_needs_no_space),
+      cmocka_unit_test(a_repeated_forget_keeps_the_later_history),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

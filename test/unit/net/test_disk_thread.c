@@ -94,9 +94,9 @@ bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct h
   return false;
 }
 
-bool disk_forget_failed(struct disk *disk) {
+enum forget_rest disk_forget_rest(struct disk *disk) {
   (void)disk;
-  return false;
+  return FORGET_REST_NONE;
 }
 
 bool disk_image_refused(struct disk *disk) {
