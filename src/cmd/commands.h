@@ -24,6 +24,7 @@
   X(resize, "set the number of voting members")                                                              \
   X(lead, "transfer leadership to another node")                                                             \
   X(token, "manage access tokens and their rights")                                                          \
+  X(forget, "erase deleted documents and old versions from all nodes")                                       \
   X(backup, "save all documents of a cluster to a file")                                                     \
   X(restore, "restore the documents of a backup into a cluster")                                             \
   X(import, "import documents from a CSV, JSON or NDJSON file")                                              \

@@ -1,6 +1,6 @@
 """Nodes that are killed, or fail, at one system call after the other that changes their data directory or reads
-it: in a first start, in a recovery, and under load. strace sees to it; the call is then not carried out, and
-what came before it is all there is.
+it: in a first start, in a recovery, in a forget, and under load. strace sees to it; the call is then not carried
+out, and what came before it is all there is.
 
     CORACLE_CALLS=all    every call of a first start and of a recovery, and more rounds (make torture NAME=processes);
                          a part of them if not set"""
@@ -14,11 +14,12 @@ from pathlib import Path
 
 import pytest
 import strace
-from client import wait_until
+from client import NETWORK_ERRORS, wait_until
 from cluster import Cluster
 from documents import put_until_accepted, wait_same
 from load import Load
 from process import holding
+from test_forget import FORGET, erase_address, forget, grep, write_address
 from torture import OPTIONS, kill, torture
 
 ALL = os.environ.get("CORACLE_CALLS") == "all"
@@ -177,6 +178,38 @@ def test_recovery(make_cluster, history, call, effect, measured):
             count += 1
     assert count > 0
     measured(f"{count} recoveries: {effect} at {call}")
+
+
+@pytest.mark.limit_s(900)
+@pytest.mark.parametrize("call, effect", [case for case in CASES if case[0] in strace.CHANGES])
+@pytest.mark.long
+def test_forget(make_cluster, call, effect, measured):
+    """Goal: a node that dies at any call of a forget keeps its documents, and finishes after its restart if its log
+    has the entry."""
+    count = 0
+    for number in range(1, CALLS_MAX, 1 if ALL else 3):
+        cluster = make_cluster(1, FAST)
+        strace.without_leak_check(cluster.nodes)
+        node = cluster.start().wait_leader()
+        write_address(node)
+        forget(node)  # so that a snapshot has the address too
+        erase_address(node)
+        before, acknowledged = wait_same([node]), 0
+        node.expected_down = True
+        with strace.tampering(node, f"{call}:{EFFECTS[effect]}:when={number}"):
+            with contextlib.suppress(*NETWORK_ERRORS):
+                acknowledged = node.request("POST", FORGET).json()["revision"]
+            wait_until("it has forgotten, or ended", lambda n=node: not n.is_running or n.view()["forget"]["done"])
+            if not check_ended(node, effect):
+                break
+        assert wait_same([node.start().wait_ready()]) == before
+        revision, _ = forget(node, "--check")
+        assert revision >= acknowledged
+        assert grep(node) == [] or revision < int(before["items", "order"][1].strip('"')), f"{call} {number}"
+        make_cluster.end(cluster)
+        count += 1
+    assert count > 0
+    measured(f"{count} forgets: {effect} at {call}")
 
 
 def strike_at_calls(effect):
