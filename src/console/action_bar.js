@@ -1,6 +1,6 @@
 // The buttons above the table that change or delete the chosen rows, or else all documents that match.
 
-import { button, make, renew } from './dom.js';
+import { button, make, refresh } from './dom.js';
 import { written } from './written.js';
 
 export class ActionBar {
@@ -10,7 +10,6 @@ export class ActionBar {
     this.selection = selection;
     this.onAction = onAction;
     this.element = make('div', { class: 'actions', role: 'group', 'aria-label': 'Several documents' });
-    this.shown = '';
   }
 
   /** @param {number | undefined} matches @param {boolean} isFiltered */
@@ -22,13 +21,11 @@ export class ActionBar {
       this.selection.reset();
       this.selection.all.focus();
     };
-    // The buttons for all have keys of their own, so that the focus never passes to them from those for chosen rows.
+    // The buttons for all have other keys, so they never get a click or the focus that was meant for chosen rows.
     const press = (/** @type {'change' | 'delete'} */ action, /** @type {string} */ verb) =>
       button(`${verb} ${which}`, () => this.onAction(action, chosen === 0), { 'data-key': `${action} ${chosen > 0}` });
-    if (this.shown === `${which} ${canDelete}`) return;
-    this.shown = `${which} ${canDelete}`;
     this.element.classList.toggle('chosen', chosen > 0);
-    renew(
+    refresh(
       this.element,
       press('change', 'Change'),
       canDelete && press('delete', 'Delete'),

@@ -3,7 +3,6 @@
 import { button, fill, make } from './dom.js';
 import { openNewIndex } from './indexes.js';
 import { askList, ROWS } from './list.js';
-import { may } from './rights.js';
 import { queryText } from './route.js';
 import { written } from './written.js';
 
@@ -18,17 +17,17 @@ export class Advice {
     this.reported = undefined;
     /** @type {{list: string, index: Promise<string | undefined>} | undefined} */
     this.plan = undefined;
-  }
-
-  /** @param {string} text @param {string} [index] the fields of the index to offer */
-  say(text, index) {
     const onMade = () => {
       this.plan = undefined;
       this.say('');
     };
-    const offer = () => openNewIndex(this.collection, index, onMade);
-    const mayMake = index !== undefined && may('write', this.collection);
-    fill(this.element, text, mayMake && ' ', mayMake && button('Make this index', offer, { class: 'link' }));
+    this.offer = button('Make this index', () => openNewIndex(collection, this.index, onMade), { class: 'link' });
+  }
+
+  /** @param {string} text @param {string} [index] the fields of the index to offer */
+  say(text, index) {
+    this.index = index;
+    fill(this.element, text, index !== undefined && ' ', index !== undefined && this.offer);
   }
 
   /** @param {Page} page */

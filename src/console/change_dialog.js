@@ -48,7 +48,10 @@ export class ChangeDialog {
     this.window.mayLeave = () => !this.isBusy;
     this.scope = make('p', { role: 'status' });
     this.state = make('p', { class: 'about', role: 'status' });
-    this.submit = make('button', { class: this.form ? 'main' : 'danger' });
+    // A double click, or a key that is held, must not confirm a new count that the user has not seen.
+    const once = (/** @type {any} */ event) =>
+      (event.detail > 1 || (event.repeat && event.key === 'Enter')) && event.preventDefault();
+    this.submit = make('button', { class: this.form ? 'main' : 'danger', onclick: once, onkeydown: once });
     this.stop = button('Stop', () => (this.shallStop = true), { hidden: true });
     this.line = new CurlLine();
     const clauses = clausesOf(target.filters ?? []).map((clause) => clause.map((pair) => sentenceOf(pair, fields)));
@@ -170,7 +173,7 @@ export class ChangeDialog {
       const { changed = 0, id, problem: cause } = problem.body;
       const isUnknown = mayHaveHappened(problem);
       const reason = (id === undefined ? '' : `The document ${id}: `) + (cause?.detail ?? messageOf(problem));
-      if (!isUnknown && changed === 0) throw new Error(reason);
+      if (!isUnknown && changed === 0) throw new Error(id === undefined ? reason : `Nothing was changed. ${reason}`);
       this.before ??= revisionBefore(problem.headers) ?? revision;
       this.changed += changed;
       this.isInterrupted = true;
@@ -178,7 +181,8 @@ export class ChangeDialog {
       const news = isUnknown ? 'The request was interrupted, because a node was lost.' : reason;
       say(this.state, `${news} Some documents may be ${this.done}.`);
       const progress = await this.progressOf(edit, limit).catch(() => 'The cluster cannot count the rest yet.');
-      say(this.state, `${news} ${progress} It is safe to continue.`);
+      const advice = isUnknown ? 'It is safe to continue.' : 'Correct that, and continue.';
+      say(this.state, `${news} ${progress} ${this.count === 0 ? '' : advice}`);
     }
   }
 

@@ -198,6 +198,7 @@ export class CollectionView {
     const total = all === undefined ? '' : documents(all);
     say(this.total, this.conditions.length > 0 ? `${matches} of ${total}` : total);
     this.showActions();
+    this.summary.showLine(); // the console may have moved to another node
   }
 
   showActions() {
@@ -206,9 +207,10 @@ export class CollectionView {
     this.buttons.create.hidden = this.buttons.import.hidden = !mayWrite;
     this.buttons.export.hidden = this.buttons.indexes.hidden = !may('read', this.name);
     this.buttons.drop.hidden = !mayWrite || isFiltered; // it would also take the documents that are not shown
+    this.advice.offer.hidden = !mayWrite;
     this.table.element.classList.toggle('choosable', mayWrite);
     this.bar.element.hidden = !mayWrite || !this.page || this.scroll.hidden;
-    this.bar.show(isFiltered ? this.matches : (countOf(this.name) ?? this.matches), isFiltered);
+    this.bar.show(isFiltered ? this.matches : (countOf(this.name) || this.matches), isFiltered);
   }
 
   /** @param {'change' | 'delete'} action @param {boolean} isForAll */

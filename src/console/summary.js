@@ -105,6 +105,10 @@ export class Summary {
     this.refresh();
   }
 
+  showLine() {
+    this.line.show(this.asked && curl(here().url + pathOf(this.fields.collection) + this.asked));
+  }
+
   /** Is called when a document has changed. */
   refresh() {
     if (this.asked) this.refresher.request(this.loading.signal);
@@ -115,7 +119,7 @@ export class Summary {
     const { collection } = this.fields;
     const filters = conditionsOf(this.query);
     const grouping = /** @type {Grouping} */ (groupingOf(this.query));
-    this.line.show(curl(here().url + pathOf(collection) + this.asked));
+    this.showLine();
     try {
       const [{ groups, total }, all] = await Promise.all([
         loadGroups(collection, groupsQuery(filters, grouping), signal),
