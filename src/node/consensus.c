@@ -209,8 +209,8 @@ void consensus_persisted(struct node *node, uint64_t sequence) {
 
 /* ---- Results ---- */
 
-/* Logs when a collection was dropped, and at which revision. Entries of the log have no time, and people who
- * want the documents back need both. */
+/* Logs when a collection was dropped, and at which revision. The line has the command that undoes the drop.
+ */
 static void log_drop(struct node *node, const struct replica_result *result) {
   struct command command;
   struct command_once once;
@@ -219,10 +219,13 @@ static void log_drop(struct node *node, const struct replica_result *result) {
     return;
   const struct coracle_raft_entry *entry = coracle_raft_entry_at(replica_raft(node->replica), result->index);
   if (entry == NULL || command_decode(entry->data, entry->bytes, &command, &once, &has_once) != 0) return;
+  const int n = (int)command.collection.n;
+  const char *name = command.collection.at;
   outbox_log(&node->outbox, NODE_LOG_INFO,
              "collection %.*s was dropped at revision %" PRIu64
-             ": to get its documents back, run 'coracle recover DATA --until %" PRIu64 " --into DIR'",
-             (int)command.collection.n, command.collection.at, result->index, result->index - 1);
+             ": to get its documents back, run 'coracle undo --to %" PRIu64 " %s%.*s' on the host of a node "
+             "that keeps a history",
+             n, name, result->index, result->index - 1, name[0] == '-' ? "-- " : "", n, name);
   outbox_log_number(&node->outbox, "revision", result->index);
 }
 

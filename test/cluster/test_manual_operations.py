@@ -34,6 +34,7 @@ STANDINS = {
         unset CORACLE_TOKEN
         if [ "$1" = -u ]; then shift 2; fi
         if [ "$1 $2" != "coracle serve" ]; then export CORACLE_SECRET_FILE=$HERE/etc/coracle/secret; fi
+        if [ "$1 $2" = "coracle undo" ]; then set -- "$@" --data-dir "$HERE/var/lib/coracle/main" --yes; fi
         if [ "$1 $2" = "coracle remove" ]; then export CORACLE_WAIT_MS=0; fi  # no successor will come
         exec "$@\"""",
     "scp": 'exec cp "$@"',
@@ -110,11 +111,11 @@ class Hosts:
         here, own = self.folder / address(host), address(host)
         settings = f"export HOST={own} HERE={here} CORACLE_NODE={own}:8001 CORACLE_TOKEN=$(cat {here}.token)"
         keeping = f"""trap 'printf %s "$CORACLE_TOKEN" >{here}.token' EXIT"""
-        command = re.sub(r"(?<=--until )\d+", lambda match: self.revision, command)
+        command = re.sub(r"(?<=--to )\d+", lambda match: self.revision, command)
         commands = f"touch {here}.token; {settings}; {keeping}; set -e\n{place(command, host, self.folder)}\n"
         output, status = self.terminal.run(f"({commands})")
         assert status == 0, f"on {host}:\n{command}\nends with {status}:\n{output}{self.logs()}"
-        self.revision = "".join(re.findall(r"--until (\d+)", output)[-1:]) or self.revision
+        self.revision = "".join(re.findall(r"Coracle-Revision-Before: (\d+)", output)[-1:]) or self.revision
         return re.sub(" +", " ", re.sub(r"127\.0\.0\.(\d)\b", r"db\1", output))
 
     def logs(self):

@@ -1,0 +1,49 @@
+/* Makes the writes of an undo through the HTTP API, each on condition of the version that was counted.
+ *
+ * The writes travel in transactions, which keep a document's bytes and which every released leader knows. A
+ * document that the cluster rejects is left as it is, and the others continue. An error that concerns all
+ * documents, such as a full disk, ends the undo. */
+#ifndef CORACLE_CMD_UNDO_WRITER_H
+#define CORACLE_CMD_UNDO_WRITER_H
+
+#include "client/retry.h"
+#include "cmd/undo/plan.h"
+
+struct undo_target {
+  struct slice collection;
+  uint64_t request_bytes_max; /* the node's --max-document-bytes */
+  uint64_t timeout_ms;        /* for the retries of one request */
+  uint64_t clock_ms;          /* the cluster clock at `clock_read_ms` */
+  uint64_t clock_read_ms;     /* by clock_now_ms() */
+};
+
+/* Returns the cluster clock. It may be behind, but never ahead, so no document expires early. */
+uint64_t undo_target_clock_ms(const struct undo_target *);
+
+enum undo_result {
+  UNDO_WRITTEN,
+  UNDO_TOO_LATE,   /* the old version has expired since the count */
+  UNDO_CHANGED,    /* another client has written the document since the count */
+  UNDO_NOT_UNIQUE, /* another document keeps its value in a unique index */
+  UNDO_REJECTED,   /* the cluster does not take the document, for example because it is too large now */
+  UNDO_RESULTS_N
+};
+
+enum { UNDO_FAILURES_MAX = 20 };
+
+struct undo_report {
+  uint64_t counts[UNDO_RESULTS_N];
+  struct undo_failure {
+    struct slice id;
+    char *reason;                /* owned; it may contain a user's text */
+  } failures[UNDO_FAILURES_MAX]; /* the first documents that were left */
+  size_t failures_n;
+};
+void undo_report_close(struct undo_report *);
+
+/* Returns OUTCOME_DONE if each write has its result in the report. Otherwise client->error says why the undo
+ * has stopped. A signal stops it once the requests under way are answered. */
+enum outcome undo_write_plan(struct client *, const struct undo_target *, const struct undo_plan *,
+                             struct undo_report *);
+
+#endif

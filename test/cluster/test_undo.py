@@ -1,0 +1,310 @@
+"""`coracle undo` with real nodes. CORACLE_UNDO_DOCUMENTS sets the size of the last test."""
+
+import json
+import os
+import random
+import re
+import signal
+import time
+
+import pytest
+from client import document_path, wait_until
+from documents import Writer
+from lines import NDJSON, collection_path, curl, export_lines, import_lines, make_document, wait_settled
+from process import begin, run
+from terminal import Terminal
+
+ITEMS = collection_path("items")
+DOCUMENTS = int(os.environ.get("CORACLE_UNDO_DOCUMENTS", 2000))
+DAY_S = 86400
+
+
+def words(node, *arguments):
+    return ["undo", "--node", node.address, "--data-dir", str(node.data_dir), *map(str, arguments)]
+
+
+def undo(node, *arguments, status=0, **settings):
+    """Returns the counts that are not zero. Those of the result replace those of the plan."""
+    done = run(node.folder, *words(node, "--yes", "--output=json", *arguments), status=status, **settings)
+    report = json.loads(done.stdout)
+    counts = {name: n for part in ("plan", "result") for name, n in report[part].items() if n}
+    return counts | ({"failures": {f["id"]: f["reason"] for f in report["failures"]}} if report["failures"] else {})
+
+
+def ask_at_terminal(node, *arguments):
+    terminal = Terminal(node.folder, *words(node, *arguments))
+    terminal.wait("Continue?")
+    return terminal
+
+
+def ok(answer):
+    assert answer.status // 100 == 2, answer
+    return answer
+
+
+def revision_before(node, method, path, body=None):
+    return int(ok(node.request(method, path, body, timeout_s=120)).header("coracle-revision-before"))
+
+
+def body_of(node, document_id):
+    answer = node.get(document_path("items", document_id))
+    return answer.body if answer.status == 200 else None
+
+
+def seconds_left(node, collection, document_id):
+    return int(ok(node.get(document_path(collection, document_id))).header("coracle-expires-in") or 0)
+
+
+def fill(node, numbers):
+    """Stores {id: n}, and returns the revision afterwards."""
+    lines = "".join(json.dumps({"id": name, "n": n}) + "\n" for name, n in numbers.items())
+    assert {result["status"] for result in import_lines(node, "items", lines.encode())} == {201}
+    return node.view()["applied"]
+
+
+def set_numbers(node, numbers):
+    operations = [{"method": "put", "path": f"items/{name}", "body": {"n": n}} for name, n in numbers.items()]
+    ok(node.request("POST", "/v1/transactions", json.dumps({"operations": operations})))
+
+
+@pytest.fixture
+def node(make_cluster):
+    return make_cluster(1).start().wait_leader()
+
+
+def test_the_same_bytes_come_back(node):
+    """Goal: also those that no transaction can hold, and under ids that need escaping. The node's log names the
+    command."""
+    head = '{"id":"large","x":"'
+    bodies = {
+        "17": '{\n\t"id" : 17,\r\n "n": [1.10, 1e999, -0, 12345678901234567890123] }',
+        'a/b?c%d "\u202e\u00e9': '{"\\u0000":"\\u00e9\\/"}',
+        "deep": '{"a":' * 63 + "[]" + "}" * 63,
+        "large": head + "x" * (2**20 - len(head) - 2) + '"}',
+    } | {f"plain{number}": "{ }" for number in range(5)}
+    stored = {name: ok(node.put(name, body.encode())).body for name, body in bodies.items()}
+    before = revision_before(node, "DELETE", ITEMS)
+    assert node.wait_logged(rf"run 'coracle undo --to {before} items'")
+
+    shown = run(node.folder, *words(node, "items", "--to", before, "--dry-run"), status=0).stdout
+    assert re.search(r"restore +9 +deleted since +17, a/b", shown) and "\u202e" not in shown, shown
+    assert "--yes" in run(node.folder, *words(node, "items", "--to", before), status=1).stderr
+    assert ask_at_terminal(node, "items", "--to", before).end(b"n\n")[0] == 1
+    assert undo(node, "items", "17", "--to", before) == {"restore": 1, "written": 1}
+    assert undo(node, "items", "--to", before) == {"restore": 8, "unchanged": 1, "written": 8}
+    assert {name: body_of(node, name) for name in stored} == stored
+    assert undo(node, "items", "--to", before) == {"unchanged": 9}
+
+
+def test_later_writes_stay_unless_asked(node):
+    """Goal: a write between the count and the undo is never overwritten, whatever numbers its document has."""
+    before = fill(node, dict.fromkeys("abcde", 1))
+    set_numbers(node, dict.fromkeys("abcxy", 2))
+    assert revision_before(node, "DELETE", ITEMS + "?n:eq=1&limit=all") == before + 1
+    assert undo(node, "items", "--to", before, "--keep-changed", "--dry-run") == {
+        "restore": 2, "keep_changed": 3, "keep_new": 2,
+    }  # fmt: skip
+
+    terminal = ask_at_terminal(node, "items", "--to", before, "--delete-new")
+    late = {name: ok(node.put(name, '{"n":1e999}')).body for name in "bdy"}
+    assert terminal.end(b"y\n")[0] == 4
+    assert "Written: 4 of 7." in terminal.text and f"--to {before}" in terminal.text
+    assert sorted(re.findall(r"(\w): it was written or deleted after the count", terminal.text)) == list(late)
+    expected = {name: b'{"id": "%s", "n": 1}' % name.encode() for name in "ace"} | late | {"x": None}
+    assert {name: body_of(node, name) for name in expected} == expected
+
+
+def test_deadlines_are_absolute(node):
+    """Goal: time passes for deleted documents too, though the log then carries no clock."""
+    for name, seconds in (("short", 1), ("long", 1000), ("lock", 1000)):
+        ok(node.request("PUT", f"{ITEMS}/{name}?expires_in={seconds}", "{}"))
+    written_ms = node.view()["clock_ms"]
+    before = revision_before(node, "DELETE", ITEMS)
+    wait_until("the clock has advanced", lambda: node.view()["clock_ms"] > written_ms + 2100)
+    held = ok(node.request("PUT", f"{ITEMS}/lock?expires_in=5000", '{"holder":"other"}')).body
+
+    counts = undo(node, "items", "--to", before)
+    counts.pop("expired", None)  # on a slow machine, it has expired before the drop
+    assert counts == {"restore": 1, "keep_expiring": 1, "written": 1}
+    assert (body_of(node, "short"), body_of(node, "lock")) == (None, held)
+    assert 900 < seconds_left(node, "items", "long") < 1000
+    undo(node, "items", "lock", "--to", before, "--include-expiring")
+    assert body_of(node, "lock") == b'{"id":"lock"}' and 900 < seconds_left(node, "items", "lock") < 1000
+
+
+def test_unique_values_that_have_moved(node):
+    """Goal: chains and circles come back in whatever order they were written. A value that another document keeps
+    stops only its own document."""
+    names = [f"d{number:03}" for number in range(300)]
+    random.Random(1).shuffle(names)
+    ok(node.request("PUT", ITEMS + "/indexes/n?unique=true"))
+    before = fill(node, {name: n for n, name in enumerate(names)})
+    original = export_lines(node, "items")
+    ok(node.request("PATCH", ITEMS + "?n:gte=100&sort=-n&limit=all", '[{"op":"increment","path":"/n","value":1}]'))
+    set_numbers(node, {names[n]: (n + 1) % 20 for n in range(20)})
+    set_numbers(node, {names[30]: 31, names[31]: 30})
+    set_numbers(node, {names[50]: -1, "thief": 50})
+    ok(node.request("PATCH", ITEMS + f"?id:lt={sorted(names)[150]}&limit=all", '{"touched":true}'))
+
+    counts = undo(node, "items", "--to", before, status=4)
+    assert counts["failures"] == {names[50]: "the document thief has the same value in the unique index n"}
+    assert counts["written"] == counts["revert"] - 1
+    assert undo(node, "items", "--to", before, "--delete-new")["written"] == 2
+    assert export_lines(node, "items") == original
+
+
+def test_a_circle_that_no_transaction_holds(node):
+    """Goal: the undo ends, and does not lose a document."""
+    ok(node.request("PUT", ITEMS + "/indexes/n?unique=true"))
+    before = fill(node, {f"d{n}": n for n in range(130)})
+    set_numbers(node, {f"d{n}": n - 1 for n in range(100)})
+    set_numbers(node, {f"d{n}": n - 1 for n in range(100, 130)} | {"d0": 129})
+    assert undo(node, "items", "--to", before, status=4)["not_unique"] == 130
+    ok(node.request("DELETE", ITEMS + "/indexes/n"))
+    assert undo(node, "items", "--to", before)["written"] == 130
+
+
+def test_what_stops_an_undo(make_cluster):
+    """Goal: each cause has its message and exit status."""
+    cluster = make_cluster(1).start()
+    node, stranger = cluster.wait_leader(), make_cluster(1).start().wait_leader()
+    fill(node, {f"d{n}": "x" * 1000 for n in range(1000)})
+    before = revision_before(node, "DELETE", ITEMS)
+
+    def refusal(status, *arguments, **settings):
+        return run(node.folder, *words(node, "--yes", *arguments), status=status, **settings).stderr
+
+    assert "--to is missing" in refusal(2, "items")
+    assert "future" in refusal(2, "items", "--to", "2999-01-01 00:00")
+    assert "no such collection" in refusal(3, "itmes", "--to", before)
+    elsewhere = ["undo", "items", "--to", before, "--yes", "--node", stranger.address, "--data-dir", node.data_dir]
+    assert "belongs to cluster" in run(node.folder, *elsewhere, status=1).stderr
+
+    secret = {"CORACLE_SECRET_FILE": str(cluster.folder / "secret")}
+
+    def token(*arguments):
+        return run(node.folder, "token", *arguments, "--node", node.address, status=0, **secret).stdout.strip()
+
+    reader, writer = (token("add", may, "--may", may, "--collections", "items", "--yes") for may in ("read", "write"))
+    token("set", "anyone", "--may", "nothing", "--yes")
+    assert "write" in refusal(6, "items", "--to", before, CORACLE_TOKEN=reader)
+
+    def restart(*options):
+        node.stop()
+        node.options += options
+        node.start().wait_ready()
+
+    restart("--max-data-bytes=500000")
+    written = undo(node, "items", "--to", before, status=1, CORACLE_TOKEN=writer)["written"]
+    node.options.pop()
+    restart()
+    assert undo(node, "items", "--to", before, **secret)["written"] == 1000 - written
+
+
+def test_a_node_that_lags_is_not_counted(trio):
+    leader, (away, _) = trio.wait_formed()
+    before = fill(leader, {"a": 1})
+    wait_settled(trio.nodes)
+    away.stop()
+    set_numbers(leader, {"a": 2})
+    command = ["undo", "items", "--to", before, "--yes", "--node", leader.address, "--data-dir", away.data_dir]
+    assert "let it catch up" in run(away.folder, *command, "--timeout=1", status=5).stderr
+    away.start()
+    assert "Written: 1 of 1." in run(away.folder, *command, status=0).stdout
+
+
+# ---- The whole story
+
+
+def backup_line(collection, number):
+    """Every tenth document expires, and every seventh has line breaks."""
+    document = make_document(number, width=7)
+    expiry = b'"expires_in":%d,' % DAY_S if number % 10 == 0 else b""
+    value = b'"document":' + document
+    if number % 7 == 0:
+        value = b'"text":' + json.dumps(document.decode().replace(",", ",\n  ")).encode()
+    return b'{"collection":"%s",%s%s}\n' % (collection, expiry, value)
+
+
+def saved_documents(node):
+    """The part of a backup that has the two collections, without the seconds that are left."""
+    text = curl("-H", f"Accept: {NDJSON}", node.url + "/v1/collections")
+    text = text[text.index(b"\n") : text.index(b'{"collection":"witness"')]
+    return re.sub(rb'"expires_in":\d+', b'"expires_in":1', text)
+
+
+def write_until_snapshots(leader, node, count):
+    def newest():
+        return max(path.name for path in node.data_dir.glob("snapshot/[0-9]*"))
+
+    seen, filler = {newest()}, json.dumps({"x": "x" * min(20 * DOCUMENTS, 1_000_000)})
+    while len(seen) <= count:
+        ok(leader.put("one", filler, "zfiller"))
+        seen.add(newest())
+
+
+@pytest.mark.long
+@pytest.mark.elections
+@pytest.mark.limit_s(900)
+def test_a_drop_and_a_wrong_patch_are_undone(make_cluster, tmp_path, measured):
+    """Goal: after ten snapshots and a restart, all documents come back byte for byte and with their deadlines. Other
+    writes go on meanwhile. The first undo is interrupted, and the leader dies during the second."""
+    cluster = make_cluster(3, [f"--compact-bytes={max(4096, 16 * DOCUMENTS)}"]).start()
+    leader, (host, _) = cluster.wait_formed()
+    sizes = {b"dropped": DOCUMENTS, b"patched": DOCUMENTS // 10, b"witness": 1}
+    with open(tmp_path / "backup", "wb") as file:
+        file.write(b'{"coracle_backup":3}\n')
+        for collection, size in sizes.items():
+            file.writelines(backup_line(collection, number) for number in range(size))
+        file.write(b'{"end":true,"documents":%d}\n' % sum(sizes.values()))
+    began = time.monotonic()
+    curl("-L", "-X", "POST", "-T", tmp_path / "backup", "-H", f"Content-Type: {NDJSON}", leader.url + "/v1/collections")
+    slack_s = time.monotonic() - began + 2  # the witness was written last
+    original = saved_documents(leader)
+
+    before_drop = revision_before(leader, "DELETE", collection_path("dropped"))
+    before_patch = revision_before(leader, "PATCH", collection_path("patched", "id:exists=true&limit=all"), '{"number":0}')
+    write_until_snapshots(leader, host, 10)
+    for node in cluster.nodes:
+        node.stop()
+    leader, (host, _) = cluster.start().wait_formed()
+
+    def count():
+        return int(ok(host.get(collection_path("dropped", "limit=1&consistency=stale"))).header("x-total-count"))
+
+    with Writer(cluster.nodes) as writer:
+        terminal = ask_at_terminal(host, "dropped", "--to", before_drop)
+        leader.pause()  # so the undo cannot end before the signal
+        os.write(terminal.fd, b"y\n")
+        wait_until("the undo writes", lambda: len(os.listdir(f"/proc/{terminal.pid}/task")) > 1)
+        os.kill(terminal.pid, signal.SIGINT)
+        leader.resume()
+        assert terminal.end(b"")[0] == 1 and f"repeat it with --to {before_drop}" in terminal.text, terminal.text
+        written = int(re.search(r"Written: (\d+) of", terminal.text)[1])
+
+        leader, (host, _) = cluster.wait_formed()
+        began = time.monotonic()
+        command = begin(host.folder, *words(host, "dropped", "--to", before_drop, "--yes", "--output=json"))
+        wait_until("half is written", lambda: command.poll() is not None or count() > DOCUMENTS // 2, 300)
+        leader.kill()
+        output, error = command.communicate()
+        assert command.returncode == 0, (output, error)
+        took_s = time.monotonic() - began
+        assert json.loads(output)["result"]["written"] == DOCUMENTS - written
+        leader.start()
+        counts = undo(host, "patched", "--to", before_patch, "--include-expiring", timeout=300)
+        assert counts == {"revert": DOCUMENTS // 10, "written": DOCUMENTS // 10}
+        undo_s = time.monotonic() - began
+        writer.wait_more()
+
+    leader, _ = cluster.wait_formed()
+    is_same = saved_documents(leader) == original  # pytest would take hours to show a difference
+    assert is_same
+    for collection in ("dropped", "patched"):
+        most_s = seconds_left(leader, "witness", "0000000")
+        left_s = seconds_left(leader, collection, "0000010")
+        assert seconds_left(leader, "witness", "0000000") - slack_s - undo_s <= left_s <= most_s + undo_s + 2
+    with leader.connect() as connection:
+        answers = {i: connection.request("GET", document_path("written", i)) for i in writer.acknowledged}
+    writer.check_kept({("written", i): (answer.body, answer.header("etag")) for i, answer in answers.items()})
+    measured(f"undo: {DOCUMENTS} documents in {took_s:.1f} s, with a change of leader; {len(answers)} other writes")
