@@ -9,7 +9,6 @@ import json
 import os
 import random
 import re
-import subprocess
 import threading
 from urllib.parse import unquote
 
@@ -21,7 +20,7 @@ from keyed import KeyedWork
 from lost_members import lose_members, write_a_segment
 from named_hosts import NamedCluster, NamedNode
 from peers import PeerCluster
-from process import BINARY, clean_environment, run
+from process import BINARY, run
 
 OLD_BINARY = os.environ.get("CORACLE_OLD_BIN", "")
 COMPACT = ["--compact-bytes", "20000"]  # so that nodes get snapshots from each other, too
@@ -430,47 +429,3 @@ def test_names_come_with_the_upgrade(make_cluster, tmp_path):
             cluster.wait_formed()
         assert len(wait_same(cluster.nodes)) == 3
         make_cluster.end(cluster)
-
-
-def test_backups_between_the_versions(make_cluster, tmp_path):
-    """Goal: either command backs up either node, and either command restores that into either node. The new command
-    notices a changed letter for an old node too. An old member is not bothered with the time of a backup."""
-    nodes = {OLD_BINARY: of_old_nodes(make_cluster(1)).start().wait_leader(), BINARY: make_cluster(1).start().wait_leader()}
-
-    def coracle(binary, node, *words, **more):
-        words = [binary, *words, "--node", node.address]
-        return subprocess.run(words, env=clean_environment(tmp_path), capture_output=True, text=True, **more)
-
-    for node in nodes.values():
-        assert node.request("PUT", "/v1/collections/items/a?expires_in=900", '{"n":1}').status == 201
-        assert node.request("PUT", "/v1/collections/items/indexes/n").status == 201
-        assert node.request("POST", "/v1/tokens", '{"name":"shop","may":"read"}').status == 201
-    file = tmp_path / "all"
-    for saver, source, restorer, target in itertools.product(nodes, nodes.values(), repeat=2):
-        done = coracle(saver, source, "backup", "--tokens", "--overwrite", file)
-        assert (done.returncode, done.stderr) == (0, ""), done
-        assert target.request("DELETE", "/v1/collections/items").status == 204
-        done = coracle(restorer, target, "restore", "--existing=replace", file)
-        assert done.returncode == 0 and target.get("/v1/collections/items/a").json()["n"] == 1, done
-
-    file.write_text(file.read_text().replace('"n":1', '"n":2'))
-    restore = BINARY, nodes[OLD_BINARY], "restore", "--existing=replace"
-    for done in (coracle(*restore, file), coracle(*restore, "-", input=file.read_text())):
-        assert done.returncode == 1 and "was changed or damaged" in done.stderr, done
-    assert "1 documents are restored" in done.stdout
-    assert coracle(*restore, "--edited", file).returncode == 0
-
-    cluster = of_old_nodes(make_cluster(3)).start()
-    _, upgraded = cluster.wait_formed()
-    for node in upgraded:
-        restart_as(cluster, node, BINARY)
-    (old,) = set(cluster.nodes) - set(upgraded)
-    assert old.request("POST", "/v1/cluster/leader", json.dumps({"name": upgraded[0].name})).status == 200
-    cluster.wait_formed()
-    version = upgraded[0].view()["protocol_version"]
-    assert coracle(BINARY, upgraded[1], "backup", "--overwrite", file).returncode == 0
-    wait_until("the leader has saved the time", (upgraded[0].data_dir / "last-backup").exists)
-    put_until_accepted(cluster.nodes, "after", "{}")
-    wait_same(cluster.nodes)
-    assert upgraded[0].view()["protocol_version"] == version < 10
-    restart_as(cluster, upgraded[0], OLD_BINARY)

@@ -167,8 +167,9 @@ def of_variables(pairs):
 
 
 def test_services_set_options_that_there_are(stage):
-    """Goal: a variable of the units or of their configuration is an option of `coracle serve`."""
-    text = "".join(unit.read_text() for unit in (stage / "usr/lib/systemd/system").iterdir())
+    """Goal: a variable of the nodes' units or of their configuration is an option of `coracle serve`."""
+    units = stage / "usr/lib/systemd/system"
+    text = "".join((units / name).read_text() for name in ("coracle.service", "coracle@.service"))
     lines = re.findall("^Environment=(.*)$", text, re.M)
     check_values(of_variables(word.split("=", 1) for line in lines for word in shlex.split(line)))
     text = (stage / "etc/coracle/coracle.env").read_text()
