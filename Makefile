@@ -9,7 +9,7 @@ NAME =
 MODULE = $(ROOM)
 
 TORTURES = processes once sale unique locks desk holders power sim
-PYTHON_BENCHES = absence abuse backup change drop export failover groups lists restart rolling sdk streams tls tokens unique
+PYTHON_BENCHES = absence abuse backup change drop export failover groups history_cost lists restart rolling sdk streams tls tokens unique
 C_BENCHES = snapshot turns units
 BENCHES = $(sort busy compare distance page static $(PYTHON_BENCHES) $(C_BENCHES))
 

@@ -181,6 +181,22 @@ static void print_snapshot(const struct scanned_snapshot *at, FILE *out) {
   fputs("\n", out);
 }
 
+/* Returns the oldest revision from which all later ones can be rebuilt. */
+static uint64_t first_revision(const struct directory_report *report) {
+  const struct history_contents *history = report->history != NULL ? history_contents(report->history) : NULL;
+  uint64_t first = state_first_revision(&report->start);
+  for (size_t i = history != NULL ? history->ranges_n : 0; i-- > 0 && history->ranges[i].last + 1 >= first;)
+    first = smaller_of(first, history->ranges[i].first);
+  return first > 0 ? first : 1;
+}
+
+static void print_history(const struct history_contents *history, FILE *out) {
+  fprintf(out, "\nhistory\n  %" PRIu64 " bytes in %" PRIu64 " files\n", history->bytes, history->files_n);
+  for (size_t i = 0; i < history->ranges_n; i++)
+    fprintf(out, "  revisions %" PRIu64 " to %" PRIu64 " can be rebuilt\n", history->ranges[i].first,
+            history->ranges[i].last);
+}
+
 static void inspect_text(const struct inspection *inspection, FILE *out) {
   const struct directory_report *report = inspection->report;
   struct bytes start = {0};
@@ -192,6 +208,7 @@ static void inspect_text(const struct inspection *inspection, FILE *out) {
   for (size_t i = 0; i < report->segments_n; i++) print_segment(&report->segments[i], out);
   fputs(report->snapshots_n > 0 ? "\nsnapshots\n" : "\nsnapshots: none yet\n", out);
   for (size_t i = 0; i < report->snapshots_n; i++) print_snapshot(&report->snapshots[i], out);
+  if (report->history != NULL) print_history(history_contents(report->history), out);
   if (report->others_n > 0) fputs("\nother files\n", out);
   for (size_t i = 0; i < report->others_n; i++) {
     fputs("  ", out);
@@ -210,7 +227,7 @@ static void inspect_text(const struct inspection *inspection, FILE *out) {
   print(slice_of_bytes(&start), out);
   if (report->start_error == 0 && report->start.last_index > 0)
     fprintf(out, "\nrevisions     %" PRIu64 " to %" PRIu64 " are available to 'coracle recover --until'",
-            state_first_revision(&report->start), report->start.last_index);
+            first_revision(report), report->start.last_index);
   if (report->rights.anyone != NULL) {
     start.n = 0;
     state_rights_text(&report->rights, &start);
@@ -444,11 +461,25 @@ static json_t *next_start(const struct directory_report *report) {
   set(object, "new", json_boolean(starts && start->made));
   set(object, "cuts_torn_frame", json_boolean(*start->cut != '\0'));
   set(object, "last_index", number_or_null(starts, start->last_index));
-  set(object, "first_revision", number_or_null(starts && start->last_index > 0, state_first_revision(start)));
+  set(object, "first_revision", number_or_null(starts && start->last_index > 0, first_revision(report)));
   set(object, "commit_index", number_or_null(start->commit_index > 0, start->commit_index));
   set(object, "acknowledged_index", number_or_null(acknowledged->index > 0, acknowledged->index));
   set(object, "acknowledged_term", number_or_null(acknowledged->index > 0, acknowledged->term));
   set(object, "sentence", take_text(&sentence));
+  return object;
+}
+
+static json_t *history_object(const struct history_contents *history) {
+  json_t *object = json_object(), *ranges = json_array();
+  for (size_t i = 0; i < history->ranges_n; i++) {
+    json_t *range = json_object();
+    set(range, "first", number(history->ranges[i].first));
+    set(range, "last", number(history->ranges[i].last));
+    append(ranges, range);
+  }
+  set(object, "files", number(history->files_n));
+  set(object, "bytes", number(history->bytes));
+  set(object, "revisions", ranges);
   return object;
 }
 
@@ -490,6 +521,8 @@ static void inspect_json(const struct inspection *inspection, FILE *out) {
   set(object, "meta", metas);
   set(object, "segments", segments);
   set(object, "snapshots", snapshots);
+  set(object, "history",
+      report->history != NULL ? history_object(history_contents(report->history)) : json_null());
   set(object, "other_files", others);
   set(object, "files", number(report->files_n));
   set(object, "bytes", number(report->bytes));

@@ -147,6 +147,27 @@ static void append_last_backup(struct bytes *out, const struct exchange *x) {
   bytes_append_string(out, "}");
 }
 
+static void append_history(struct bytes *out, const struct measures *measures) {
+  static const char *const limits[] = {
+      [HISTORY_NOT_LIMITED] = NULL, [HISTORY_LIMITED_BY_BYTES] = "bytes", [HISTORY_LIMITED_BY_DISK] = "disk"};
+  if (measures == NULL || measures->history.seconds == 0) {
+    field_null(out, "history");
+    return;
+  }
+  const struct history_measures *history = &measures->history;
+  field_open_nested(out, "history", "{");
+  if (history->since_ms != 0)
+    field_time(out, "since", history->since_ms);
+  else
+    field_null(out, "since");
+  field_u64(out, "reach_s", history->reach_s);
+  field_u64(out, "seconds", history->seconds);
+  field_u64(out, "bytes", history->bytes);
+  field_u64(out, "bytes_max", history->bytes_max);
+  field_text(out, "limited_by", limits[history->limit]);
+  bytes_append_string(out, "}");
+}
+
 enum api_action cluster_get(struct exchange *x) {
   const struct api_view *view = x->view;
   struct bytes body = {0};
@@ -192,6 +213,7 @@ enum api_action cluster_get(struct exchange *x) {
   field_bool(&body, "reachable", facts.is_reachable);
   field_u64_or_null(&body, "tokens_expire_in", facts.token_expiry_s > 0, facts.token_expiry_s);
   append_last_backup(&body, x);
+  append_history(&body, view->measures);
   forget_append_json_field(&body, x);
   health_append_json_field(&body, view, &facts);
   field_bool_or_null(&body, "writes_taken", leads, facts.writes_refused == NULL);

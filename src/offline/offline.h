@@ -7,7 +7,7 @@
 #ifndef CORACLE_OFFLINE_OFFLINE_H
 #define CORACLE_OFFLINE_OFFLINE_H
 
-#include "disk/format.h"
+#include "disk/history.h"
 #include "store/command.h"
 #include "store/store.h"
 #include "store/view.h"
@@ -115,6 +115,7 @@ struct directory_report {
   size_t snapshots_n;
   struct scanned_other *others; /* temporary files, leftovers, and foreign files */
   size_t others_n;
+  struct history *history; /* owned; NULL: the meta files or the folders cannot be read */
   uint64_t files_n, bytes; /* the number of all files, and their total size */
 
   char **damage; /* a message for each piece of damage; owned */

@@ -218,6 +218,28 @@ static void scan_folder(const struct scanner *scanner, const char *folder,
   free(names.at);
 }
 
+/* ---- The history ---- */
+
+static void scan_history(const struct scanner *scanner) {
+  struct directory_report *report = scanner->report;
+  struct file_names names;
+  struct disk_fault fault;
+  (void)!list_folder(scanner, HISTORY_FOLDER, &names, &fault); /* history_open() reports that */
+  for (size_t i = 0; i < names.n; i++) add_file_to_totals(scanner, names.at[i]);
+  free(names.at);
+  if (history_open(scanner->files, 0, &report->history, &fault) != 0) return;
+
+  /* Damage in the node's own log and snapshot was reported before. */
+  const char *damage = history_contents(report->history)->damage.text;
+  if (strncmp(damage, HISTORY_FOLDER, strlen(HISTORY_FOLDER)) != 0) return;
+  disk_fault_set(
+      &fault,
+      "%s. This is harmless to the node and its documents, but the history may have a gap. You may "
+      "delete it",
+      damage);
+  report_damage(report, fault.text);
+}
+
 /* ---- The directory ---- */
 
 int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_BYTES],
@@ -237,10 +259,11 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
   scan_meta_files(&scanner);
   scan_folder(&scanner, "log", scan_segment, "spare", "a preallocated file for the next log segment");
   scan_folder(&scanner, "snapshot", scan_snapshot, "incoming", "an incomplete snapshot, not in use");
+  scan_history(&scanner);
   for (size_t i = 0; i < root.n; i++) {
     const char *name = root.at[i];
     if (strcmp(name, meta_name(0)) == 0 || strcmp(name, meta_name(1)) == 0 || strcmp(name, "log") == 0 ||
-        strcmp(name, "snapshot") == 0)
+        strcmp(name, "snapshot") == 0 || strcmp(name, HISTORY_FOLDER) == 0)
       continue;
     if (strcmp(name, "lock") == 0 || strcmp(name, "commit") == 0 || strcmp(name, "acknowledged") == 0)
       add_file_to_totals(&scanner, name); /* disk_read() below checks their content */
@@ -282,6 +305,7 @@ void directory_report_free(struct directory_report *report) {
   free(report->segments);
   free(report->snapshots);
   free(report->others);
+  history_free(report->history);
   disk_found_close(&report->start);
   free(report);
 }

@@ -99,7 +99,8 @@ static void cluster_shows_the_members(void **state) {
           "13:20.123Z\","
           "\"options\":{\"heartbeat_ms\":50,\"election_timeout_ms\":500,\"max_document_bytes\":65536,"
           "\"cors_origin\":[]},\"datagrams_unopened\":3,\"anyone\":\"manage\",\"reachable\":true,"
-          "\"tokens_expire_in\":null,\"last_backup\":null,\"forget\":null,\"writes_taken\":true}");
+          "\"tokens_expire_in\":null,\"last_backup\":null,\"history\":null,\"forget\":null,\"writes_taken\":"
+          "true}");
   client_close(&c);
 }
 
@@ -121,7 +122,8 @@ static void cluster_of_a_fresh_node(void **state) {
           "\"clock_ms\":1000,\"uptime_ms\":42,\"founded\":null,"
           "\"options\":{\"heartbeat_ms\":0,\"election_timeout_ms\":0,\"max_document_bytes\":65536,"
           "\"cors_origin\":[]},\"datagrams_unopened\":0,\"anyone\":\"manage\",\"reachable\":true,"
-          "\"tokens_expire_in\":null,\"last_backup\":null,\"forget\":null,\"writes_taken\":null}");
+          "\"tokens_expire_in\":null,\"last_backup\":null,\"history\":null,\"forget\":null,\"writes_taken\":"
+          "null}");
   client_close(&c);
 }
 
