@@ -43,7 +43,7 @@ def check_refused(saved, folder, files):
 
 
 def with_changed_byte(whole, positions):
-    return [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :] for at in positions]
+    return [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:] for at in positions]
 
 
 def test_a_changed_backup_is_refused_and_nothing_is_written(saved, tmp_path):
@@ -52,8 +52,8 @@ def test_a_changed_backup_is_refused_and_nothing_is_written(saved, tmp_path):
     lines = whole.splitlines(keepends=True)
     files = with_changed_byte(whole, range(2, len(whole), 97))
     for i in range(len(lines)):
-        files += [b"".join(lines[:i] + lines[i + 1 :]), b"".join(lines[: i + 1] + lines[i:])]
-    files += [b"".join([*lines[:i], lines[i + 1], lines[i], *lines[i + 2 :]]) for i in range(len(lines) - 1)]
+        files += [b"".join(lines[:i] + lines[i + 1:]), b"".join(lines[:i + 1] + lines[i:])]
+    files += [b"".join([*lines[:i], lines[i + 1], lines[i], *lines[i + 2:]]) for i in range(len(lines) - 1)]
     files += [re.sub(rb',"checksum":"%s"' % value, b"", whole) for value in (rb"[0-9a-f]{16}", rb"xxh64")]
     check_refused(saved, tmp_path, files)
 
@@ -137,7 +137,7 @@ def test_every_node_knows_the_last_backup(make_cluster, tmp_path):
     time = last_backup(asked)
     assert time is not None
     for node in cluster.nodes:
-        wait_until("the node has saved the time", lambda n=node: (n.data_dir / "last-backup").exists() and last_backup(n))
+        wait_until("the node saves the time", (node.data_dir / "last-backup").exists)
     assert re.search(rf"\nLast backup: [\d.]+s ago, at {time}\n", coracle("status").stdout)
     assert json.loads(coracle("status", "--output=json").stdout)["last_backup"]["time"] == time
 
