@@ -66,8 +66,7 @@ export async function askNode(url, path) {
     const response = await fetch(url + path, { signal, headers: signed(), cache: 'no-store' });
     const { headers } = response;
     const version = /^coracle\/(.*)/.exec(headers.get('Server') ?? '')?.[1] ?? '';
-    const at = Date.parse(headers.get('Date') ?? '') || Date.now();
-    return { role: headers.get('Coracle-Role') ?? '', version, at, unready: '', body: await response.json() };
+    return { role: headers.get('Coracle-Role') ?? '', version, unready: '', body: await response.json() };
   } catch {
     return undefined;
   }

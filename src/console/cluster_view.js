@@ -42,9 +42,9 @@ function memory({ own }) {
 /** @param {Member} member */
 function historyOf({ own }) {
   const history = own?.body.history;
-  if (!own || history === undefined) return [];
+  if (history === undefined) return [];
   if (!history?.since) return [history ? 'none yet' : 'off'];
-  const reach = `reaches back ${spanOf((own.at - Date.parse(history.since)) / SECOND)}`;
+  const reach = `reaches back ${spanOf(history.reach_s)}`;
   const limit = history.limited_by === 'disk' ? 'cut short: the disk is nearly full' : 'cut short by --history-bytes';
   const note = history.limited_by && make('small', { class: 'attention' }, limit);
   return [reach, make('small', {}, sizeOf(history.bytes)), note];

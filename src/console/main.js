@@ -104,6 +104,9 @@ function turnTo(collection, parts) {
   document.title = detail ? `${collection ?? 'Tokens'} · Coracle` : 'Coracle';
 }
 
+/** @param {string | undefined} collection */
+const isShown = (collection) => main.hasChildNodes() && list?.name === collection && Boolean(tokens) === wantsTokens();
+
 async function show() {
   const next = route();
   const { collection, id } = next;
@@ -115,8 +118,7 @@ async function show() {
   if (id !== undefined) await afterSignIn(); // the editor would cover that dialog
   if (hashOf(route()) !== hashOf(next)) return undefined; // meanwhile the user has gone on
   current = next;
-  const isSameView = list?.name === collection && Boolean(tokens) === wantsTokens();
-  if (!isSameView || !main.hasChildNodes()) turnTo(collection, parts);
+  if (!isShown(collection)) turnTo(collection, parts);
   list?.show(next);
   if (opened && !isAt(next, opened)) opened.editor.window.close();
   if (parts && list && id !== undefined && !opened) edit(new parts.Editor(list.name, id));

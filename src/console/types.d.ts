@@ -29,8 +29,6 @@ interface Answer {
   role: string;
   /** Of its program; '' where a proxy hides it. */
   version: string;
-  /** When it was sent, by the node's clock. */
-  at: number;
   /** Why the node would not answer a read now; '' if it would, or was not asked. */
   unready: string;
   body: any;

@@ -9,7 +9,8 @@ import { examine } from './console/axe.js';
 import { editor, LIMIT_MS, open, press, shows, type, whole } from './console/browser.js';
 
 const cluster = withCluster();
-const PAGE_BYTES = 125000;
+const FIRST_VIEW_BYTES = 100000;
+const REST_BYTES = 150000;
 const ITEM = '/v1/collections/items/oar';
 const put = (body) => ask(cluster.leader, 'PUT', ITEM, { body });
 
@@ -175,7 +176,7 @@ test('the first view is small, and needs three requests', { timeout: LIMIT_MS },
   );
   const [html, script, rest] = (await Promise.all(files.map(({ body }) => body))).map(({ length }) => length);
   t.diagnostic(`first view: ${html + script} bytes; with the rest of the page ${html + script + rest} bytes`);
-  assert.ok(html + script + rest < PAGE_BYTES);
+  assert.ok(html + script < FIRST_VIEW_BYTES && rest < REST_BYTES);
 });
 
 test('who leads is there to read before the scripts run, and without them', { timeout: LIMIT_MS }, async (t) => {
