@@ -171,9 +171,10 @@ bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct h
   h->quiet_ms -= smaller_of(h->quiet_ms, passed_ms);
   *measures = (struct history_measures){0};
   if (h->bases.n > 0) {
-    if (look->lacks_history && h->bytes > 0) history_load(disk);
+    if (look->lacks_notes) history_load(disk);
     for (size_t i = 0; i < h->bases.n; i++) base_at(h, i)->age_ms += passed_ms;
-    if (disk->options.history_bytes == 0) h->bytes_max = smaller_of(look->bytes / 10, DEFAULT_BYTES_MAX);
+    if (disk->options.history_bytes == 0)
+      h->bytes_max = smaller_of(look->bytes > 0 ? look->bytes / 10 : UINT64_MAX, DEFAULT_BYTES_MAX);
     trim(disk);
     const uint64_t margin = smaller_of(look->bytes / 10, MARGIN_BYTES_MAX);
     while (look->free_bytes + disk->removed_bytes + h->garbage_bytes < margin &&

@@ -45,6 +45,19 @@ static void fail(struct disk *disk, int error) {
   disk->history.last = (struct history_note){0};
 }
 
+/* The last note gives its time to the bases that it is the first to include. */
+static void date_bases(struct history_keeper *h) {
+  for (size_t i = 0; i < h->bases.n; i++) {
+    struct history_base *base = queue_at(&h->bases, i);
+    if (base->time_ms == 0 && base->index <= h->last.index) base->time_ms = h->last.time_ms;
+  }
+}
+
+bool disk_notes_name(const struct disk *disk, char name[FILES_NAME_BYTES_MAX]) {
+  history_name(HISTORY_NOTES, disk->history.notes_number, name);
+  return disk->history.notes_file >= 0;
+}
+
 void history_begin_notes(struct disk *disk) {
   const struct files *files = disk->files;
   struct history_keeper *h = &disk->history;
@@ -67,6 +80,7 @@ void history_begin_notes(struct disk *disk) {
     *(struct history_file *)queue_push(&h->notes) =
         (struct history_file){.number = h->notes_number, .bytes = content.n, .last_index = h->last.index};
     h->bytes += content.n;
+    date_bases(h);
   } else {
     fail(disk, error);
     files->remove(files->context, name);
@@ -98,10 +112,7 @@ void disk_note_time(struct disk *disk, const struct disk_note *given) {
   file->last_index = note.index;
   h->bytes += NOTE_BYTES;
   h->last = note;
-  for (size_t i = 0; i < h->bases.n; i++) {
-    struct history_base *base = queue_at(&h->bases, i);
-    if (base->time_ms == 0 && base->index <= note.index) base->time_ms = note.time_ms;
-  }
+  date_bases(h);
 }
 
 /* ---- Reading ---- */

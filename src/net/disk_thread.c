@@ -211,9 +211,11 @@ static void look_at_room(struct disk_thread *t) {
   uv_mutex_unlock(&t->mutex);
   if (path == NULL) return;
   look_at_folder(t, path);
+  char notes[FILES_NAME_BYTES_MAX];
   struct disk_look look = {.now_ms = shell_now_ms(),
                            .wall_ms = shell_wall_ms(),
-                           .lacks_history = t->misses == 0 && is_missing(path, HISTORY_FOLDER)};
+                           .lacks_notes =
+                               t->misses == 0 && disk_notes_name(t->disk, notes) && is_missing(path, notes)};
   if (statvfs(path, &room) == 0) {
     uv_mutex_lock(&t->mutex);
     t->disk_bytes = look.bytes = (uint64_t)room.f_blocks * room.f_frsize;

@@ -85,6 +85,12 @@ void disk_note_time(struct disk *disk, const struct disk_note *note) {
   (void)note;
 }
 
+bool disk_notes_name(const struct disk *disk, char name[FILES_NAME_BYTES_MAX]) {
+  (void)disk;
+  name[0] = '\0';
+  return false;
+}
+
 bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct history_measures *measures,
                        struct disk_fault *warning) {
   (void)disk;
