@@ -8,8 +8,8 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale unique locks desk holders power sim
-PYTHON_BENCHES = absence abuse backup change drop export failover groups history_cost lists restart rolling sdk streams tls tokens unique
+TORTURES = processes once sale unique locks desk holders undo power sim
+PYTHON_BENCHES = absence abuse backup change drop export failover groups history_cost lists restart rolling sdk streams tls tokens undo unique
 C_BENCHES = snapshot turns units
 BENCHES = $(sort busy compare distance page static $(PYTHON_BENCHES) $(C_BENCHES))
 
@@ -253,6 +253,10 @@ torture-holders: PART = shared_lock
 torture-desk torture-holders: KILLS = 50
 torture-desk torture-holders: everything $(NODE_MODULES)
 	CORACLE_TORTURE_ROUNDS=$(KILLS) $(CLUSTER_TEST) test/cluster/clients_under_faults.py -k $(PART)
+
+torture-undo: DOCUMENTS = 1000000
+torture-undo: everything
+	CORACLE_UNDO_DOCUMENTS=$(DOCUMENTS) $(CLUSTER_TEST) test/cluster/test_undo.py -k wrong_patch
 
 torture-power: everything
 	CORACLE_POWER_CUTS=$(CUTS) $(CLUSTER_TEST) test/cluster/test_power_cuts.py

@@ -33,7 +33,7 @@ def undo(node, *arguments, status=0, **settings):
 
 def ask_at_terminal(node, *arguments):
     terminal = Terminal(node.folder, *words(node, *arguments))
-    terminal.wait("Continue?")
+    wait_until("the undo asks", lambda: "Continue?" in terminal.read(), 300)
     return terminal
 
 
@@ -164,6 +164,7 @@ def test_a_circle_that_no_transaction_holds(node):
     assert undo(node, "items", "--to", before)["written"] == 130
 
 
+@pytest.mark.long
 def test_what_stops_an_undo(make_cluster):
     """Goal: each cause has its message and exit status."""
     cluster = make_cluster(1).start()
@@ -201,6 +202,7 @@ def test_what_stops_an_undo(make_cluster):
     assert undo(node, "items", "--to", before, **secret)["written"] == 1000 - written
 
 
+@pytest.mark.long
 def test_a_node_that_lags_is_not_counted(trio):
     leader, (away, _) = trio.wait_formed()
     before = fill(leader, {"a": 1})
@@ -229,7 +231,8 @@ def backup_line(collection, number):
 def saved_documents(node):
     """The part of a backup that has the two collections, without the seconds that are left."""
     text = curl("-H", f"Accept: {NDJSON}", node.url + "/v1/collections")
-    text = text[text.index(b"\n") : text.index(b'{"collection":"witness"')]
+    text = text.partition(b"\n")[2].partition(b'{"collection":"witness"')[0]
+    assert text.count(b"\n") == DOCUMENTS + DOCUMENTS // 10
     return re.sub(rb'"expires_in":\d+', b'"expires_in":1', text)
 
 
@@ -263,7 +266,8 @@ def test_a_drop_and_a_wrong_patch_are_undone(make_cluster, tmp_path, measured):
     original = saved_documents(leader)
 
     before_drop = revision_before(leader, "DELETE", collection_path("dropped"))
-    before_patch = revision_before(leader, "PATCH", collection_path("patched", "id:exists=true&limit=all"), '{"number":0}')
+    everything = collection_path("patched", "id:exists=true&limit=all")
+    before_patch = revision_before(leader, "PATCH", everything, '{"number":0}')
     write_until_snapshots(leader, host, 10)
     for node in cluster.nodes:
         node.stop()

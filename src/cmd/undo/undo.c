@@ -173,11 +173,12 @@ static enum outcome count_documents(struct undo *undo) {
                 undo->subject.id.n > 0 ? "document" : "collection", revision);
     return OUTCOME_MISSING;
   }
-  /* A node before 0.2.0 does not tell the clock, and the log may have a later reading. */
-  if (undo->now.clock_ms > undo_target_clock_ms(&undo->target)) {
-    undo->target.clock_ms = undo->now.clock_ms;
-    undo->target.clock_read_ms = clock_now_ms();
-  }
+  for (size_t i = 0; i < undo->then.n && undo->target.clock_ms == 0; i++)
+    if (undo->then.records[i]->expires) {
+      client_fail_node_too_old(&undo->client,
+                               "an undo of documents that expire; give a newer one with --node");
+      return OUTCOME_FAILED;
+    }
   undo_plan_make(&undo->plan, &undo->then, &undo->now, &undo->options->rules,
                  undo_target_clock_ms(&undo->target));
   return OUTCOME_DONE;

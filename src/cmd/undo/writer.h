@@ -13,7 +13,7 @@ struct undo_target {
   struct slice collection;
   uint64_t request_bytes_max; /* the node's --max-document-bytes */
   uint64_t timeout_ms;        /* for the retries of one request */
-  uint64_t clock_ms;          /* the cluster clock at `clock_read_ms` */
+  uint64_t clock_ms;          /* the cluster clock at `clock_read_ms`; 0 if the node is too old to tell it */
   uint64_t clock_read_ms;     /* by clock_now_ms() */
 };
 
