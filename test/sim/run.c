@@ -48,6 +48,7 @@ static void begin(struct sim *s, uint64_t seed, enum workload workload) {
                                         .follower_writes = s->plan.follower_writes,
                                         .durable = s->plan.durable,
                                         .disk_faults = true,
+                                        .keeps_history = s->plan.every_ms[FAULT_FORGET] > 0 && seed % 2 == 0,
                                         .segment_bytes = s->plan.segment_bytes,
                                         .peers = s->plan.peers,
                                         .names = s->plan.names,

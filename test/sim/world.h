@@ -53,6 +53,7 @@ struct world_options {
   uint64_t resident_bytes;
   bool durable;     /* nodes have disks */
   bool disk_faults; /* ... on which processes end while they read, too, and which power cuts are tried on */
+  bool keeps_history;     /* disks move old files to the history, and never let them age */
   uint64_t segment_bytes; /* of their logs; 0: 32 KiB */
   bool one_cluster;       /* a second one that anybody may count on is a failure */
   unsigned disk_us;       /* what it takes one to make things durable, on average; 0: 300 */

@@ -200,6 +200,7 @@ int directory_open(struct world *w, int node, struct fake_files *files, struct d
                                        .salt_seed = random_next(&w->random),
                                        .segment_bytes = w->options.segment_bytes,
                                        .trailing_bytes = trailing_bytes(w),
+                                       .history_ms = w->options.keeps_history ? UINT32_MAX : 0,
                                        /* A clock may have been put back, but not with the disk. */
                                        .start_min =
                                            world_dice(w, 8) == 0 && !d->replaced ? 0 : world_wall_ms(w)};

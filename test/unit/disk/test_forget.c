@@ -13,7 +13,7 @@
 
 #include "unit.h"
 
-enum { SEGMENT_BYTES = 1024, OLD_ENTRIES = 20, FORGET = 17, OWN_SNAPSHOT = 18, LEADERS_SNAPSHOT = 30 };
+enum { SEGMENT_BYTES = 1024, OLD_ENTRIES = 19, FORGET = 17, OWN_SNAPSHOT = 18, LEADERS_SNAPSHOT = 30 };
 enum { DAY_MS = 24 * 3600 * 1000 };
 static const char ERASED[] = "ada@example.org";
 
