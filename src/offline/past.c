@@ -193,7 +193,12 @@ static struct occurrences find_occurrences(const struct past *past, uint64_t wal
   struct occurrences found = {0};
   for (size_t i = 0; i < past->notes_n; i++) {
     const struct history_note *note = &past->notes[i], *next = i + 1 < past->notes_n ? note + 1 : NULL;
-    if (wall_ms >= note->time_ms && (next == NULL || wall_ms < next->time_ms)) {
+    const bool is_set_back = next != NULL && next->time_ms < note->time_ms;
+    /* A clock that was set back may have run on for a moment after its last note. */
+    const uint64_t end_ms = next == NULL  ? UINT64_MAX
+                            : is_set_back ? note->time_ms + PRECISION_MS
+                                          : next->time_ms;
+    if (note->time_ms <= wall_ms && wall_ms < end_ms) {
       if (found.n++ == 0) found.first = note;
       found.last_revision = note->index;
       const bool is_long_after = wall_ms - note->time_ms > PRECISION_MS;
@@ -204,8 +209,7 @@ static struct occurrences find_occurrences(const struct past *past, uint64_t wal
         if (past->newest > note->index) found.last_revision = past->newest;
       }
     }
-    if (found.n > 0 && (note->clock_was_set || (next != NULL && next->time_ms < note->time_ms)))
-      found.step = note;
+    if (found.n > 0 && (note->clock_was_set || is_set_back)) found.step = note;
   }
   return found;
 }

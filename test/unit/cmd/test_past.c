@@ -100,7 +100,7 @@ static struct past *open_past(struct node *node, uint64_t memory_bytes, bool in_
 }
 
 static void assert_message(const struct node *node, const char *part) {
-  if (strstr(node->fault.text, part) == NULL) fail_msg("%s", node->fault.text);
+  if (part == NULL || strstr(node->fault.text, part) == NULL) fail_msg("%s", node->fault.text);
 }
 
 static struct past_subject subject_of(const char *collection, const char *id) {
@@ -336,8 +336,8 @@ static void test_a_time_is_a_revision_or_is_refused(void **state) {
   write_at(&node, 131, "orders");
   note(&node, 140, true, true); /* the clock is set back */
   note(&node, 125, false, false);
-  note(&node, 150, false, false);
-  write_at(&node, 151, "orders"); /* revision 6 */
+  note(&node, 138, false, false);
+  write_at(&node, 139, "orders"); /* revision 6 */
   note(&node, 160, true, true);   /* and forward */
   note(&node, 200, false, false);
 
@@ -357,6 +357,7 @@ static void test_a_time_is_a_revision_or_is_refused(void **state) {
       {"@127", "orders", .message = "first meant revision 4, and later revision 5"},
       {"@127", "users", .revision = 4},
       {"@135", "orders", .revision = 5},
+      {"@140.05", "orders", .message = "first meant revision 5, and later revision 6"},
       {"@155", "orders", .revision = 6},
       {"155 seconds ago", "orders", .message = "clock was set after revision 6"},
       {"1 minute ago", "orders", .revision = 6},
