@@ -29,7 +29,7 @@ CORACLE_OLD_BIN=$(./old_binary.sh "$build" 69435ae02df2983bc9675d74591e11168df30
 CORACLE_OLD_BIN=$CORACLE_OLD_BIN "$CORACLE_PYTHON" -m pytest -q -p no:cacheprovider ../cluster/old_nodes.py -k upgraded
 CORACLE_OLD_BIN=$(./old_binary.sh "$build" e6aa1d3800cfe67668da38a831c79bd56bcda1b5)
 CORACLE_OLD_BIN=$CORACLE_OLD_BIN "$CORACLE_PYTHON" -m pytest -q -p no:cacheprovider ../cluster/old_closed_nodes.py ../cluster/old_history.py \
-  ../cluster/old_nodes.py::test_upgraded_and_back ../cluster/old_nodes.py::test_changes_by_filter_while_some_are_upgraded ../cluster/old_sale.py ../cluster/old_unique.py ../cluster/old_commands.py
+  ../cluster/old_nodes.py::test_upgraded_and_back ../cluster/old_nodes.py::test_changes_by_filter_while_some_are_upgraded ../cluster/old_sale.py ../cluster/old_unique.py ../cluster/old_forget.py ../cluster/old_commands.py
 
 "$CORACLE_PYTHON" -m pytest -q -p no:cacheprovider sdk behind_nginx.py metrics.py ../cluster/in_a_browser.py \
   ../cluster/clients_under_faults.py
