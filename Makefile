@@ -8,7 +8,7 @@ NAME =
 # ROOM is the former name of MODULE.
 MODULE = $(ROOM)
 
-TORTURES = processes once sale unique locks desk holders undo power sim
+TORTURES = processes once sale unique locks desk holders undo moments power sim
 PYTHON_BENCHES = absence abuse backup change drop export failover groups history_cost lists restart rolling sdk streams tls tokens undo unique
 C_BENCHES = snapshot turns units
 BENCHES = $(sort busy compare distance page static $(PYTHON_BENCHES) $(C_BENCHES))
@@ -257,6 +257,10 @@ torture-desk torture-holders: everything $(NODE_MODULES)
 torture-undo: DOCUMENTS = 1000000
 torture-undo: everything
 	CORACLE_UNDO_DOCUMENTS=$(DOCUMENTS) $(CLUSTER_TEST) test/cluster/test_undo.py -k wrong_patch
+
+torture-moments: MOMENTS = 200
+torture-moments: everything
+	CORACLE_MOMENTS=$(MOMENTS) $(CLUSTER_TEST) test/cluster/test_moments.py
 
 torture-power: everything
 	CORACLE_POWER_CUTS=$(CUTS) $(CLUSTER_TEST) test/cluster/test_power_cuts.py
