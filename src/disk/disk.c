@@ -7,6 +7,7 @@
 #include "base/memory.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -90,6 +91,9 @@ static bool remove_garbage(struct disk *disk, bool in_steps) {
   struct disk_fault fault;
   if (!history_take_garbage(&disk->history, name)) return false;
   if (in_steps) hold_for_removal(disk, name);
+  if (in_steps && disk->removed < 0 && disk->removed != -ENOENT &&
+      disk_fault_system(&fault, disk->removed, "open", name) != 0)
+    history_warn(disk, &fault);
   if (io_remove(disk->files, name, &fault) != 0) history_warn(disk, &fault);
   return true;
 }

@@ -43,7 +43,9 @@ def log_paths(node):
 def data_paths(node):
     """Everything that has a name which is known beforehand."""
     data, snapshots = node.data_dir, node.data_dir / "snapshot"
-    return [data, data / "meta-1", data / "meta-2", snapshots, snapshots / "incoming", *log_paths(node)]
+    history = data / "history"
+    kept = [history / f"{number:016x}.{kind}" for number in range(1, 9) for kind in ("log", "times")]
+    return [data, data / "meta-1", data / "meta-2", snapshots, snapshots / "incoming", *log_paths(node), history, *kept]
 
 
 def arguments(injection, paths, output):
