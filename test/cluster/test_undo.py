@@ -96,6 +96,16 @@ def test_the_same_bytes_come_back(node):
     assert undo(node, "items", "--to", before) == {"unchanged": 9}
 
 
+def test_a_document_that_is_too_large_now(node):
+    before = fill(node, {"a": 1, "b": "x" * 5000, "c": 1})
+    ok(node.request("DELETE", ITEMS))
+    node.stop()
+    node.options.append("--max-document-bytes=4096")
+    node.start().wait_ready()
+    counts = undo(node, "items", "--to", before, status=4)
+    assert counts["written"] == 2 and re.search("4,?096", counts["failures"]["b"]), counts
+
+
 def test_later_writes_stay_unless_asked(node):
     """Goal: a write between the count and the undo is never overwritten, whatever numbers its document has."""
     before = fill(node, dict.fromkeys("abcde", 1))
@@ -153,6 +163,7 @@ def test_unique_values_that_have_moved(node):
     assert export_lines(node, "items") == original
 
 
+@pytest.mark.long
 def test_a_circle_that_no_transaction_holds(node):
     """Goal: the undo ends, and does not lose a document."""
     ok(node.request("PUT", ITEMS + "/indexes/n?unique=true"))

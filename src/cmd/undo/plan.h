@@ -8,6 +8,8 @@
 
 #include "offline/past.h"
 
+#include <assert.h>
+
 /* The user's choices. */
 struct undo_rules {
   bool keep_changed, delete_new, include_expiring;
@@ -53,6 +55,7 @@ void undo_plan_close(struct undo_plan *);
 struct undo_write *undo_plan_find(const struct undo_plan *, struct slice id);
 
 static inline struct slice undo_write_id(const struct undo_write *write) {
+  assert(write->then != NULL || write->now != NULL);
   return store_record_id(write->then != NULL ? write->then : write->now);
 }
 

@@ -54,7 +54,8 @@ struct batch {
 
 /* Why the cluster has rejected a batch. */
 struct rejection {
-  struct undo_write *write;   /* the write that is to blame; NULL if the batch is too large */
+  struct undo_write *write;   /* the write that is to blame, or else the first one */
+  bool is_of_batch;           /* the transaction as a whole is too large or too deeply nested */
   struct undo_write *blocker; /* an unfinished write whose document holds a unique value of `write` */
   enum undo_result result;
   char reason[HTTP_CLIENT_TEXT_MAX];
@@ -199,7 +200,8 @@ static enum batch_outcome read_rejection(struct worker *worker, const struct bat
   const size_t at = (size_t)json_integer_value(json_object_get(root, "operation"));
   enum batch_outcome outcome = BATCH_REJECTED;
   *rejection = (struct rejection){.result = UNDO_REJECTED};
-  if (at < batch->n && (batch->n == 1 || inner != NULL)) rejection->write = batch->writes[at];
+  rejection->write = batch->writes[at < batch->n ? at : 0];
+  rejection->is_of_batch = batch->n > 1 && inner == NULL;
 
   if (strcmp(code, "precondition_failed") == 0 || strcmp(code, "document_not_found") == 0) {
     rejection->result = UNDO_CHANGED;
@@ -306,8 +308,7 @@ static void write_blocked(struct worker *worker, struct undo_write *write, struc
     if (state == UNDO_PENDING)
       push_blocked(&stack, rejection.blocker);
     else if (state == UNDO_FINISHED || !join_circle(writer, &stack, rejection.blocker))
-      finish(writer, rejection.write != NULL ? rejection.write : batch.writes[0], rejection.result,
-             rejection.reason);
+      finish(writer, rejection.write, rejection.result, rejection.reason);
   }
   queue_close(&stack);
 }
@@ -333,7 +334,7 @@ static void write_range(struct worker *worker, size_t at, size_t end) {
         writer->is_stopped = true;
       else if (rejection.blocker != NULL && rejection.blocker->state == UNDO_PENDING)
         write_blocked(worker, rejection.write, rejection.blocker);
-      else if (rejection.write != NULL)
+      else if (!rejection.is_of_batch)
         finish(writer, rejection.write, rejection.result, rejection.reason);
     }
     while (at < end && order[at]->state == UNDO_FINISHED) at++;
