@@ -10,7 +10,7 @@ import { conditionOf, fitted, pairOf } from './conditions.js';
 import { button, fill, make, say, set } from './dom.js';
 import { follow, publish } from './feed.js';
 import { Fields } from './fields.js';
-import { Filters } from './filters.js';
+import { Filters, toggleFor } from './filters.js';
 import { openIndexes } from './indexes.js';
 import { count, load } from './list.js';
 import { couldShow, showPages } from './pages.js';
@@ -63,7 +63,7 @@ export class CollectionView {
       indexes: button('Indexes', () => openIndexes(name)),
       drop: button('Drop', acts.drop),
     };
-    this.filters.chips.before(make('div', { class: 'actions' }, this.summary.toggle, this.chooser.toggle));
+    this.filters.toggles.append(this.summary.toggle, toggleFor('Columns', this.chooser.element));
 
     this.total = make('p', { class: 'total', role: 'status' });
     this.tools = make('div', { class: 'tools' }, this.bar.element, this.advice.element);

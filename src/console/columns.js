@@ -1,7 +1,7 @@
 // Documents have any shape. This file decides which of their fields are columns, and what a cell shows. The user can
 // choose other columns, which the address then names.
 
-import { button, make, renew, set } from './dom.js';
+import { button, make, renew } from './dom.js';
 import { itemOf, itemsOf, labelOf, pathTo, stepsOf, unquoted, valueAt } from './fields.js';
 import { counted, SECOND, spanOf } from './written.js';
 
@@ -72,11 +72,6 @@ export class ColumnChooser {
     this.fields = fields;
     this.onChoice = onChoice;
     this.element = make('div', { class: 'chooser', role: 'group', 'aria-label': 'Columns', hidden: true });
-    const toggle = () => {
-      this.element.hidden = !this.element.hidden;
-      set(this.toggle, { 'aria-expanded': String(!this.element.hidden) });
-    };
-    this.toggle = button('Columns', toggle, { class: 'toggle', 'aria-expanded': 'false' });
   }
 
   /** @param {string[]} columns @param {boolean} areChosen */

@@ -9,6 +9,7 @@ import { queryText } from './route.js';
 
 const AGAIN_MS = 1000;
 const STREAMS = 2;
+const SLICE_MS = 20; // of a flood of changes, after which the page handles the user's input
 const SILENCE_MS = 40000; // a stream on which nothing happens tells its position every 15 s
 
 const news = new EventTarget();
@@ -80,8 +81,14 @@ export async function follow(query, since, signal, take) {
       const ended = AbortSignal.any([signal, end.signal]);
       const { body } = await ask(path, { headers, signal: ended, isQuiet: true });
       hear();
+      let slice = performance.now();
       for await (const line of linesOf(/** @type {ReadableStream<Uint8Array>} */ (body))) {
-        hear();
+        if (performance.now() - slice > SLICE_MS) {
+          hear();
+          await pause(0);
+          slice = performance.now();
+        }
+        ended.throwIfAborted(); // lines that were read before belong to a list that is no longer shown
         if (!line.trim()) continue;
         const change = { ...JSON.parse(line), line };
         if (change.position) position = change.position;

@@ -21,6 +21,16 @@ const input = (label, list) =>
 /** @param {HTMLDataListElement} list @param {Iterable<string>} values */
 export const suggest = (list, values) => fill(list, ...Array.from(values, (value) => make('option', { value })));
 
+/** Returns a button that shows and hides a part. @param {string} text @param {HTMLElement} part */
+export function toggleFor(text, part) {
+  const flip = () => {
+    part.hidden = !part.hidden;
+    set(toggle, { 'aria-expanded': String(!part.hidden) });
+  };
+  const toggle = button(text, flip, { class: 'toggle', 'aria-expanded': 'false' });
+  return toggle;
+}
+
 export class Filters {
   /** @param {import('./fields.js').Fields} fields @param {(query: Pairs, isSmall: boolean) => void} onQuery */
   constructor(fields, onQuery) {
@@ -50,11 +60,14 @@ export class Filters {
       this.add();
     };
     const parts = [this.joint, this.field, this.names, this.operator, this.value, this.values];
-    const form = make('form', { class: 'condition', 'aria-label': 'A condition', onsubmit }, ...parts);
-    form.append(make('button', {}, 'Add'));
+    const about = { class: 'condition', 'aria-label': 'A condition', hidden: true, onsubmit };
+    const form = make('form', about, ...parts, make('button', {}, 'Add'));
     this.chips = make('ul', { class: 'chips', 'aria-label': 'Conditions' });
-    this.more = make('details', {}, make('summary', {}, 'Add a condition'), form);
-    this.element = make('div', { class: 'filters', role: 'search' }, this.search, this.more, this.chips);
+    const more = toggleFor('Add a condition', form);
+    more.addEventListener('click', () => this.field.focus());
+    /** The buttons beside the search; the view adds its own. */
+    this.toggles = make('div', { class: 'actions' }, more);
+    this.element = make('div', { class: 'filters', role: 'search' }, this.search, this.toggles, form, this.chips);
     this.offerOperators();
   }
 

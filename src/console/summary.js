@@ -126,7 +126,8 @@ export class Summary {
         grouping.sum ? loadTotal(collection, filters, grouping.sum, signal) : undefined,
       ]);
       const part = `The ${groups.length} ${grouping.characters ? 'latest' : 'largest'} of ${written(total)} groups.`;
-      say(this.state, total > groups.length ? part : groups.length > 1 ? 'Click a bar to filter.' : '');
+      const hint = `The bars show the ${grouping.sum ? 'sum' : 'count'}. Click one to filter.`;
+      say(this.state, groups.length === 0 ? '' : total > groups.length ? `${part} ${hint}` : hint);
       if (this.drawn !== JSON.stringify([groups, all])) this.draw(groups, grouping, all);
     } catch (error) {
       if (signal.aborted) return;

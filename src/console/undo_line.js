@@ -22,6 +22,7 @@ export function tellUndo(text, { collection, id, before, onlyMissing }, action, 
   const words = names.some((name) => name.startsWith('-')) ? [...options, '--', ...names] : [...names, ...options];
   const line = new CurlLine('The command that undoes it');
   line.show(['sudo coracle undo', ...words.map(quote)].join(' '));
-  const hint = make('p', {}, 'To undo it, run this on the host of a node:');
+  const others = ` It also takes back later changes of ${id === undefined ? collection : 'the document'}, and asks first.`;
+  const hint = make('p', {}, 'To undo it, run this on the host of a node.', !onlyMissing && others);
   return tell(text, action, act, make('div', { class: 'undo' }, hint, line.element));
 }

@@ -1,6 +1,7 @@
 // Working with rows: filters that fit a field, columns, the order of ids, and changes of chosen rows or of all matches.
 
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { ask } from './lib/client.js';
 import { withCluster } from './lib/cluster.js';
@@ -18,6 +19,14 @@ const range = (from, to) => Array.from({ length: to - from + 1 }, (_, i) => Stri
 const view = (t, address, node = cluster.leader) => open(t, `${node.url}/#/c/${address}`);
 const box = (page, id) => label(page, `Choose ${id}`);
 const dialog = (page) => page.getByRole('dialog');
+
+/** Runs the command that the page shows, on the leader's files. */
+async function undo(page) {
+  const line = await label(page, 'The command that undoes it').textContent();
+  const { url, data } = cluster.leader;
+  const command = line.replace(/^sudo coracle undo/, `"$CORACLE_BIN" undo --yes --node ${url} --data-dir '${data}'`);
+  execFileSync('sh', ['-c', command], { timeout: LIMIT_MS, stdio: 'pipe' });
+}
 
 /** Every third ticket is closed, and every fourth is a bug. */
 const tickets = (collection, n) =>
@@ -71,9 +80,10 @@ for (const [name, handsOf] of Object.entries(HANDS)) {
     await hands.use(button(page, 'Delete 5 documents'));
     await see(page, 'No document matches the filters.');
     assert.deepEqual((await list(`${name}?sort=id`)).map(({ id }) => id), [3, 5, 6, 7, 9, 10, 11]);
-    const undo = await label(page, 'The command that undoes it').textContent();
-    assert.match(undo, new RegExp(`^sudo coracle undo ${name} --to \\d+ --keep-changed$`));
     await examine(page, 'filters, columns and the undo line');
+    await send('PATCH', `${name}/3`, { n: 3 });
+    await undo(page);
+    assert.deepEqual([await count(`${name}?id:exists=true`), (await list(`${name}/3`)).n], [12, 3]);
   });
 }
 
@@ -105,9 +115,18 @@ test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIO
   await press(page, 'Delete 131 documents'); // more than one transaction takes
   await see(page, 'Deleted 130 of 131 documents. Left out: 11. Somebody else has written them meanwhile.');
   await shows(page, [...range(1, 8), '11', ...range(31, 50)]);
+  await undo(page);
+  assert.equal(await count('numbers?id:exists=true'), 159);
   await press(page, 'Delete 1 chosen');
   await runLine(page);
   assert.equal((await send('GET', 'numbers/11')).status, 404);
+  await press(page, 'Close');
+  await press(page, 'Drop');
+  await type(page, 'Type the collection name to confirm', 'numbers');
+  await press(page, 'Drop it');
+  await see(page, 'Dropped numbers.');
+  await undo(page);
+  assert.equal(await count('numbers?id:exists=true'), 158);
 });
 
 test('a change has the filters and the count that it shows', OPTIONS, async (t) => {
@@ -121,7 +140,7 @@ test('a change has the filters and the count that it shows', OPTIONS, async (t) 
   await press(page, 'Delete all 3');
   await button(page, 'Delete 3 documents').waitFor();
   await send('PATCH', 'counted/1', { tags: ['bug'] });
-  await press(page, 'Delete 3 documents');
+  await button(page, 'Delete 3 documents').dblclick({ delay: 50 });
   await see(page, 'The count has changed from 3 to 4.');
   assert.equal(await count('counted?id:exists=true'), 12);
   await send('PATCH', 'counted/9', { tags: ['bug'] }); // the line has the count as its limit

@@ -25,7 +25,10 @@ from process import BINARY  # noqa: E402
 def say(cluster):
     """Once what runs is one cluster; without a majority nobody can lead it."""
     leader = cluster.wait_leader() if 2 * len(cluster.running) > len(cluster.nodes) else None
-    nodes = [{"name": n.name, "url": n.url, "leads": n is leader, "pid": n.process.pid} for n in cluster.running]
+    nodes = [
+        {"name": n.name, "url": n.url, "leads": n is leader, "pid": n.process.pid, "data": str(n.data_dir)}
+        for n in cluster.running
+    ]
     print(json.dumps({"nodes": nodes}), flush=True)
 
 
