@@ -81,10 +81,10 @@ export class Transactions {
     /** That transaction has no result yet, so it may have taken effect. */
     this.isUnsure = false;
     this.changed = 0;
-    /** The ids of the documents that were left out. @type {string[]} */
-    this.skipped = [];
-    /** Some were left out because the patch does not fit them. */
-    this.hasMisfits = false;
+    /** The ids that were left out because somebody else has written them. @type {string[]} */
+    this.conflicts = [];
+    /** The ids whose change the node has rejected. @type {string[]} */
+    this.rejected = [];
     /** The revision before the first write. @type {number | undefined} */
     this.before = undefined;
   }
@@ -140,8 +140,7 @@ export class Transactions {
     const tries = (this.tries.get(row.id) ?? 0) + 1;
     this.tries.set(row.id, tries);
     if (isConflict && this.filters && tries < TRIES_MAX) this.contested.push(row);
-    else this.skipped.push(row.id);
-    this.hasMisfits ||= !isConflict;
-    if (!isConflict) throw new Problem(409, `The document ${row.id} is left out: ${problem.detail}`);
+    else (isConflict ? this.conflicts : this.rejected).push(row.id);
+    if (!isConflict) throw new Error(`The document ${row.id} cannot be changed. ${problem.detail}`);
   }
 }

@@ -213,8 +213,8 @@ export class ChangeDialog {
     const sentences = [
       job.changed === job.limit ? `${this.verb}d ${documents(job.changed)}.` : progress(),
       job.isUnsure && 'One more transaction may have taken effect.',
-      job.skipped.length > 0 && `Left out: ${named(job.skipped)}.`,
-      job.skipped.length > 0 && !job.hasMisfits && 'Somebody else has written them meanwhile.',
+      job.conflicts.length > 0 && `Left out, because somebody else has written them: ${named(job.conflicts)}.`,
+      job.rejected.length > 0 && `Left out, because the change does not fit: ${named(job.rejected)}.`,
     ];
     this.outcome = sentences.filter(Boolean).join(' ');
     if (job.isDone && !error) return this.window.close();
@@ -228,6 +228,6 @@ export class ChangeDialog {
     const job = target.rows && this.transactions;
     const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
     if (outcome) tellUndo(outcome, { collection, id, before, onlyMissing: !this.form });
-    this.listener.end(job?.skipped ?? [], job?.queue ?? target.rows ?? []);
+    this.listener.end(job ? [...job.conflicts, ...job.rejected] : [], job?.queue ?? target.rows ?? []);
   }
 }

@@ -113,7 +113,7 @@ test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIO
   await row(page, '11').getByText('saved').waitFor();
   await page.keyboard.press('Delete');
   await press(page, 'Delete 131 documents'); // more than one transaction takes
-  await see(page, 'Deleted 130 of 131 documents. Left out: 11. Somebody else has written them meanwhile.');
+  await see(page, 'Deleted 130 of 131 documents. Left out, because somebody else has written them: 11.');
   await shows(page, [...range(1, 8), '11', ...range(31, 50)]);
   await undo(page);
   assert.equal(await count('numbers?id:exists=true'), 159);
@@ -195,6 +195,7 @@ async function restartLeader() {
 
 test('the leader is killed in the middle of an increment by filter', OPTIONS, async (t) => {
   await tickets('once', 1800);
+  await send('PATCH', 'once/998', { n: 'text' });
   const page = await view(t, 'once?status:eq=open', cluster.followers[0]);
   let sent = 0;
   await page.route('**/v1/transactions', async (route) => {
@@ -209,9 +210,11 @@ test('the leader is killed in the middle of an increment by filter', OPTIONS, as
   await label(dialog(page), 'Field').fill('n');
   await label(dialog(page), 'Value').fill('1');
   await press(page, 'Change 1,200 documents');
-  await see(page, 'Changed 1,200 documents.');
+  await see(page, 'The document 998 cannot be changed.');
+  await press(page, 'Continue');
+  await see(page, 'Changed 1,199 of 1,200 documents. Left out, because the change does not fit: 998.');
   const groups = (await list('once?group=status,n')).map(({ group, count: n }) => [group.status, group.n, n]);
-  assert.deepEqual(groups, [['closed', 0, 600], ['open', 1, 1200]]);
+  assert.deepEqual(groups, [['closed', 0, 600], ['open', 1, 1199], ['open', 'text', 1]]);
 });
 
 test('a slow list offers an index; the leader is killed in the middle of a change by filter', OPTIONS, async (t) => {
