@@ -294,6 +294,7 @@ $(C_BENCHES:%=bench-%): bench-%: $(BUILD)/release/CTestTestfile.cmake
 
 bench-page: everything $(NODE_MODULES)
 	test/clients/run.sh $(BUILD)/release console/first_view.js
+	test/clients/run.sh $(BUILD)/release console/large_list.js
 
 screenshots: everything $(NODE_MODULES)
 	SCREENSHOTS=$(abspath $(BUILD))/screenshots test/clients/run.sh $(BUILD)/release console/screenshots.js
