@@ -51,7 +51,8 @@ function stateOn({ collection, member }, { name, indexes }) {
   const own = indexes?.find((other) => other.collection === collection && other.member === member);
   const state = own ? (STATES[own.state] ?? own.state) : indexes ? 'not there yet' : 'no answer';
   const memory = own?.memory_bytes ? `, ${sizeOf(own.memory_bytes)}` : '';
-  return make('li', { class: own?.state === 'memory_short' && 'attention' }, make('b', {}, name), ` ${state}${memory}`);
+  const isShort = own?.state === 'memory_short';
+  return make('li', { class: isShort && 'attention' }, name && make('b', {}, `${name}: `), state + memory);
 }
 
 /** @param {string} collection */

@@ -28,9 +28,11 @@ export function spanOf(seconds) {
 }
 
 /** What follows "may", such as "write in items, carts-*". @param {Grant} grant */
-export const rightsText = ({ may, collections }) =>
-  ({ nothing: 'do nothing', manage: 'manage everything' })[may] ??
-  `${may}${collections ? ` in ${collections.join(', ')}` : ''}`;
+export function rightsText({ name, may, collections }) {
+  if (may === 'nothing') return 'do nothing';
+  if (may === 'manage' && name === 'anyone') return 'do everything';
+  return collections ? `${may} in ${collections.join(', ')}` : may;
+}
 
 /** @param {Date} date @returns {string} "14:05:09" */
 export const timeOf = (date) => date.toTimeString().slice(0, 8);
