@@ -11,7 +11,7 @@ MODULE = $(ROOM)
 TORTURES = processes once sale unique locks desk holders undo moments power sim
 PYTHON_BENCHES = absence abuse backup change drop export failover groups history_cost lists restart rolling sdk streams tls tokens undo unique
 C_BENCHES = snapshot turns units
-BENCHES = $(sort busy compare distance page static $(PYTHON_BENCHES) $(C_BENCHES))
+BENCHES = $(sort busy compare distance download page static $(PYTHON_BENCHES) $(C_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -291,6 +291,9 @@ $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 $(C_BENCHES:%=bench-%): bench-%: $(BUILD)/release/CTestTestfile.cmake
 	cmake --build $(BUILD)/release --target coracle-bench-$*
 	$(BUILD)/release/coracle-bench-$* $(ARGS)
+
+bench-download: everything $(NODE_MODULES)
+	test/clients/run.sh $(BUILD)/release console/large_backup.js
 
 bench-page: everything $(NODE_MODULES)
 	test/clients/run.sh $(BUILD)/release console/first_view.js
