@@ -41,10 +41,10 @@ enum storage_condition {
 };
 
 /* What the disk has left undone of a forget. The node then asks it again. */
-enum forget_rest {
-  FORGET_REST_NONE,
-  FORGET_REST_TIDYING, /* files are still being deleted, in steps between the batches */
-  FORGET_REST_HISTORY, /* some file of the history cannot be deleted */
+enum forget_remainder {
+  FORGET_REMAINDER_NONE,
+  FORGET_REMAINDER_TIDYING, /* files are still being deleted, in steps between the batches */
+  FORGET_REMAINDER_HISTORY, /* some file of the history cannot be deleted */
 };
 
 #endif

@@ -208,7 +208,7 @@ static int forget(struct disk *disk, uint64_t index, struct disk_fault *fault) {
   disk->trailing = 0;
   if (disk->forget_index != index || is_tidying) {
     disk->forget_index = index;
-    disk->forget_rest = FORGET_REST_TIDYING;
+    disk->forget_remainder = FORGET_REMAINDER_TIDYING;
     return 0;
   }
   error = remove_needless(disk, fault);
@@ -217,7 +217,7 @@ static int forget(struct disk *disk, uint64_t index, struct disk_fault *fault) {
   /* Every start comes here, so a damaged history must not end the process. */
   if (error == 0 && history_forget(disk, index, fault) != 0) {
     history_warn(disk, fault);
-    disk->forget_rest = FORGET_REST_HISTORY;
+    disk->forget_remainder = FORGET_REMAINDER_HISTORY;
   }
   return error;
 }
@@ -411,10 +411,10 @@ bool disk_image_refused(struct disk *disk) {
   return refused;
 }
 
-enum forget_rest disk_forget_rest(struct disk *disk) {
-  const enum forget_rest rest = disk->forget_rest;
-  disk->forget_rest = FORGET_REST_NONE;
-  return rest;
+enum forget_remainder disk_forget_remainder(struct disk *disk) {
+  const enum forget_remainder remainder = disk->forget_remainder;
+  disk->forget_remainder = FORGET_REMAINDER_NONE;
+  return remainder;
 }
 
 size_t disk_parts(const struct disk *disk, char names[DISK_PARTS_MAX][FILES_NAME_BYTES_MAX]) {

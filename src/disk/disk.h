@@ -143,7 +143,7 @@ void batch_add_identity(struct batch *, uint64_t id, const uint8_t cluster[CLUST
 void batch_add(struct batch *, uint64_t sequence, const struct coracle_raft_persist *, bool own_image);
 /* Deletes all segments, snapshots and history from before the forget of that index, durably. An earlier step
  * or process must have installed a snapshot of at least that index. It must be repeated, with tidying in
- * between, until disk_forget_rest() says that nothing is left.
+ * between, until disk_forget_remainder() says that nothing is left.
  *
  * A forget is an entry whose command is this one byte. It always begins a segment, so that its snapshot makes
  * all that was written before it needless. */
@@ -161,7 +161,7 @@ MUST_CHECK int disk_write(struct disk *, struct batch *, struct disk_fault *);
  * disk. */
 bool disk_image_refused(struct disk *);
 /* Tells once, after a batch with a forget, what is left of it. */
-enum forget_rest disk_forget_rest(struct disk *);
+enum forget_remainder disk_forget_remainder(struct disk *);
 
 struct disk_commit {
   uint64_t id;                       /* of the node whose log it is */

@@ -339,7 +339,11 @@ bool history_load(struct disk *disk) {
   struct history_keeper *h = &disk->history;
   const bool is_on = disk->options.history_ms > 0;
   struct disk_fault fault;
+  const int notes_file = h->notes_file;
+  const uint64_t notes_number = h->notes_number;
+  h->notes_file = -1; /* it stays open */
   history_close(disk);
+  h->notes_file = notes_file;
   h->bytes = h->garbage_bytes = 0;
   int failures = load_files(disk, HISTORY_SEGMENT, load_segment, &fault) != 0;
   const struct history_file *oldest = queue_at(&h->segments, 0);
@@ -352,7 +356,9 @@ bool history_load(struct disk *disk) {
   failures += load_files(disk, HISTORY_NOTES, load_notes, &fault) != 0;
   if (failures > 0) history_warn(disk, &fault);
   if (is_on) {
-    history_begin_notes(disk);
+    /* A forget may read the folder again and again, so the open notes continue if they are still there. */
+    const struct history_file *newest = h->notes.n > 0 ? queue_at(&h->notes, h->notes.n - 1) : NULL;
+    if (notes_file < 0 || newest == NULL || newest->number != notes_number) history_begin_notes(disk);
     discard_unreachable(disk);
   }
   return failures == 0;
@@ -377,6 +383,12 @@ void history_start(struct disk *disk) {
 void history_discard_before(struct disk *disk, uint64_t index) {
   struct history_keeper *h = &disk->history;
   while (h->bases.n > 1 && base_at(h, 0)->index < index) drop_oldest_base(disk);
+  /* If a later base has lost its first segment, one from before the forget seems to take its place. */
+  size_t older = h->segments.n;
+  while (older > 0 &&
+         ((const struct history_file *)queue_at(&h->segments, older - 1))->last_index + 1 >= index)
+    older--;
+  for (; older > 0; older--) discard_oldest(h, HISTORY_SEGMENT);
 }
 
 /* The folder is read again, since a file that could not be deleted earlier is in no list. */

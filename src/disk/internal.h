@@ -471,7 +471,7 @@ struct disk {
   uint64_t refused_index;         /* of an own image there was no room for; 0: none */
   bool image_refused;             /* to be told by disk_image_refused() */
   uint64_t forget_index;          /* of the last forget that was begun; 0: none */
-  enum forget_rest forget_rest;   /* to be told by disk_forget_rest() */
+  enum forget_remainder forget_remainder; /* to be told by disk_forget_remainder() */
   uint64_t removable; /* a snapshot of this index has made others, and segments, needless; 0: none has */
   size_t trailing;    /* so many of those segments stay all the same */
   uint64_t trails;    /* some are left before the snapshot of this index; 0: none is */

@@ -477,6 +477,7 @@ size_t log_needless(const struct log *log, uint64_t index) {
  * log_can_begin(), and removes the segments before the one that it begins with. */
 int log_remove(struct log *log, uint64_t index, size_t kept, struct disk_fault *fault) {
   const size_t needless = log_needless(log, index), n = needless > kept ? needless - kept : 0;
+  if (n == 0) return 0;
   for (size_t i = 0; i < n; i++) {
     char name[FILES_NAME_BYTES_MAX];
     log_name(log->segments[i].number, name);

@@ -83,7 +83,7 @@ struct disk_thread {
   struct histogram writes;
   uint64_t persisted;
   bool image_refused; /* and not told yet */
-  enum forget_rest forget_rest; /* likewise */
+  enum forget_remainder forget_remainder; /* likewise */
   bool full;
   struct disk_fault why;
   bool ended;
@@ -283,8 +283,8 @@ static bool write_batch(struct disk_thread *t) {
   t->persisted = batch_sequence(t->writing);
   histogram_add(&t->writes, took_us, 1);
   if (disk_image_refused(t->disk)) t->image_refused = true;
-  const enum forget_rest rest = disk_forget_rest(t->disk);
-  if (rest != FORGET_REST_NONE) t->forget_rest = rest;
+  const enum forget_remainder remainder = disk_forget_remainder(t->disk);
+  if (remainder != FORGET_REMAINDER_NONE) t->forget_remainder = remainder;
   uv_mutex_unlock(&t->mutex);
   uv_async_send(&t->news);
   t->untidied_bytes += batch_bytes(t->writing);
@@ -451,7 +451,7 @@ static void on_news(uv_async_t *async) {
   struct bytes loaded = t->loaded;
   const struct disk_news news = {.persisted = t->persisted,
                                  .image_refused = t->image_refused,
-                                 .forget_rest = t->forget_rest,
+                                 .forget_remainder = t->forget_remainder,
                                  .full = t->full,
                                  .why = why.text,
                                  .writes = &writes,
@@ -463,7 +463,7 @@ static void on_news(uv_async_t *async) {
                                  .gone = t->gone,
                                  .ended = t->ended};
   t->image_refused = t->has_loaded = false;
-  t->forget_rest = FORGET_REST_NONE;
+  t->forget_remainder = FORGET_REMAINDER_NONE;
   t->loaded = (struct bytes){0};
   uv_mutex_unlock(&t->mutex);
   t->tell(t->argument, &news);

@@ -157,7 +157,7 @@ struct disk_thread;
 struct disk_news {
   uint64_t persisted;                   /* everything up to this sequence is durable; 0: nothing yet */
   bool image_refused;                   /* it contained an image of this node that had no room; told once */
-  enum forget_rest forget_rest;         /* of a forget in it; told once */
+  enum forget_remainder forget_remainder; /* of a forget in it; told once */
   bool full;                            /* there is no room for more than what is under way */
   const char *why;                      /* full: the file that had no room; valid during the call */
   const struct histogram *writes;       /* how long each batch took, with its sync; valid during the call */

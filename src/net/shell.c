@@ -59,7 +59,7 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
     shell_step(shell, (struct node_event){.type = NODE_PERSISTED,
                                           .sequence = news->persisted,
                                           .image_refused = news->image_refused,
-                                          .forget_rest = news->forget_rest});
+                                          .forget_remainder = news->forget_remainder});
   }
   if (news->has_loaded) {
     size_t n;

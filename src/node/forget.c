@@ -17,23 +17,31 @@ void forget_on_restore(struct node *node) {
     node->forget.logged = store_forget_revision(replica_store(node->replica));
 }
 
-void forget_on_rest(struct node *node, enum forget_rest rest) {
+void forget_on_remainder(struct node *node, enum forget_remainder remainder) {
   enum { TIDYING_POLL_MS = 50, HISTORY_RETRY_MS = 3000 };
   struct forget *f = &node->forget;
+  if (remainder == FORGET_REMAINDER_HISTORY && f->stuck != f->deleting) {
+    f->stuck = f->deleting;
+    outbox_log(&node->outbox, NODE_LOG_WARN,
+               "forget: cannot delete all of the folder 'history' in the data directory. Delete it by hand");
+  }
   f->deleting = f->done;
-  f->retry_ms = node->outbox.now_ms + (rest == FORGET_REST_HISTORY ? HISTORY_RETRY_MS : TIDYING_POLL_MS);
-  if (rest != FORGET_REST_HISTORY || f->keeps_history) return;
-  f->keeps_history = true;
-  outbox_log(&node->outbox, NODE_LOG_WARN,
-             "forget: cannot delete all of the folder 'history' in the data directory. Delete it by hand");
+  f->retry_ms =
+      node->outbox.now_ms + (remainder == FORGET_REMAINDER_HISTORY ? HISTORY_RETRY_MS : TIDYING_POLL_MS);
+}
+
+uint64_t forget_wakeup_ms(const struct node *node) {
+  return node->forget.retry_ms > node->outbox.now_ms ? node->forget.retry_ms : UINT64_MAX;
+}
+
+bool forget_is_stuck(const struct node *node) {
+  const struct forget *f = &node->forget;
+  return f->stuck > f->done && f->stuck == store_forget_revision(replica_store(node->replica));
 }
 
 bool forget_continue(struct node *node) {
   struct forget *f = &node->forget;
-  if (f->deleting > f->done && storage_has(&node->storage, f->sequence)) {
-    f->done = f->deleting;
-    f->keeps_history = false;
-  }
+  if (f->deleting > f->done && storage_has(&node->storage, f->sequence)) f->done = f->deleting;
   if (f->done > f->logged) {
     f->logged = f->done;
     outbox_log(&node->outbox, NODE_LOG_INFO,

@@ -156,14 +156,14 @@ struct logged {
   enum storage_condition storage;
 };
 
-/* This node's progress with forgets. The first three fields are revisions of forgets, or 0. */
+/* This node's progress with forgets. The first four fields are revisions of forgets, or 0. */
 struct forget {
   uint64_t deleting; /* the last one that the disk was given */
   uint64_t done;     /* the last one whose deletions are durable */
+  uint64_t stuck;    /* the last one for which the disk could not delete all of the history */
   uint64_t logged;   /* the last one that needs no more line in the log */
   uint64_t sequence; /* of storage, for `deleting` */
   uint64_t retry_ms; /* the disk is not asked again before */
-  bool keeps_history; /* the disk could not delete all of the history */
 };
 
 struct node {
@@ -337,7 +337,11 @@ void unique_steps_propose(struct node *);
  */
 void forget_on_restore(struct node *);
 /* The disk has left something undone. To be called before its sequence counts as durable. */
-void forget_on_rest(struct node *, enum forget_rest);
+void forget_on_remainder(struct node *, enum forget_remainder);
+/* Returns when forget_continue() will ask the disk again; UINT64_MAX: it does not wait for a time. */
+uint64_t forget_wakeup_ms(const struct node *);
+/* Whether the last forget is unfinished, because some file of the history cannot be deleted. */
+bool forget_is_stuck(const struct node *);
 /* Takes the next step of a forget. Returns true if it has given the disk something to do. */
 bool forget_continue(struct node *);
 

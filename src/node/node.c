@@ -413,7 +413,7 @@ void node_step(struct node *node, const struct node_event *event) {
     break;
   case NODE_PERSISTED:
     if (event->image_refused && node->member) handle_refused_image(node);
-    if (event->forget_rest != FORGET_REST_NONE) forget_on_rest(node, event->forget_rest);
+    if (event->forget_remainder != FORGET_REMAINDER_NONE) forget_on_remainder(node, event->forget_remainder);
     consensus_persisted(node, event->sequence);
     break;
   case NODE_LOADED:
@@ -464,6 +464,7 @@ static void set_wake(struct node *node) {
   at_ms = smaller_of(at_ms, replica_reads_wakeup_ms(node->replica));
   at_ms = smaller_of(at_ms, replica_expiry_wakeup_ms(node->replica));
   at_ms = smaller_of(at_ms, unique_steps_wakeup_ms(node));
+  at_ms = smaller_of(at_ms, forget_wakeup_ms(node));
   at_ms = smaller_of(at_ms, clients_wakeup_ms(node->clients));
   const bool builds_index = !store_index_work_is_done(replica_store(node->replica));
   if (replica_is_behind(node->replica) || replica_is_releasing(node->replica) || builds_index ||

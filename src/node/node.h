@@ -127,7 +127,7 @@ struct node_event {
   struct coracle_raft_entry *const *entries; /* LOADED; borrowed */
   uint64_t sequence;  /* PERSISTED */
   bool image_refused; /* PERSISTED: no room for an image of this node's own; nothing of it is stored */
-  enum forget_rest forget_rest; /* PERSISTED: what the disk has left undone of a forget */
+  enum forget_remainder forget_remainder; /* PERSISTED: what the disk has left undone of a forget */
   bool full;          /* STORAGE */
   bool gone;          /* FOLDER */
   bool refused;       /* CLOSED: nobody listens at the address that it was to be connected to */

@@ -227,7 +227,7 @@ const struct api_view *node_view(struct node *node) {
   memcpy(view->cluster, cluster, sizeof view->cluster);
   view->forgotten_revision = node->forget.done;
   view->forget_lacks_space = replica_forget_lacks_space(node->replica);
-  view->forget_keeps_history = node->forget.keeps_history;
+  view->forget_keeps_history = forget_is_stuck(node);
   view->incomplete = node->member && replica_is_incomplete(node->replica, raft, &view->complete_at);
   view->lacks_tokens =
       !replica_knows_tokens(node->replica) || (view->incomplete && peers_heard_of_tokens(node->peers));

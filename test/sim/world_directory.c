@@ -297,7 +297,7 @@ bool directory_start(struct world *w, int node) {
   d->replaced = false;
   d->torn = d->found.cut[0] != '\0'; /* it is passed over, and there until more is written */
   d->harmed = d->refused = d->image_refused = d->compacted = false;
-  d->forget_rest = FORGET_REST_NONE;
+  d->forget_remainder = FORGET_REMAINDER_NONE;
   d->refused_image = d->noted_commit = 0;
   check_commit(w, d);
   return true;
@@ -375,8 +375,8 @@ enum directory_result directory_write(struct world *w, int node) {
   if (w->options.disk_faults && world_dice(w, TRY_ONE_IN) == 0) fake_files_picture_one(d->files);
   const int error = disk_write(d->writer, d->batch, &fault);
   note_refused_image(w, node);
-  const enum forget_rest rest = disk_forget_rest(d->writer);
-  if (rest != FORGET_REST_NONE) d->forget_rest = rest;
+  const enum forget_remainder remainder = disk_forget_remainder(d->writer);
+  if (remainder != FORGET_REMAINDER_NONE) d->forget_remainder = remainder;
   return result_of(w, node, error, &fault);
 }
 

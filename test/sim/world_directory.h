@@ -27,7 +27,7 @@ struct world_directory {
   uint64_t noted_commit;   /* by this process, last */
   uint64_t refused_image;  /* index of the own image that there was no room for; 0: none */
   bool image_refused;      /* and the process is yet to be told */
-  enum forget_rest forget_rest; /* likewise */
+  enum forget_remainder forget_remainder; /* likewise */
   uint64_t failed_before;  /* so many faults had its disk when this process began */
   bool compacted;          /* by this process: a snapshot has taken its place */
   bool replaced;           /* by a copy, or the other way round, since the last start */

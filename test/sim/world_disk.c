@@ -383,9 +383,9 @@ void world_disk_feed(struct world *w, int node) {
   const struct node_event persisted = {.type = NODE_PERSISTED,
                                        .sequence = disk->told,
                                        .image_refused = disk->directory.image_refused,
-                                       .forget_rest = disk->directory.forget_rest};
+                                       .forget_remainder = disk->directory.forget_remainder};
   disk->directory.image_refused = false;
-  disk->directory.forget_rest = FORGET_REST_NONE;
+  disk->directory.forget_remainder = FORGET_REMAINDER_NONE;
   process_step(w, node, persisted);
 }
 

@@ -49,20 +49,20 @@ static bool write_step(struct process *p, struct coracle_raft_persist persist) {
 /* Asks after each step of tidying, as a node may. No request deletes a file while tidying has some left. */
 static bool delete_the_past(struct process *p) {
   struct batch *batch = batch_new();
-  enum forget_rest rest = FORGET_REST_TIDYING;
+  enum forget_remainder remainder = FORGET_REMAINDER_TIDYING;
   bool is_tidy = false;
   int error = 0;
   batch_add_forget(batch, FORGET);
-  while (error == 0 && rest == FORGET_REST_TIDYING) {
+  while (error == 0 && remainder == FORGET_REMAINDER_TIDYING) {
     const uint64_t removed = fake_files_count(p->files, FAKE_BIT(FAKE_REMOVE));
     error = disk_write(p->disk, batch, &p->fault);
-    rest = disk_forget_rest(p->disk);
+    remainder = disk_forget_remainder(p->disk);
     assert_true(is_tidy || fake_files_count(p->files, FAKE_BIT(FAKE_REMOVE)) <= removed + 2); /* of spares */
     if (error == 0) error = disk_tidy_some(p->disk, SEGMENT_BYTES, &is_tidy, &p->fault);
     if (error == CORACLE_EFULL && is_tidy) error = 0; /* no space for the spare */
   }
   batch_free(batch);
-  return error == 0 && rest == FORGET_REST_NONE;
+  return error == 0 && remainder == FORGET_REMAINDER_NONE;
 }
 
 static struct coracle_raft_entry *entry_of(uint64_t index, uint64_t term, const char *text) {
@@ -215,11 +215,26 @@ static void a_repeated_forget_keeps_the_later_history(void **state) {
   fake_files_free(p.files);
 }
 
+/* A node asks again every few seconds for as long as some file cannot be deleted. */
+static void a_repeated_forget_makes_no_files(void **state) {
+  (void)state;
+  struct process p = {.files = directory_with_a_past(), .history_ms = DAY_MS};
+  start(&p);
+  assert_true(forget_by_log(&p));
+  disk_note_time(p.disk, &(struct disk_note){.time_ms = 1, .commit = {.id = 1, .index = FORGET, .term = 2}});
+  const uint64_t created = fake_files_count(p.files, FAKE_BIT(FAKE_CREATE));
+  assert_true(delete_the_past(&p));
+  assert_int_equal(fake_files_count(p.files, FAKE_BIT(FAKE_CREATE)), created);
+  end(&p);
+  fake_files_free(p.files);
+}
+
 UNIT(forget) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_forget_in_the_log_leaves_nothing_older),
       cmocka_unit_test(a_forget_in_a_snapshot_leaves_nothing_older),
       cmocka_unit_test(a_repeated_forget_needs_no_space),
+      cmocka_unit_test(a_repeated_forget_makes_no_files),
       cmocka_unit_test(a_repeated_forget_keeps_the_later_history),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -100,9 +100,9 @@ bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct h
   return false;
 }
 
-enum forget_rest disk_forget_rest(struct disk *disk) {
+enum forget_remainder disk_forget_remainder(struct disk *disk) {
   (void)disk;
-  return FORGET_REST_NONE;
+  return FORGET_REMAINDER_NONE;
 }
 
 bool disk_image_refused(struct disk *disk) {
