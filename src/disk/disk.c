@@ -177,21 +177,27 @@ int disk_tidy(struct disk *disk, struct disk_fault *fault) {
 }
 
 int disk_tidy_some(struct disk *disk, uint64_t bytes, bool *is_done, struct disk_fault *fault) {
+  enum { FILE_BYTES_MIN = 256 * 1024 }; /* a rename or a small file counts as this much */
   const struct files *files = disk->files;
-  bool is_any = disk->removed_bytes > 0;
   /* The next segment comes first. Where there is no room for it, all is released at once. */
   int error = log_number(disk->log) > 0 ? log_make_spare(disk->log, fault) : 0;
-  if (error == 0 && !is_any) is_any = remove_garbage(disk, true);
-  if (error == 0 && !is_any && disk->removable > 0) error = remove_one(disk, &is_any, fault);
-  *is_done = error != 0 || !is_any;
-  if (*is_done) return error == 0 || error == CORACLE_EFULL ? disk_tidy(disk, fault) : error;
-
-  if (disk->removed_bytes > bytes && files->shorten != NULL &&
-      files->shorten(files->context, disk->removed, disk->removed_bytes - bytes) == 0)
-    disk->removed_bytes -= bytes;
-  else
+  *is_done = false;
+  while (error == 0) {
+    bool is_any = disk->removed_bytes > 0 || remove_garbage(disk, true);
+    if (!is_any && disk->removable > 0) error = remove_one(disk, &is_any, fault);
+    if (error != 0 || !is_any) break;
+    if (disk->removed_bytes > bytes && files->shorten != NULL &&
+        files->shorten(files->context, disk->removed, disk->removed_bytes - bytes) == 0) {
+      disk->removed_bytes -= bytes;
+      return 0;
+    }
+    const uint64_t released = disk->removed_bytes > FILE_BYTES_MIN ? disk->removed_bytes : FILE_BYTES_MIN;
     disk_close_removed(disk);
-  return 0;
+    if (released >= bytes) return 0;
+    bytes -= released;
+  }
+  *is_done = true;
+  return error == 0 || error == CORACLE_EFULL ? disk_tidy(disk, fault) : error;
 }
 
 /* Deleting gigabytes takes seconds, and all nodes would stop writing at once. So the first call leaves the
@@ -394,6 +400,16 @@ static int write_steps(struct disk *disk, const struct batch *batch, struct disk
   return noted;
 }
 
+/* Later notes of time wait for this batch. Until then a reader must not take the node for a quiet one. */
+static void note_gap(struct disk *disk) {
+  const struct history_note *last = &disk->history.last;
+  struct disk_note gap = {.commit = {.id = disk->meta.stamp.id, .index = last->index, .term = last->term},
+                          .time_ms = last->time_ms,
+                          .has_gap = true};
+  memcpy(gap.commit.cluster, disk->meta.stamp.cluster, CLUSTER_ID_BYTES);
+  if (last->index > 0 && !last->has_gap) disk_note_time(disk, &gap);
+}
+
 /* Files that are not needed, the history, and then the spare segment give up their room for steps that are
  * under way. */
 int disk_write(struct disk *disk, struct batch *batch, struct disk_fault *fault) {
@@ -402,6 +418,7 @@ int disk_write(struct disk *disk, struct batch *batch, struct disk_fault *fault)
     error = write_steps(disk, batch, fault);
   if (error == CORACLE_EFULL && log_give_up_spare(disk->log)) error = write_steps(disk, batch, fault);
   if (error == 0) disk->step = 0;
+  if (error == CORACLE_EFULL) note_gap(disk);
   return error;
 }
 
@@ -467,7 +484,9 @@ int disk_replace(struct disk *disk, const struct disk_replacement *with, struct 
   meta.segment = 0;
   meta.snapshot = snapshot->index;
 
-  int error = snapshot_writer_new(disk->files, &meta.stamp, snapshot, &writer, fault);
+  int error; /* the history is of no use to the next generation */
+  do error = snapshot_writer_new(disk->files, &meta.stamp, snapshot, &writer, fault);
+  while (error == CORACLE_EFULL && disk_shrink_history(disk));
   if (error != 0) return error;
   uint8_t *piece = memory_alloc(SNAPSHOT_BLOCK_BYTES);
   for (uint64_t left = snapshot->bytes; error == 0 && left > 0;) {

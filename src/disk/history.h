@@ -17,7 +17,7 @@
 /* ---- Notes of time ---- */
 
 /* At `time_ms`, by this node's clock, the cluster had committed the log up to `index`. A note never includes
- * a later write. It may lack those of the second before, which had not reached the node yet.
+ * a later write. It may lack those of the last second and heartbeat, which had not reached the node yet.
  *
  * A node writes notes only while it is up to date with a leader: about one a second while entries come, one
  * after the last of them, and one at the end of a quiet time. So the time between two notes is one of these:
@@ -27,7 +27,7 @@
  *   the first has a gap    the node cannot know when the entries between were written
  *
  * If the last note has no gap, the node is running, and the newest range ends at its index, then nothing has
- * been written since. */
+ * been written since; unless the node is frozen or its disk hangs, which only the cluster can tell. */
 struct history_note {
   uint64_t time_ms;     /* since 1970. It may fall, but only after a gap */
   uint64_t index, term; /* of the last committed entry; the index never falls */

@@ -31,10 +31,16 @@ static int open_file(const struct shell *shell, int flags) {
 
 void last_backup_load(struct shell *shell) {
   struct last_backup found;
-  char line[LINE_BYTES];
+  char line[LINE_BYTES], reason[REASON_BYTES];
   const int fd = open_file(shell, O_RDONLY);
+  const ssize_t n = fd >= 0 ? pread(fd, line, sizeof line, 0) : -1;
+  if (n < 0 && errno != ENOENT)
+    log_printf(&shell->log, NODE_LOG_WARN,
+               "cannot read %s/" LAST_BACKUP_FILE
+               ": %s. This node may report an older backup as the last one",
+               shell->data_dir, uv_strerror_r(-errno, reason, sizeof reason));
   if (fd < 0) return;
-  if (pread(fd, line, sizeof line, 0) == sizeof line &&
+  if (n == sizeof line &&
       sodium_hex2bin(found.cluster, sizeof found.cluster, line, HEX_BYTES, NULL, NULL, NULL) == 0 &&
       slice_to_u64((struct slice){line + HEX_BYTES + 1, TIME_DIGITS}, &found.wall_ms)) {
     *node_last_backup(shell->node) = found;

@@ -33,7 +33,7 @@ EFFECTS = {"killed": "signal=KILL", "EIO": "error=EIO"}
 CASES = [(call, effect) for i, call in enumerate(CALLS) for j, effect in enumerate(EFFECTS) if ALL or i % 2 == j]
 EIO = "(?:Input/output|I/O) error"  # as glibc and musl call it
 FAULT = re.compile(r"(meta-|log|snapshot|lock|commit|data director|the directory).*" + EIO)
-HISTORY_FAULT = "the history may have a gap"
+HARMLESS_FAULT = "the history may have a gap|cannot read .*/last-backup"
 COMES_TO_IT_S = 3.0  # a node under load, to the call
 FAST = ["--heartbeat-ms", "20", "--election-timeout-ms", "200"]
 
@@ -82,7 +82,7 @@ def try_to_write(node, document_id):
 
 def check_ended(node, effect):
     """As the fault has it: killed, or with a message that names the file. False when it runs, since it has not
-    come to that call. A call that only the history needs may fail, with a warning."""
+    come to that call. A call for a file that the node does not depend on may fail, with a warning."""
     if node.is_running and not strace.was_injected(node):
         node.kill()
         if not strace.was_injected(node):
@@ -90,7 +90,7 @@ def check_ended(node, effect):
     if effect == "killed":
         assert node.exit_status() == -9, node.log()
         return True
-    wait_until(f"{node} ends or warns", lambda: not node.is_running or node.logged(HISTORY_FAULT))
+    wait_until(f"{node} ends or warns", lambda: not node.is_running or node.logged(HARMLESS_FAULT))
     if node.is_running:
         node.kill()
     status = node.exit_status()

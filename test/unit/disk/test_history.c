@@ -397,6 +397,28 @@ static void the_history_gives_way_on_a_full_disk(void **state) {
   }
 }
 
+static void a_node_whose_disk_is_full_notes_a_gap(void **state) {
+  (void)state;
+  struct history_note *notes;
+  size_t n;
+  rounds(1);
+  fake_files_set_room(s.fake, 0);
+  while (append() == 0) continue;
+  assert_int_equal(history_read_notes(&s.files, &notes, &n, &s.fault), 0);
+  assert_true(notes[n - 1].has_gap);
+  free(notes);
+}
+
+/* Under writes that never pause, steps come by the bytes written, and not by the number of files. */
+static void one_step_of_tidying_takes_several_files(void **state) {
+  (void)state;
+  bool is_done;
+  append_uncommitted(ROUND);
+  assert_int_equal(snapshot(s.last), 0);
+  assert_int_equal(disk_tidy_some(s.disk, 2 << 20, &is_done, &s.fault), 0);
+  assert_true(is_done);
+}
+
 static void turning_it_off_deletes_it(void **state) {
   (void)state;
   rounds(3);
@@ -569,6 +591,8 @@ UNIT(history) {
       TEST(snapshots_within_one_segment_are_not_kept),
       TEST(a_margin_of_the_disk_stays_free),
       TEST(the_history_gives_way_on_a_full_disk),
+      TEST(a_node_whose_disk_is_full_notes_a_gap),
+      TEST(one_step_of_tidying_takes_several_files),
       TEST(turning_it_off_deletes_it),
       TEST(erasing_keeps_later_bases_and_survives_a_power_cut),
       TEST(another_identity_has_another_history),
