@@ -1,6 +1,7 @@
 /* `coracle history`: lists the changes of a collection or the versions of a document, from the files of a
  * node on this host. Many changes become few rows, and drops and bulk changes stand out among ordinary
  * writes. */
+#include "api/response.h"
 #include "base/memory.h"
 #include "cli/clock.h"
 #include "cli/terminal.h"
@@ -9,7 +10,6 @@
 #include "cmd/local_node.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <locale.h>
 #include <stdlib.h>
 
@@ -232,30 +232,21 @@ static void append_text(const struct history_options *options, const struct loca
 
 /* ---- JSON ---- */
 
-static void append_json_string(struct slice text, struct bytes *out) {
-  json_t *string = json_stringn(text.at, text.n); /* NULL if it is not UTF-8 */
-  char *encoded = json_dumps(string, JSON_ENCODE_ANY);
-  bytes_append_string(out, encoded != NULL ? encoded : "null");
-  free(encoded);
-  json_decref(string);
-}
-
 static void append_json_row(const struct listing *listing, const struct row *row, struct bytes *out) {
   bool was_away;
   const uint64_t wall_ms = past_time_of(listing->past, row->first, &was_away);
-  bytes_printf(out, "{\"kind\":\"%s\",\"revision\":%" PRIu64 ",\"last_revision\":%" PRIu64,
-               ROW_KINDS[row->kind], row->first, row->last);
-  if (wall_ms != 0) bytes_printf(out, ",\"%s\":%" PRIu64, was_away ? "by_unix_ms" : "unix_ms", wall_ms);
-  if (row->kind == ROW_DROP || row->kind == ROW_STATE)
-    bytes_printf(out, ",\"documents\":%" PRIu64, row->documents);
+  array_begin_object(out);
+  field_text(out, "kind", ROW_KINDS[row->kind]);
+  field_u64(out, "revision", row->first);
+  field_u64(out, "last_revision", row->last);
+  if (wall_ms != 0) field_u64(out, was_away ? "by_unix_ms" : "unix_ms", wall_ms);
+  if (row->kind == ROW_DROP || row->kind == ROW_STATE) field_u64(out, "documents", row->documents);
   for (size_t k = 0; k < WRITE_KINDS; k++)
-    if (row->counts[k] > 0) bytes_printf(out, ",\"%s\":%" PRIu64, WRITE_NAMES[k], row->counts[k]);
-  if (row->documents == 1 && row->id.n > 0) {
-    bytes_append_string(out, ",\"id\":");
-    append_json_string(slice_of_bytes(&row->id), out);
-  }
+    if (row->counts[k] > 0) field_u64(out, WRITE_NAMES[k], row->counts[k]);
+  if (row->documents == 1 && row->id.n > 0) field_string(out, "id", slice_of_bytes(&row->id));
   if (row->body.n > 0) {
-    bytes_printf(out, ",\"expires\":%s,\"document\":", row->expires ? "true" : "false");
+    field_bool(out, "expires", row->expires);
+    field_name(out, "document");
     /* A bug in version 0.1.0 could store documents that are not valid JSON. */
     const struct slice body = slice_of_bytes(&row->body);
     bytes_append_slice(out, client_is_json(body) ? body : slice_of("null"));
@@ -265,11 +256,10 @@ static void append_json_row(const struct listing *listing, const struct row *row
 
 static void append_json(const struct listing *listing, struct bytes *out) {
   struct bytes json = {0};
-  bytes_printf(&json, "{\"omitted\":%" PRIu64 ",\"changes\":[", listing->omitted);
-  for (size_t i = 0; i < listing->n; i++) {
-    if (i > 0) bytes_append_string(&json, ",");
-    append_json_row(listing, &listing->rows[i], &json);
-  }
+  bytes_append_string(&json, "{");
+  field_u64(&json, "omitted", listing->omitted);
+  field_open_nested(&json, "changes", "[");
+  for (size_t i = 0; i < listing->n; i++) append_json_row(listing, &listing->rows[i], &json);
   bytes_append_string(&json, "]}");
   terminal_show_json(slice_of_bytes(&json), out);
   bytes_append_string(out, "\n");

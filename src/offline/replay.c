@@ -100,6 +100,12 @@ static bool is_expiry(const struct store *store, const struct command *command, 
   return record->expires && store_record_expires_ms(record) <= store_clock_ms(store) + CLOCK_AGE_MS_MAX;
 }
 
+/* Imports and changes by filter write batches, and an undo writes large transactions. */
+static bool is_bulk(const struct command *command) {
+  enum { BULK_TRANSACTION_MIN = 32 };
+  return command->operations_n >= (command->type == COMMAND_BATCH ? 2 : BULK_TRANSACTION_MIN);
+}
+
 static uint64_t count_documents(const struct store *store, const struct past_subject *subject) {
   if (subject->id.n == 0) return store_count(store, subject->collection);
   return store_get(store, subject->collection, subject->id) != NULL;
@@ -125,11 +131,8 @@ static int apply_and_report(struct replay *replay, const struct log_record *entr
   for (size_t i = 0; took_effect && entry_writes_next(&writes, &write); i++) {
     const struct store_operation done =
         has_operations ? result.operations[i] : (struct store_operation){result.outcome, result.record};
-    struct past_change change = {.revision = entry->index,
-                                 .documents = 1,
-                                 .id = write.id,
-                                 .is_bulk =
-                                     command.type == COMMAND_BATCH && command.operations_n > 1 && !expires};
+    struct past_change change = {
+        .revision = entry->index, .documents = 1, .id = write.id, .is_bulk = is_bulk(&command) && !expires};
     if (!subject_is_target(subject, &write)) continue;
     if (done.outcome == STORE_CREATED || done.outcome == STORE_REPLACED) {
       change.kind = done.outcome == STORE_CREATED ? PAST_CREATED : PAST_REPLACED;

@@ -55,6 +55,15 @@ def test_many_changes_are_few_rows(make_cluster):
     assert [(row["kind"], row["documents"]) for row in rows] == [("state", 1000), ("drop", 1000)]
 
 
+def test_large_transactions_are_one_row(make_cluster):
+    """Goal: an undo, which writes transactions, shows as a bulk change too."""
+    node = make_cluster(1).start().wait_leader()
+    operations = [{"method": "put", "path": f"items/d{number}", "body": {}} for number in range(40)]
+    assert node.request("POST", "/v1/transactions", json.dumps({"operations": operations})).status == 200
+    wait_until("the row", lambda: changes(node, "items")[-1].get("created") == 40)
+    assert changes(node, "items")[-1]["kind"] == "bulk"
+
+
 def test_the_versions_of_a_document(make_cluster):
     """Goal: each version shows with its bytes, but no rejected or repeated write. Expiry is told from a deletion. An
     id and a body cannot control the terminal, and the printed command gives the id back to a shell."""
@@ -96,17 +105,22 @@ def test_the_data_directory_is_found(make_cluster, tmp_path):
 
 @pytest.mark.long
 def test_recover_takes_a_time(make_cluster):
-    """Goal: a time between two writes means the first one. One before the history, or in the future, is refused."""
+    """Goal: a time between two writes means the first one. One before the history, or in the future, is refused. A
+    node that may be behind its cluster is pointed out."""
     node = make_cluster(1).start().wait_leader()
     kept = node.put("a", "{}").revision
     wait_noted(node, "items", kept)
     between = time.time()
     wait_noted(node, "items", int(node.request("DELETE", ITEMS).header("coracle-revision")))
 
-    def recover(until, status):
-        return run(node.folder, "recover", node.data_dir, "--until", until, "--into", node.folder / "to", status=status)
+    def recover(until, status, into="to"):
+        return run(node.folder, "recover", node.data_dir, "--until", until, "--into", node.folder / into, status=status)
 
     assert re.search(r"before this node's history.* revisions 1 to \d+", recover("1 day ago", 1).stderr)
     assert "in the future" in recover("2999-01-01 12:00", 2).stderr
     told = recover(f"@{between}", 0).stdout
     assert f" is revision {kept}.\n" in told and re.search(r"items +1 deleted", told), told
+    assert "no write since" not in told
+
+    node.pause()
+    assert "has stored no write since" in recover("0 seconds ago", 0, "frozen").stdout
