@@ -47,7 +47,7 @@ function historyOf({ own }) {
   const reach = `reaches back ${spanOf(history.reach_s)}`;
   const limit = history.limited_by === 'disk' ? 'cut short: the disk is nearly full' : 'cut short by --history-bytes';
   const note = history.limited_by && make('small', { class: 'attention' }, limit);
-  return [reach, make('small', {}, sizeOf(history.bytes)), note];
+  return [reach, make('small', {}, `${sizeOf(history.bytes)} on disk`), note];
 }
 
 export class ClusterView {

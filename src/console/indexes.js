@@ -118,7 +118,7 @@ function fieldInputs(collection, given) {
   const inputs = Array.from({ length: FIELDS_MAX }, (_, n) =>
     make('input', {
       ...{ ...VERBATIM, list: suggestions.id, value: given[n], required: n === 0 },
-      ...{ 'aria-label': `Field ${n + 1}`, placeholder: n === 0 ? 'field' : 'then (optional)' },
+      ...{ 'aria-label': `Field ${n + 1}`, placeholder: n === 0 ? 'field' : 'next field' },
     }),
   );
   const reveal = () => {
@@ -150,7 +150,7 @@ function duplicates(collection, documents) {
   );
   return [
     make('p', { class: 'wrong' }, 'The index was not made. Change these documents and try again; there may be more.'),
-    make('ul', { class: 'faults' }, ...items),
+    make('ul', {}, ...items),
   ];
 }
 

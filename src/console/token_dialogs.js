@@ -18,7 +18,8 @@ const NAME = { ...VERBATIM, required: true, maxlength: 64 };
 const ONCE = 'Copy the token now, and keep it safe. It is never shown again.';
 const ON_A_HOST = "'sudo coracle token add' on a host of the cluster";
 
-/** The renewal of this window's token, if this window has made it. @type {{made?: string, old: string} | undefined} */
+/** The renewal of this window's token, with both texts, if this window has made it.
+ * @type {{made?: string, former: string, latter: string} | undefined} */
 let ownRenewal;
 
 /** @param {string} text */
@@ -164,8 +165,8 @@ export function openRenewal(grant) {
   const show = (/** @type {Grant} */ renewed) => {
     const isOwn = isSignedInAs(name);
     if (isOwn) {
-      ownRenewal = { made: renewed.made, old: token() };
-      keepToken(renewed.token ?? '');
+      ownRenewal = { made: renewed.made, former: token(), latter: renewed.token ?? '' };
+      keepToken(ownRenewal.latter);
     }
     const next = 'The old token stays valid until you finish the renewal.';
     showToken(renewed, isOwn ? `You are now signed in with the new token. ${next}` : next);
@@ -188,7 +189,7 @@ export function openRenewalEnd(name, which) {
     isDanger: true,
     line: () => lineOf(request),
     act: async (dialog) => {
-      if (own && which === 'latter') keepToken(own.old);
+      if (own) keepToken(which === 'former' ? own.latter : own.former);
       await sendRemoval(request);
       dialog.close();
       tell(`Revoked the ${age} token of ${name}.`);

@@ -19,9 +19,9 @@ export function sizeOf(bytes) {
   return `${n < 10 ? Number(n.toFixed(1)) : written(Math.round(n))}\u00a0${'KMGT'[power - 1]}iB`;
 }
 
-/** Such as "less than a minute", "23 hours" or "90 days". @param {number} seconds */
+/** Such as "under a minute", "23 hours" or "90 days". @param {number} seconds */
 export function spanOf(seconds) {
-  if (seconds < 60) return 'less than a minute';
+  if (seconds < 60) return 'under a minute';
   if (seconds < 3600) return counted(Math.round(seconds / 60), 'minute');
   if (seconds < 2 * DAY_S) return counted(Math.round(seconds / 3600), 'hour');
   return counted(Math.round(seconds / DAY_S), 'day');

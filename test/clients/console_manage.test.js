@@ -269,6 +269,9 @@ test('what a token may not do is not offered', { timeout: LIMIT_MS }, async (t) 
   await see('sign in with a token that may manage');
   assert.equal(await page.getByRole('main').getByRole('button').count(), 0);
 
+  const { rights, memory_bytes } = (await request(tokens.desk, 'GET', '/v1/cluster')).json();
+  assert.deepEqual([rights, memory_bytes], [{ name: 'desk', may: 'write', collections: ['tick*'] }, null]);
+
   const watcher = await visit(t, '/', tokens.watcher);
   await watcher.see('Your token watcher may watch.');
   assert.equal(await watcher.page.locator('.sections :is(a, button)').count(), 0);

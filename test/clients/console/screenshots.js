@@ -107,7 +107,7 @@ for (const [width, height] of SCREENS)
     }
 
 test('readme', { skip: !only.test('readme') }, async (t) => {
-  const page = await open(t, cluster.followers[0].url, { viewport: { width: 1100, height: 1000 } });
+  const page = await open(t, cluster.followers[0].url, { viewport: { width: 1280, height: 1100 } });
   await see(page, /^healthy/);
   await page.getByRole('heading', { name: 'Elections' }).click();
   await page.getByRole('heading', { name: 'How nodes find each other' }).click();
