@@ -36,6 +36,8 @@ struct file {
   char *temporary;  /* owned */
 };
 
+#define TEMPORARY_MARK ".tmp-"
+
 static const char *volatile unfinished; /* the temporary name, for the signal handler */
 
 static void remove_and_end(int number) {
@@ -65,7 +67,7 @@ static bool open_file(struct client *client, struct file *file, const char *name
   }
 
   catch_interrupt_once(remove_and_end);
-  if (asprintf(&file->temporary, "%s.XXXXXX", name) < 0) memory_exhausted();
+  if (asprintf(&file->temporary, "%s" TEMPORARY_MARK "XXXXXX", name) < 0) memory_exhausted();
   file->fd = mkostemp(file->temporary, O_CLOEXEC); /* mode 0600 */
   if (file->fd < 0) {
     client_fail_on_file(client, name, "cannot be written", errno);
@@ -188,13 +190,26 @@ static void append_dated_name(struct bytes *out, const char *directory) {
   bytes_printf(out, "%s/%s", directory, name);
 }
 
-static int has_dated_name(const struct dirent *entry) {
 #define TWO "[0-9][0-9]"
-  return fnmatch("coracle-" TWO TWO TWO TWO "T" TWO TWO TWO "Z.ndjson", entry->d_name, 0) == 0;
+#define DATED_NAME "coracle-" TWO TWO TWO TWO "T" TWO TWO TWO "Z.ndjson"
+
+/* A power cut or SIGKILL leaves the temporary file behind. */
+static bool is_leftover(const struct dirent *entry) {
+  return fnmatch(DATED_NAME TEMPORARY_MARK "??????", entry->d_name, 0) == 0;
 }
 
-/* Deletes the oldest backups of the directory until `keep` are left. The backup at `new_path` always stays,
- * even if the clock was set back and its name is the oldest. */
+static int has_dated_name(const struct dirent *entry) {
+  return fnmatch(DATED_NAME, entry->d_name, 0) == 0 || is_leftover(entry);
+}
+
+/* After a disaster, the nightly backups of a new, empty cluster must not replace those that are needed. */
+static bool replaces_older_backups(const struct backup_text *text) {
+  return !text->is_partial && text->documents > 0;
+}
+
+/* Deletes the files that are older than the newest `keep` good backups. Files with a later name than
+ * `new_path` neither count nor go: they come from a clock that was wrong, or from a backup that runs at the
+ * same time. */
 static bool delete_old_backups(struct client *client, const char *directory, const char *new_path,
                                uint64_t keep) {
   struct dirent **entries;
@@ -207,9 +222,13 @@ static bool delete_old_backups(struct client *client, const char *directory, con
     path.n = 0;
     bytes_printf(&path, "%s/%s", directory, entries[i]->d_name);
     const char *name = bytes_text(&path);
-    if (strcmp(name, new_path) == 0 || kept++ < keep) continue;
-    if (unlink(name) != 0 && errno != ENOENT)
+    if (strcmp(name, new_path) >= 0) continue;
+    if (kept < keep) {
+      const struct backup_text text = backup_file_peek(name);
+      kept += !is_leftover(entries[i]) && replaces_older_backups(&text);
+    } else if (unlink(name) != 0 && errno != ENOENT) {
       is_fine = client_fail_on_file(client, name, "cannot be deleted, though the new backup is saved", errno);
+    }
   }
   free((void *)entries);
   bytes_close(&path);
@@ -244,8 +263,9 @@ static const struct option OPTIONS[] = {
         .min = 1,
         .max = 100000,
         .has_no_variable = true,
-        .help = "Treat FILE as a directory: save the backup there as coracle-TIME.ndjson, then delete all "
-                "but the newest N files of such names. A failed, partial or empty backup deletes nothing.",
+        .help = "Treat FILE as a directory: save the backup there as coracle-TIME.ndjson, then delete the "
+                "files of such names that are older than the last N backups. A failed, partial or empty "
+                "backup does not count, and deletes nothing.",
     },
 };
 
@@ -342,7 +362,7 @@ static bool save(struct client *client, const struct backup_options *options, co
     drop_file(&file);
     return false;
   }
-  const bool loses_tokens = file.overwrites && !options->tokens && backup_file_has_tokens(file.name);
+  const bool loses_tokens = file.overwrites && !options->tokens && backup_file_peek(file.name).has_tokens;
   if (!to_output && !keep_file(client, &file)) return false;
   if (!may_be_partial) confirm(client, begun_ms);
 
@@ -360,8 +380,7 @@ static bool save(struct client *client, const struct backup_options *options, co
     fprintf(out, "%s documents as of revision %" PRIu64 " are saved: %s bytes.\n", GROUPED(text->documents),
             text->revision, GROUPED(text->bytes));
   if (options->keep == 0) return true;
-  /* After a disaster, the nightly backups of a new, empty cluster must not replace those that are needed. */
-  if (!may_be_partial && text->documents > 0)
+  if (!may_be_partial && replaces_older_backups(text))
     return delete_old_backups(client, options->file, name, options->keep);
   fprintf(stderr, "coracle backup: no older backup is deleted, because this one %s\n",
           may_be_partial ? "may lack collections" : "has no documents");

@@ -116,12 +116,12 @@ const char *backup_verdict_text(enum backup_verdict verdict) {
   return texts[verdict];
 }
 
-bool backup_file_has_tokens(const char *name) {
+struct backup_text backup_file_peek(const char *name) {
   struct backup_text text = {0};
   struct stat about;
   const int fd = stat(name, &about) == 0 && S_ISREG(about.st_mode) ? open(name, O_RDONLY | O_CLOEXEC) : -1;
-  if (fd < 0) return false;
+  if (fd < 0) return text;
   backup_text_read(&text, fd, READ_BYTES);
   close(fd);
-  return text.has_tokens;
+  return text;
 }

@@ -41,7 +41,7 @@ int backup_text_read(struct backup_text *, int fd, uint64_t bytes_max);
 /* Returns what is wrong and what to do, as a text that follows the file's name, or NULL if it is intact. */
 const char *backup_verdict_text(enum backup_verdict);
 
-/* Returns true if the backup file contains tokens. A pipe can be read only once, so it yields false. */
-bool backup_file_has_tokens(const char *name);
+/* Returns what the first line of a backup file says. A pipe can be read only once, so it yields all zero. */
+struct backup_text backup_file_peek(const char *name);
 
 #endif

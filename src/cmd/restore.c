@@ -182,7 +182,7 @@ static bool confirm_overwrite(const struct restore_options *options, struct clie
   bytes_printf(
       &text, "Documents in the cluster at %s will be overwritten by those with the same ids in the backup.\n",
       client->current);
-  if (!options->without_tokens && backup_file_has_tokens(options->file))
+  if (!options->without_tokens && backup_file_peek(options->file).has_tokens)
     bytes_append_string(
         &text, "Tokens and their rights will be overwritten too, unless you pass --without-tokens.\n");
   const bool confirm_overwrite = client_confirm(client, bytes_text(&text));

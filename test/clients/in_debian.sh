@@ -182,7 +182,10 @@ back_up() {
   ! systemctl --quiet is-enabled coracle-backup.timer || fail "the timer of backups is on by default"
   quietly systemctl enable --now coracle-backup.timer
   install -d -o coracle -g coracle $folder
-  for year in 2001 2002 2003 2004 2005 2006 2007; do touch $folder/coracle-${year}0101T030000Z.ndjson; done
+  for year in 2001 2002 2003 2004 2005 2006 2007; do
+    echo '{"coracle_backup":1,"revision":9,"documents":1}' >$folder/coracle-${year}0101T030000Z.ndjson
+  done
+  chown coracle $folder/*
   quietly coracle token set anyone --may nothing --yes
   quietly systemctl start coracle-backup
   quietly coracle token set anyone --may manage

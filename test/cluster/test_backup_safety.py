@@ -90,28 +90,37 @@ def test_checking_and_editing(saved, tmp_path):
 
 
 def test_rotation(make_cluster, tmp_path):
-    """Goal: only a good backup replaces older ones, and it stays even if the clock has gone back."""
+    """Goal: only good backups count and replace older ones. Files from a clock that was ahead do not count."""
     node = make_cluster(1).start().wait_leader()
     coracle = command_at(tmp_path, node)
-    future = [f"coracle-{year}0101T030000Z.ndjson" for year in (9001, 9002, 9003)]
-    others = ["coracle-20000101T030000Z.ndjson.gz", "notes"]
+    whole, dated = '{"coracle_backup":1,"documents":1}\n', "coracle-{}0101T030000Z.ndjson".format
+    outdated = {dated(2001): whole, dated(2002) + ".tmp-aB3xYz": whole, dated(2003): ""}
+    others = {
+        dated(2000) + ".sha256": whole,
+        "notes": whole,
+        dated(2004): whole,
+        dated(2005): whole.replace("1}", "0}"),
+        dated(2006): whole.replace("}", ',"partial":true}'),
+        dated(2007) + ".tmp-aB3xYz": whole,
+        dated(9001): whole,
+    }
+    everything = {*outdated, *others}
 
     def rotate(status=0, **variables):
         """Returns the old files that are left, and the number of new ones."""
         folder = tmp_path / f"backups-{len(os.listdir(tmp_path))}"
         folder.mkdir()
-        for name in future + others:
-            (folder / name).touch()
+        for name, text in (outdated | others).items():
+            (folder / name).write_text(text)
         coracle("backup", "--keep", "2", folder, status=status, **variables)
         left = set(os.listdir(folder))
-        return left & {*future, *others}, len(left - {*future, *others})
+        return left & everything, len(left - everything)
 
-    everything = {*future, *others}
     assert rotate() == (everything, 1), "the cluster is empty"
     assert node.put("a", "{}").status == 201
     token = node.request("POST", "/v1/tokens", '{"name":"t","may":"read","collections":["items"]}').json()["token"]
     assert rotate(CORACLE_TOKEN=token) == (everything, 1), "the backup is partial"
-    assert rotate() == ({future[-1], *others}, 1)
+    assert rotate() == (set(others), 1)
     assert "is not a directory" in coracle("backup", "--keep", "2", tmp_path / "missing", status=1).stderr
     node.kill()
     assert rotate(status=1) == (everything, 0)
