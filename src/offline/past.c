@@ -178,6 +178,15 @@ uint64_t past_time_of(const struct past *past, uint64_t revision, bool *was_away
   return low < past->notes_n ? past->notes[low].time_ms : 0;
 }
 
+uint64_t past_age_ms(const struct past *past, uint64_t revision, uint64_t now_wall_ms) {
+  uint64_t noted_ms = now_wall_ms;
+  for (size_t i = past->notes_n; i-- > 0 && past->notes[i].index >= revision;) {
+    if (past->notes[i].clock_was_set || past->notes[i].time_ms > noted_ms) return 0;
+    noted_ms = past->notes[i].time_ms;
+  }
+  return now_wall_ms - noted_ms;
+}
+
 /* What the notes say about one reading of the wall clock. */
 struct occurrences {
   size_t n;                         /* how often the clock showed it */

@@ -44,6 +44,10 @@ uint64_t past_oldest(struct past *);
  * written in the second before, unless the node was away then. *was_away tells that; it may be NULL. */
 uint64_t past_time_of(const struct past *, uint64_t revision, bool *was_away);
 
+/* Returns how much time has passed at least since the revision was written, by the wall clock. That is 0 if
+ * the node has no note of it, or if the clock was set since. */
+uint64_t past_age_ms(const struct past *, uint64_t revision, uint64_t now_wall_ms);
+
 /* One collection, or one document of it. */
 struct past_subject {
   struct slice collection;

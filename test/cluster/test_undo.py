@@ -142,6 +142,27 @@ def test_deadlines_are_absolute(node):
     assert body_of(node, "lock") == b'{"id":"lock"}' and 900 < seconds_left(node, "items", "lock") < 1000
 
 
+def test_a_restart_revives_no_expired_document(node):
+    """Goal: the cluster clock loses the time since the drop, and the node's notes make up for it."""
+
+    def noted_ms():
+        done = run(node.folder, "history", "items", "--data-dir", node.data_dir, "--output=json", status=0)
+        row = json.loads(done.stdout)["changes"][-1]
+        return row["kind"] == "drop" and row.get("unix_ms", row.get("by_unix_ms"))
+
+    ok(node.request("PUT", f"{ITEMS}/long?expires_in=1000", "{}"))
+    before = ok(node.request("PUT", f"{ITEMS}/short?expires_in=2", "{}")).header("coracle-revision")
+    ok(node.request("DELETE", ITEMS))
+    wait_until("the node notes the drop", noted_ms)
+    due_s = noted_ms() / 1000 + 2.1
+    node.kill()
+    wait_until("the deadline has passed", lambda: time.time() > due_s)
+    node.start()
+    wait_until("the node leads", lambda: node.view()["writes_taken"])
+    assert undo(node, "items", "--to", before) == {"restore": 1, "expired": 1, "written": 1}
+    assert 900 < seconds_left(node, "items", "long") < 1000
+
+
 def test_unique_values_that_have_moved(node):
     """Goal: chains and circles come back in whatever order they were written. A value that another document keeps
     stops only its own document."""

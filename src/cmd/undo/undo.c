@@ -148,6 +148,16 @@ static enum outcome open_current_node(struct undo *undo, struct local_node *node
   return fail(undo, fault.text);
 }
 
+/* A node that restarts continues from the last clock in the log, and the log has none while no document
+ * expires. The sessions of a dropped collection would then come back after their deadlines. */
+static void make_up_for_lost_time(struct undo *undo, const struct past *past) {
+  struct undo_target *target = &undo->target;
+  const uint64_t clock_ms = undo->then.clock_ms + past_age_ms(past, undo->then.revision, clock_wall_ms());
+  if (target->clock_ms == 0 || clock_ms <= undo_target_clock_ms(target)) return;
+  target->clock_ms = clock_ms;
+  target->clock_read_ms = clock_now_ms();
+}
+
 static enum outcome count_documents(struct undo *undo) {
   struct local_node node;
   struct disk_fault fault;
@@ -162,6 +172,7 @@ static enum outcome count_documents(struct undo *undo) {
   const bool is_read =
       past_find_revision(node.past, &undo->moment, &undo->subject, &revision, &fault) == 0 &&
       past_compare(node.past, &undo->subject, revision, &undo->then, &undo->now, &fault) == 0;
+  if (is_read) make_up_for_lost_time(undo, node.past);
   local_node_close(&node);
   if (!is_read) return fail(undo, fault.text);
   undo->client.error[0] = '\0';

@@ -381,6 +381,24 @@ static void test_a_time_is_a_revision_or_is_refused(void **state) {
   close_node(&node);
 }
 
+static void test_an_age_is_never_too_high(void **state) {
+  (void)state;
+  struct node node;
+  open_node(&node);
+  write_at(&node, 100, "orders"); /* revision 1 */
+  note(&node, 110, true, true);   /* the clock is set forward */
+  write_at(&node, 200, "orders");
+  note(&node, 210, true, false); /* the node is down */
+  write_at(&node, 250, "orders");
+  struct past *past = open_past(&node, UINT64_MAX, true);
+  assert_int_equal(past_age_ms(past, 1, 300000), 0);
+  assert_int_equal(past_age_ms(past, 2, 300000), 100000);
+  assert_int_equal(past_age_ms(past, 2, 240000), 0); /* the clock is set back */
+  assert_int_equal(past_age_ms(past, 4, 300000), 0);
+  past_free(past);
+  close_node(&node);
+}
+
 UNIT(past) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_each_revision_comes_back),
@@ -388,6 +406,7 @@ UNIT(past) {
       cmocka_unit_test(test_only_the_subject_takes_memory),
       cmocka_unit_test(test_changes_are_those_that_took_effect),
       cmocka_unit_test(test_a_time_is_a_revision_or_is_refused),
+      cmocka_unit_test(test_an_age_is_never_too_high),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
