@@ -129,12 +129,16 @@ static void drop_oldest_base(struct disk *disk) {
   discard_unreachable(disk);
 }
 
+static bool has_files(const struct history_keeper *h) {
+  for (size_t i = 0; i < h->bases.n; i++)
+    if (base_at(h, i)->bytes > 0) return true;
+  return h->segments.n > 0;
+}
+
 /* Gives up the oldest part before its time. False: no segment or snapshot is left in the folder. */
 static bool cut_short(struct disk *disk, enum history_limit limit) {
   struct history_keeper *h = &disk->history;
-  bool has_files = h->segments.n > 0;
-  for (size_t i = 0; i < h->bases.n && !has_files; i++) has_files = base_at(h, i)->bytes > 0;
-  if (!has_files) return false;
+  if (!has_files(h)) return false;
   drop_oldest_base(disk);
   h->limit = limit;
   return true;
@@ -226,6 +230,8 @@ static uint64_t move_in(struct disk *disk, enum history_kind kind, uint64_t numb
     error = files->rename(files->context, from, to);
   if (error == 0) return bytes;
   if (disk_fault_system(&fault, error, "rename a file to", to) != CORACLE_EFULL) history_warn(disk, &fault);
+  /* Where no file ever arrives, as in a folder on another disk, the node must not claim to reach back. */
+  while (disk->history.bases.n > 1 && !has_files(&disk->history)) drop_oldest_base(disk);
   return 0;
 }
 
@@ -234,11 +240,12 @@ bool history_keep_snapshot(struct disk *disk, uint64_t index) {
   for (size_t i = 0; i + 1 < h->bases.n; i++) {
     struct history_base *base = base_at(h, i);
     if (base->index != index || base->bytes > 0) continue;
-    base->bytes = move_in(disk, HISTORY_SNAPSHOT, index);
-    h->bytes += base->bytes;
-    const bool is_kept = base->bytes > 0;
+    const uint64_t bytes = move_in(disk, HISTORY_SNAPSHOT, index);
+    if (bytes == 0) return false;
+    base->bytes = bytes;
+    h->bytes += bytes;
     trim(disk);
-    return is_kept;
+    return true;
   }
   return false;
 }

@@ -47,9 +47,16 @@ void shell_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer) {
 
 /* ---- The disk ---- */
 
+static void on_sample(uv_timer_t *timer) {
+  struct shell *shell = timer->data;
+  if (!shell->exiting) disk_thread_sample(shell->disk_thread, node_fresh_ms(shell->node, shell_now_ms()));
+}
+
 static void on_disk_news(void *argument, const struct disk_news *news) {
   struct shell *shell = argument;
   shell->measures.disk_writes = *news->writes;
+  if (news->history.seconds > 0 && shell->measures.history.seconds == 0 && !shell->exiting)
+    uv_timer_start(&shell->sample, on_sample, HISTORY_SAMPLE_MS, HISTORY_SAMPLE_MS);
   shell->measures.history = news->history;
   shell->measures.disk_bytes = news->disk_bytes;
   shell->measures.disk_free_bytes = news->disk_free_bytes;
@@ -96,11 +103,6 @@ static void on_disk_news(void *argument, const struct disk_news *news) {
   uv_stop(&shell->loop);
 }
 
-static void on_sample(uv_timer_t *timer) {
-  struct shell *shell = timer->data;
-  if (!shell->exiting) disk_thread_sample(shell->disk_thread, node_fresh_ms(shell->node, shell_now_ms()));
-}
-
 int shell_start_disk(struct shell *shell, struct disk *disk, const char *data_dir, int lock) {
   shell->data_dir = data_dir;
   shell->data_lock = lock;
@@ -108,7 +110,6 @@ int shell_start_disk(struct shell *shell, struct disk *disk, const char *data_di
   shell->disk_thread = disk_thread_start(&shell->loop, disk, &shell->log, on_disk_news, shell);
   if (shell->disk_thread == NULL) return CORACLE_EIO;
   disk_thread_look(shell->disk_thread, data_dir, lock);
-  uv_timer_start(&shell->sample, on_sample, HISTORY_SAMPLE_MS, HISTORY_SAMPLE_MS);
   return 0;
 }
 

@@ -524,6 +524,16 @@ static int refusing_remove(void *context, const char *name) {
   return strstr(name, "history") != NULL ? -EIO : fake_files_table(s.fake)->remove(context, name);
 }
 
+static void a_folder_that_takes_no_files_has_no_reach(void **state) {
+  (void)state;
+  s.files.rename = refusing_rename;
+  rounds(1);
+  s.wall_ms += 5000;
+  rounds(1);
+  wait_for(0);
+  assert_int_equal(s.measures.since_ms, s.wall_ms);
+}
+
 static void errors_in_the_folder_only_cause_a_warning(void **state) {
   (void)state;
   rounds(2);
@@ -598,6 +608,7 @@ UNIT(history) {
       TEST(another_identity_has_another_history),
       TEST(a_restored_copy_drops_the_history_of_its_future),
       TEST(damage_costs_only_a_part_of_the_history),
+      TEST(a_folder_that_takes_no_files_has_no_reach),
       TEST(errors_in_the_folder_only_cause_a_warning),
       TEST(no_crash_loses_an_entry),
   };
