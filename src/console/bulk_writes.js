@@ -7,6 +7,7 @@
 // transaction has an idempotency key. So every document is changed once, whichever node dies.
 
 import { curl } from './curl.js';
+import { valueAt } from './fields.js';
 import { askList, filterFor, rowsOf } from './list.js';
 import { here } from './nodes.js';
 import { ask, newKey, pathOf, Problem, write } from './request.js';
@@ -15,13 +16,15 @@ import { queryText } from './route.js';
 const OPERATIONS_MAX = 128; // of a transaction
 const LISTED_MAX = 1000; // documents of a page
 const TRIES_MAX = 8; // for a document that others keep changing
+const PATCHES_LENGTH_MAX = 30000; // in one curl command, whose body must fit into an argument
 const MINIMAL = { Prefer: 'return=minimal' };
 
 /** The limit is the count that the user has seen, so that no more documents are changed.
  * @param {string} collection @param {Pairs} filters @param {number} limit @param {Edit} edit */
-function requestByFilter(collection, filters, limit, { json, seconds }) {
+function requestByFilter(collection, filters, limit, { json, seconds, needs }) {
   /** @type {Pairs} */
   const query = [...filters, ['limit', String(limit)]];
+  if (needs) query.unshift([`${needs}:exists`, 'true']);
   if (seconds) query.push(['expires_in', seconds]);
   return { path: pathOf(collection) + queryText(query), method: json ? 'PATCH' : 'DELETE' };
 }
@@ -41,6 +44,9 @@ export async function changeByFilter(collection, filters, limit, edit) {
   return { changed: (await response.json()).changed, headers: response.headers };
 }
 
+/** @param {Row[]} rows @param {Edit} edit */
+const concerned = (rows, { needs }) => rows.filter((row) => !needs || valueAt(row, needs));
+
 /** @param {string} collection @param {Row[]} rows @param {Edit} edit */
 function transactionOf(collection, rows, { json, seconds }) {
   const rest = (json ? `,"body":${json}` : '') + (seconds ? `,"expires_in":${seconds}` : '');
@@ -51,11 +57,13 @@ function transactionOf(collection, rows, { json, seconds }) {
   return `{"operations":[${operations.join(',')}]}`;
 }
 
-/** @param {string} collection @param {Row[]} rows @param {Edit} edit */
-export function curlForRows(collection, rows, edit) {
+/** @param {string} collection @param {Row[]} chosen @param {Edit} edit */
+export function curlForRows(collection, chosen, edit) {
+  const rows = concerned(chosen, edit);
+  const size = Math.min(OPERATIONS_MAX, Math.ceil(PATCHES_LENGTH_MAX / (edit.json?.length ?? 1)));
   const lines = [];
-  for (let n = 0; n < rows.length; n += OPERATIONS_MAX) {
-    const json = transactionOf(collection, rows.slice(n, n + OPERATIONS_MAX), edit);
+  for (let n = 0; n < rows.length; n += size) {
+    const json = transactionOf(collection, rows.slice(n, n + size), edit);
     lines.push(curl(`${here().url}/v1/transactions`, { method: 'POST', json }));
   }
   return lines.join('; ');
@@ -69,7 +77,7 @@ export class Transactions {
     this.filters = filters;
     this.limit = limit;
     this.edit = edit;
-    this.queue = [...rows];
+    this.queue = concerned(rows, edit);
     /** The id after which the list continues; undefined at its end. @type {string | undefined} */
     this.after = filters && '';
     /** Matches that somebody else has written since they were listed. @type {Row[]} */
@@ -126,7 +134,8 @@ export class Transactions {
       this.changed += this.queue.splice(0, n).length;
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
-      this.isUnsure = error.status === 0 || error.status >= 500;
+      // Only the transaction's own result says what became of an earlier try.
+      this.isUnsure ||= error.status === 0 || error.status >= 500;
       if (error.status === 413 && n > 1) this.size = Math.ceil(n / 2);
       else if (error.code === 'transaction_failed') this.leaveOut(error.body);
       else throw error;
@@ -135,6 +144,7 @@ export class Transactions {
 
   /** Takes the document that has failed out of the queue. @param {{operation: number, problem: any}} failure */
   leaveOut({ operation, problem }) {
+    this.isUnsure = false;
     const [row] = this.queue.splice(operation, 1);
     const isConflict = ['precondition_failed', 'document_not_found'].includes(problem.code);
     const tries = (this.tries.get(row.id) ?? 0) + 1;

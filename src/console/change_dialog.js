@@ -38,6 +38,8 @@ export class ChangeDialog {
     this.count = target.rows?.length;
     /** By requests by filter; after an interruption it is a lower bound. */
     this.changed = 0;
+    /** The number of matches beyond that count. */
+    this.excess = 0;
     /** The revision before the first write. @type {number | undefined} */
     this.before = undefined;
     /** @type {Transactions | undefined} */
@@ -68,7 +70,8 @@ export class ChangeDialog {
       this.line.element,
     );
     const { signal } = this.window.closing;
-    signal.addEventListener('abort', () => this.end());
+    // A browser can close a busy dialog by force. The work then stops, and act() reports it.
+    signal.addEventListener('abort', () => (this.isBusy ? (this.shallStop = true) : this.end()));
     addEventListener('beforeunload', (event) => this.isBusy && event.preventDefault(), { signal });
     this.preview();
     if (target.filters) this.recount().catch((error) => say(this.state, messageOf(error)));
@@ -133,7 +136,8 @@ export class ChangeDialog {
     await work().catch((error) => say(this.state, messageOf(error)));
     if (this.form) this.form.element.inert = false;
     this.isBusy = false;
-    this.show();
+    if (this.window.closing.signal.aborted) this.end();
+    else this.show();
   }
 
   async confirm() {
@@ -150,6 +154,7 @@ export class ChangeDialog {
       this.hasRecounted = true;
       return say(this.state, `The count has changed from ${written(seen)} to ${written(this.count)}. Confirm again.`);
     }
+    this.excess = Math.max(0, this.count - seen);
     this.count = seen;
     return edit.isRepeatable ? this.runByFilter(edit, seen, revision) : this.runTransactions(edit, seen);
   }
@@ -213,7 +218,7 @@ export class ChangeDialog {
     const sentences = [
       job.changed === job.limit ? `${this.verb}d ${documents(job.changed)}.` : progress(),
       job.isUnsure && 'One more transaction may have taken effect.',
-      job.conflicts.length > 0 && `Left out, because somebody else has written them: ${named(job.conflicts)}.`,
+      job.conflicts.length > 0 && `Left out, because they have changed meanwhile: ${named(job.conflicts)}.`,
       job.rejected.length > 0 && `Left out, because the change does not fit: ${named(job.rejected)}.`,
     ];
     this.outcome = sentences.filter(Boolean).join(' ');
@@ -226,8 +231,12 @@ export class ChangeDialog {
     if (!this.hasBegun) return;
     const { collection, outcome, before, target } = this;
     const job = target.rows && this.transactions;
+    const expires = target.expires || this.form?.action.value === 'expire';
+    const more = this.excess > 0 ? ` ${written(this.excess)} more had begun to match.` : '';
     const id = target.rows?.length === 1 ? target.rows[0].id : undefined;
-    if (outcome) tellUndo(outcome, { collection, id, before, onlyMissing: !this.form });
-    this.listener.end(job ? [...job.conflicts, ...job.rejected] : [], job?.queue ?? target.rows ?? []);
+    if (outcome) tellUndo(outcome + more, { collection, id, before, onlyMissing: !this.form, expires });
+    // Rows that may be changed already do not stay chosen, so that nobody changes them twice.
+    if (job?.isUnsure) this.listener.end([], []);
+    else this.listener.end(job ? [...job.conflicts, ...job.rejected] : [], job?.queue ?? target.rows ?? []);
   }
 }

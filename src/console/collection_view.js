@@ -128,7 +128,7 @@ export class CollectionView {
       this.showPage(page);
       this.advice.showCost(page.query, page.cost, signal);
       if (page.total === undefined) this.counter.request(signal);
-      if (page.rows.length === 0) this.fitFilters(signal);
+      this.fitFilters(signal);
       const since = `${await clusterId()}-${page.revision}`;
       await follow([['collection', this.name], ...conditionsOf(query)], since, signal, (change) => this.take(change));
     } catch (error) {
@@ -146,7 +146,7 @@ export class CollectionView {
   async fitFilters(signal) {
     const { query } = this.route;
     const fit = async (/** @type {Pair} */ pair) =>
-      /:(eq|in)(:or)?$/.test(pair[0]) ? pairOf(await fitted(conditionOf(pair), this.fields)) : pair;
+      /:(eq|in|ne)(:or)?$/.test(pair[0]) ? pairOf(await fitted(conditionOf(pair), this.fields)) : pair;
     const better = await Promise.all(query.map(fit));
     if (!signal.aborted && queryText(better) !== queryText(query)) go({ ...this.route, query: better }, true);
   }
@@ -167,6 +167,8 @@ export class CollectionView {
   /** @param {Page} page */
   showPage(page) {
     const { query } = this.route;
+    // Rows of the former list may have been chosen while this one was loading.
+    if (queryText(conditionsOf(this.page?.query ?? [])) !== queryText(this.conditions)) this.selection.reset();
     this.page = page;
     this.shown = rowsKey(query);
     this.matches = page.total;
@@ -215,7 +217,9 @@ export class CollectionView {
 
   /** @param {'change' | 'delete'} action @param {boolean} isForAll */
   openChange(action, isForAll) {
-    const target = isForAll ? { filters: this.conditions } : { rows: [...this.selection.chosen.values()] };
+    const rows = [...this.selection.chosen.values()];
+    const expires = (isForAll ? (this.page?.rows ?? []) : rows).some((row) => row.expires);
+    const target = isForAll ? { filters: this.conditions, expires } : { rows, expires };
     new ChangeDialog(this.fields, action, target, {
       begin: () => isForAll && this.loading.abort(), // a million change events would keep the page busy
       end: (skipped, rest) => {
@@ -232,7 +236,7 @@ export class CollectionView {
   /** @param {Change} change @returns {boolean} false if the list is loaded again */
   take(change) {
     publish(change);
-    this.summary.refresh();
+    this.summary.outdate();
     if (change.reset || (change.document && this.page?.rows.length === 0)) {
       this.reload();
       return false;

@@ -20,6 +20,10 @@ export class Dialog {
       event.preventDefault();
       this.leave();
     });
+    this.element.addEventListener('cancel', (event) => {
+      // A file input sends this event too.
+      if (event.target === this.element && !this.mayLeave()) event.preventDefault();
+    });
     this.element.addEventListener('close', () => this.end());
   }
 

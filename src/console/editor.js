@@ -9,6 +9,7 @@ import { onChange } from './feed.js';
 import { compact, inLines, read } from './json.js';
 import { JsonField } from './json_field.js';
 import { differences } from './lines.js';
+import { count } from './list.js';
 import { here } from './nodes.js';
 import { tell } from './notices.js';
 import { messageOf, newKey, pathOf, Problem, write } from './request.js';
@@ -226,6 +227,8 @@ export class Editor {
   async delete() {
     const { id = '', base, collection } = this;
     if (!base) return this.window.close();
+    // The document's own revision may be older than the history.
+    const before = (await count(collection, [], {})).revision;
     try {
       await remove(collection, id, base);
     } catch (error) {
@@ -238,8 +241,7 @@ export class Editor {
         () => tell(`Restored ${id}.`),
         (error) => tell(error.message),
       );
-    const before = Number(base.etag.replace(/\D/g, ''));
-    return tellUndo(`Deleted ${id}.`, { collection, id, before }, 'Undo', back);
+    return tellUndo(`Deleted ${id}.`, { collection, id, before, onlyMissing: true }, 'Undo', back);
   }
 
   mayLeave() {

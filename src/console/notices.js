@@ -7,25 +7,32 @@ const SHOWN_MS = 6000;
 const place = byId('notice');
 /** @type {ReturnType<typeof setTimeout>} */
 let timer;
+/** A notice with details comes back after other notices, until the user closes it. @type {Child[]} */
+let kept = [];
 
 export function hush() {
-  fill(place);
+  fill(place, ...kept);
 }
 
 /** @param {string} text @param {string} [action] what can be done @param {() => void} [act]
  * @param {Node} [details] are shown below the text */
 export function tell(text, action = '', act = () => {}, details) {
   clearTimeout(timer);
-  const press = () => {
+  const close = () => {
+    if (details) kept = [];
     hush();
+  };
+  const press = () => {
+    close();
     act();
   };
-  fill(
-    place,
+  const parts = [
     make('span', {}, text),
     action && button(action, press),
-    button('×', hush, { class: 'quiet', 'aria-label': 'Close this message' }),
+    button('×', close, { class: 'quiet', 'aria-label': 'Close this message' }),
     details,
-  );
+  ];
+  if (details) kept = parts;
+  fill(place, ...parts);
   if (!action && !details) timer = setTimeout(hush, SHOWN_MS);
 }

@@ -98,8 +98,8 @@ export class PatchForm {
     // A merge patch is easier to read. But it cannot set null, and replaces what is in the way of a nested field.
     const merge = (/** @type {string} */ json) => steps.length === 1 && `{${JSON.stringify(steps[0])}:${json}}`;
     if (action === 'remove') {
-      const json = merge('null') || `[${operation('add', ',"value":null')},${operation('remove')}]`;
-      return { json, isRepeatable: true, words: `Removes ${name}.`, pending: [`${path}:exists`, 'true'] };
+      const json = merge('null') || `[${operation('remove')}]`;
+      return { json, isRepeatable: true, words: `Removes ${name}.`, pending: [`${path}:exists`, 'true'], needs: path };
     }
     const value = action === 'increment' ? this.readNumber() : this.readValue();
     const text = compact(value);
@@ -110,7 +110,8 @@ export class PatchForm {
       return { json: patch(action, ',"from":0'), isRepeatable: false, words: `Adds ${text} to ${name}.` };
     if (action === 'set') {
       const json = (text !== 'null' && !value.members && merge(text)) || patch('add');
-      return { json, isRepeatable: true, words: `Sets ${name} to ${text}.`, pending: pending('ne') };
+      const parent = steps.length > 1 ? ` Each document must have ${steps.slice(0, -1).join('.')}.` : '';
+      return { json, isRepeatable: true, words: `Sets ${name} to ${text}.${parent}`, pending: pending('ne') };
     }
     const [words, operator] =
       action === 'include'

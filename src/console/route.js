@@ -7,7 +7,9 @@
 //     #/c/items?group=kind&sum=price            with a summary
 //     #/c/items/ID?…                            and one of them, open
 
-const PARAMETER = /^(q|sort|offset|columns|group|sum)$|:/;
+/** A blank search is no filter. @param {[string, string]} pair */
+const isUsed = ([name, value]) =>
+  name === 'q' ? value.trim() !== '' : /^(sort|offset|columns|group|sum)$|:/.test(name);
 
 /** Of a query, as people would write it. @param {string} text */
 const escaped = (text) => encodeURIComponent(text).replace(/%(3A|2C|2F)/g, decodeURIComponent);
@@ -47,7 +49,7 @@ export function route() {
   try {
     const [kind, collection, id] = path.split('/').slice(1).map(decodeURIComponent);
     if (kind !== 'c' || !collection) return { query: [] };
-    const query = [...new URLSearchParams(search)].filter(([name]) => PARAMETER.test(name));
+    const query = [...new URLSearchParams(search)].filter(isUsed);
     return { collection, id: id || undefined, query };
   } catch {
     return { query: [] };

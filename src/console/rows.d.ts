@@ -65,6 +65,8 @@ interface Condition {
 interface Target {
   rows?: Row[];
   filters?: Pairs;
+  /** Some documents of the list have a time to live. */
+  expires: boolean;
 }
 
 /** What to do with each document. */
@@ -77,6 +79,8 @@ interface Edit {
   isRepeatable: boolean;
   /** A filter for the documents that it has not reached yet. */
   pending?: Pair;
+  /** The path of a field without which a document is not patched. */
+  needs?: string;
   /** A sentence that describes it. */
   words: string;
 }

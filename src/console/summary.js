@@ -37,6 +37,7 @@ export class Summary {
     this.by = make('select', { id: 'summary-by', onchange: choose });
     this.sum = make('select', { id: 'summary-sum', onchange: choose });
     this.state = make('p', { role: 'status' });
+    this.outdated = make('p', { hidden: true }, 'Documents have changed since.');
     this.table = make('div', { class: 'scroll', role: 'region', tabindex: 0, 'aria-label': 'The groups' });
     this.timeline = make('div');
     this.charts = make('div', { class: 'charts', hidden: true }, this.timeline, this.table);
@@ -46,7 +47,7 @@ export class Summary {
     const labelled = (/** @type {string} */ text, /** @type {HTMLElement} */ select) =>
       make('div', {}, make('label', { for: select.id }, text), select);
     const choices = [labelled('Group by', this.by), labelled('Sum of', this.sum)];
-    const head = make('div', { class: 'actions' }, ...choices, this.state);
+    const head = make('div', { class: 'actions' }, ...choices, this.state, this.outdated);
     const about = { class: 'summary', 'aria-label': 'Summary', hidden: true };
     this.element = make('section', about, head, this.charts, this.line.element);
   }
@@ -109,7 +110,12 @@ export class Summary {
     this.line.show(this.asked && curl(here().url + pathOf(this.fields.collection) + this.asked));
   }
 
-  /** Is called when a document has changed. */
+  /** Is called when a document has changed. A costly summary waits a while before it is computed again. */
+  outdate() {
+    this.outdated.hidden = false;
+    this.refresh();
+  }
+
   refresh() {
     if (this.asked) this.refresher.request(this.loading.signal);
   }
@@ -120,6 +126,7 @@ export class Summary {
     const filters = conditionsOf(this.query);
     const grouping = /** @type {Grouping} */ (groupingOf(this.query));
     this.showLine();
+    this.outdated.hidden = true;
     try {
       const [{ groups, total }, all] = await Promise.all([
         loadGroups(collection, groupsQuery(filters, grouping), signal),

@@ -11,14 +11,17 @@ export const revisionBefore = (headers) => Number(headers.get('Coracle-Revision-
 
 /**
  * @param {string} text what has happened
- * @param {{collection: string, id?: string, before?: number, onlyMissing?: boolean}} change `before` is the revision
- *   to return to; without it the notice has no command. `onlyMissing` leaves existing documents as they are.
+ * @param {{collection: string, id?: string, before?: number, onlyMissing?: boolean, expires?: boolean}} change
+ *   `before` is the revision to return to; without it the notice has no command. `onlyMissing` leaves existing
+ *   documents as they are. `expires` says that changed documents have a time to live.
  * @param {string} [action] @param {() => void} [act] as for tell()
  */
-export function tellUndo(text, { collection, id, before, onlyMissing }, action, act) {
+export function tellUndo(text, { collection, id, before, onlyMissing, expires }, action, act) {
   if (!before) return tell(text, action, act);
   const names = [collection, ...(id === undefined ? [] : [id])];
-  const options = ['--to', String(before), ...(onlyMissing && id === undefined ? ['--keep-changed'] : [])];
+  const options = ['--to', String(before)];
+  if (onlyMissing) options.push('--keep-changed');
+  else if (expires) options.push('--include-expiring');
   const words = names.some((name) => name.startsWith('-')) ? [...options, '--', ...names] : [...names, ...options];
   const line = new CurlLine('The command that undoes it');
   line.show(['sudo coracle undo', ...words.map(quote)].join(' '));

@@ -144,6 +144,7 @@ test('import, export and drop', { timeout: LIMIT_MS }, async (t) => {
   const exported = readFileSync(await download.path(), 'utf8');
   assert.match(exported, /^\{"id":"[0-9A-Z]{26}","n": 1\}\n\{"id":"b1","n":1\.0\}\n$/);
 
+  await press(page, 'Remove: n is less than 3'); // a part of a collection has no Drop
   await press(page, 'Drop');
   await type(page, 'Type the collection name to confirm', 'fleets');
   await press(page, 'Drop it');

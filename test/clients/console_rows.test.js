@@ -113,7 +113,7 @@ test('ids sort as numbers, and chosen rows stay chosen from page to page', OPTIO
   await row(page, '11').getByText('saved').waitFor();
   await page.keyboard.press('Delete');
   await press(page, 'Delete 131 documents'); // more than one transaction takes
-  await see(page, 'Deleted 130 of 131 documents. Left out, because somebody else has written them: 11.');
+  await see(page, 'Deleted 130 of 131 documents. Left out, because they have changed meanwhile: 11.');
   await shows(page, [...range(1, 8), '11', ...range(31, 50)]);
   await undo(page);
   assert.equal(await count('numbers?id:exists=true'), 159);
@@ -168,6 +168,7 @@ test('each action of the form, with odd names of fields', OPTIONS, async (t) => 
     ['Set a field', { Field: odd, Value: '007' }],
     ['Set a field', { Field: 'at.city', Value: 'null' }],
     ['Remove a field', { Field: 'at.zip' }],
+    ['Remove a field', { Field: 'no.such' }],
     ['Add to an array', { Field: 'tags', Value: 'b, c' }],
     ['Remove from an array', { Field: 'tags', Value: 'a' }],
     ['Apply a patch', { 'Merge patch or JSON patch': '[{"op": "copy", "from": "/id", "path": "/n"}]' }],
@@ -182,7 +183,7 @@ test('each action of the form, with odd names of fields', OPTIONS, async (t) => 
   }
   assert.deepEqual(await list('forms/2'), { id: 2, [odd]: '007', at: { city: null }, tags: ['b, c'], n: 2 });
   await row(page, '1').getByText('2 hours').waitFor();
-  await send('PUT', 'forms/1', { id: 1 });
+  await undo(page);
   await row(page, '1').getByText('never expires').waitFor();
   assert.equal(await page.locator('main i').count(), 0);
 });
