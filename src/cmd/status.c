@@ -76,8 +76,8 @@ static void append_last_backup(const struct cluster_view *view, struct bytes *ou
 
 void status_text(const struct survey *survey, const struct health *health, struct bytes *out) {
   static const char *const head[] = {"NAME", "ROLE",      "HERE",   "CONTACT", "LOG",    "BEHIND",
-                                     "DISK", "DOCUMENTS", "UPTIME", "HISTORY", "VERSION"};
-  struct table table = {.columns = sizeof head / sizeof *head, .right = "00001101110"};
+                                     "DISK", "DOCUMENTS", "UPTIME", "VERSION", "HISTORY"};
+  struct table table = {.columns = sizeof head / sizeof *head, .right = "00001101101"};
   const struct cluster_view *view = health->view;
   const size_t members_n = view != NULL ? view->members_n : 0;
   bytes_printf(out, "%s: ", health_verdict_text(health->verdict));
@@ -101,8 +101,8 @@ void status_text(const struct survey *survey, const struct health *health, struc
     table_cell(&table, "%s", standing.storage[0] != '\0' ? standing.storage : "?");
     cluster_text_number(node != NULL ? node->documents : (struct cluster_number){0}, &table);
     table_cell(&table, "%s", uptime);
-    table_cell(&table, "%s", node != NULL && node->view.has_history_off ? "off" : history);
     table_cell(&table, "%s", node != NULL ? survey_version(survey, node, version) : "?");
+    table_cell(&table, "%s", node != NULL && node->view.has_history_off ? "off" : history);
   }
   table_end(&table, out);
   append_last_backup(view_of_last_backup(survey, view), out);

@@ -39,5 +39,5 @@ def test_all_places_tell_the_same(trio, tmp_path):
     nodes = json.loads(run(tmp_path, "status", "--node", leader.address, "--output", "json").stdout)["nodes"]
     assert [told.items() <= node.items() for node in nodes] == [True] * 3
     page = run(tmp_path, "status", "--node", leader.address).stdout
-    assert page.count(f"  {number} ({f'commit {commit}, ' if commit else ''}protocol {protocol})\n") == 3
+    assert page.count(f"  {number} ({f'commit {commit}, ' if commit else ''}protocol {protocol})  ") == 3
     assert "differ" not in page

@@ -75,10 +75,10 @@ static void all_is_well(void **state) {
   add(&survey, "h3:8001", VIEW("3", LEADER, "", UP("3", "c")), NULL, NULL);
   assert_page(&survey, HEALTH_WELL,
               "healthy: writes are taken, a leads; size 3, 3 voters; 1 may fail\n"
-              "NAME  ROLE    HERE  CONTACT  LOG  BEHIND  DISK  DOCUMENTS  UPTIME  HISTORY  VERSION\n"
-              "a     leader  yes   up         9       0  ok            4     60s      25h  1.2\n"
-              "b     voter   yes   up         9       0  ok            4     60s      off  1.2\n"
-              "c     voter   yes   up         9       0  ok            4     60s        ?  1.2\n");
+              "NAME  ROLE    HERE  CONTACT  LOG  BEHIND  DISK  DOCUMENTS  UPTIME  VERSION  HISTORY\n"
+              "a     leader  yes   up         9       0  ok            4     60s  1.2          25h\n"
+              "b     voter   yes   up         9       0  ok            4     60s  1.2          off\n"
+              "c     voter   yes   up         9       0  ok            4     60s  1.2            ?\n");
 }
 
 /* One is dead, and one is heard by the leader alone. That leader is too old to report health. */
@@ -96,10 +96,10 @@ static void two_that_do_not_answer(void **state) {
       &survey, HEALTH_ATTENTION,
       "attention: writes are taken, a leads; size 3, 3 voters, 1 of them silent; none of the others may "
       "fail\n"
-      "NAME  ROLE    HERE  CONTACT    LOG  BEHIND  DISK  DOCUMENTS  UPTIME  HISTORY  VERSION\n"
-      "a     leader  yes   up           9       0  ok            4     60s        ?  1.2\n"
-      "b     voter   no    up           9       0  ok            ?       ?        ?  ?\n"
-      "c     voter   no    silent 2h    5       4  ?             ?       ?        ?  ?\n"
+      "NAME  ROLE    HERE  CONTACT    LOG  BEHIND  DISK  DOCUMENTS  UPTIME  VERSION  HISTORY\n"
+      "a     leader  yes   up           9       0  ok            4     60s  1.2            ?\n"
+      "b     voter   no    up           9       0  ok            ?       ?  ?              ?\n"
+      "c     voter   no    silent 2h    5       4  ?             ?       ?  ?              ?\n"
       "Node c has a problem (out_of_contact). Check the node and its log.\n"
       "Node b cannot be reached from here: timed out. The leader can reach the node, so a firewall may block "
       "this host, or the node's --advertise address may be internal to the cluster.\n"
