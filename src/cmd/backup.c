@@ -208,8 +208,7 @@ static bool replaces_older_backups(const struct backup_text *text) {
 }
 
 /* Deletes the files that are older than the newest `keep` good backups. Files with a later name than
- * `new_path` neither count nor go: they come from a clock that was wrong, or from a backup that runs at the
- * same time. */
+ * `new_path` are ignored: they come from a wrong clock, or from a backup that runs at the same time. */
 static bool delete_old_backups(struct client *client, const char *directory, const char *new_path,
                                uint64_t keep) {
   struct dirent **entries;
@@ -328,7 +327,7 @@ static bool fetch(struct client *client, struct sink *sink) {
   if (client->reply.status == 400) /* the one parameter that there can be */
     return client_fail_node_too_old(client, "--tokens; leave it out");
   if (is_answered && sink->text.verdict == BACKUP_MISMATCH)
-    return client_fail(client, "the backup from %s was damaged on its way: its checksum is wrong; try again",
+    return client_fail(client, "the backup from %s was damaged in transit: its checksum is wrong; try again",
                        client->current);
   if (is_answered && sink->text.verdict != BACKUP_INTACT)
     return client_fail(client, "the backup from %s is incomplete; try again", client->current);

@@ -116,7 +116,7 @@ static bool report(struct client *client, const struct survey *survey, const str
   return is_done;
 }
 
-/* Asks all nodes until none is worth waiting for. Revision 0 means the newest forget that a node knows of. */
+/* Polls all nodes until each is done or needs help. Revision 0 means the newest known forget. */
 static bool wait_and_report(struct client *client, uint64_t revision, uint64_t timeout_ms) {
   const uint64_t until_ms = clock_now_ms() + timeout_ms;
   struct survey_address addresses[SURVEY_NODES_MAX];
@@ -138,7 +138,7 @@ static bool wait_and_report(struct client *client, uint64_t revision, uint64_t t
     waits = waits && clock_now_ms() < until_ms;
 
     if (!has_members)
-      client_fail(client, "no node tells how far it has come: %s. Ask again with 'coracle forget --check'",
+      client_fail(client, "no node reports its progress: %s. Ask again with 'coracle forget --check'",
                   survey.nodes[0].fault != NULL ? survey.nodes[0].fault : "the node is in no cluster");
     else if (revision == 0)
       client_fail(client, "this cluster has never been told to forget");

@@ -306,8 +306,8 @@ static int show_history(const struct history_options *options) {
     struct listing listing = {.past = node.past,
                               .limit = options->limit,
                               .rows = memory_alloc(2 * options->limit * sizeof(struct row))};
-    (void)local_node_read_subject(&options->arguments, &listing.subject,
-                                  NULL); /* check_options() has accepted it */
+    /* check_options() has accepted the arguments. */
+    (void)local_node_read_subject(&options->arguments, &listing.subject, NULL);
     error = list_changes(options, node.past, &listing, &fault);
     if (error == 0 && options->output == CLIENT_JSON)
       append_json(&listing, &out);
@@ -362,9 +362,8 @@ int history_command(int argc, char **argv) {
   static const struct option_command command = {
       .name = "history",
       .summary = "Shows the changes of a collection, or the versions of one document, with their times and "
-                 "revisions. "
-                 "It reads the files of a node on this host, and changes nothing. Writes that were rejected "
-                 "are not shown.",
+                 "revisions. It reads the files of a node on this host, and changes nothing. Writes that "
+                 "were rejected are not shown.",
       OPTION_TABLE(table),
       .argument = "COLLECTION [ID]",
       .argument_offset = offsetof(struct history_options, arguments),

@@ -113,7 +113,7 @@ static int check_directory(struct local_node *node, const uint8_t *cluster, stru
 /* Lets a node on this host go first for the processor and the disk. If memory runs out after all, the kernel
  * ends this process and not the node. A sandbox may forbid each of these calls, and the command works without
  * them. */
-static void give_way_to_node(void) {
+static void lower_priority(void) {
   enum { NICENESS = 10, IOPRIO_OF_PROCESS = 1, IOPRIO_LOWEST_BEST_EFFORT = 2 << 13 | 7 }; /* ioprio_set(2) */
   if (getpriority(PRIO_PROCESS, 0) < NICENESS) setpriority(PRIO_PROCESS, 0, NICENESS);
   syscall(SYS_ioprio_set, IOPRIO_OF_PROCESS, 0, IOPRIO_LOWEST_BEST_EFFORT);
@@ -131,7 +131,7 @@ int local_node_open(struct local_node *node, const struct local_node_options *op
     return CORACLE_EIO;
   }
   memory_detect_limits();
-  give_way_to_node();
+  lower_priority();
 
   if (options->data_dir != NULL) node->path = memory_strndup(options->data_dir, strlen(options->data_dir));
   int error =
@@ -184,10 +184,10 @@ bool local_node_read_subject(const struct option_arguments *arguments, struct pa
   if (has_collection && (arguments->n == 1 || document_id_is_valid(subject->id))) return true;
   options_show(arguments->at[has_collection], why);
   if (has_collection)
-    bytes_printf(why, " is not an id: that is up to %d bytes of UTF-8 without control characters",
+    bytes_printf(why, " is not an id: an id has up to %d bytes of UTF-8 without control characters",
                  DOCUMENT_ID_BYTES_MAX);
   else
-    bytes_printf(why, " is not a collection's name: that is up to %d letters, digits, '-', '_' and '.'",
+    bytes_printf(why, " is not a collection's name: a name has up to %d letters, digits, '-', '_' and '.'",
                  COLLECTION_BYTES_MAX);
   return false;
 }

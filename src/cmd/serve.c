@@ -203,10 +203,9 @@ static const struct option serve_table[] = {
         .max = 20,
         .allowed = HISTORY_VALUES,
         .refuse = validate_history,
-        .help =
-            "How far back 'coracle undo' can go on this node. The node keeps its old log and snapshots "
-            "for at least this long, unless they exceed --history-bytes or the disk gets short. With off, "
-            "it deletes them.",
+        .help = "How far back 'coracle undo' can go on this node. The node keeps its old log and snapshots "
+                "for at least this long, unless they exceed --history-bytes or disk space is low. With off, "
+                "it deletes them.",
     },
     {
         NUMBER_OPTION("history-bytes", "BYTES", FIELD(history_bytes)),

@@ -85,7 +85,7 @@ static void hold_for_removal(struct disk *disk, const char *name) {
   disk->removed_bytes = bytes > 0 ? (uint64_t)bytes : 1;
 }
 
-/* Removes a file that the history has given up. False: there is none. */
+/* Removes a file that the history has discarded. False: there is none. */
 static bool remove_garbage(struct disk *disk, bool in_steps) {
   char name[FILES_NAME_BYTES_MAX];
   struct disk_fault fault;
@@ -99,7 +99,7 @@ static bool remove_garbage(struct disk *disk, bool in_steps) {
 }
 
 bool disk_shrink_history(struct disk *disk) {
-  if (disk->history.garbage.n == 0 && !history_give_way(disk)) return false;
+  if (disk->history.garbage.n == 0 && !history_shrink(disk, HISTORY_LIMITED_BY_DISK)) return false;
   while (remove_garbage(disk, false)) continue;
   return true;
 }
@@ -129,7 +129,7 @@ static int remove_needless(struct disk *disk, struct disk_fault *fault) {
   return 0;
 }
 
-/* Removes some more, since something has found no room: needless files, then the history from its oldest part
+/* Frees more space for a write that has failed: needless files, then the history from its oldest part
  * on, then the trailing segments. Returns 0 if that may be tried again. CORACLE_EFULL, with the fault as it
  * was: there was nothing to remove. */
 static int make_room(struct disk *disk, struct disk_fault *fault) {
@@ -410,7 +410,7 @@ static void note_gap(struct disk *disk) {
   if (last->index > 0 && !last->has_gap) disk_note_time(disk, &gap);
 }
 
-/* Files that are not needed, the history, and then the spare segment give up their room for steps that are
+/* Files that are not needed, the history, and then the spare segment release their space for steps that are
  * under way. */
 int disk_write(struct disk *disk, struct batch *batch, struct disk_fault *fault) {
   int error = write_steps(disk, batch, fault);

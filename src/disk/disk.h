@@ -188,17 +188,17 @@ size_t disk_parts(const struct disk *, char names[DISK_PARTS_MAX][FILES_NAME_BYT
 
 #define HISTORY_FOLDER "history"
 
-struct disk_look {
+struct disk_sample {
   uint64_t now_ms, wall_ms;   /* monotonic, and since 1970 */
   uint64_t bytes, free_bytes; /* of the file system; 0 bytes: not known */
   bool lacks_notes;           /* the file of disk_notes_name() does not exist: somebody deleted the history */
 };
 /* Names the file that notes of time are appended to. False: there is none. */
 bool disk_notes_name(const struct disk *, char name[FILES_NAME_BYTES_MAX]);
-/* Holds the history to its bounds, and measures it; to be called about once a second. `warning` gets a line
+/* Trims the history to its limits, and measures it. Call it about once a second. `warning` gets a line
  * for the log, or "". Returns true if disk_tidy() has files to delete. */
-bool disk_tend_history(struct disk *, const struct disk_look *, struct history_measures *,
-                       struct disk_fault *warning);
+bool disk_maintain_history(struct disk *, const struct disk_sample *, struct history_measures *,
+                           struct disk_fault *warning);
 
 /* A note of time, as struct history_note (history.h). */
 struct disk_note {

@@ -1,7 +1,7 @@
 /* Keeps the history: segments and snapshots that the node no longer needs, in the folder `history`.
  *
  * A base is a state from which the log can be replayed: a snapshot, or the empty store. The node's own
- * snapshot is the newest base. The history shrinks by giving up its oldest base, together with the segments
+ * snapshot is the newest base. The history shrinks by discarding its oldest base, together with the segments
  * and notes that only this base needed. Their files become garbage, which disk.c deletes in steps.
  *
  * The node never depends on the history. So nothing here is synced, a start reads only headers and notes, and
@@ -66,7 +66,7 @@ static bool warn_of_unreadable(struct disk *disk, const char *name) {
   return false;
 }
 
-/* ---- Giving up the oldest part ---- */
+/* ---- Discarding the oldest part ---- */
 
 static void discard(struct history_keeper *h, enum history_kind kind, uint64_t number, uint64_t bytes) {
   struct garbage *garbage = queue_push(&h->garbage);
@@ -135,8 +135,8 @@ static bool has_files(const struct history_keeper *h) {
   return h->segments.n > 0;
 }
 
-/* Gives up the oldest part before its time. False: no segment or snapshot is left in the folder. */
-static bool cut_short(struct disk *disk, enum history_limit limit) {
+/* Discards the oldest base although it is too young. False: no segment or snapshot is left in the folder. */
+static bool drop_base_early(struct disk *disk, enum history_limit limit) {
   struct history_keeper *h = &disk->history;
   if (!has_files(h)) return false;
   drop_oldest_base(disk);
@@ -145,9 +145,9 @@ static bool cut_short(struct disk *disk, enum history_limit limit) {
 }
 
 /* Old notes go last: they are small, and tell the times of the node's own log too. */
-static bool give_way(struct disk *disk, enum history_limit limit) {
+bool history_shrink(struct disk *disk, enum history_limit limit) {
   struct history_keeper *h = &disk->history;
-  if (cut_short(disk, limit)) return true;
+  if (drop_base_early(disk, limit)) return true;
   if (h->notes.n <= 1) return false;
   discard_oldest(h, HISTORY_NOTES);
   base_at(h, 0)->time_ms = 0;
@@ -155,41 +155,38 @@ static bool give_way(struct disk *disk, enum history_limit limit) {
   return true;
 }
 
-bool history_give_way(struct disk *disk) {
-  return give_way(disk, HISTORY_LIMITED_BY_DISK);
-}
-
 /* A base stays until its successor is old enough: before that, it holds moments that are too young. */
 static void trim(struct disk *disk) {
   struct history_keeper *h = &disk->history;
   while (h->bases.n > 1 && base_at(h, 1)->age_ms >= disk->options.history_ms) drop_oldest_base(disk);
-  while (h->bytes_max > 0 && h->bytes > h->bytes_max && give_way(disk, HISTORY_LIMITED_BY_BYTES)) continue;
+  while (h->bytes_max > 0 && h->bytes > h->bytes_max && history_shrink(disk, HISTORY_LIMITED_BY_BYTES))
+    continue;
 }
 
-bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct history_measures *measures,
-                       struct disk_fault *warning) {
+bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
+                           struct history_measures *measures, struct disk_fault *warning) {
   struct history_keeper *h = &disk->history;
-  const uint64_t passed_ms = h->looked_ms > 0 ? look->now_ms - h->looked_ms : 0;
-  h->looked_ms = look->now_ms;
-  h->wall_ms = look->wall_ms;
+  const uint64_t passed_ms = h->sampled_ms > 0 ? sample->now_ms - h->sampled_ms : 0;
+  h->sampled_ms = sample->now_ms;
+  h->wall_ms = sample->wall_ms;
   h->quiet_ms -= smaller_of(h->quiet_ms, passed_ms);
   *measures = (struct history_measures){0};
   if (h->bases.n > 0) {
-    if (look->lacks_notes) history_load(disk);
+    if (sample->lacks_notes) history_load(disk);
     for (size_t i = 0; i < h->bases.n; i++) base_at(h, i)->age_ms += passed_ms;
     if (disk->options.history_bytes == 0)
-      h->bytes_max = smaller_of(look->bytes > 0 ? look->bytes / 10 : UINT64_MAX, DEFAULT_BYTES_MAX);
+      h->bytes_max = smaller_of(sample->bytes > 0 ? sample->bytes / 10 : UINT64_MAX, DEFAULT_BYTES_MAX);
     trim(disk);
-    const uint64_t margin = smaller_of(look->bytes / 10, MARGIN_BYTES_MAX);
-    while (look->free_bytes + disk->removed_bytes + h->garbage_bytes < margin &&
-           cut_short(disk, HISTORY_LIMITED_BY_DISK))
+    const uint64_t margin = smaller_of(sample->bytes / 10, MARGIN_BYTES_MAX);
+    while (sample->free_bytes + disk->removed_bytes + h->garbage_bytes < margin &&
+           drop_base_early(disk, HISTORY_LIMITED_BY_DISK))
       continue;
     if (base_at(h, 0)->age_ms >= disk->options.history_ms) h->limit = HISTORY_NOT_LIMITED;
     const uint64_t since_ms = base_at(h, 0)->time_ms;
-    const bool is_past = since_ms > 0 && since_ms < look->wall_ms;
+    const bool is_past = since_ms > 0 && since_ms < sample->wall_ms;
     *measures = (struct history_measures){.seconds = disk->options.history_ms / 1000,
                                           .since_ms = since_ms,
-                                          .reach_s = is_past ? (look->wall_ms - since_ms) / 1000 : 0,
+                                          .reach_s = is_past ? (sample->wall_ms - since_ms) / 1000 : 0,
                                           .bytes = h->bytes + h->garbage_bytes,
                                           .bytes_max = h->bytes_max,
                                           .limit = h->limit};
@@ -199,7 +196,7 @@ bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct h
   return h->garbage.n > 0;
 }
 
-/* ---- Taking files in ---- */
+/* ---- Adding files ---- */
 
 void history_add_base(struct disk *disk, uint64_t index) {
   struct history_keeper *h = &disk->history;
@@ -265,7 +262,7 @@ bool history_keep_segment(struct disk *disk, const struct log_segment *segment) 
 /* ---- Finding what the folder holds ---- */
 
 /* Files from this number on are newer than the node's own. Somebody has then restored an older copy of the
- * rest of the directory, and they tell of a future that may not come again. */
+ * rest of the directory, and they hold writes that may never be committed again. */
 static uint64_t own_number(const struct disk *disk, enum history_kind kind) {
   if (kind == HISTORY_SNAPSHOT) return disk->snapshot;
   return disk->log->segments_n > 0 ? disk->log->segments[0].number : disk->log->number_next;

@@ -398,8 +398,8 @@ struct history_file {
 };
 
 struct history_keeper {
-  struct queue
-      bases; /* of struct history_base, ascending; the last is the node's own. Empty: history is off */
+  /* Of struct history_base, ascending; the last is the node's own. It is empty if the history is off. */
+  struct queue bases;
   struct queue segments, notes; /* of struct history_file, ascending */
   uint64_t bytes, bytes_max;    /* of those three; bytes_max 0: not known yet */
   struct queue garbage;         /* files that are to be deleted */
@@ -410,14 +410,14 @@ struct history_keeper {
   uint64_t notes_number;    /* the highest that was used */
   struct history_note last; /* that this process has written; index 0: none */
 
-  uint64_t looked_ms, wall_ms; /* both clocks at the last disk_tend_history() */
+  uint64_t sampled_ms, wall_ms; /* both clocks at the last disk_maintain_history() */
   struct disk_fault warning;   /* for the log; "": none */
   uint64_t quiet_ms;           /* until the next warning */
 };
 
 void history_init(struct disk *);
 void history_close(struct disk *);
-/* Takes the leftovers of the last process in, and loads the history. */
+/* Moves the old files that the last process has left into the history, and loads it. */
 void history_start(struct disk *);
 /* Finds what the folder holds for the identity in force, and begins a file of notes. False: the folder cannot
  * be listed. */
@@ -430,11 +430,11 @@ void history_add_base(struct disk *, uint64_t index);
  * the new name. */
 bool history_keep_snapshot(struct disk *, uint64_t index);
 bool history_keep_segment(struct disk *, const struct log_segment *);
-/* The disk is full: makes garbage of the oldest part. False: nothing is left. */
-bool history_give_way(struct disk *);
+/* Makes garbage of the oldest part, because of that limit. Returns false if nothing is left. */
+bool history_shrink(struct disk *, enum history_limit);
 /* Names the next file that the caller is to delete. False: there is none. */
 bool history_take_garbage(struct history_keeper *, char name[FILES_NAME_BYTES_MAX]);
-/* Gives up the bases before `index`, so that their files become garbage. */
+/* Discards the bases before `index`, so that their files become garbage. */
 void history_discard_before(struct disk *, uint64_t index);
 /* Deletes, durably, all segments and snapshots that only a base before `index` needs. The node's own snapshot
  * has at least that index. CORACLE_EIO, CORACLE_EFULL: some may be left. */

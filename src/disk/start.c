@@ -308,7 +308,7 @@ int disk_mend(struct disk *disk, struct disk_fault *fault) {
     error = meta_make(files, meta, fault);
   } else {
     error = meta_mend(files, meta, fault);
-    /* The spare is left over. It, or the history, may have the room that a file system which copies on write
+    /* The spare is left over. It, or the history, may hold the space that a file system which copies on write
      * (btrfs) needs. */
     if (error == CORACLE_EFULL && log_give_up_spare(disk->log)) error = meta_mend(files, meta, fault);
     if (error == CORACLE_EFULL) history_load(disk);

@@ -179,11 +179,11 @@ static void look_at_folder(struct disk_thread *t, const char *path) {
   uv_mutex_unlock(&t->mutex);
 }
 
-/* Holds the history to its bounds, and says when they cut it short. */
-static void tend_history(struct disk_thread *t, const struct disk_look *look) {
+/* Trims the history, and logs when a limit makes it shorter than --history. */
+static void maintain_history(struct disk_thread *t, const struct disk_sample *sample) {
   struct history_measures history;
   struct disk_fault warning;
-  if (disk_tend_history(t->disk, look, &history, &warning)) t->tidy_due = true;
+  if (disk_maintain_history(t->disk, sample, &history, &warning)) t->tidy_due = true;
   if (warning.text[0] != '\0') log_printf(&t->log, NODE_LOG_WARN, "%s", warning.text);
   if (history.limit != HISTORY_NOT_LIMITED && history.limit != t->history.limit) {
     if (history.limit == HISTORY_LIMITED_BY_DISK)
@@ -212,17 +212,17 @@ static void look_at_room(struct disk_thread *t) {
   if (path == NULL) return;
   look_at_folder(t, path);
   char notes[FILES_NAME_BYTES_MAX];
-  struct disk_look look = {.now_ms = shell_now_ms(),
-                           .wall_ms = shell_wall_ms(),
-                           .lacks_notes =
-                               t->misses == 0 && disk_notes_name(t->disk, notes) && is_missing(path, notes)};
+  struct disk_sample sample = {.now_ms = shell_now_ms(),
+                               .wall_ms = shell_wall_ms(),
+                               .lacks_notes = t->misses == 0 && disk_notes_name(t->disk, notes) &&
+                                              is_missing(path, notes)};
   if (statvfs(path, &room) == 0) {
     uv_mutex_lock(&t->mutex);
-    t->disk_bytes = look.bytes = (uint64_t)room.f_blocks * room.f_frsize;
-    t->disk_free_bytes = look.free_bytes = (uint64_t)room.f_bavail * room.f_frsize;
+    t->disk_bytes = sample.bytes = (uint64_t)room.f_blocks * room.f_frsize;
+    t->disk_free_bytes = sample.free_bytes = (uint64_t)room.f_bavail * room.f_frsize;
     uv_mutex_unlock(&t->mutex);
   }
-  if (!t->forgets) tend_history(t, &look);
+  if (!t->forgets) maintain_history(t, &sample);
   uv_async_send(&t->news);
 }
 

@@ -209,8 +209,7 @@ void consensus_persisted(struct node *node, uint64_t sequence) {
 
 /* ---- Results ---- */
 
-/* Logs when a collection was dropped, and at which revision. The line has the command that undoes the drop.
- */
+/* Logs the revision at which a collection was dropped, and the command that undoes the drop. */
 static void log_drop(struct node *node, const struct replica_result *result) {
   struct command command;
   struct command_once once;

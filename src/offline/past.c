@@ -9,14 +9,14 @@
 
 /* ---- Revisions ---- */
 
-static void forget_files(struct past *past) {
+static void close_history(struct past *past) {
   history_free(past->history);
   past->history = NULL;
 }
 
 int past_read_files(struct past *past, uint64_t from, struct disk_fault *fault) {
   if (past->history != NULL && past->history_from <= from) return 0;
-  forget_files(past);
+  close_history(past);
   const int error = history_open(past->files, from, &past->history, fault);
   if (error != 0) return error;
   /* It has read the whole range that contains `from`. */
@@ -28,7 +28,7 @@ int past_read_files(struct past *past, uint64_t from, struct disk_fault *fault) 
 }
 
 static int find_newest(struct past *past, struct disk_fault *fault) {
-  forget_files(past);
+  close_history(past);
   const int error = past_read_files(past, UINT64_MAX, fault);
   if (error != 0) return error;
   const struct history_contents *contents = history_contents(past->history);
@@ -112,7 +112,7 @@ int past_seek(struct past *past, uint64_t revision, struct snapshot_reader **ima
     error = past_read_files(past, revision, fault);
     if (error == 0) error = history_seek(past->history, revision, image, fault);
     if (error != CORACLE_EDAMAGED && error != CORACLE_EIO) break;
-    forget_files(past);
+    close_history(past);
   }
   return error;
 }
@@ -259,8 +259,7 @@ static int find_revision_of_time(struct past *past, const struct moment *moment,
   else
     disk_fault_set(fault,
                    "this node does not know the revision at %s: it was down, out of contact or catching up, "
-                   "or its clock was set. "
-                   "It noted revision %" PRIu64 " at %s, and next has revision %" PRIu64
+                   "or its clock was set. It noted revision %" PRIu64 " at %s, and next has revision %" PRIu64
                    ". Give a revision or another time, or run this on another node",
                    time, *revision, TIME_TEXT(found.first->time_ms), found.last_revision);
   return CORACLE_ENOTFOUND;

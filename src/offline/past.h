@@ -10,8 +10,8 @@
  * the bodies that are asked for, and those that unique indexes read. Only committed entries are applied.
  *
  * Errors: CORACLE_ENOTFOUND if the directory does not have that revision or time, CORACLE_ELIMIT if the
- * replay needs more memory than it may take, CORACLE_EDAMAGED and CORACLE_EIO. The message says what can be
- * had. */
+ * replay needs more memory than it may take, CORACLE_EDAMAGED and CORACLE_EIO. The message says which
+ * revisions it has. */
 #ifndef CORACLE_OFFLINE_PAST_H
 #define CORACLE_OFFLINE_PAST_H
 
@@ -83,7 +83,7 @@ enum past_change_kind {
   PAST_DELETED,
   PAST_EXPIRED, /* deleted in the way that the leader deletes, when the document was due or nearly so */
   PAST_DROPPED,
-  PAST_EXISTED, /* no change, but the state at which a stretch of changes begins */
+  PAST_EXISTED, /* no change, but the state at which a range of changes begins */
   PAST_UNKNOWN, /* the changes from `revision` up to the next PAST_EXISTED are missing or damaged */
 };
 

@@ -100,7 +100,7 @@ def test_damage_does_not_stop_the_node(node):
     assert (folder / "notes.txt").exists()
 
     shutil.rmtree(folder)
-    wait_until("it begins anew", lambda: kept(node, "times"))
+    wait_until("the history starts again", lambda: kept(node, "times"))
     assert node.stop() == 0
     shutil.rmtree(folder)
     folder.write_text("no folder")

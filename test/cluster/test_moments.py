@@ -198,7 +198,7 @@ def by_recover(make_cluster, node, when, _):
     (node.folder / "then").rename(alone.nodes[0].data_dir)
     found = numbers(documents(alone.start().wait_leader()))
     make_cluster.end(alone)
-    # The new node goes on to delete sessions that are due, so they are left to `coracle history`.
+    # The new node continues to delete sessions that are due, so they are left to `coracle history`.
     return found, lambda key: key[0] != "sessions"
 
 

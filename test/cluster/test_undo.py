@@ -283,7 +283,7 @@ def write_until_snapshots(leader, node, count):
 @pytest.mark.limit_s(900)
 def test_a_drop_and_a_wrong_patch_are_undone(make_cluster, tmp_path, measured):
     """Goal: after ten snapshots and a restart, all documents come back byte for byte and with their deadlines. Other
-    writes go on meanwhile. The first undo is interrupted, and the leader dies during the second."""
+    writes continue meanwhile. The first undo is interrupted, and the leader dies during the second."""
     cluster = make_cluster(3, [f"--compact-bytes={max(4096, 16 * DOCUMENTS)}"]).start()
     leader, (host, _) = cluster.wait_formed()
     sizes = {b"dropped": DOCUMENTS, b"patched": DOCUMENTS // 10, b"witness": 1}

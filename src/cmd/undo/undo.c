@@ -150,7 +150,7 @@ static enum outcome open_current_node(struct undo *undo, struct local_node *node
 
 /* A node that restarts continues from the last clock in the log, and the log has none while no document
  * expires. The sessions of a dropped collection would then come back after their deadlines. */
-static void make_up_for_lost_time(struct undo *undo, const struct past *past) {
+static void correct_cluster_clock(struct undo *undo, const struct past *past) {
   struct undo_target *target = &undo->target;
   const uint64_t clock_ms = undo->then.clock_ms + past_age_ms(past, undo->then.revision, clock_wall_ms());
   if (target->clock_ms == 0 || clock_ms <= undo_target_clock_ms(target)) return;
@@ -172,7 +172,7 @@ static enum outcome count_documents(struct undo *undo) {
   const bool is_read =
       past_find_revision(node.past, &undo->moment, &undo->subject, &revision, &fault) == 0 &&
       past_compare(node.past, &undo->subject, revision, &undo->then, &undo->now, &fault) == 0;
-  if (is_read) make_up_for_lost_time(undo, node.past);
+  if (is_read) correct_cluster_clock(undo, node.past);
   local_node_close(&node);
   if (!is_read) return fail(undo, fault.text);
   undo->client.error[0] = '\0';

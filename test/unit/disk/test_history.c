@@ -147,13 +147,14 @@ static void rounds(int n) {
   assert_int_equal(try_rounds(n), 0);
 }
 
-static void look(uint64_t passed_ms, uint64_t free_bytes) {
-  const struct disk_look now = {s.now_ms += passed_ms, s.wall_ms += passed_ms, DISK_BYTES, free_bytes, false};
-  if (disk_tend_history(s.disk, &now, &s.measures, &s.warning)) assert_int_equal(tidy(), 0);
+static void maintain(uint64_t passed_ms, uint64_t free_bytes) {
+  const struct disk_sample now = {s.now_ms += passed_ms, s.wall_ms += passed_ms, DISK_BYTES, free_bytes,
+                                  false};
+  if (disk_maintain_history(s.disk, &now, &s.measures, &s.warning)) assert_int_equal(tidy(), 0);
 }
 
 static void wait_for(uint64_t ms) {
-  look(ms, DISK_BYTES);
+  maintain(ms, DISK_BYTES);
 }
 
 /* ---- The reader ---- */
@@ -360,16 +361,16 @@ static void a_margin_of_the_disk_stays_free(void **state) {
   (void)state;
   const uint64_t margin = UINT64_C(1) << 30;
   rounds(4);
-  look(0, margin);
+  maintain(0, margin);
   assert_string_equal(ranges(), "0-24");
-  look(1000, margin - 4 * SEGMENT_BYTES);
+  maintain(1000, margin - 4 * SEGMENT_BYTES);
   assert_string_equal(ranges(), "12-24");
   assert_int_equal(s.measures.limit, HISTORY_LIMITED_BY_DISK);
   assert_int_equal(s.measures.bytes_max, UINT64_C(4) << 30);
 }
 
 /* The disk is just large enough for a node without a history, and for the newest notes. */
-static void the_history_gives_way_on_a_full_disk(void **state) {
+static void the_history_shrinks_on_a_full_disk(void **state) {
   for (int copies_on_write = 0; copies_on_write < 2; copies_on_write++) {
     uint64_t room = 0;
     for (bool fits = false; !fits; room += FAKE_BLOCK_BYTES) {
@@ -600,7 +601,7 @@ UNIT(history) {
       TEST(the_bytes_are_bounded),
       TEST(snapshots_within_one_segment_are_not_kept),
       TEST(a_margin_of_the_disk_stays_free),
-      TEST(the_history_gives_way_on_a_full_disk),
+      TEST(the_history_shrinks_on_a_full_disk),
       TEST(a_node_whose_disk_is_full_notes_a_gap),
       TEST(one_step_of_tidying_takes_several_files),
       TEST(turning_it_off_deletes_it),

@@ -91,10 +91,10 @@ bool disk_notes_name(const struct disk *disk, char name[FILES_NAME_BYTES_MAX]) {
   return false;
 }
 
-bool disk_tend_history(struct disk *disk, const struct disk_look *look, struct history_measures *measures,
-                       struct disk_fault *warning) {
+bool disk_maintain_history(struct disk *disk, const struct disk_sample *sample,
+                           struct history_measures *measures, struct disk_fault *warning) {
   (void)disk;
-  (void)look;
+  (void)sample;
   *measures = (struct history_measures){0};
   warning->text[0] = '\0';
   return false;
