@@ -1,4 +1,4 @@
-# A backup each night of the cluster in kubernetes.yaml; those of the last seven days stay. It comes with a token that may
+# A backup each night of the cluster in kubernetes.yaml; the last seven are kept. It comes with a token that may
 # read, and nothing else:
 #
 #     kubectl exec coracle-0 -- coracle token add backup --may read > token
