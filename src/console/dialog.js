@@ -1,6 +1,6 @@
 // A window over the page. The browser keeps the focus in it, and gives it back afterwards.
 
-import { button, make } from './dom.js';
+import { button, byId, make } from './dom.js';
 
 let windows = 0;
 
@@ -47,5 +47,8 @@ export class Dialog {
   end() {
     this.closing.abort();
     this.element.remove();
+    if (document.activeElement !== document.body) return;
+    // The button that opened this dialog is gone.
+    ([...document.querySelectorAll('dialog')].at(-1) ?? byId('main')).focus({ preventScroll: true });
   }
 }

@@ -73,9 +73,11 @@ function merge(old, fresh) {
 function keepFocus(parent, change) {
   const key = parent.contains(document.activeElement) && document.activeElement?.getAttribute('data-key');
   change();
-  if (typeof key !== 'string' || document.activeElement?.getAttribute('data-key') === key) return;
+  if (typeof key !== 'string' || document.activeElement?.getAttribute('data-key') === key) return undefined;
   const same = parent.querySelector(`[data-key="${CSS.escape(key)}"]`);
-  if (same instanceof HTMLElement) same.focus();
+  if (same instanceof HTMLElement) return same.focus();
+  parent.tabIndex = -1; // the keyboard continues from here, not from the top of the page
+  return parent.focus();
 }
 
 /** Changes a text only where it differs, so that screen readers and selections are left in peace.

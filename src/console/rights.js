@@ -6,19 +6,21 @@ const ORDER = ['nothing', 'watch', 'read', 'write', 'manage'];
 const news = new EventTarget();
 /** @type {Grant} */
 let current = { name: '', may: 'nothing' };
+let toldFor = ''; // the token whose rights a node has told last
 
 /** The name is '' until a node has told it, and `anyone` without a valid token. */
 export const rights = () => current;
 
 /** @param {string} name */
-export const isSignedInAs = (name) => name !== 'anyone' && rights().name === name;
+export const isSignedInAs = (name) => name !== '' && name !== 'anyone' && rights().name === name;
 
 /** The rights in a node's answer to GET /v1/cluster. A node before 0.2.0 does not tell a token's rights, and a proxy
- * may refuse the request. Then everything is offered, and the node says what it does not allow.
+ * may refuse the request. Unless another node has told them, all is offered then, and the node decides.
  * @param {any} body @returns {Grant} */
 function rightsIn(body) {
   if (body.code === 'token_needed') return { name: 'anyone', may: 'nothing' };
   if (body.rights) return body.rights;
+  if (token() && token() === toldFor) return current;
   return token() ? { name: '', may: 'manage' } : { name: 'anyone', may: body.anyone ?? 'manage' };
 }
 
@@ -27,6 +29,7 @@ export function learnRights(answer) {
   const { members, code } = answer?.body ?? {};
   if (!members && code !== 'token_needed' && code !== 'not_allowed') return;
   const grant = rightsIn(answer?.body);
+  if (answer?.body.rights) toldFor = token();
   if (JSON.stringify(grant) === JSON.stringify(current)) return;
   current = grant;
   news.dispatchEvent(new Event('rights'));

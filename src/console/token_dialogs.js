@@ -4,7 +4,7 @@ import { signOut } from './account.js';
 import { ActionDialog, radios, VERBATIM } from './action_dialog.js';
 import { CurlLine } from './curl_line.js';
 import { Dialog } from './dialog.js';
-import { button, make } from './dom.js';
+import { button, make, say } from './dom.js';
 import { tell } from './notices.js';
 import { hasCode } from './request.js';
 import { isSignedInAs, rights } from './rights.js';
@@ -30,8 +30,10 @@ const grantOf = (name) => knownTokens().find((grant) => grant.name === name);
 
 /** What it means if this window's token ends or loses its rights. @param {string} name */
 function lockOutWarning(name) {
-  const hasOther = knownTokens().some((grant) => grant.may === 'manage' && grant.name !== name);
-  const rest = hasOther ? '' : ` No other token may manage: without it, only ${ON_A_HOST} gets you back in.`;
+  if (rights().name === '') return warning('If you are signed in with this token, you may lose access.');
+  const lasting = knownTokens().filter(({ expires_in }) => (expires_in ?? Infinity) > DAY_S);
+  const hasOther = lasting.some((grant) => grant.may === 'manage' && grant.name !== name);
+  const rest = hasOther ? '' : ` No other lasting token may manage: without it, only ${ON_A_HOST} gets you back in.`;
   return isSignedInAs(name) && warning(`You are signed in with this token.${rest}`);
 }
 
@@ -89,7 +91,12 @@ function showToken(grant, more = '') {
   const window = new Dialog(`The token ${grant.name}`, 'transfer');
   const text = tokenText(grant);
   const done = make('footer', { class: 'actions' }, button('Done', () => window.close(), { class: 'main' }));
-  window.open(make('p', {}, ONCE), text.element, more !== '' && make('p', {}, more), done);
+  const about = make('p', { role: 'status' }, ONCE);
+  window.mayLeave = () => {
+    say(about, `${ONCE} Then press Done.`); // a slip on Escape must not lose the token
+    return false;
+  };
+  window.open(about, text.element, more !== '' && make('p', {}, more), done);
   text.button.focus();
 }
 

@@ -106,7 +106,7 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
   });
 
   test(`making, limiting, renewing and removing a token, by ${by}`, { timeout: LIMIT_MS }, async (t) => {
-    const { page, hands, top, see, press, enter, choose, newToken } = await visit(t, '/tokens', tokens.boss, by, {
+    const { page, hands, top, see, button, press, enter, choose, newToken } = await visit(t, '/tokens', tokens.boss, by, {
       colorScheme,
     });
     await press('New token');
@@ -120,6 +120,8 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
     await hands.select(top().getByRole('combobox'), 'in 30 days');
     await press('Make the token');
     const first = await newToken();
+    await page.keyboard.press('Escape');
+    await see('Then press Done.');
     await press('Done');
     await see('expires in 30 days');
     assert.equal((await request(first, 'GET', '/v1/collections/users')).status, 200);
@@ -145,6 +147,8 @@ for (const [by, colorScheme] of Object.entries({ mouse: 'light', keyboard: 'dark
     await press('Remove shop');
     await press('Remove it');
     await see('Removed shop.');
+    await button('Remove shop').waitFor({ state: 'detached' });
+    assert.ok(await page.evaluate(() => document.activeElement !== document.body), 'the focus is lost');
     assert.equal(await grantOf('shop'), undefined);
     assert.equal(await page.locator('img').count(), 0);
   });
