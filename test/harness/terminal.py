@@ -25,6 +25,7 @@ class Terminal:
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
             os.read(gate, 1)
+            signal.signal(signal.SIGINT, signal.SIG_DFL)  # a shell's background job inherits it as ignored
             os.execve(BINARY, [BINARY, *arguments], clean_environment(folder) | {"TERM": "xterm"} | environment)
         self.keys = termios.tcgetattr(self.fd)
         os.write(opener, b"!")
