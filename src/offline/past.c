@@ -201,18 +201,16 @@ static struct occurrences find_occurrences(const struct past *past, uint64_t wal
   enum { PRECISION_MS = 1200 }; /* a little more than the time between two notes while entries come */
   struct occurrences found = {0};
   for (size_t i = 0; i < past->notes_n; i++) {
-    const struct history_note *note = &past->notes[i], *next = i + 1 < past->notes_n ? note + 1 : NULL;
-    const bool is_set_back = next != NULL && next->time_ms < note->time_ms;
+    const struct history_note *note = &past->notes[i], *next = note + 1;
+    const bool is_last = i + 1 == past->notes_n, is_set_back = !is_last && next->time_ms < note->time_ms;
     /* A clock that was set back may have run on for a moment after its last note. */
-    const uint64_t end_ms = next == NULL  ? UINT64_MAX
-                            : is_set_back ? note->time_ms + PRECISION_MS
-                                          : next->time_ms;
+    const uint64_t end_ms = is_last ? UINT64_MAX : is_set_back ? note->time_ms + PRECISION_MS : next->time_ms;
     if (note->time_ms <= wall_ms && wall_ms < end_ms) {
       if (found.n++ == 0) found.first = note;
       found.last_revision = note->index;
       const bool is_long_after = wall_ms - note->time_ms > PRECISION_MS;
-      if (is_long_after && next != NULL && note->has_gap) found.last_revision = next->index;
-      if (is_long_after && next == NULL) {
+      if (is_long_after && !is_last && note->has_gap) found.last_revision = next->index;
+      if (is_long_after && is_last) {
         found.is_open = note->has_gap || !past->options.in_use;
         /* A node that was frozen may have caught up before it notes the gap. */
         if (past->newest > note->index) found.last_revision = past->newest;

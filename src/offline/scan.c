@@ -265,10 +265,9 @@ int directory_scan(const struct files *files, const uint8_t key[STORE_HASH_KEY_B
     if (strcmp(name, meta_name(0)) == 0 || strcmp(name, meta_name(1)) == 0 || strcmp(name, "log") == 0 ||
         strcmp(name, "snapshot") == 0 || strcmp(name, HISTORY_FOLDER) == 0)
       continue;
-    if (strcmp(name, "lock") == 0 || strcmp(name, "commit") == 0 || strcmp(name, "acknowledged") == 0)
-      add_file_to_totals(&scanner, name); /* disk_read() below checks their content */
-    else if (strcmp(name, "last-backup") == 0)
-      add_file_to_totals(&scanner, name);
+    if (strcmp(name, "lock") == 0 || strcmp(name, "commit") == 0 || strcmp(name, "acknowledged") == 0 ||
+        strcmp(name, "last-backup") == 0)
+      add_file_to_totals(&scanner, name); /* disk_read() below checks those that a start depends on */
     else if (strcmp(name, "meta-new") == 0)
       add_unknown_file(&scanner, name, "left over from an interrupted first start");
     else if (strcmp(name, "acknowledged-new") == 0)
