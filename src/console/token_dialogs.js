@@ -255,7 +255,8 @@ function confirmClosing(made) {
 }
 
 export function openClosing() {
-  if (isSignedInAs(rights().name)) return confirmClosing();
+  // The list of tokens may know of a removal before the rights do.
+  if (isSignedInAs(rights().name) && grantOf(rights().name)) return confirmClosing();
   const name = make('input', { ...NAME, value: grantOf('admin') ? '' : 'admin' });
   const dialog = adding('Close the cluster', name, () => ({ may: 'manage' }), confirmClosing);
   const useOther = () => {

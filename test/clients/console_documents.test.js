@@ -119,6 +119,7 @@ test('from one document straight to another', { timeout: LIMIT_MS }, async (t) =
   const has = (n) =>
     page.waitForFunction((text) => document.querySelector('textarea')?.value.includes(text), `"n": ${n}`);
   await has(1);
+  await shows(page, ['a', 'b']);
   // Both before the browser has told the page of anything.
   await page.evaluate(() => {
     document.querySelector('dialog [aria-label=Close]').click();

@@ -324,7 +324,7 @@ test('a token that does not work does not close the cluster', { timeout: LIMIT_M
   assert.ok(await isValid(''));
 
   await page.keyboard.press('Escape');
-  await page.getByText('signed in here').waitFor({ state: 'detached' });
+  await page.locator('.entries').getByText('admin', { exact: true }).waitFor({ state: 'detached' });
   await press('Close the cluster');
   await press('sign in');
   await type(page, 'Token', tokens.boss);
