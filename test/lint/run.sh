@@ -2,9 +2,8 @@
 # Lints the sources, tests too, that are newer than these linters: clang-tidy for C, shellcheck for shell, flake8 for
 # Python. The files that came before them are named in older_files.txt; one that is moved or split is renamed there.
 #
-#     test/lint/run.sh BUILD [JOBS]
+#     test/lint/run.sh BUILD     a build folder with compile_commands.json
 #
-# BUILD is a build folder with compile_commands.json. JOBS files are read at a time: by default, one for each processor.
 # Prints what is wrong and ends with 1, or says how many files it has read.
 set -euo pipefail
 build=$(cd "$1" && pwd)
@@ -33,7 +32,7 @@ if [ ${#c[@]} -gt 0 ]; then
     # The analyzer does not know that cmocka's assertions do not return.
     case $file in test/*) echo "--checks=-clang-analyzer-*" ;; *) echo "--checks=" ;; esac
     echo "$file"
-  done | xargs -d '\n' -n 2 -P "${2:-$(nproc)}" clang-tidy --quiet -p "$build" --extra-arg=-w \
+  done | xargs -d '\n' -n 2 -P "$(nproc)" clang-tidy --quiet -p "$build" --extra-arg=-w \
     --config-file="$here/clang_tidy.yaml" --header-filter="(${filter%|})\$" 2>/dev/null || status=1
 fi
 if [ ${#shell[@]} -gt 0 ]; then shellcheck "${shell[@]}" || status=1; fi
