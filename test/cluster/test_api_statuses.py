@@ -13,7 +13,7 @@ from client import NETWORK_ERRORS, observe, request_bytes, wait_until
 COLLECTION, DOCUMENT = "/v1/collections/statuses", "/v1/collections/statuses/d"
 TRANSACTIONS = "/v1/transactions"
 LEADER = "/v1/cluster/leader"
-FORGET = "/v1/cluster/forget"
+FORGET, BACKUPS = "/v1/cluster/forget", "/v1/cluster/backups"
 SIZE, MEMBERS = "/v1/cluster/size", "/v1/cluster/members/"
 INDEX, INDEXES = COLLECTION + "/indexes/n", "/v1/indexes"
 TOKENS, TOKEN = "/v1/tokens", "/v1/tokens/t"
@@ -285,6 +285,14 @@ def test_a_forget_is_for_the_leader(shared_trio):
     assert leader.request("POST", FORGET, headers={"If-Match": '"1"'}).code == "invalid_precondition"
     assert followers[0].request("POST", FORGET).header("location") == leader.url + FORGET
     assert leader.request("POST", FORGET).status == 202
+
+
+def test_a_follower_records_a_backup_but_not_for_a_foreign_page(shared_trio):
+    _, (follower, _) = shared_trio.wait_formed()
+    assert follower.request("OPTIONS", BACKUPS, headers={"Host": "example.org"}).status == 403
+    assert follower.request("POST", BACKUPS, headers={"Origin": "https://example.org"}).status == 403
+    assert follower.request("POST", BACKUPS).status == 204
+    assert follower.view()["last_backup"] is not None
 
 
 def test_changes_of_tokens_are_refused(shared_trio):
