@@ -108,6 +108,9 @@ struct memory_groups memory_groups_read(const char *membership, const char *root
 /* Lowers both numbers to the limits of the process itself: LimitAS= and LimitDATA= of systemd, ulimit -v and
  * -d. They count what is mapped, used or not. Beyond them an allocation fails. */
 static struct memory_groups with_own_limits(struct memory_groups groups) {
+  /* A node may map this much before it sees that memory is low. The thresholds of a small limit leave less.
+   */
+  enum { RESERVE_BYTES = 2 * 1024 * 1024 };
   static const struct {
     int resource;
     const char *used[2];
@@ -116,7 +119,7 @@ static struct memory_groups with_own_limits(struct memory_groups groups) {
     struct rlimit limit;
     if (getrlimit(kinds[i].resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) continue;
     const uint64_t mapped = 1024 * sum_of("/proc/self/status", kinds[i].used);
-    const uint64_t used = mapped - smaller_of(mapped, slab_bytes_released_to_os());
+    const uint64_t used = mapped - smaller_of(mapped, slab_bytes_released_to_os()) + RESERVE_BYTES;
     const uint64_t left = limit.rlim_cur > used ? limit.rlim_cur - used : 0;
     if (limit.rlim_cur < groups.limit) groups.limit = limit.rlim_cur;
     if (left < groups.left) groups.left = left;

@@ -67,6 +67,8 @@ def test_a_follower_outlives_the_sender_of_its_snapshot(make_cluster):
     cap(follower, 24)
     follower.start()
     follower.wait_logged("memory is low")
+    for _ in range(200):  # each is a turn of its loop, in which it might take more of the snapshot
+        assert follower.get("/livez").status == 200
     first.kill()
     resource.prlimit(follower.pid, resource.RLIMIT_DATA, resource.getrlimit(resource.RLIMIT_DATA))
     follower.wait_logged("restarting to reload the documents")
