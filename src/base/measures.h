@@ -32,7 +32,7 @@ static inline void histogram_add(struct histogram *h, uint64_t us, uint64_t n) {
   h->sum_us += us * n;
 }
 
-/* What has made a node's history shorter than --history. */
+/* The limit that has made a node's history shorter than --history. */
 enum history_limit { HISTORY_NOT_LIMITED, HISTORY_LIMITED_BY_BYTES, HISTORY_LIMITED_BY_DISK };
 
 struct history_measures {

@@ -40,7 +40,7 @@ enum storage_condition {
   STORAGE_UNKNOWN,          /* another node has not reported it */
 };
 
-/* What the disk has left undone of a forget. The node then asks it again. */
+/* The part of a forget that the disk has left undone. The node then asks it again. */
 enum forget_remainder {
   FORGET_REMAINDER_NONE,
   FORGET_REMAINDER_TIDYING, /* files are still being deleted, in steps between the batches */

@@ -1,5 +1,5 @@
-/* What `coracle history` and `coracle undo` share: they find the data directory of a node on this host, and
- * read its past without slowing the node. */
+/* Code that `coracle history` and `coracle undo` share: they find the data directory of a node on this host,
+ * and read its past without slowing the node. */
 #ifndef CORACLE_CMD_LOCAL_NODE_H
 #define CORACLE_CMD_LOCAL_NODE_H
 

@@ -1,4 +1,4 @@
-/* What the files of this module share.
+/* The files of this module share this header.
  *
  *   past.c    the revisions and times that a directory has
  *   replay.c  rebuilds documents from its history, and finds their changes */

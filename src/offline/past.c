@@ -187,7 +187,7 @@ uint64_t past_age_ms(const struct past *past, uint64_t revision, uint64_t now_wa
   return now_wall_ms - noted_ms;
 }
 
-/* What the notes say about one reading of the wall clock. */
+/* The places in the notes at which the wall clock had one reading. */
 struct occurrences {
   size_t n;                         /* how often the clock showed it */
   const struct history_note *first; /* the note before the first time */

@@ -12,7 +12,8 @@
 /* ---- Images ---- */
 
 uint64_t state_memory_bytes(const struct store *store) {
-  /* What each takes beside its own bytes, in records, tables and trees. The allocator adds a sixteenth. */
+  /* The overhead of each in records, tables and trees, beside its own bytes. The allocator adds a sixteenth.
+   */
   enum { DOCUMENT_BYTES = 56, EXPIRING_BYTES = 96, IDEMPOTENCY_KEY_BYTES = 72 };
   return store_bytes(store) + store_bytes(store) / 16 + store_documents(store) * DOCUMENT_BYTES +
          store_expiring(store) * EXPIRING_BYTES + store_idempotency_key_count(store) * IDEMPOTENCY_KEY_BYTES +
