@@ -294,7 +294,8 @@ uint64_t io_size_of(const struct files *files, const char *name) {
   if (file < 0) return 0;
   const int64_t bytes = files->size(files->context, file);
   files->close(files->context, file);
-  return bytes > 0 ? (uint64_t)bytes : 0;
+  if (bytes < 0) return 0;
+  return bytes > 0 ? (uint64_t)bytes : 1; /* so that an empty file differs from an unreadable one */
 }
 
 int io_write(const struct files *files, int file, const char *name, uint64_t offset, const void *data,

@@ -328,7 +328,7 @@ static int load_files(struct disk *disk, enum history_kind kind,
     char name[FILES_NAME_BYTES_MAX];
     history_name(kind, numbers[i], name);
     const uint64_t bytes = io_size_of(disk->files, name);
-    if (bytes == 0 && kind != HISTORY_NOTES) warn_of_unreadable(disk, name);
+    if (bytes == 0) warn_of_unreadable(disk, name);
     if (disk->options.history_ms > 0 && bytes > 0 && load(disk, name, numbers[i], bytes))
       h->bytes += bytes;
     else

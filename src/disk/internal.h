@@ -52,7 +52,7 @@ MUST_CHECK int io_read(const struct files *, int file, const char *name, uint64_
 /* Reads up to n_max bytes of the file. CORACLE_ENOTFOUND, CORACLE_EDAMAGED (no regular file), CORACLE_EIO. */
 MUST_CHECK int io_read_file(const struct files *, const char *name, uint8_t *content, size_t n_max, size_t *n,
                             struct disk_fault *);
-uint64_t io_size_of(const struct files *, const char *name); /* 0 also if it cannot be opened */
+uint64_t io_size_of(const struct files *, const char *name); /* at least 1; 0 if it cannot be opened */
 MUST_CHECK int io_write(const struct files *, int file, const char *name, uint64_t offset, const void *data,
                         size_t n, struct disk_fault *);
 MUST_CHECK int io_sync(const struct files *, int file, const char *name, struct disk_fault *);
