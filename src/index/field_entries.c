@@ -62,7 +62,7 @@ size_t field_values_find(struct field_values *values, const struct json_paths *p
   values->unknown = 0;
   if (record == NULL || paths->n == 0) return 0;
   const struct slice text = store_record_body(record);
-  json_finder_begin(&finder, paths, text, NULL);
+  json_finder_begin(&finder, paths, text);
   /* A step covers at least one byte, so steps need counting only beyond the first WALK_STEPS_MAX bytes. */
   values->unknown =
       scan_for_values(&finder, text.at + (text.n < WALK_STEPS_MAX ? text.n : WALK_STEPS_MAX), &units);

@@ -536,7 +536,7 @@ enum judgement judge_go_on(struct judge *j, size_t *budget) {
   if (!j->is_sifted) {
     if (!sift(j, budget)) return JUDGEMENT_FAILS;
     j->is_sifted = true;
-    json_finder_begin(&j->finder, &q->paths, j->document, NULL);
+    json_finder_begin(&j->finder, &q->paths, j->document);
   }
   if (!json_finder_go_on(&j->finder, budget)) return JUDGEMENT_MORE;
   for (; j->next < q->conditions_n + q->others_n; j->next++) {

@@ -265,12 +265,12 @@ static void walk(struct json_finder *f, const char *stop) {
   }
 }
 
-void json_finder_begin(struct json_finder *f, const struct json_paths *paths, struct slice object,
-                       struct bytes *copy) {
+void json_finder_begin(struct json_finder *f, const struct json_paths *paths, struct slice object) {
   const uint64_t all = paths->n == 64 ? UINT64_MAX : (UINT64_C(1) << paths->n) - 1;
   for (size_t i = 0; i < paths->n; i++) f->found[i] = (struct slice){0};
   f->paths = paths;
-  f->copy = copy;
+  f->copy = NULL;
+  f->has_begun_copy = false;
   f->end = object.at + object.n;
   f->missing = f->deeper = all;
   f->depth = 0;
@@ -287,6 +287,15 @@ bool json_finder_go_on(struct json_finder *f, size_t *budget) {
     walk(f, f->end - from > RUN_BYTES ? from + RUN_BYTES : f->end);
     budget_spend(budget, STEP_UNITS + (size_t)(f->at - from) / BYTES_PER_UNIT);
   }
-  for (; f->copy != NULL && f->depth > 0; f->depth--) copy_bracket(f, true);
   return true;
+}
+
+bool json_finder_copy(struct json_finder *f, struct bytes *out, size_t *budget) {
+  f->copy = out;
+  if (!f->has_begun_copy) copy_bracket(f, false);
+  f->has_begun_copy = true;
+  const bool is_done = json_finder_go_on(f, budget);
+  for (; is_done && f->depth > 0; f->depth--) copy_bracket(f, true);
+  f->copy = NULL;
+  return is_done;
 }

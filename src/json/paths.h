@@ -2,11 +2,11 @@
  *
  *     struct json_paths paths = {0};
  *     json_paths_add(&paths, slice_of("address.city"));      // path 0
- *     json_finder_begin(&finder, &paths, object, NULL);
+ *     json_finder_begin(&finder, &paths, object);
  *     while (!json_finder_go_on(&finder, &budget)) ...       // next turn
  *     if (finder.found[0].at != NULL) ...                    // its value, as in the text
  *
- * The same walk can instead write a copy of the text that has nothing but these values: json_finder_begin().
+ * The same walk can instead write a copy of the text that has nothing but these values: json_finder_copy().
  */
 #ifndef CORACLE_JSON_PATHS_H
 #define CORACLE_JSON_PATHS_H
@@ -54,7 +54,8 @@ struct finder_level {
 struct json_finder {
   struct slice found[JSON_PATHS_MAX]; /* by path; .at is NULL: the path leads nowhere */
   const struct json_paths *paths;     /* not owned */
-  struct bytes *copy;                 /* not owned; NULL: none is written */
+  struct bytes *copy;                 /* the output during a call of json_finder_copy(); else NULL */
+  bool has_begun_copy;
   const char *at, *end;
   uint64_t missing; /* bits: the paths that may still be found */
   size_t depth;
@@ -68,11 +69,12 @@ struct json_finder {
   struct finder_level levels[JSON_DEPTH_MAX];
 };
 
-/* With `copy`, the walk appends a copy of the object that has only the values of the paths and what is around
- * them, in the text's own bytes and order. Without it (NULL), `found` has the values. */
-void json_finder_begin(struct json_finder *, const struct json_paths *, struct slice object,
-                       struct bytes *copy);
-/* True: the walk is over. Any budget but 0 makes progress; the units are those of json_checker_go_on(). */
+void json_finder_begin(struct json_finder *, const struct json_paths *, struct slice object);
+/* True: the walk is over, and `found` has the values. Any budget but 0 makes progress; the units are those of
+ * json_checker_go_on(). */
 bool json_finder_go_on(struct json_finder *, size_t *budget);
+/* Use this instead of json_finder_go_on() to append a copy of the object that has only the values of the paths
+ * and what is around them, in the text's own bytes and order. Each call may have another `out`. */
+bool json_finder_copy(struct json_finder *, struct bytes *out, size_t *budget);
 
 #endif

@@ -241,7 +241,7 @@ void groups_begin_document(struct groups *g, struct slice id, struct slice docum
   g->column = 0;
   for (size_t i = 0; i < g->grouping->fields_n; i++) g->texts[i].n = g->texts_n[i] = g->at[i] = 0;
   memset(g->totals, 0, totals_n(g->grouping) * sizeof *g->totals);
-  json_finder_begin(&g->finder, &g->grouping->paths, document, NULL);
+  json_finder_begin(&g->finder, &g->grouping->paths, document);
 }
 
 /* Makes the key of the next combination of values in g->scratch. Returns false if it is the last one. */

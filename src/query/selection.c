@@ -34,12 +34,12 @@ bool selected_row_write(struct selected_row *row, const struct selection *s,
     bytes_append_slice(out, expires_in_s > 0 ? slice_of_u64(expires_in_s, digits) : slice_of("null"));
   }
   if (!row->has_begun && is_wrapped) bytes_append_string(out, ",\"document\":");
-  if (!row->has_begun && s->query.fields.n > 0) json_finder_begin(&row->finder, &s->query.fields, body, out);
+  if (!row->has_begun && s->query.fields.n > 0) json_finder_begin(&row->finder, &s->query.fields, body);
   row->has_begun = true;
   if (s->query.fields.n == 0) {
     bytes_append_slice(out, body);
     budget_spend(budget, body.n / COPIED_PER_UNIT);
-  } else if (!json_finder_go_on(&row->finder, budget))
+  } else if (!json_finder_copy(&row->finder, out, budget))
     return false;
   if (is_wrapped) bytes_append_string(out, "}");
   budget_spend(budget, ROW_UNITS);

@@ -36,8 +36,8 @@ struct selected_row {
   struct json_finder finder; /* finds the selected fields */
 };
 
-/* Appends the document, or its selected fields. Returns false if the budget ran out; then call it again.
- * `expires_in_s` is for with_expiry; 0 means that the document does not expire. */
+/* Appends the document, or its selected fields. Returns false if the budget ran out; then call it again,
+ * with any `out`. `expires_in_s` is for with_expiry; 0 means that the document does not expire. */
 bool selected_row_write(struct selected_row *, const struct selection *, const struct store_record *,
                         uint64_t expires_in_s, struct bytes *out, size_t *budget);
 

@@ -70,8 +70,8 @@ static void check_copy(const struct query *query, struct slice document, size_t 
   for (int i = 0; i < 2; i++) {
     struct json_finder finder;
     size_t budget = i == 0 ? SIZE_MAX : slice_units;
-    json_finder_begin(&finder, &query->fields, document, &copies[i]);
-    while (!json_finder_go_on(&finder, &budget)) budget = slice_units;
+    json_finder_begin(&finder, &query->fields, document);
+    while (!json_finder_copy(&finder, &copies[i], &budget)) budget = slice_units;
   }
   FUZZ_CHECK(json_check(slice_of_bytes(&copies[0]), seed, &error));
   FUZZ_CHECK(slice_equal(slice_of_bytes(&copies[0]), slice_of_bytes(&copies[1])));

@@ -15,10 +15,13 @@ static void copy(const char *document, const char *const members[4], struct byte
   bool done = false;
   for (size_t i = 0; i < 4 && members[i] != NULL; i++)
     assert_null(json_paths_add(&paths, slice_of(members[i])));
-  json_finder_begin(&finder, &paths, slice_of(document), out);
+  json_finder_begin(&finder, &paths, slice_of(document));
   while (!done) {
     size_t budget = slice;
-    done = json_finder_go_on(&finder, &budget);
+    struct bytes piece = {0}; /* a job's output buffer lasts for one slice */
+    done = json_finder_copy(&finder, &piece, &budget);
+    bytes_append_slice(out, slice_of_bytes(&piece));
+    bytes_close(&piece);
   }
   json_paths_close(&paths);
 }
@@ -87,7 +90,7 @@ static void values_are_found_wherever_a_step_ends(void **state) {
     struct json_finder finder;
     size_t budget = SIZE_MAX;
     bytes_printf(&document, "{\"filling\":\"%*s%s", filling, "", fields);
-    json_finder_begin(&finder, &paths, slice_of_bytes(&document), NULL);
+    json_finder_begin(&finder, &paths, slice_of_bytes(&document));
     assert_true(json_finder_go_on(&finder, &budget));
     for (size_t i = 0; i < paths.n; i++) assert_true(slice_is(finder.found[i], rows[i][1]));
     bytes_close(&document);
