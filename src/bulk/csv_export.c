@@ -240,8 +240,7 @@ static void next_document(struct csv_export *e, size_t *budget) {
   if (e->passed++ < s->offset) return;
   e->record = e->sorted == NULL ? scan->record : e->sorted[e->passed - 1];
   e->at = store_record_body(e->record).at + 1;
-  if (s->query.fields.n > 0)
-    json_finder_begin(&e->finder, &s->query.fields, store_record_body(e->record));
+  if (s->query.fields.n > 0) json_finder_begin(&e->finder, &s->query.fields, store_record_body(e->record));
 }
 
 /* ---- The response ---- */

@@ -307,14 +307,16 @@ static void merge(struct exchange *x, struct import *i, size_t *budget) {
     store_record_unref(i->base);
     i->base = store_get(replica_store(x->replica), collection, id);
     if (i->base != NULL) store_record_ref(i->base);
-    const struct slice before = i->base != NULL ? store_record_body(i->base) : slice_of("{}");
-    if (!patcher_open(&i->patcher, x->api, JSON_MERGE_PATCH, before, slice_of_bytes(&i->change), budget))
-      return;
   }
-  const enum json_patch_progress progress = patcher_step(&i->patcher, budget, &error);
+  const struct patch_input input = {.kind = JSON_MERGE_PATCH,
+                                    .patch = slice_of_bytes(&i->change),
+                                    .id = id,
+                                    .document =
+                                        i->base != NULL ? store_record_body(i->base) : slice_of("{}")};
+  const enum json_patch_progress progress =
+      patcher_step(&i->patcher, x, &input, &document.storage, budget, &error);
   if (progress == JSON_PATCH_MORE) return;
-  bool is_put =
-      progress == JSON_PATCH_DONE && patcher_copy_result(&i->patcher, id, &document.storage, &error);
+  bool is_put = progress == JSON_PATCH_DONE;
   document.text = slice_of_bytes(&document.storage);
   document.lasts_ms = patched_document_ttl(i->lasts_ms, i->base != NULL, i->base != NULL && i->base->expires);
   is_put = is_put && import_batch_add_document(x, &i->batch, i->number, collection, &document, &error);

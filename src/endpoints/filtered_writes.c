@@ -462,23 +462,19 @@ static enum api_action drop_candidate(struct change *c) {
 
 static enum api_action patch_candidate(struct exchange *x, struct change *c, size_t *budget) {
   struct candidate *candidate = &c->batch[c->ready_n];
-  const struct slice document = store_record_body(candidate->record), patch = slice_of_bytes(&c->patch);
+  const struct patch_input input = {.kind = c->kind,
+                                    .is_plain = c->is_plain,
+                                    .patch = slice_of_bytes(&c->patch),
+                                    .id = store_record_id(candidate->record),
+                                    .document = store_record_body(candidate->record)};
   struct error error;
-  if (!patcher_is_open(&c->patcher)) {
-    if (c->ready_n > 0 && c->text.n + document.n > BATCH_BYTES) return propose(x, c);
-    if (!patch_fits_in_memory(x, document, patch)) {
-      error_set(&error, PROBLEM_BUSY, "There is not enough memory to patch this document now; try again.");
-      return fail(x, c, candidate->record, &error);
-    }
-    if (!patcher_open(&c->patcher, x->api, c->kind, document, patch, budget)) return API_WORKING;
-    if (c->is_plain) json_patch_reject_mistakes(c->patcher.patch);
-  }
-  const enum json_patch_progress progress = patcher_step(&c->patcher, budget, &error);
+  if (!patcher_is_open(&c->patcher) && c->ready_n > 0 && c->text.n + input.document.n > BATCH_BYTES)
+    return propose(x, c);
+  const enum json_patch_progress progress = patcher_step(&c->patcher, x, &input, &c->patched, budget, &error);
   if (progress == JSON_PATCH_MORE) return API_WORKING;
-  if (progress == JSON_PATCH_FAILED ||
-      !patcher_copy_result(&c->patcher, store_record_id(candidate->record), &c->patched, &error))
-    return c->is_current ? fail(x, c, candidate->record, &error) : await(x, c, AWAITED_READ);
-  patcher_close(&c->patcher);
+  if (progress == JSON_PATCH_FAILED)
+    return c->is_current || error.problem == PROBLEM_BUSY ? fail(x, c, candidate->record, &error)
+                                                          : await(x, c, AWAITED_READ);
   if (c->ready_n > 0 && c->text.n + c->patched.n > 2 * BATCH_BYTES)
     return propose(x, c); /* it has grown much */
   candidate->at = c->text.n;

@@ -570,22 +570,18 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
   for (; c->at < c->operations_n; c->at++) {
     struct operation *op = &c->operations[c->at];
     if (!op->is_patch) continue;
-    if (!patcher_is_open(&c->patcher)) {
-      const struct slice document = op->base.revision != 0 ? op->base.body : slice_of("{}");
-      if (!patch_fits_in_memory(x, document, op->patch))
-        return respond_problem(
-            &x->response, PROBLEM_BUSY,
-            "There is not enough memory for so large a patch now; try again, or PUT the document.");
-      if (!patcher_open(&c->patcher, x->api, op->kind, document, op->patch, budget)) return API_WORKING;
-      if (op->is_plain) json_patch_reject_mistakes(c->patcher.patch);
-    }
-    const enum json_patch_progress progress = patcher_step(&c->patcher, budget, &error);
+    const struct patch_input input = {.kind = op->kind,
+                                      .is_plain = op->is_plain,
+                                      .patch = op->patch,
+                                      .id = op->command.id,
+                                      .document = op->base.revision != 0 ? op->base.body : slice_of("{}")};
+    const enum json_patch_progress progress =
+        patcher_step(&c->patcher, x, &input, &op->patched, budget, &error);
     if (progress == JSON_PATCH_MORE) return API_WORKING;
-    if (progress == JSON_PATCH_FAILED ||
-        !patcher_copy_result(&c->patcher, op->command.id, &op->patched, &error))
-      return refuse(x, c, c->at, &error);
+    if (progress == JSON_PATCH_FAILED)
+      return error.problem == PROBLEM_BUSY ? respond_error(&x->response, &error)
+                                           : refuse(x, c, c->at, &error);
     op->command.body = slice_of_bytes(&op->patched);
-    patcher_close(&c->patcher);
     c->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
     if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX)
       return may_refuse(c) ? reject_too_large(x) : confirm_refusal(x, c);

@@ -73,8 +73,8 @@ void json_finder_begin(struct json_finder *, const struct json_paths *, struct s
 /* True: the walk is over, and `found` has the values. Any budget but 0 makes progress; the units are those of
  * json_checker_go_on(). */
 bool json_finder_go_on(struct json_finder *, size_t *budget);
-/* Use this instead of json_finder_go_on() to append a copy of the object that has only the values of the paths
- * and what is around them, in the text's own bytes and order. Each call may have another `out`. */
+/* Use this instead of json_finder_go_on() to append a copy of the object that has only the values of the
+ * paths and what is around them, in the text's own bytes and order. Each call may have another `out`. */
 bool json_finder_copy(struct json_finder *, struct bytes *out, size_t *budget);
 
 #endif

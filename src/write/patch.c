@@ -84,7 +84,7 @@ struct running_patches {
 static const struct endpoint_state_type patch_load_type = {.bytes = sizeof(struct running_patches)};
 
 /* The two multipliers come from measurements. */
-bool patch_fits_in_memory(const struct exchange *x, struct slice document, struct slice patch) {
+static bool fits_in_memory(const struct exchange *x, struct slice document, struct slice patch) {
   enum { DOCUMENT_TIMES = 8, PATCH_TIMES = 32 };
   const struct measures *measures = x->view->measures;
   if (measures == NULL || measures->memory_max_bytes == 0) return true;
@@ -97,21 +97,22 @@ bool patcher_is_open(const struct patcher *p) {
   return p->patch != NULL;
 }
 
-bool patcher_open(struct patcher *p, struct api *api, enum json_patch_kind kind, struct slice document,
-                  struct slice patch, size_t *budget) {
+/* Returns false if the node is already applying as many patches as it may. */
+static bool patcher_open(struct patcher *p, struct api *api, const struct patch_input *input,
+                         size_t *budget) {
   struct running_patches *load = api_endpoint_state(api, &patch_load_type);
-  const bool is_large = document.n + patch.n > PATCH_SMALL_BYTES;
+  const size_t text_bytes = input->document.n + input->patch.n;
+  const bool is_large = text_bytes > PATCH_SMALL_BYTES;
   if (load->open_n == PATCHERS_MAX || (is_large && load->has_large)) {
     *budget = 0; /* leave the rest of this event loop turn to the running patches */
     return false;
   }
   load->open_n++;
   if (is_large) load->has_large = true;
-  p->text_bytes = document.n + patch.n;
+  p->text_bytes = text_bytes;
   p->api = api;
-  p->kind = kind;
-  p->document = document;
-  p->patch = json_patch_new(kind, document, patch, api->document_bytes_max, api->secret);
+  p->patch = json_patch_new(input->kind, input->document, input->patch, api->document_bytes_max, api->secret);
+  if (input->is_plain) json_patch_reject_mistakes(p->patch);
   return true;
 }
 
@@ -124,13 +125,11 @@ void patcher_close(struct patcher *p) {
   *p = (struct patcher){0};
 }
 
-enum json_patch_progress patcher_step(struct patcher *p, size_t *budget, struct error *error) {
-  const enum json_patch_progress progress = json_patch_go_on(p->patch, budget);
-  if (progress != JSON_PATCH_FAILED) return progress;
+static void explain_fault(const struct patcher *p, enum json_patch_kind kind, struct error *error) {
   const struct json_patch_fault found = json_patch_fault(p->patch);
   if (found.kind == JSON_PATCH_TOO_LARGE) {
     error_set_too_large(error, p->api);
-    return progress;
+    return;
   }
   enum problem problem = PROBLEM_PATCH_NOT_APPLICABLE; /* RFC 5789, 2.2: "unprocessable request" */
   if (found.kind == JSON_PATCH_INVALID) problem = PROBLEM_INVALID_PATCH; /* RFC 5789, 2.2: malformed patch */
@@ -151,22 +150,22 @@ enum json_patch_progress patcher_step(struct patcher *p, size_t *budget, struct 
     error_set(error, problem, "At %.*s: %s%s", (int)found.path.n, found.path.at, found.detail, limit);
   else
     error_set(error, problem, "%s%s", found.detail, limit);
-  error->has_operation = p->kind == JSON_PATCH;
+  error->has_operation = kind == JSON_PATCH;
   error->operation = found.operation;
-  return progress;
 }
 
-bool patcher_copy_result(const struct patcher *p, struct slice id, struct bytes *document,
-                         struct error *error) {
+/* Fails if the result is not an object, is too large, or has a different id. */
+static bool copy_result(const struct patcher *p, const struct patch_input *input, struct bytes *document,
+                        struct error *error) {
   struct parsed_document parsed;
   const struct slice result = json_patch_result(p->patch);
   if (!document_parse(result, document_find_id(result), &parsed, error))
     return error_set(error, PROBLEM_PATCH_NOT_APPLICABLE,
                      "The result of the patch is not a JSON object, so it cannot be stored as a document.");
-  const bool keeps_id = !parsed.has_id || slice_equal(slice_of_bytes(&parsed.id), id);
+  const bool keeps_id = !parsed.has_id || slice_equal(slice_of_bytes(&parsed.id), input->id);
   document->n = 0;
   if (keeps_id) {
-    const struct slice text = document_with_id(&parsed, id, p->document, document);
+    const struct slice text = document_with_id(&parsed, input->id, input->document, document);
     if (document->n == 0) bytes_append_slice(document, text); /* `text` belongs to the patch, so copy it */
   }
   bytes_close(&parsed.id);
@@ -175,4 +174,23 @@ bool patcher_copy_result(const struct patcher *p, struct slice id, struct bytes 
                      "The patch would change the document's id; to change an id, store a new document and "
                      "delete the old document.");
   return document->n <= p->api->document_bytes_max || error_set_too_large(error, p->api);
+}
+
+enum json_patch_progress patcher_step(struct patcher *p, const struct exchange *x,
+                                      const struct patch_input *input, struct bytes *result, size_t *budget,
+                                      struct error *error) {
+  if (!patcher_is_open(p) && !fits_in_memory(x, input->document, input->patch)) {
+    error_set(error, PROBLEM_BUSY,
+              "There is not enough memory for so large a patch now; try again, or PUT the document.");
+    return JSON_PATCH_FAILED;
+  }
+  if (!patcher_is_open(p) && !patcher_open(p, x->api, input, budget)) return JSON_PATCH_MORE;
+  enum json_patch_progress progress = json_patch_go_on(p->patch, budget);
+  if (progress == JSON_PATCH_MORE) return progress;
+  if (progress == JSON_PATCH_FAILED)
+    explain_fault(p, input->kind, error);
+  else if (!copy_result(p, input, result, error))
+    progress = JSON_PATCH_FAILED;
+  patcher_close(p);
+  return progress;
 }

@@ -2,6 +2,7 @@
 
 import itertools
 import resource
+import string
 
 import pytest
 from client import document_path, wait_until
@@ -75,3 +76,17 @@ def test_a_follower_outlives_the_sender_of_its_snapshot(make_cluster):
     wait_until("writes are taken", lambda: second.put("new", "{}").status in (200, 201))
     wait_until("it serves", lambda: follower.get(document_path("items", "new")).status == 200)
     assert follower.get(document_path("items", "old")).status == 200
+
+
+def test_a_merging_import_is_refused_like_a_patch_when_memory_is_short(make_cluster):
+    """Method: a patch of many small fields takes many times the memory of its text."""
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    cap(node, 24)
+    cluster.start().wait_leader()
+    assert node.put("a", '{"n":1}').status == 201
+    names = itertools.islice(itertools.product(string.ascii_letters, repeat=3), 99_000)
+    line = '{"id":"a",%s}' % ",".join('"%s":{}' % "".join(name) for name in names)
+    result, = import_lines(node, "items", line.encode(), "existing=merge")
+    assert (result["status"], result["code"]) == (503, "busy")
+    assert node.get(document_path("items", "a")).json() == {"id": "a", "n": 1}
