@@ -95,7 +95,7 @@ coracle_unit(MODULE watch
   SUPPORT ../api/fake_replica.c
   USES watch http)
 coracle_unit(MODULE api
-  SUPPORT api_client.c fake_replica.c transaction_case.c
+  SUPPORT api_client.c fake_replica.c slice_requests.c transaction_case.c
   USES endpoints console
   LIBRARIES PkgConfig::jansson)
 target_compile_definitions(unit_api PRIVATE OPENAPI_FILE="${PROJECT_SOURCE_DIR}/src/endpoints/openapi.json")

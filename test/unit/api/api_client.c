@@ -189,6 +189,7 @@ bool ask_on(struct client *c) {
     feed(c);
     /* fall through */
   case API_WORKING:
+    if (c->slices == 0) forget_request(c);
     if (c->between != NULL) c->between(c);
     c->slices++;
     c->next = api_step_job(c->api, &c->view, c->replica, &c->call, c, &budget, &c->piece);

@@ -1,0 +1,242 @@
+#include "slice_requests.h"
+
+#include "api_client.h"
+
+#define NDJSON "Content-Type: application/x-ndjson\r\n"
+#define CSV "Content-Type: text/csv\r\n"
+#define ACCEPT_NDJSON "Accept: application/x-ndjson\r\n"
+#define MINIMAL "Prefer: return=minimal\r\n"
+#define KEY(name) "Idempotency-Key: " name "\r\n"
+#define READ "wait_ms=5&min_revision=17&consistency=linearizable"
+#define STALE "consistency=stale&max_stale_ms=1000"
+#define CHANGES "/v1/changes?wait_ms=0&collection=items"
+#define LARGE "\"a\":\"$JSON$JSON\",\"b\":[\"$JSON\",{\"c\":\"$JSON\"}]"
+#define GET(status, target)                                                                                  \
+  { status, "GET", target, NULL, NULL }
+
+static const struct slice_request node[] = {
+    GET(200, "/"),
+    {200, "GET", "/", "Accept: text/html\r\n", NULL},
+    {304, "GET", "/", "Accept: text/html\r\nIf-None-Match: $ETAG\r\n", NULL},
+    {204, "OPTIONS", "/", NULL, NULL},
+    GET(200, "/page/index.html"),
+    GET(200, "/page/main.js"),
+    GET(200, "/page/style.css"),
+    GET(200, "/page/icon.svg"),
+    {304, "GET", "/page/icon.svg", "If-None-Match: $ETAG\r\n", NULL},
+    GET(200, "/client.js"),
+    {304, "GET", "/client.js", "If-None-Match: $ETAG\r\n", NULL},
+    GET(200, "/client.py"),
+    {304, "GET", "/client.py", "If-None-Match: $ETAG\r\n", NULL},
+    GET(200, "/openapi.json"),
+    GET(200, "/livez"),
+    GET(200, "/readyz?consistency=linearizable"),
+    GET(200, "/readyz?" STALE),
+    GET(200, "/metrics"),
+    GET(200, "/v1/cluster"),
+    GET(200, "/v1/cluster/events?after=0"),
+    {101, "GET", "/v1/replication",
+     "Connection: Upgrade\r\nUpgrade: coracle-replication/1\r\nAuthorization: Bearer " TOKEN "\r\n", NULL},
+    {204, "POST", "/v1/cluster/backups?age_ms=5", NULL, NULL},
+    {200, "POST", "/v1/cluster/leader?wait_ms=5", JSON, "{$SPACE\"name\":\"a\"}"},
+    {200, "PUT", "/v1/cluster/size?wait_ms=5", JSON, "{$SPACE\"size\":5}"},
+    {200, "DELETE", "/v1/cluster/members/b?wait_ms=5", NULL, NULL},
+    {202, "POST", "/v1/cluster/forget?wait_ms=5", NULL, NULL},
+    {0},
+};
+
+static const struct slice_request tokens[] = {
+    {201, "POST", "/v1/tokens?wait_ms=5", JSON, "{$SPACE\"name\":\"shop\",\"may\":\"write\"}"},
+    {200, "PUT", "/v1/tokens/shop?wait_ms=5", JSON, "{$SPACE\"may\":\"write\",\"collections\":[\"items\"]}"},
+    {200, "PATCH", "/v1/tokens/shop?wait_ms=5", JSON, "{$SPACE\"may\":\"read\"}"},
+    {201, "POST", "/v1/tokens/shop?wait_ms=5", JSON, "{$SPACE\"expires_in\":60}"},
+    {200, "DELETE", "/v1/tokens/shop/former?wait_ms=5", NULL, NULL},
+    {201, "POST", "/v1/tokens/shop", JSON, "{}"},
+    {200, "DELETE", "/v1/tokens/shop/latter?wait_ms=5", NULL, NULL},
+    GET(200, "/v1/tokens?" READ),
+    GET(200, "/v1/tokens?" STALE),
+    {204, "DELETE", "/v1/tokens/shop?wait_ms=5", NULL, NULL},
+    {201, "POST", "/v1/tokens", JSON, "{\"name\":\"admin\",\"may\":\"manage\"}"},
+    {200, "PUT", "/v1/tokens/anyone", JSON, "{\"may\":\"read\",\"collections\":[\"it*\"]}"},
+    GET(200, "/v1/collections"),
+    GET(200, "/v1/changes?since=0&fields=title"),
+    {0},
+};
+
+static const struct slice_request lists[] = {
+    GET(200, "/v1/collections?" READ),
+    GET(200, "/v1/collections?limit=1&after=a&" STALE),
+    {200, "GET", "/v1/collections", ACCEPT_NDJSON MINIMAL, NULL},
+    GET(200, ITEMS "?" READ),
+    GET(200, ITEMS "?limit=5&" STALE),
+    GET(200, ITEMS "?after=3&offset=2&count=false"),
+    GET(200, ITEMS "?fields=id,title,address.city,lines.1.price,notes.0"),
+    GET(200, ITEMS "?fields=body,n&with=revision"),
+    GET(200, ITEMS "?with=expires_in&n:lt=3"),
+    GET(200, ITEMS "?with=revision,expires_in&fields=title"),
+    GET(200, ITEMS "?sort=-n&limit=5&fields=id"),
+    GET(200, ITEMS "?sort=state,-title&limit=4&state:in=open,done"),
+    GET(200, ITEMS "?sort=body&limit=5&fields=n"),
+    GET(200, ITEMS "?where=state:eq=open&n:ne=4&n:gt=0&n:lte=10"),
+    GET(200, ITEMS "?n:gte=2&n:notIn=3,4&address.city:exists=true&none:exists=false"),
+    GET(200, ITEMS "?tags:contains=t1&body:notContains=nowhere"),
+    GET(200, ITEMS "?body:containsAny=end3,end4"),
+    GET(200, ITEMS "?body:endsWith=END5&title:startsWith=T&state:prefix=do"),
+    GET(200, ITEMS "?state:eq:or=open&n:gt:or=9&fields=n"),
+    GET(200, ITEMS "?lines.*.price:gt=8&notes.*:contains=note"),
+    GET(200, ITEMS "?id:in=1,5,7&fields=title"),
+    GET(200, ITEMS "?q=end7+fjord"),
+    GET(200, ITEMS "?q=%22oar+note2%22&search=notes.*,title"),
+    GET(200, ITEMS "?state:eq=open&sort=-n&limit=2&explain=true"),
+    GET(200, ITEMS "?group=state,address.city&sum=n&avg=n&min=title&max=n"),
+    GET(200, ITEMS "?group=tags&sort=-count&limit=2"),
+    GET(200, ITEMS "?group=body:20&sum=lines.*.price&q=oar"),
+    GET(400, ITEMS "?group=body"),
+    GET(200, ITEMS "?_sort=n&_order=desc&_start=1&_end=4&state=open"),
+    GET(200, ITEMS "?_page=2&_limit=3&body_like=fjord"),
+    GET(200, ITEMS "/3?" READ),
+    {304, "GET", ITEMS "/3?" STALE, "If-None-Match: $ETAG\r\n", NULL},
+    {200, "GET", ITEMS "/3", "If-Match: $ETAG\r\n", NULL},
+    {0},
+};
+
+static const struct slice_request changes[] = {
+    GET(200, CHANGES "&since=0"),
+    GET(200, CHANGES "&since=0&fields=id,title"),
+    GET(200, CHANGES "&since=0&where=state:eq=open&fields=body,address"),
+    GET(200, CHANGES "&since=0&q=note2&search=notes"),
+    GET(200, CHANGES "&since=$POSITION&n:lt=5&fields=id,notes.1"),
+    GET(200, "/v1/changes?since=0"),
+    GET(200, "/v1/changes?since=0&collection=items&state:eq=open&fields=n,lines"),
+    {200, "GET", "/v1/changes?collection=items&q=end3&fields=title", "Last-Event-ID: $POSITION\r\n", NULL},
+    {0},
+};
+
+static const struct slice_request documents[] = {
+    {201, "POST", ITEMS "?wait_ms=5&expires_in=60&renew=false", JSON KEY("a"), "{" LARGE "}"},
+    {201, "POST", ITEMS "?wait_ms=5&expires_in=60&renew=false", JSON KEY("a"), "{" LARGE "}"},
+    {201, "POST", ITEMS, JSON MINIMAL "If-None-Match: *\r\n", "{" LARGE ",\"id\":\"x\"}"},
+    {412, "POST", ITEMS, JSON "If-Match: \"1\"\r\n", "{" LARGE ",\"id\":\"x\"}"},
+    {400, "POST", ITEMS, JSON, "{" LARGE ",\"a\":1}"},
+    {201, "PUT", ITEMS "/y?wait_ms=5&expires_in=60", JSON "If-None-Match: *\r\n", "{" LARGE "}"},
+    {204, "PUT", ITEMS "/y?expires_in=9&renew=false", JSON KEY("b") MINIMAL "If-Match: $ETAG\r\n",
+     "{" LARGE "}"},
+    {200, "PATCH", ITEMS "/y?wait_ms=5&expires_in=5", JSON KEY("c") "If-Match: $ETAG\r\n",
+     "{\"a\":null,\"d\":{" LARGE "}}"},
+    {200, "PATCH", ITEMS "/2", JSON,
+     "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1.5},{\"op\":\"include\",\"path\":\"/"
+     "notes\",\"value\":"
+     "\"$JSON\"},{\"op\":\"exclude\",\"path\":\"/tags\",\"value\":\"t2\"},{\"op\":\"copy\",\"from\":\"/"
+     "body\","
+     "\"path\":\"/copy\"},{\"op\":\"move\",\"from\":\"/lines/0\",\"path\":\"/"
+     "line\"},{\"op\":\"test\",\"path\":"
+     "\"/notes/1\",\"value\":\"$JSON\"},{\"op\":\"replace\",\"path\":\"/address\",\"value\":{" LARGE "}},"
+     "{\"op\":\"add\",\"path\":\"/tags/-\",\"value\":1},{\"op\":\"remove\",\"path\":\"/title\"}]"},
+    {422, "PATCH", ITEMS "/2", JSON KEY("d"), "[{\"op\":\"test\",\"path\":\"/body\",\"value\":\"$JSON\"}]"},
+    {201, "PATCH", ITEMS "/z?create=true&expires_in=5&renew=false", JSON MINIMAL "If-None-Match: *\r\n",
+     "{" LARGE "}"},
+    {204, "DELETE", ITEMS "/z?wait_ms=5", KEY("e") "If-Match: $ETAG\r\n", NULL},
+    {412, "DELETE", ITEMS "/y", "If-None-Match: *\r\n", NULL},
+    {200, "POST", "/v1/transactions?wait_ms=5", JSON KEY("f"),
+     "{\"operations\":[{\"method\":\"put\",\"path\":\"items/t\",\"body\":{" LARGE "}},"
+     "{\"method\":\"patch\",\"path\":\"items/3\",\"body\":{" LARGE "}},"
+     "{\"method\":\"patch\",\"path\":\"items/4\",\"body\":[{\"op\":\"increment\",\"path\":\"/"
+     "n\",\"value\":1}]},"
+     "{\"method\":\"post\",\"path\":\"items\",\"body\":{\"a\":\"$JSON\"}},"
+     "{\"method\":\"delete\",\"path\":\"items/5\"}]}"},
+    {204, "POST", "/v1/transactions", JSON MINIMAL,
+     "{\"operations\":[{\"method\":\"patch\",\"path\":\"items/3\",\"body\":{\"b\":null}}]}"},
+    {409, "POST", "/v1/transactions", JSON,
+     "{\"operations\":[{\"method\":\"patch\",\"path\":\"items/3\",\"body\":{" LARGE "}},"
+     "{\"method\":\"patch\",\"path\":\"items/4\",\"if_match\":\"\\\"1\\\"\",\"body\":{}}]}"},
+    GET(200, CHANGES "&since=$POSITION&n:lt=5&fields=b"),
+    {0},
+};
+
+static const struct slice_request changes_by_filter[] = {
+    {200, "PATCH", ITEMS "?where=state:eq=open&sort=-n&limit=1&fields=id,notes&with=revision", JSON KEY("a"),
+     "{\"state\":\"taken\"}"},
+    {200, "PATCH", ITEMS "?where=state:eq=open&sort=-n&limit=1&fields=id,notes&with=revision", JSON KEY("a"),
+     "{\"state\":\"taken\"}"},
+    {200, "PATCH", ITEMS "?q=note3&search=notes&limit=3&with=expires_in&expires_in=9&renew=false", JSON,
+     "{" LARGE "}"},
+    {200, "PATCH", ITEMS "?n:gte=0&limit=9&fields=title,body&with=revision,expires_in&wait_ms=5", JSON,
+     "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1}]"},
+    {200, "PATCH", ITEMS "?n:gt=6&limit=all", JSON MINIMAL, "{\"late\":\"$JSON\"}"},
+    {409, "PATCH", ITEMS "?n:gt=0&sort=n&limit=all", JSON,
+     "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"max\":8}]"},
+    {200, "DELETE", ITEMS "?where=state:eq=done&sort=n&limit=1&fields=notes&with=revision", KEY("b"), NULL},
+    {200, "DELETE", ITEMS "?q=note4&search=notes&limit=2&with=expires_in&wait_ms=5", NULL, NULL},
+    {200, "DELETE", ITEMS "?n:gt=8&limit=3&fields=title&with=revision,expires_in", NULL, NULL},
+    {200, "DELETE", ITEMS "?state:eq=open&limit=all", MINIMAL, NULL},
+    {204, "DELETE", ITEMS, NULL, NULL},
+    {0},
+};
+
+static const struct slice_request indexes[] = {
+    {201, "PUT", ITEMS "/indexes/state,n?wait_ms=5", NULL, NULL},
+    {201, "PUT", ITEMS "/indexes/n?unique=true", NULL, NULL},
+    {201, "PUT", ITEMS "/indexes/title?unique=caseless", NULL, NULL},
+    {409, "PUT", ITEMS "/indexes/state?unique=true", NULL, NULL},
+    {409, "PUT", ITEMS "/x", JSON, "{" LARGE ",\"title\":\"TITLE 1\"}"},
+    {409, "PATCH", ITEMS "?n:gt=1&sort=n&limit=all", JSON, "{\"title\":\"same\"}"},
+    GET(200, ITEMS "/indexes/n?" READ),
+    GET(200, ITEMS "/indexes/n?" STALE),
+    GET(200, "/v1/indexes?" READ),
+    GET(200, "/v1/indexes?" STALE),
+    {200, "GET", "/v1/collections", ACCEPT_NDJSON, NULL},
+    {200, "POST", "/v1/collections?existing=replace&wait_ms=5", NDJSON, "$BODY"},
+    {204, "DELETE", ITEMS "/indexes/n?wait_ms=5", NULL, NULL},
+    {0},
+};
+
+#define LINES                                                                                                \
+  "{" LARGE ",\"id\":\"1\"}\r\n\n{\"id\":\"new\"," LARGE "}\n{\"id\":\"bad\"," LARGE "\n{\"id\":2,\"n\":"    \
+  "null}"
+#define TABLE                                                                                                \
+  "Goods\r\n\r\nsku;price;zip;note\r\na;1,5;01067;\"$CELL\"\r\nb;N/A;80331;\"$CELL\"\r\nc;2\r\nsum;3,5;;"
+#define BACKUP(document)                                                                                     \
+  "{\"coracle_backup\":1}\n{\"collection\":\"items\",\"document\":" document                                 \
+  "}\n{\"end\":true,\"documents\":1}\n"
+
+static const struct slice_request imports[] = {
+    {200, "POST", ITEMS "?existing=fail&summary=true", NDJSON, "\xef\xbb\xbf" LINES},
+    {200, "POST", ITEMS "?existing=merge&expires_in=60", NDJSON, LINES},
+    {200, "POST", ITEMS "?existing=replace", NDJSON MINIMAL, LINES},
+    {200, "POST", ITEMS, NDJSON,
+     "{\"id\":\"long\"," LARGE
+     ",\"z\":\"$JSON$JSON$JSON$JSON$JSON$JSON$JSON$JSON$JSON$JSON\"}\n{\"id\":\"next\"}\n"},
+    {400, "POST", ITEMS, CSV, TABLE},
+    {200, "POST", ITEMS "?dry_run=true&rows=2&decimal=auto&separator=auto&quotes=auto&short=refuse", CSV,
+     TABLE},
+    {200, "POST",
+     ITEMS "?id=sku&text=zip&numbers=price&missing=N/"
+           "A&decimal=comma&separator=semicolon&quotes=double&short=allow&header=3&last=8&encoding=utf-8",
+     CSV, TABLE},
+    {200, "POST", ITEMS "?id=id&existing=merge&separator=tab&decimal=point", CSV,
+     "id\tn\tt\n3\t1.250\t\"$CELL\"\n"},
+    {200, "POST", ITEMS "?id=id&separator=bar&quotes=none&encoding=latin1", CSV, "id|t\nq|\"\xe4\n"},
+    {200, "GET", ITEMS, "Accept: text/csv\r\n", NULL},
+    {200, "POST", ITEMS "?exported=true&separator=comma&existing=replace", CSV, "$BODY"},
+    {201, "POST", "/v1/tokens", JSON, "{\"name\":\"shop\",\"may\":\"write\"}"},
+    {200, "GET", "/v1/collections?tokens=true", ACCEPT_NDJSON, NULL},
+    {200, "POST", "/v1/collections?tokens=true&existing=replace", NDJSON, "$BODY"},
+    {200, "POST", "/v1/collections?existing=replace&edited=true", NDJSON, BACKUP("{" LARGE ",\"id\":\"r\"}")},
+    {409, "POST", "/v1/collections?existing=fail", NDJSON, BACKUP("{" LARGE ",\"id\":\"r\"}")},
+    {204, "DELETE", ITEMS, NULL, NULL},
+    {204, "DELETE", "/v1/collections/others", NULL, NULL},
+    {200, "POST", "/v1/collections?existing=fail", NDJSON, BACKUP("{" LARGE ",\"id\":\"r\"}")},
+    {0},
+};
+
+const struct slice_series slice_series[] = {
+    {.requests = node},
+    {.requests = lists, .only_reads = true},
+    {.requests = changes, .only_reads = true},
+    {.requests = documents},
+    {.requests = tokens},
+    {.requests = changes_by_filter},
+    {.requests = indexes, .is_batched = true},
+    {.requests = imports, .is_batched = true},
+    {0},
+};
