@@ -3,7 +3,7 @@
  *   offset  bytes
  *   0       6      the founding time in milliseconds since 1970, big-endian, as in a UUID of version 7
  *   6       3      CLUSTER_ID_SIGNATURE, which says that the next byte is not random
- *   9       1      the protocol version of the founding node
+ *   9       1      the protocol version that the cluster starts at
  *
  * An id of all zeros means "no cluster". */
 #ifndef CORACLE_BASE_CLUSTER_ID_H
@@ -39,8 +39,8 @@ static inline void cluster_id_set_protocol_version(uint8_t id[CLUSTER_ID_BYTES],
   id[CLUSTER_ID_PROTOCOL_OFFSET] = protocol;
 }
 
-/* Returns the protocol version of the founding node. Returns 0 if the id does not hold one, because an older
- * release or 'coracle recover' created the cluster. */
+/* Returns the protocol version that the cluster starts at. Returns 0 if the id does not hold one, because an
+ * older release or 'coracle recover' created the cluster. */
 static inline uint64_t cluster_id_protocol_version(const uint8_t id[CLUSTER_ID_BYTES]) {
   const uint8_t *signature = id + CLUSTER_ID_SIGNATURE_OFFSET;
   const bool is_signed = memcmp(signature, CLUSTER_ID_SIGNATURE, sizeof CLUSTER_ID_SIGNATURE - 1) == 0;

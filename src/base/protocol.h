@@ -13,7 +13,7 @@
 
 #include "base/bytes.h"
 
-/* Coracle 0.1.0 was released with protocol versions 1, 6 and 9. Coracle 0.2.0 has protocol version 10. */
+/* Coracle 0.1.0 was released with protocol versions 1, 6 and 9. Coracle 0.2.0 has 10, and 0.3.0 has 11. */
 enum {
   PROTOCOL_FIRST = 1, /* the first release, which announces no version */
 
@@ -25,7 +25,7 @@ enum {
   PROTOCOL_INDEXES = 6,        /* commands and snapshots can hold definitions of secondary indexes */
   PROTOCOL_EXPIRY = 6,         /* documents can expire, by a clock that is replicated in the log */
 
-  PROTOCOL_FOUNDER_IN_ID = 7,  /* a cluster id holds the protocol version of the founding node */
+  PROTOCOL_FOUNDER_IN_ID = 7,  /* a cluster id holds the protocol version that the cluster starts at */
   PROTOCOL_WRITE_STREAMS = 7,  /* a follower forwards writes over encrypted streams that the leader opens */
   PROTOCOL_REACH_REPORTS = 7,  /* a follower reports whether it can reach the leader's HTTP port */
   PROTOCOL_OLD_COPY_CHECK = 7, /* the leader detects a follower that lost acknowledged entries */
@@ -46,7 +46,9 @@ enum {
   PROTOCOL_BACKUP_TIMES = 10,         /* nodes tell each other the time of the last backup */
   PROTOCOL_FORGET = 10, /* a command makes every node delete its older log, snapshots and history */
 
-  PROTOCOL_VERSION = 10, /* the protocol version of this build */
+  PROTOCOL_VERSION = 11, /* the protocol version of this build */
+  /* A cluster that this build founds starts at this version, so nodes of 0.2.0 can join and lead it. */
+  PROTOCOL_OF_NEW_CLUSTERS = 10,
 };
 
 /* Returns true if `version` is a valid target for the log command that raises the cluster's version. */

@@ -356,8 +356,9 @@ static uint64_t members_protocol(struct node *node, const struct join_situation 
   return lowest;
 }
 
-/* A new cluster starts at its founder's protocol version, so that no feature has to wait for an absent member
- * later. A cluster that 0.1.0 has founded is raised only on demand, so that it can be downgraded until then.
+/* A new cluster starts at the protocol version that its founder put into the cluster id, so that the features
+ * of that version never wait for an absent member. A cluster that 0.1.0 has founded is raised only on demand,
+ * so that it can be downgraded until then.
  *
  * A sole voter only assumes the version, because a command in its log would keep it from joining another
  * cluster. The log gets the version with the second voter. Older nodes can still be among the first voters

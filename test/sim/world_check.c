@@ -99,7 +99,7 @@ void check_process(struct world *w, int node) {
   const uint64_t applied = replica_applied(node_replica(p->node));
   durable_configuration(w, node, &status);
   if ((w->options.older >> node & 1) != 0) /* a real node of that version would exit */
-    WORLD_CHECK(w, store_protocol(replica_store(node_replica(p->node))) == 0);
+    WORLD_CHECK(w, store_protocol(replica_store(node_replica(p->node))) <= w->options.older_protocol);
   WORLD_CHECK(w, status.term >= seen->term);
   WORLD_CHECK(w, status.commit_index >= seen->commit);
   WORLD_CHECK(w, applied >= seen->applied);

@@ -28,7 +28,7 @@ from types import TracebackType
 from typing import Any, Generic, Literal, NamedTuple, TypeVar, Union, cast, overload
 from urllib.parse import quote, urlsplit
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 __all__ = [
     "Collection", "Conflict", "Coracle", "CoracleError", "Job", "Lock", "Queue", "Reply", "Transaction", "Unavailable",
     "exclude", "include", "increment",

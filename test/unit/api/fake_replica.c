@@ -32,7 +32,7 @@ struct replica *fake_replica_new(void) {
   replica->store = store_new(key);
   replica->applied = FIRST_INDEX - 1;
   replica->transfer_to = UINT64_MAX;
-  replica->protocol = PROTOCOL_VERSION;
+  replica->protocol = PROTOCOL_OF_NEW_CLUSTERS;
   pending_init(&replica->pending, key);
   list_init(&replica->reads);
   return replica;

@@ -1,4 +1,4 @@
-/* Goal: the log holds only what every member can read. A new cluster starts at today's protocol version. An
+/* Goal: the log holds only what every member can read. A new cluster starts at protocol version 10. An
  * older cluster is raised when a feature needs it and all members have the version. A node that is too old
  * gets no log, and is told why. */
 #include "node_impostor.h"
@@ -32,9 +32,26 @@ static void a_new_cluster_needs_a_majority_for_a_lock(void **state) {
     world_kill(w, (world_leader(w) + 1) % 3);
     assert_answer(w, world_leader(w), "PUT", LOCK, "{}", 201, NULL);
     assert_answer(w, world_leader(w), "PUT", INDEX, NULL, 201, NULL);
-    assert_int_equal(logged_protocol(w, world_leader(w)), PROTOCOL_VERSION);
+    assert_int_equal(logged_protocol(w, world_leader(w)), PROTOCOL_OF_NEW_CLUSTERS);
     world_free(w);
   }
+}
+
+static void a_new_cluster_can_go_back_to_version_10(void **state) {
+  (void)state;
+  struct world *w = world_new(&(struct world_options){.seed = 1, .nodes = 3, .durable = true});
+  world_start_all(w);
+  WORLD_UNTIL(w, world_is_formed(w) && logged_protocol(w, world_leader(w)) != 0, 3000);
+  w->options.older_protocol = 10;
+  for (int i = 0; i < 3; i++) {
+    world_kill(w, i);
+    w->options.older |= 1u << i;
+    world_start(w, i);
+    WORLD_UNTIL(w, world_is_formed(w), 5000);
+  }
+  assert_answer(w, world_leader(w), "PUT", LOCK, "{}", 201, NULL);
+  assert_int_equal(logged_protocol(w, world_leader(w)), 10);
+  world_free(w);
 }
 
 /* Any command would make it a cluster of its own, and it may yet meet others. */
@@ -245,6 +262,7 @@ static void who_was_upgraded_is_let_in(void **state) {
 UNIT(protocol) {
   static const struct CMUnitTest tests[] = {
       cmocka_unit_test(a_new_cluster_needs_a_majority_for_a_lock),
+      cmocka_unit_test(a_new_cluster_can_go_back_to_version_10),
       cmocka_unit_test(a_cluster_of_one_may_join_another),
       cmocka_unit_test(limited_tokens_get_their_own_keys_with_the_raise),
       cmocka_unit_test(the_log_waits_for_an_older_member),
