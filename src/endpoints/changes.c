@@ -72,7 +72,7 @@ struct feed {
   uint64_t grant_revision; /* of the grant that has this scope */
 
   struct store_record *record; /* the document that is being sent; a reference; NULL: there is none */
-  bool is_first;               /* as in struct change */
+  bool is_new;                 /* as in struct change */
   bool may_skip;               /* the tail may skip the documents behind it that do not match */
   bool is_begun;               /* its event is; before, the conditions are judged */
   size_t offset;               /* number of its bytes that were written */
@@ -202,12 +202,12 @@ static void tell_position(struct feed *f, const uint8_t cluster[CLUSTER_ID_BYTES
 static void end_document(struct feed *f) {
   store_record_unref(f->record);
   f->record = NULL;
-  f->is_first = f->is_begun = false;
+  f->is_new = f->is_begun = false;
   f->offset = 0;
 }
 
 /* Continues with f->record: judges it, and then writes its event, at most `room` bytes of a whole document.
- * A document that does not meet the conditions may have done so before; the event then says that it has left.
+ * If the document does not match and the reader may have an older version, the event says that it has left.
  */
 static void write_document(struct feed *f, const struct selection *s, struct bytes *out, size_t room,
                            size_t *budget) {
@@ -217,7 +217,7 @@ static void write_document(struct feed *f, const struct selection *s, struct byt
     const enum judgement judgement =
         s != NULL && query_selects(&s->query) ? judge_go_on(&f->choice->judge, budget) : JUDGEMENT_HOLDS;
     if (judgement == JUDGEMENT_MORE) return;
-    if (judgement == JUDGEMENT_FAILS && f->is_first) {
+    if (judgement == JUDGEMENT_FAILS && f->is_new) {
       end_document(f);
       return;
     }
@@ -296,7 +296,7 @@ static enum tail_result write_changes(struct exchange *x, struct feed *f, struct
     switch (change.type) {
     case CHANGE_WRITTEN:
       f->record = store_record_ref(change.record);
-      f->is_first = change.is_first;
+      f->is_new = change.is_new;
       if (s == NULL) break;
       if (f->choice == NULL) f->choice = memory_zalloc(sizeof *f->choice);
       f->choice->judge.query = &s->query;

@@ -10,7 +10,8 @@ struct store_record {
   uint32_t references; /* changed only by store_record_ref() and store_record_unref() */
   uint32_t body_bytes; /* length of the document */
   uint8_t collection_bytes;
-  bool expires; /* the time when it expires follows the body */
+  bool expires : 1; /* the time when it expires follows the body */
+  bool is_new : 1;  /* the write of this version created the document; false after loading an image */
   uint16_t id_bytes;
   char data[]; /* collection, id, body: use the accessors */
 };

@@ -79,6 +79,7 @@ static struct store_record *make_record(const struct store *store, const struct 
   const size_t body_bytes = store_keeps_body(store, c->collection, c->id, revision) ? c->body.n : 0;
   struct store_record *r = record_new(c->collection.n, c->id.n, body_bytes, expires_ms != 0);
   r->revision = revision;
+  r->is_new = step->current == NULL;
   memcpy(r->data, c->collection.at, c->collection.n);
   memcpy(r->data + c->collection.n, c->id.at, c->id.n);
   memcpy(r->data + c->collection.n + c->id.n, c->body.at, body_bytes);

@@ -32,6 +32,18 @@ static bool follows(const struct tail *t, struct slice name) {
   return !collection_is_tokens(name) && slice_equal(followed_from(t, name), name);
 }
 
+/* Returns true if a deletion needs no report, since the write that created the document again replaces it. */
+static bool skip_deletion(struct tail *t, const struct store *store, struct slice collection,
+                          struct slice id) {
+  const bool exists_again = store_get(store, collection, id) != NULL;
+  t->has_skipped_deletion |= exists_again;
+  return exists_again;
+}
+
+static bool is_new_to_reader(const struct tail *t, const struct store_record *record) {
+  return record->is_new && !t->has_skipped_deletion;
+}
+
 /* ---- Walking over the store ---- */
 
 struct walk {
@@ -133,7 +145,8 @@ static enum tail_result walk_documents(struct tail *t, const struct store *store
                             .collection = collection,
                             .id = id,
                             .record = record,
-                            .is_first = walk->resets};
+                            .is_first = walk->resets,
+                            .is_new = walk->resets || is_new_to_reader(t, record)};
   return TAIL_CHANGE;
 }
 
@@ -158,7 +171,7 @@ static enum tail_result walk_next(struct tail *t, const struct replica *replica,
     walk->deletion++;
     budget_spend(budget, DELETION_UNITS);
     if (!follows(t, d.collection)) continue;
-    if (d.id.n > 0 && store_get(store, d.collection, d.id) != NULL) continue; /* the document exists again */
+    if (d.id.n > 0 && skip_deletion(t, store, d.collection, d.id)) continue;
     *change = (struct change){.type = d.id.n > 0 ? CHANGE_DELETED : CHANGE_DROPPED,
                               .revision = d.revision,
                               .collection = d.collection,
@@ -186,7 +199,7 @@ static void begin_entry(struct tail *t, const struct coracle_raft_entry *entry) 
 
 /* Returns true if the operation's effect is still current, and fills in *change. Deletions are confirmed with
  * the store, because the command may have found nothing to delete. */
-static bool find_change(const struct tail *t, const struct command *operation, const struct store *store,
+static bool find_change(struct tail *t, const struct command *operation, const struct store *store,
                         struct change *change) {
   const uint64_t revision = t->entry->index;
   if (!follows(t, operation->collection)) return false;
@@ -195,11 +208,13 @@ static bool find_change(const struct tail *t, const struct command *operation, c
   case COMMAND_PUT:
     change->type = CHANGE_WRITTEN;
     change->record = store_get(store, operation->collection, operation->id);
-    return change->record != NULL && change->record->revision == revision;
+    if (change->record == NULL || change->record->revision != revision) return false;
+    change->is_new = is_new_to_reader(t, change->record);
+    return true;
   case COMMAND_DELETE:
     change->type = CHANGE_DELETED;
     return deletions_contain(store_deletions(store), revision, operation->collection, operation->id) &&
-           store_get(store, operation->collection, operation->id) == NULL;
+           !skip_deletion(t, store, operation->collection, operation->id);
   case COMMAND_DROP:
     change->type = CHANGE_DROPPED;
     change->id = (struct slice){0};
@@ -249,7 +264,10 @@ enum tail_result tail_next(struct tail *t, const struct replica *replica, size_t
     if (t->entry == NULL) {
       if (t->step == 0 && t->watcher != NULL)
         t->index = watchers_skippable_index(t->watchers, t->watcher, t->index);
-      if (t->index == replica_applied(replica)) return TAIL_END;
+      if (t->index == replica_applied(replica)) {
+        t->has_skipped_deletion = false;
+        return TAIL_END;
+      }
       if (*budget == 0) return TAIL_MORE;
       const struct coracle_raft_entry *entry = replica_applied_entry(replica, t->index + 1);
       const bool knows_deletions = t->index >= store_deletions(store)->since;

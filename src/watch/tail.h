@@ -33,6 +33,9 @@ struct change {
   struct slice collection, id; /* identify the changed document; valid until tail_drop_pointers() */
   struct store_record *record; /* the written document; valid until tail_drop_pointers() */
   bool is_first;               /* this is the document's first report after a reset */
+  /* The reader has no older version of the written document, or a later change will replace that version. So
+   * a reader that does not want this version need not hear of it. */
+  bool is_new;
 };
 
 struct walk;
@@ -42,6 +45,9 @@ struct tail {
   const struct grant *grant; /* limits the visible collections; NULL means no limit; not owned */
   uint64_t index;            /* all changes up to this log index have been reported */
   bool resets;               /* a reset and all documents must be reported next */
+  /* Since the last TAIL_END, a deletion was not reported because its document exists again. The reader may
+   * then have an older version of a document that was just created. */
+  bool has_skipped_deletion;
   size_t step;               /* number of operations already processed in the log entry after `index` */
   struct walk *walk;         /* the state of a walk over the store, or NULL while reading the log; owned */
   /* Optional. If set, they let the tail skip log entries that did not change the watched collections. */

@@ -232,6 +232,28 @@ static void conditions_choose(void **state) {
   client_close(&c);
 }
 
+/* The reader has "a" at revision 17. It skips the deletion of "a", so it must hear that the new "a" has left.
+ */
+static void only_a_document_that_the_reader_may_have_leaves(void **state) {
+  (void)state;
+  for (int is_in_log = 0; is_in_log <= 1; is_in_log++) {
+    struct client c;
+    client_open(&c, LEADER, API_REDIRECT);
+    put(&c, "items/a", "{\"n\":1}");
+    put(&c, "items/b", "{\"n\":7}");
+    if (!is_in_log) fake_replica_compact(c.replica);
+    assert_poll(&c, CHANGES "?n:lt=5&wait_ms=0&since=" AT(17),
+                "{\"changes\":[],\"position\":\"" AT(18) "\"}");
+    put(&c, "items/a", NULL);
+    put(&c, "items/a", "{\"n\":7}");
+    if (!is_in_log) fake_replica_compact(c.replica);
+    assert_poll(&c, CHANGES "?n:lt=5&since=" AT(18),
+                "{\"changes\":[{\"collection\":\"items\",\"id\":\"a\",\"revision\":20,\"left\":true}],"
+                "\"position\":\"" AT(20) "\"}");
+    client_close(&c);
+  }
+}
+
 /* A browser has six connections for all tabs of a site, so a page follows several collections over one. */
 static void several_collections_share_a_stream(void **state) {
   (void)state;
@@ -305,6 +327,7 @@ UNIT(feed) {
       cmocka_unit_test(a_node_that_lacks_documents_waits),
       cmocka_unit_test(a_position_that_never_was_is_reset),
       cmocka_unit_test(conditions_choose),
+      cmocka_unit_test(only_a_document_that_the_reader_may_have_leaves),
       cmocka_unit_test(several_collections_share_a_stream),
       cmocka_unit_test(what_is_wrong_is_named),
   };

@@ -20,7 +20,13 @@ struct mirror {
   struct watcher watcher;
   uint64_t revisions[COLLECTIONS][IDS];
   unsigned resets;
+  bool has_filter;  /* it keeps only the versions with an odd revision */
+  unsigned ignored; /* number of other versions that it did not have to hear of */
 };
+
+static uint64_t kept(const struct mirror *m, uint64_t revision) {
+  return !m->has_filter || revision % 2 == 1 ? revision : 0;
+}
 
 static int place_of(struct slice collection) {
   int i = 0;
@@ -37,8 +43,10 @@ static void take(struct mirror *m, const struct change *change) {
   uint64_t *of = m->revisions[place_of(change->collection)];
   if (change->type == CHANGE_DROPPED)
     memset(of, 0, sizeof m->revisions[0]);
+  else if (change->is_new && kept(m, change->revision) == 0)
+    m->ignored += !change->is_first;
   else
-    of[change->id.at[0] - 'A'] = change->type == CHANGE_WRITTEN ? change->revision : 0;
+    of[change->id.at[0] - 'A'] = change->type == CHANGE_WRITTEN ? kept(m, change->revision) : 0;
 }
 
 static bool lists(struct slice collections, const char *name) {
@@ -55,7 +63,7 @@ static void compare(const struct mirror *m, const struct replica *replica) {
       const char id[] = {(char)('A' + i)};
       const struct store_record *record =
           store_get(replica_store(replica), slice_of(names[c]), (struct slice){id, 1});
-      assert_int_equal(m->revisions[c][i], record != NULL ? record->revision : 0);
+      assert_int_equal(m->revisions[c][i], record != NULL ? kept(m, record->revision) : 0);
     }
   }
 }
@@ -107,7 +115,7 @@ static void write_something(struct replica *replica, struct random *random) {
 }
 
 /* Method: random writes, with the log dropped now and then, and the deletions forgotten more seldom; readers
- * of one collection, of several or of all, of which some are slow. */
+ * of one collection, of several or of all, of which some are slow, and half have a filter. */
 static void the_last_change_is_never_missing(void **state) {
   (void)state;
   struct random random = {.state = 1};
@@ -116,7 +124,7 @@ static void the_last_change_is_never_missing(void **state) {
   static struct mirror mirrors[READERS];
   unsigned ends = 0, resets = 0;
   for (int i = 0; i < READERS; i++) {
-    mirrors[i] = (struct mirror){0};
+    mirrors[i] = (struct mirror){.has_filter = i % 2 == 1};
     const bool follows_all = i >= (int)(sizeof followed / sizeof *followed);
     tail_open(&mirrors[i].tail, follows_all ? (struct slice){0} : slice_of(followed[i]), 0, true);
   }
@@ -135,6 +143,7 @@ static void the_last_change_is_never_missing(void **state) {
     tail_close(&mirrors[i].tail);
     watchers_unregister(watchers, &mirrors[i].watcher);
     resets += mirrors[i].resets;
+    assert_int_equal(mirrors[i].ignored > 0, mirrors[i].has_filter);
   }
   assert_true(ends > STEPS / 100);
   assert_true(resets > READERS && resets < STEPS / 100);
