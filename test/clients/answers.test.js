@@ -47,7 +47,7 @@ function checkBody(told, place, response, type, text) {
   assert.ok(response.content && type in response.content, `${told}: ${type} is not in the file`);
   const validate = ajv.getSchema(pointer(...place, 'content', type, 'schema'));
   assert.ok(validate, `${told}: no schema at ${place}`);
-  const value = type === LINES || type === 'text/csv' ? text : JSON.parse(text);
+  const value = type === LINES || type.startsWith('text/') ? text : JSON.parse(text);
   assert.ok(validate(value), `${told}: ${ajv.errorsText(validate.errors)} in ${text.slice(0, 500)}`);
   if (type === LINES) checkLines(told, response.content[type].schema.$ref.split('/').at(-1), text);
 }
@@ -59,6 +59,15 @@ function checkLines(told, name, text) {
   }
 }
 
+/** A name with a colon is a filter, which the file cannot list. */
+function checkParameters(told, method, path) {
+  const { template, operation } = operationOf(method, path);
+  const documented = [file.paths[template], operation].flatMap(({ parameters = [] }) => parameters.map((p) => resolve(p).name));
+  for (const name of new URLSearchParams(path.split('?')[1]).keys()) {
+    assert.ok(name.includes(':') || documented.includes(name), `${told}: the parameter ${name} is not in the file`);
+  }
+}
+
 /** Asks, and holds the answer against the file; the answer. */
 async function check(method, path, options = {}, wanted = undefined) {
   const answer = await ask(cluster.leader, method, path, { follow: false, ...options });
@@ -66,8 +75,9 @@ async function check(method, path, options = {}, wanted = undefined) {
   if (wanted !== undefined) assert.equal(answer.status, wanted, `${told}: ${answer.text}`);
   const { place, response, description } = responseOf(method, path, answer.status);
   if (answer.text && answer.code) assert.ok(description.includes(`\`${answer.code}\``), `${told}: ${answer.code} is not in: ${description}`);
-  checkBody(told, place, response, answer.headers['content-type']?.replace(/^(text\/csv);.*/, '$1'), answer.text);
+  checkBody(told, place, response, answer.headers['content-type']?.replace(/^(text\/[\w-]+);.*/, '$1'), answer.text);
   const documented = Object.keys(response.headers ?? {}).map((name) => name.toLowerCase());
+  if (answer.status < 300) checkParameters(told, method, path);
   for (const name of Object.keys(answer.headers)) {
     assert.ok(GENERAL.includes(name) || documented.includes(name), `${told}: ${name} is not in the file`);
   }
@@ -76,6 +86,8 @@ async function check(method, path, options = {}, wanted = undefined) {
 
 const everything = '/v1/collections';
 const items = `${everything}/items`;
+const jobs = `${everything}/jobs`;
+const CSV = { 'content-type': 'text/csv' };
 const BACKUP = '{"coracle_backup":1,"revision":7,"documents":1}\n{"collection":"items","document":{"id":"r"}}\n{"end":true,"documents":1}\n';
 const patch = (type) => ({ 'content-type': `application/${type}+json` });
 const key = (name) => ({ 'idempotency-key': name });
@@ -146,6 +158,33 @@ const REQUESTS = [
   all([change('none', {})], {}, 409), all([remove('none')], key('five'), 409), all([remove('none')], key('five'), 409),
   all([], {}, 400), all([{ method: 'get', path: 'items/t' }], {}, 400), all([remove('t'), remove('t')], {}, 400),
   all([put('t'), put('t2')], key('seven'), 200), all([put('t'), put('t2')], key('seven'), 200),
+
+  ...[1, 2, 3, 4, 5, 6].map((n) => ['PUT', `${jobs}/${n}`, { body: { n, team: n % 2, mail: `m${n}`, tags: ['x'], state: 'ready' } }, 201]),
+  ['PUT', `${jobs}/indexes/team,n`, {}, 201], ['PUT', `${jobs}/indexes/*`, {}, 201], ['PUT', `${jobs}/indexes/mail?unique=caseless`, {}, 201],
+  ['PUT', `${jobs}/indexes/team?unique=true`, {}, 409], ['GET', `${jobs}/indexes/mail`, {}, 200], ['GET', '/v1/indexes', {}, 200],
+  ['PUT', `${jobs}/7`, { body: { mail: 'M1' } }, 409], all([{ method: 'put', path: 'jobs/7', body: { mail: 'm1' } }], {}, 409),
+  ...['team:eq=1&sort=-n&limit=2', 'q=rea&search=state', 'group=team&sum=n&avg=n&min=mail&max=none', 'group=n&limit=1',
+    'with=revision,expires_in', 'count=false&fields=n'].map((query) => ['GET', `${jobs}?${query}`, {}, 200]),
+  ...['text/csv', LINES].map((accept) => ['GET', `${jobs}?group=team`, { headers: { accept } }, 200]),
+  ['GET', '/v1/changes?since=0&collection=jobs&q=rea&search=state&fields=n', {}, 200],
+
+  ['PATCH', `${jobs}?state:eq=ready&limit=1&expires_in=600`, { body: { state: 'running' }, headers: key('claim') }, 200],
+  ['PATCH', `${jobs}?state:eq=ready&limit=1&expires_in=600`, { body: { state: 'running' }, headers: key('claim') }, 200],
+  ['PATCH', `${jobs}?team:eq=1&limit=all`, { body: [{ op: 'include', path: '/tags', value: 'y' }] }, 200],
+  ['PATCH', `${jobs}?state:eq=ready&limit=1&expires_in=600`, { body: { state: 'running' }, headers: key('claim') }, 409],
+  ['PATCH', `${jobs}?team:eq=1&limit=5&with=revision&fields=n`, { body: [{ op: 'exclude', path: '/tags', value: 'y' }] }, 200],
+  ['PATCH', `${jobs}?team:eq=0&limit=5`, { body: { seen: true }, headers: minimal }, 200],
+  ['PATCH', `${jobs}?team:eq=0&limit=5`, { body: { mail: 'same' } }, 409],
+  ['PATCH', `${jobs}?team:eq=0&limit=5`, { body: [{ op: 'test', path: '/n', value: 0 }] }, 422],
+  ['DELETE', `${jobs}?n:eq=6&limit=1`, { headers: key('take') }, 200], ['DELETE', `${jobs}?n:eq=6&limit=1`, { headers: key('take') }, 200],
+  ['DELETE', `${jobs}?n:gt=3&limit=all`, {}, 200],
+
+  ['PUT', `${jobs}/1?expires_in=keep`, { body: {} }, 200], ['PUT', `${jobs}/none?expires_in=keep`, { body: {} }, 404],
+  ['PATCH', `${jobs}/count?create=true&expires_in=600&renew=false`, { body: [{ op: 'increment', path: '/n', value: 1, from: 0 }] }, 201],
+  ['POST', `${jobs}?dry_run=true`, { body: 'a,b\n1,x\n', headers: CSV }, 200], ['POST', `${jobs}?summary=true&id=a`, { body: 'a,b\nz,x\n', headers: CSV }, 200],
+  ['POST', jobs, { body: 'a;b\n1.250;x\n', headers: CSV }, 400], ['DELETE', jobs, {}, 204],
+  ['POST', '/v1/cluster/backups?age_ms=5', {}, 204], ['POST', '/v1/cluster/forget', {}, 202], ['GET', '/v1/cluster', {}, 200],
+  ['GET', '/v1/cluster/events', {}, 200], ['GET', '/client.js', {}, 200], ['GET', '/client.py', {}, 200],
 
   ['DELETE', `${items}/a`, { headers: { 'if-match': '"1"' } }, 412], ['DELETE', `${items}/a`, { headers: key('six') }, 204],
   ['DELETE', `${items}/a`, { headers: key('six') }, 204], ['DELETE', `${items}/a`, {}, 404],
