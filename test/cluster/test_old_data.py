@@ -10,6 +10,7 @@ from client import LOOPBACK, document_path, wait_until
 from documents import documents, wait_same
 from old_data.make import MANAGER, TOKEN, send
 from process import run
+from test_undo import undo
 
 FOLDER = Path(__file__).parent / "old_data"
 
@@ -73,6 +74,38 @@ def test_a_directory_of_an_older_version(make_cluster, name):
     cluster.wait_formed()
     assert documents(node) == expected
     check_keys(node, then["keyed"])
+
+
+def check_unique_index(node):
+    for name in ("ada", "grace"):
+        refused = node.put("other", json.dumps({"mail": f"{name.upper()}@example.org"}), "users")
+        assert (refused.code, refused.json()["other_id"]) == ("not_unique", name)
+
+
+def test_a_directory_with_a_history(make_cluster):
+    """Goal: the unique index holds, claims are replayed, and a drop that only the history has is listed and undone."""
+    cluster = make_cluster(1, ["--history", "3650d"])
+    (node,) = cluster.nodes
+    then, expected = unpack("history", node.data_dir)
+    cluster.start().wait_formed()
+    assert documents(node) == expected
+    check_keys(node, then["keyed"])
+    check_unique_index(node)
+
+    listed = run(node.folder, "history", "--data-dir", node.data_dir, "--output=json", "dropped-first", status=0)
+    *_, drop = json.loads(listed.stdout)["changes"]
+    assert (drop["kind"], drop["documents"]) == ("drop", 2)
+    assert undo(node, "dropped-first", "--to", drop["revision"] - 1) == {"restore": 2, "written": 2}
+    assert node.get(document_path("dropped-first", "a")).body == b'{"id":"a", "kept":\t1e400, "changed": 1 }'
+
+
+def test_a_backup_with_a_unique_index(make_cluster):
+    node, _ = make_cluster(1).start().wait_formed()
+    run(node.folder, "restore", "--node", node.address, FOLDER / "history.backup", status=0)
+    then = json.loads((FOLDER / "history.json").read_text(encoding="utf-8"))["documents"]
+    restored = {name: body.decode() for name, (body, _) in documents(node).items()}
+    assert restored == {(d["collection"], d["id"]): d["body"] for d in then}
+    check_unique_index(node)
 
 
 def test_a_closed_cluster_with_certificates(make_cluster, tmp_path):

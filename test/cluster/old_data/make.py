@@ -11,6 +11,8 @@ Writes to this folder, of a node that was alone:
     indexes    of 69435ae: likewise, with an index: the image is of version 3
     expiring   of 69435ae: likewise, with documents that expire in ten years: the image is of version 4
     tokens     of the first version with tokens: likewise, with two names: the image is of version 5
+    history    of 5e717786: likewise, with a unique index, claims with keys, and a history that alone has the first
+               writes. history.backup is a backup of it
 
 and of three nodes with certificates, each in a folder of its name:
 
@@ -35,10 +37,11 @@ from client import JSON, LOOPBACK, Answer, document_path, wait_until  # noqa: E4
 from cluster import Cluster  # noqa: E402
 from documents import documents, wait_same  # noqa: E402
 from node import Node  # noqa: E402
+from process import run  # noqa: E402
 
 SMALL_LOG = ["--compact-bytes", "16384"]
 OPTIONS: dict[str, list[str]] = {"log": [], "snapshot": SMALL_LOG, "indexes": SMALL_LOG, "expiring": SMALL_LOG}
-OPTIONS["tokens"] = OPTIONS["closed"] = SMALL_LOG
+OPTIONS["tokens"] = OPTIONS["closed"] = OPTIONS["history"] = SMALL_LOG
 TOKEN = "made-elsewhere-for-a-test-of-old-data"
 MANAGER = "made-elsewhere-to-manage-the-old-data"
 TEN_YEARS_S = 315_360_000
@@ -100,7 +103,26 @@ def fill(node: Node, part: str) -> list[dict[str, object]]:
     assert node.request("DELETE", item(f"{part}-b")).status == 204
     assert node.request("DELETE", f"/v1/collections/dropped-{part}").status == 204
 
-    writes = keyed_writes(part)
+    return send_twice(node, keyed_writes(part), part)
+
+
+def claim(node: Node, part: str) -> list[dict[str, object]]:
+    """Claims jobs with keys. The store notes 16 bytes of each claimed id, and the long ids share those."""
+    for name in (part, f"a-job-with-a-long-id-{part}-1", f"a-job-with-a-long-id-{part}-2"):
+        assert node.put(name, '{"state": "ready"}', "jobs").status == 201
+    write: Write = ("PATCH", "/v1/collections/jobs?state:eq=ready&limit=1", '{"state": "running"}', {})
+    return send_twice(node, [write] * 3, f"claim-{part}")
+
+
+def move_log_to_history(node: Node) -> None:
+    def attempt() -> bool:
+        assert node.put("filler", json.dumps({"filler": FILLER * 2000})).status in (200, 201)
+        return any((node.data_dir / "history").glob("*.log"))
+
+    wait_until("a segment has moved", attempt)
+
+
+def send_twice(node: Node, writes: list[Write], part: str) -> list[dict[str, object]]:
     keys = [f"{part}-{number}" for number in range(len(writes))]
     first = [send(node, write, key).status for write, key in zip(writes, keys)]
     again = [send(node, write, key) for write, key in zip(writes, keys)]
@@ -135,6 +157,11 @@ def make(name: str, folder: Path) -> None:
         other = {"may": "manage", "token": MANAGER} if is_closed else {}
         for entry in ({"name": "shop", "collections": ["items"], "token": TOKEN}, {"name": "other", **other}):
             assert node.request("POST", "/v1/tokens", json.dumps({"may": "write", **entry})).status == 201
+    if name == "history":
+        assert node.request("PUT", "/v1/collections/users/indexes/mail?unique=caseless").status == 201
+        assert node.put("ada", '{"mail": "ada@example.org"}', "users").status == 201
+        keyed += claim(node, "first")
+        move_log_to_history(node)
     if OPTIONS[name] == SMALL_LOG:
         write_until_snapshot(node)
         for each in cluster.nodes:
@@ -142,6 +169,10 @@ def make(name: str, folder: Path) -> None:
             each.options = [o for o in each.options if o not in OPTIONS[name]]  # the log goes on from here
         node, _ = cluster.start().wait_formed()
         keyed += fill(node, "second")
+    if name == "history":
+        assert node.put("grace", '{"mail": "grace@example.org"}', "users").status == 201
+        keyed += claim(node, "second")
+        run(folder, "backup", "--node", node.address, "--overwrite", HERE / "history.backup", status=0)
     wait_same(cluster.nodes)
     found: list[dict[str, object]] = [
         {"collection": collection, "id": document_id, "body": body.decode(), "etag": etag}
