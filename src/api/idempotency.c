@@ -2,6 +2,7 @@
 #include <sodium.h>
 
 #include "api/parameters.h"
+#include "api/refusal.h"
 #include "api/writes.h"
 #include "base/ulid.h"
 
@@ -200,20 +201,28 @@ static void replay_success_response(const struct response *a, const struct api_c
   response_end_empty(a);
 }
 
+static const char replayed_error_detail[] =
+    "The original request with this Idempotency-Key failed with this error. To try again, use a new key.";
+
 /* Repeats the original error. It leaves out the "current" document, which may have changed since then. */
 static void replay_error_response(const struct response *a, const struct store_result *first) {
-  const enum problem problem = outcome_to_problem(first->outcome);
+  const bool is_of_operation = first->outcome == STORE_REFUSED;
+  size_t operation = is_of_operation ? first->failed : REFUSAL_NO_OPERATION;
   struct bytes body = {0};
-  problem_begin_body(
-      &body, problem,
-      "The original request with this Idempotency-Key failed with this error. To try again, use a new key.");
-  if (first->outcome == STORE_REFUSED) {
-    field_u64(&body, "operation", first->failed);
+  struct error error;
+  error_set(&error, outcome_to_problem(is_of_operation ? first->failed_outcome : first->outcome), "%s",
+            replayed_error_detail);
+  refusal_read_note(first->note, &error, &operation);
+
+  const bool is_nested = operation != REFUSAL_NO_OPERATION;
+  const enum problem problem = is_nested ? PROBLEM_TRANSACTION_FAILED : error.problem;
+  if (is_nested) {
+    problem_begin_body(&body, problem, "%s", replayed_error_detail);
+    field_u64(&body, "operation", operation);
     field_name(&body, "problem");
-    problem_begin_body(&body, outcome_to_problem(first->failed_outcome),
-                       "This response repeats the error of the first request with the same Idempotency-Key.");
-    bytes_append_string(&body, "}");
   }
+  error_append_json(&error, &body);
+  if (is_nested) bytes_append_string(&body, "}");
   response_begin_problem(a, problem);
   http_response_header(a->out, "Idempotency-Replayed", slice_of("true"));
   response_end_problem(a, &body);

@@ -6,8 +6,9 @@
  * fails. So the patches of a busy document form a chain in the log, and are committed together.
  *
  * A patch that succeeds needs no read, because the log checks its condition. But a refusal (404, 412, 422)
- * never reaches the log, and a pending write may never be committed. So the job then waits for a linearizable
- * read and for the pending write, and refuses only if the stored documents refuse the patch too.
+ * is decided here, and a pending write may never be committed. So the job then waits for a linearizable read
+ * and for the pending write, and refuses only if the stored documents refuse the patch too. With an
+ * idempotency key, it first records the refusal in the log (api/refusal.h).
  *
  * A patch that changes nothing still counts as a write, like a PUT of the same bytes. Clients disagree on
  * when two documents are equal, and one more revision does no harm. */
@@ -18,6 +19,7 @@
 #include "api/content.h"
 #include "api/job.h"
 #include "api/parameters.h"
+#include "api/refusal.h"
 #include "api/writes.h"
 #include "base/memory.h"
 #include "endpoints/endpoints.h"
@@ -68,6 +70,7 @@ struct transaction {
   size_t at;               /* index of the operation being patched */
   size_t patched_bytes;    /* total size of the documents patched so far */
   struct patcher patcher;  /* applies the patch of operation `at` */
+  struct refusal refusal;  /* set if the proposal is the record of a refusal */
   size_t operations_n;
   struct operation operations[]; /* room for one operation (PATCH) or COMMAND_TRANSACTION_MAX */
 };
@@ -258,23 +261,25 @@ static bool have_same_document(const struct operation *a, const struct operation
 
 /* ---- Responses ---- */
 
-/* Responds with an error about an invalid operation, and gives its index in a transaction. */
+/* Adds the index of an invalid operation to its error, if the request is a transaction. */
+static void name_invalid_operation(const struct transaction *c, size_t operation, struct error *error) {
+  if (!c->is_transaction) return;
+  error->has_operation = true;
+  error->operation = operation;
+}
+
 static enum api_action reject_invalid_operation(struct exchange *x, const struct transaction *c,
                                                 size_t operation, struct error *error) {
-  if (c->is_transaction) {
-    error->has_operation = true;
-    error->operation = operation;
-  }
+  name_invalid_operation(c, operation, error);
   return respond_error(&x->response, error);
 }
 
-/* Reports a failed operation. A transaction gets a 409 whose body includes the operation's own error. */
-static enum api_action respond_operation_failed(struct exchange *x, const struct transaction *c,
-                                                size_t operation, struct error *error) {
+/* Reports a failure. Unless `operation` is REFUSAL_NO_OPERATION, that is a 409 whose body includes the
+ * operation's own error. */
+static enum api_action respond_failure(struct exchange *x, size_t operation, const struct error *error) {
   const struct response *a = &x->response;
   struct bytes body = {0}, inner = {0};
-  const bool is_malformed = problem_status(error->problem) == 400;
-  if (!c->is_transaction || is_malformed) return reject_invalid_operation(x, c, operation, error);
+  if (operation == REFUSAL_NO_OPERATION) return respond_error(a, error);
   error_append_json(error, &inner);
   if (error->current != NULL) field_etag(&inner, error->current->revision);
   bytes_append_string(&inner, "}");
@@ -288,15 +293,6 @@ static enum api_action respond_operation_failed(struct exchange *x, const struct
   bytes_append_slice(&body, slice_of_bytes(&inner));
   bytes_close(&inner);
   return respond_problem_body(a, PROBLEM_TRANSACTION_FAILED, &body);
-}
-
-static enum api_action reject_too_large(struct exchange *x) {
-  struct error error;
-  error_set(&error, PROBLEM_TRANSACTION_TOO_LARGE,
-            "The documents of one transaction are limited to about %d bytes in total; split the transaction.",
-            CORACLE_RAFT_ENTRY_BYTES_MAX);
-  error.limit = CORACLE_RAFT_ENTRY_BYTES_MAX;
-  return respond_error(&x->response, &error);
 }
 
 static void append_operation_result(struct bytes *body, const struct command *command,
@@ -363,6 +359,7 @@ static void end_attempt(struct transaction *c) {
 static enum api_action start_again(struct exchange *x, struct transaction *c) {
   struct error error;
   end_attempt(c);
+  refusal_close(&c->refusal);
   c->stage = STAGE_BUILDING;
   if (++c->attempts < PATCH_ATTEMPTS_MAX) return API_WORKING;
   outcome_to_error(STORE_BASE_MOVED, NULL, &error);
@@ -382,9 +379,35 @@ static enum api_action confirm_refusal(struct exchange *x, struct transaction *c
   return c->has_read ? API_WORKING : job_await_linearizable_read(x, &c->job);
 }
 
+/* Ends an attempt that the documents do not allow. `operation` is as in respond_failure(). */
 static enum api_action refuse(struct exchange *x, struct transaction *c, size_t operation,
-                              struct error *error) {
-  return may_refuse(c) ? respond_operation_failed(x, c, operation, error) : confirm_refusal(x, c);
+                              const struct error *error) {
+  if (!may_refuse(c)) return confirm_refusal(x, c);
+  if (!refusal_must_be_recorded(x, error)) return respond_failure(x, operation, error);
+  c->stage = STAGE_PROPOSED;
+  const enum api_action action =
+      refusal_record(x, &c->job, &c->refusal, error, operation, !c->is_transaction);
+  end_attempt(c);
+  latches_release(&c->latches);
+  return action;
+}
+
+/* A malformed operation is a 400 of the whole transaction. Other errors are nested in transaction_failed. */
+static enum api_action refuse_operation(struct exchange *x, struct transaction *c, size_t operation,
+                                        struct error *error) {
+  const bool is_malformed = problem_status(error->problem) == 400;
+  if (is_malformed) name_invalid_operation(c, operation, error);
+  return refuse(x, c, c->is_transaction && !is_malformed ? operation : REFUSAL_NO_OPERATION, error);
+}
+
+/* Without patches, the size does not depend on the documents. */
+static enum api_action refuse_too_large(struct exchange *x, struct transaction *c) {
+  struct error error;
+  error_set(&error, PROBLEM_TRANSACTION_TOO_LARGE,
+            "The documents of one transaction are limited to about %d bytes in total; split the transaction.",
+            CORACLE_RAFT_ENTRY_BYTES_MAX);
+  error.limit = CORACLE_RAFT_ENTRY_BYTES_MAX;
+  return c->has_bases ? refuse(x, c, REFUSAL_NO_OPERATION, &error) : respond_error(&x->response, &error);
 }
 
 /* ---- Choosing the bases ---- */
@@ -497,7 +520,7 @@ static enum api_action begin_attempt(struct exchange *x, struct transaction *c) 
       outcome_to_error(STORE_PRECONDITION_FAILED, op->base.record, &error);
     else
       continue;
-    return refuse(x, c, i, &error);
+    return refuse_operation(x, c, i, &error);
   }
   c->has_bases = true;
   c->patched_bytes = 0;
@@ -545,7 +568,7 @@ static enum api_action propose(struct exchange *x, struct transaction *c) {
       .type = COMMAND_TRANSACTION, .operations = operations, .operations_n = c->operations_n};
   if (c->is_transaction) idempotency_add_key_to_command(x, &transaction);
   if (c->is_transaction && command_size(&transaction) > CORACLE_RAFT_ENTRY_BYTES_MAX)
-    return !c->has_bases || may_refuse(c) ? reject_too_large(x) : confirm_refusal(x, c);
+    return refuse_too_large(x, c);
   /* Whether a write grows its document depends on the base. */
   if (c->pending_index != 0 && !write_has_space(x, growth_bytes)) return confirm_refusal(x, c);
   if (!write_require_space(x, growth_bytes)) return API_RESPONDED;
@@ -580,11 +603,10 @@ static enum api_action apply_patches(struct exchange *x, struct transaction *c, 
     if (progress == JSON_PATCH_MORE) return API_WORKING;
     if (progress == JSON_PATCH_FAILED)
       return error.problem == PROBLEM_BUSY ? respond_error(&x->response, &error)
-                                           : refuse(x, c, c->at, &error);
+                                           : refuse_operation(x, c, c->at, &error);
     op->command.body = slice_of_bytes(&op->patched);
     c->patched_bytes += op->command.body.n; /* all results must fit into one log entry */
-    if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX)
-      return may_refuse(c) ? reject_too_large(x) : confirm_refusal(x, c);
+    if (c->patched_bytes > CORACLE_RAFT_ENTRY_BYTES_MAX) return refuse_too_large(x, c);
   }
   if (is_resumed && c->stage == STAGE_BUILDING && !refresh_bases(x, c)) return start_again(x, c);
   return propose(x, c);
@@ -652,6 +674,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (reply->verdict != REPLICA_APPLIED) return respond_write_unconfirmed(&x->response, reply->verdict);
   if (has_lost_race_to_create(stored, c)) return start_again(x, c);
   if (replay_response_if_retry(&x->response, x->call, stored)) return API_RESPONDED;
+  if (c->refusal.error != NULL) return respond_failure(x, c->refusal.operation, c->refusal.error);
   if (stored->outcome == STORE_BASE_MOVED) return start_again(x, c);
   if (outcome_is_violation(stored->outcome)) return respond_to_write_result(x, reply);
   if (stored->outcome != STORE_REFUSED) return respond_success(x, c, stored);
@@ -662,7 +685,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
   if (c->operations[stored->failed].command.type == COMMAND_DELETE)
     outcome = delete_outcome_for_client(x->call, outcome, current);
   outcome_to_error(outcome, current, &error);
-  return respond_operation_failed(x, c, stored->failed, &error);
+  return respond_failure(x, stored->failed, &error);
 }
 
 static void release(struct job *job) {
@@ -673,6 +696,7 @@ static void release(struct job *job) {
     bytes_close(&c->operations[i].names);
     new_document_close(&c->operations[i].document);
   }
+  refusal_close(&c->refusal);
   bytes_close(&c->text);
   free(c);
 }

@@ -253,7 +253,7 @@ struct request {
   const char *method;
   struct bytes target, headers, body; /* each with a NUL */
   struct remembered expected;         /* if it is not a replay */
-  bool is_logged;                     /* it comes to the log, so its key is remembered */
+  bool is_logged;                     /* its writes come to the log, which decides it */
   struct operation operations[OPERATIONS_MAX];
   size_t operations_n;
   bool is_transaction;
@@ -422,7 +422,7 @@ static void send(struct model *m, struct request *r, struct remembered *key, con
   expect_answer(m, r);
   if (r->is_logged) apply(m, r);
   assert_answer(m, &r->expected, is_minimal, false, text);
-  if (key == NULL || !r->is_logged) return;
+  if (key == NULL) return;
   *key = r->expected;
   key->request = strdup(text);
 }

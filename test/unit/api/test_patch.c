@@ -368,20 +368,6 @@ static void a_key_makes_it_take_effect_once(void **state) {
   client_close(&c);
 }
 
-/* What was refused here has left no trace: the same key may be tried again. */
-static void a_key_is_free_after_a_refusal(void **state) {
-  (void)state;
-  struct client c;
-  open_with(&c, "{}");
-  ask(&c, "PATCH", ITEMS "/b", MERGE KEY, "{\"x\":1}");
-  assert_problem(&c, 404, "document_not_found");
-  ask(&c, "PUT", ITEMS "/b", JSON, "{}");
-  ask(&c, "PATCH", ITEMS "/b", MERGE KEY, "{\"x\":1}");
-  assert_int_equal(c.status, 200);
-  assert_header(&c, "Idempotency-Replayed", NULL);
-  client_close(&c);
-}
-
 /* ---- A leader that is lost ---- */
 
 static void without_a_leader_it_is_refused(void **state) {
@@ -430,7 +416,6 @@ UNIT(patch) {
       cmocka_unit_test(conditions_are_judged_on_what_is_patched),
       cmocka_unit_test(there_has_to_be_a_document),
       cmocka_unit_test(a_key_makes_it_take_effect_once),
-      cmocka_unit_test(a_key_is_free_after_a_refusal),
       cmocka_unit_test(without_a_leader_it_is_refused),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
