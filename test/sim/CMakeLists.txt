@@ -58,6 +58,7 @@ add_executable(coracle-sim
   coracle_sim.c
   crowd.c crowd_check.c crowd_request.c
   faults.c faults_copy.c faults_network.c faults_room.c faults_store.c strangers.c
+  late_copies.c
   lists.c
   locks.c
   plan.c

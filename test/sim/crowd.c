@@ -98,6 +98,7 @@ static void poll_response(struct sim *s, struct crowd_client *c) {
   if (client_answers(client) == client->asked.n) {
     const enum crowd_verdict verdict =
         crowd_check_response(s, c->request, queue_at(&client->answers, client->answers.n - 1));
+    if (verdict == CROWD_DECIDED && c->request->has_key) late_copies_keep(s, client);
     finish_try(s, c, verdict);
     if (verdict != CROWD_DECIDED || happens(s, 10)) disconnect(c);
   } else if (client->wire->ended || waited_ms >= c->patience_ms) {

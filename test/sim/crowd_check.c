@@ -5,7 +5,7 @@
  * model (world_model.c) checks that no value is written twice.
  *   - A success names the entry in which the write took effect, and shows the document of that entry.
  *   - A rejection is true of a committed state between the request and the response. The write then never
- *     takes effect.
+ *     takes effect, not even by an earlier try that arrives late.
  *   - A change by filter writes only documents that match, each once, and no more than its limit. It counts
  *     them correctly, and misses none that matched all the time.
  *   - A write is not unique only if another document has its address. A declaration succeeds only if the
@@ -182,11 +182,9 @@ static bool is_address_taken(struct sim *s, const struct crowd_request *r, const
 
 static void check_rejection(struct sim *s, const struct crowd_request *r, const struct crowd_write *write,
                             const struct outcome *outcome) {
-  /* Once an earlier try has taken effect, the response must be its replay. */
-  const uint64_t until = write->index != 0 ? smaller_of(outcome->until, write->index - 1) : outcome->until;
   s->counts[COUNT_CROWD_REJECTIONS]++;
   s->counts[COUNT_NOT_UNIQUE] += has_code(outcome->text, "not_unique");
-  for (uint64_t index = outcome->from; index <= until; index++) {
+  for (uint64_t index = outcome->from; index <= outcome->until; index++) {
     const struct crowd_state state = crowd_state_at(s->crowd, write->document, index);
     const char *code = expected_problem(write, state);
     if (code == NULL && is_address_taken(s, r, write, outcome->text, index)) code = "not_unique";
@@ -195,12 +193,10 @@ static void check_rejection(struct sim *s, const struct crowd_request *r, const 
   world_fail(s->world,
              "no committed state from %" PRIu64 " to %" PRIu64 " explains the rejection of v %" PRIu64
              ": %.*s",
-             outcome->from, until, write->value, (int)outcome->text.n, outcome->text.at);
+             outcome->from, outcome->until, write->value, (int)outcome->text.n, outcome->text.at);
 }
 
-/* An earlier try whose outcome is unknown may still arrive, since not every rejection is remembered. */
-static void expect_no_effect(struct sim *s, const struct crowd_request *r, struct crowd_write *write) {
-  if (r->is_in_doubt) return;
+static void expect_no_effect(struct sim *s, struct crowd_write *write) {
   if (write->index != 0)
     world_fail(s->world, "v %" PRIu64 " is rejected, but took effect at %" PRIu64, write->value,
                write->index);
@@ -219,7 +215,7 @@ static void check_import(struct sim *s, struct crowd_request *r, struct outcome 
     if (status < 300)
       check_success(s, &r->writes[line - 1], &outcome);
     else
-      expect_no_effect(s, r, &r->writes[line - 1]);
+      expect_no_effect(s, &r->writes[line - 1]);
     if (has_code(outcome.text, "not_unique")) check_rejection(s, r, &r->writes[line - 1], &outcome);
   }
 }
@@ -308,10 +304,12 @@ enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
     check_by_filter(s, r, status, &outcome);
     return CROWD_DECIDED;
   }
-  for (size_t i = 0; status >= 300 && i < r->writes_n; i++) expect_no_effect(s, r, &r->writes[i]);
-  if (status == 307 || status == 403 || status == 503 || status == 507 ||
-      answer_is(answer, "cluster_too_old"))
-    return CROWD_UNAVAILABLE;
+  const bool is_unavailable = status == 307 || status == 403 || status == 503 || status == 507 ||
+                              answer_is(answer, "cluster_too_old");
+  /* Only a final rejection also holds for an earlier try whose outcome is unknown. */
+  if (status >= 300 && !(is_unavailable && r->is_in_doubt))
+    for (size_t i = 0; i < r->writes_n; i++) expect_no_effect(s, &r->writes[i]);
+  if (is_unavailable) return CROWD_UNAVAILABLE;
   WORLD_CHECK(s->world, outcome.until <= crowd_model(s)->applied && (r->has_key || !is_replay));
 
   if (r->form == CROWD_BY_FILTER) {

@@ -90,6 +90,7 @@ static void storm_phase(struct sim *s) {
     if (locks_next_ms(s) < next_ms) next_ms = locks_next_ms(s);
     if (tokens_next_ms(s) < next_ms) next_ms = tokens_next_ms(s);
     if (crowd_next_ms(s) < next_ms) next_ms = crowd_next_ms(s);
+    if (late_copies_next_ms(s) < next_ms) next_ms = late_copies_next_ms(s);
     run_until(s, next_ms < SIM_MS ? next_ms : SIM_MS);
     faults_due(s);
     workload_due(s);
@@ -97,6 +98,7 @@ static void storm_phase(struct sim *s) {
     locks_due(s);
     tokens_due(s);
     crowd_due(s);
+    late_copies_due(s);
   }
 }
 
@@ -110,6 +112,7 @@ void sim_pass(struct sim *s, uint64_t ms) {
   locks_due(s);
   tokens_due(s);
   crowd_due(s);
+  late_copies_due(s);
 }
 
 /* As many as are to vote do, or all that there are; but a sole voter waits for all of them. */
@@ -355,6 +358,7 @@ void sim_run(uint64_t seed, enum workload workload, struct sim_result *result) {
   forward_everywhere(s);
   answer_all(s);
   crowd_end(s);
+  late_copies_end(s);
   converge(s);
   if (sim_dice(s, 2) == 0) serve_with_the_rest(s);
   converge(s);

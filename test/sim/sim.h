@@ -12,9 +12,13 @@
  *   readers.c    clients that follow changes; what they are told (readers_answer.c), and what they must hold
  *                then (readers_copy.c)
  *   crowd.c      clients that all write the same few documents at once, in seeds with such a workload
- * (crowd.h) locks.c      clients that take a lock in turn tokens.c     clients that change the tokens, and
- * others that come with one or without restarts.c   a lock that is to expire in time while nodes are
- * restarted run.c        the two phases coracle_sim.c   the program */
+ *                (crowd.h)
+ *   late_copies.c  requests with an idempotency key that arrive again after their response
+ *   locks.c      clients that take a lock in turn
+ *   tokens.c     clients that change the tokens, and others that come with one or without
+ *   restarts.c   a lock that is to expire in time while nodes are restarted
+ *   run.c        the two phases
+ *   coracle_sim.c  the program */
 #ifndef CORACLE_SIM_SIM_H
 #define CORACLE_SIM_SIM_H
 
@@ -143,10 +147,12 @@ struct worker {
 /* Of requests. */
 enum count {
   COUNT_REQUESTS,
-  COUNT_ANSWERED, /* with what came of it */
-  COUNT_KEYS,     /* idempotency keys: one each write that has one */
-  COUNT_RESENT,   /* sent again with its key */
-  COUNT_REPLAYED, /* answered as one that was sent again, and had been decided before */
+  COUNT_ANSWERED,      /* with what came of it */
+  COUNT_KEYS,          /* idempotency keys: one each write that has one */
+  COUNT_RESENT,        /* sent again with its key */
+  COUNT_REPLAYED,      /* answered as one that was sent again, and had been decided before */
+  COUNT_LATE_COPIES,   /* late copies that got a replay */
+  COUNT_LATE_REFUSALS, /* late copies that got the replay of a refusal */
   COUNT_TRANSACTIONS,
   COUNT_PATCHES,
   COUNT_DROPS,
@@ -186,6 +192,7 @@ struct sim {
   struct worker workers[CLIENTS_MAX];
   struct change_readers *readers;
   struct lockers *lockers;
+  struct late_copies *late_copies; /* NULL until a request is kept */
   struct crowd *crowd;          /* NULL: the workload has none */
   struct token_clients *tokens; /* NULL: the plan has none */
   uint64_t values;              /* written so far: each is another */
@@ -275,6 +282,14 @@ uint64_t crowd_next_ms(const struct sim *);
 /* Runs a last rush in a cluster that has converged. */
 void crowd_end(struct sim *);
 void crowd_free(struct sim *);
+
+/* late_copies.c */
+/* May keep the client's last request, which has an idempotency key and has just got a final response. */
+void late_copies_keep(struct sim *, const struct client *);
+void late_copies_due(struct sim *);
+uint64_t late_copies_next_ms(const struct sim *);
+/* Delivers the remaining copies, in a cluster that has converged. */
+void late_copies_end(struct sim *);
 
 /* locks.c */
 void locks_begin(struct sim *);

@@ -74,24 +74,10 @@ static void give_up(struct sim *s, struct worker *worker) {
   finish(s, worker, WORKLOAD_UNKNOWN, unknown);
 }
 
-/* A patch that finds no document, or another one than it wants, is answered without an entry in the log, and
- * its key is not kept. So the same patch, sent before and still on its way over a bad network, may yet take
- * effect. */
-static bool may_yet_come(const struct worker *worker, const struct client_result results[PARTS_MAX]) {
-  if (!worker->in_doubt || (!worker->is_transaction && strcmp(worker->method, "PATCH") != 0)) return false;
-  for (size_t i = 0; i < worker->parts_n; i++)
-    if (results[i].outcome != CLIENT_OK) return true;
-  return false;
-}
-
 /* One that is in doubt is asked for again until it is decided; one that was refused perhaps. */
 static void finish_or_retry(struct sim *s, struct worker *worker, enum workload_verdict verdict,
                             const struct client_result results[PARTS_MAX]) {
   enum { RETRY_MS = 50, LIMITED_RETRY_MS = 1500 }; /* a late retry is more likely to cross the raise */
-  if (verdict == WORKLOAD_DECIDED && may_yet_come(worker, results)) {
-    give_up(s, worker);
-    return;
-  }
   if (verdict == WORKLOAD_HOPELESS && worker->in_doubt) {
     give_up(s, worker);
     return;
@@ -120,6 +106,7 @@ static void look_for_answer(struct sim *s, struct worker *worker) {
     const struct answer_seen *answer = queue_at(&client->answers, client->answers.n - 1);
     const int status = answer->status;
     const enum workload_verdict verdict = workload_read(s, worker, answer, results);
+    if (verdict == WORKLOAD_DECIDED && worker->has_key) late_copies_keep(s, client);
     finish_or_retry(s, worker, verdict, results);
     if (status >= 300 || client->wire->ended || sim_dice(s, 4) == 0) hang_up(worker);
     return;

@@ -278,6 +278,13 @@ struct answer_seen {
   struct bytes head, body; /* owned by the client */
 };
 
+/* A request as it was sent. The texts are owned, and end in a NUL; a missing body is empty. */
+struct request_sent {
+  struct bytes method, target, headers, body;
+  bool is_guest;
+};
+void request_sent_close(struct request_sent *);
+
 struct client {
   struct world *world;
   struct wire *wire;
@@ -296,6 +303,9 @@ void client_ask(struct client *, const char *method, const char *target, const c
 /* With more header lines, each with its end. */
 void client_ask_if(struct client *, const char *method, const char *target, const char *body,
                    const char *headers);
+/* The caller closes the copy. */
+struct request_sent client_copy_last_request(const struct client *);
+void client_ask_again(struct client *, const struct request_sent *);
 /* The answers that have come so far. Fails the test if there are more than requests, and checks each against
  * its request and against what others have been answered. */
 size_t client_answers(struct client *);

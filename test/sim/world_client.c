@@ -12,8 +12,25 @@ struct asked {
   bool head, read;
   uint64_t incarnation;
   uint8_t cluster[CLUSTER_ID_BYTES]; /* of the node then */
-  struct bytes target, body;         /* with a NUL */
+  struct request_sent request;
 };
+
+static struct request_sent request_of(const char *method, const char *target, const char *headers,
+                                      const char *body, bool is_guest) {
+  struct request_sent request = {.is_guest = is_guest};
+  bytes_append(&request.method, method, strlen(method) + 1);
+  bytes_append(&request.target, target, strlen(target) + 1);
+  bytes_append(&request.headers, headers, strlen(headers) + 1);
+  if (body != NULL) bytes_append(&request.body, body, strlen(body) + 1);
+  return request;
+}
+
+void request_sent_close(struct request_sent *request) {
+  bytes_close(&request->method);
+  bytes_close(&request->target);
+  bytes_close(&request->headers);
+  bytes_close(&request->body);
+}
 
 void client_open(struct client *client, struct world *w, int node) {
   *client = (struct client){.world = w,
@@ -35,10 +52,7 @@ void client_close(struct client *client) {
   wire_close(client->world, client->wire);
   http_response_parser_free(client->parser);
   for (size_t i = 0; (answer = queue_at(&client->answers, i)) != NULL; i++) answer_close(answer);
-  for (size_t i = 0; (asked = queue_at(&client->asked, i)) != NULL; i++) {
-    bytes_close(&asked->target);
-    bytes_close(&asked->body);
-  }
+  for (size_t i = 0; (asked = queue_at(&client->asked, i)) != NULL; i++) request_sent_close(&asked->request);
   queue_close(&client->answers);
   queue_close(&client->asked);
 }
@@ -57,8 +71,7 @@ void client_ask_if(struct client *client, const char *method, const char *target
   asked->read = strcmp(method, "GET") == 0;
   asked->incarnation = p->incarnation;
   if (p->node != NULL) memcpy(asked->cluster, join_cluster(node_join(p->node)), CLUSTER_ID_BYTES);
-  bytes_append(&asked->target, target, strlen(target) + 1);
-  if (body != NULL) bytes_append(&asked->body, body, strlen(body) + 1);
+  asked->request = request_of(method, target, headers, body, client->is_guest);
 
   bytes_printf(&text, "%s %s HTTP/1.1\r\nHost: x\r\n%s", method, target, headers);
   if (w->options.token != NULL && !client->is_guest) bytes_printf(&text, BRINGS_TOKEN, w->options.token);
@@ -69,6 +82,19 @@ void client_ask_if(struct client *client, const char *method, const char *target
   if (body != NULL) bytes_append_string(&text, body);
   wire_send(w, client->wire, text.data, text.n);
   bytes_close(&text);
+}
+
+struct request_sent client_copy_last_request(const struct client *client) {
+  const struct asked *last = queue_at(&client->asked, client->asked.n - 1);
+  const struct request_sent *r = &last->request;
+  return request_of((const char *)r->method.data, (const char *)r->target.data, (const char *)r->headers.data,
+                    (const char *)r->body.data, r->is_guest);
+}
+
+void client_ask_again(struct client *client, const struct request_sent *r) {
+  client->is_guest = r->is_guest;
+  client_ask_if(client, (const char *)r->method.data, (const char *)r->target.data,
+                (const char *)r->body.data, (const char *)r->headers.data);
 }
 
 const char *answer_header(const struct answer_seen *answer, const char *name) {
@@ -98,8 +124,8 @@ bool answer_is(const struct answer_seen *answer, const char *code) {
 static void check(struct client *client, const struct asked *asked, const struct answer_seen *answer) {
   struct world *w = client->world;
   const struct process *p = &w->processes[client->node];
-  const char *body = (const char *)asked->body.data, *tag = answer_header(answer, "ETag");
-  const char *target = (const char *)asked->target.data;
+  const char *body = (const char *)asked->request.body.data, *tag = answer_header(answer, "ETag");
+  const char *target = (const char *)asked->request.target.data;
   if (!client->is_guest && (answer->status == 401 || answer_is(answer, "not_allowed")))
     world_fail(w, "%c refuses %s to a client that may do everything: %s", 'a' + client->node, target,
                (const char *)answer->body.data);
