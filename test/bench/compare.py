@@ -5,7 +5,8 @@
 
 Each contestant is three processes on this machine, with their data in $TMPDIR. Contestants take turns within a round,
 and every other round reverses their order, so a machine that changes its speed affects all of them. A refused or
-failed request ends the run with status 1; only a failover may refuse writes. A missed target does not fail the run.
+failed request ends the run with status 1; only a failover and the row of refusals may refuse writes. A missed target
+does not fail the run.
 
 contestants.py has the servers, load_clients.py the clients, and report.py the tables and the picture. This file has the
 parts of a run, except distance.py."""

@@ -12,6 +12,7 @@ import socket
 import subprocess
 import tempfile
 import time
+import uuid
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -47,12 +48,16 @@ SALE = (
     f'{{"operations":[{{"method":"patch","path":"b/0","body":{TAKE_ONE}}},'
     '{"method":"post","path":"sales","body":{"item":"0"}}]}'
 )
+SOLD_OUT = '[{"op":"increment","path":"/left","value":-1,"min":3}]'  # no document has more than 3 left
+KEYED_HEADERS = '{["Content-Type"]="application/json-patch+json", ["Idempotency-Key"]=new_key()}'
+NEW_KEY = 'local keys = 0; new_key = function() keys = keys + 1; return "%s-"..keys end'  # %s names the run
 # The requests of the part "patches". Each is compared with the PUT that goes to the same node.
 PATCHES = {
     "put": REQUESTS["write"],
     "patch": f'"PATCH", "/v1/collections/b/"..n, {PATCH_HEADER}, \'{TAKE_ONE}\'',
     "counter": f'"PATCH", "/v1/collections/b/0", {PATCH_HEADER}, \'{TAKE_ONE}\'',
     "sale": f'"POST", "/v1/transactions", {JSON_HEADER}, \'{SALE}\'',
+    "refusal": f'"PATCH", "/v1/collections/b/0", {KEYED_HEADERS}, \'{SOLD_OUT}\'',
 }
 FORWARDED = {f"forwarded {kind}": PATCHES[kind] for kind in ("put", "patch", "counter")}
 
@@ -113,7 +118,10 @@ class Contestant:
     def load(self, kind: str, connections: int, seconds: float) -> Load:
         leader, followers = self.roles(kind)
         node, request = followers[0] if kind in FORWARDED else leader, (REQUESTS | PATCHES | FORWARDED)[kind]
-        return wrk(self.folder, node.port, request, self.documents, connections, seconds)
+        return wrk(
+            self.folder, node.port, request, self.documents, connections, seconds,
+            setup=NEW_KEY % uuid.uuid4().hex, expects_refusals=kind == "refusal",
+        )  # fmt: skip
 
     def settle(self) -> None:
         """Returns when the followers have everything, so that their work falls into no other measurement."""
