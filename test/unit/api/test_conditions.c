@@ -240,7 +240,7 @@ static void there_has_to_be_a_document(void **state) {
       ask(&c, "POST", "/v1/transactions", headers, operations);
       assert_problem(&c, 409, "transaction_failed");
       assert_non_null(strstr(c.body, "\"code\":\"document_not_found\""));
-      assert_header(&c, "Idempotency-Replayed", again && !patches ? "true" : NULL);
+      assert_header(&c, "Idempotency-Replayed", again ? "true" : NULL);
     }
   }
   client_close(&c);
