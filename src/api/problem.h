@@ -125,6 +125,7 @@ struct error {
   bool has_operation;                        /* `operation` is set */
   size_t operation; /* the index of the failed operation in a JSON patch or transaction */
   bool is_many;     /* the body should be one document, but seems to hold several */
+  bool is_valid_elsewhere;                  /* the invalid patch may be valid for another document */
   char index[MEMBER_BYTES_MAX + 1];         /* the unique index that rejects the write, or empty */
   char other_id[DOCUMENT_ID_BYTES_MAX + 1]; /* the document that has the value already, or empty */
 };

@@ -14,7 +14,7 @@
 static const enum problem problems[] = {
     PROBLEM_DOCUMENT_NOT_FOUND,    PROBLEM_PRECONDITION_FAILED,    PROBLEM_PATCH_TEST_FAILED,
     PROBLEM_PATCH_NOT_APPLICABLE,  PROBLEM_INCREMENT_OUT_OF_RANGE, PROBLEM_DOCUMENT_TOO_LARGE,
-    PROBLEM_TRANSACTION_TOO_LARGE,
+    PROBLEM_TRANSACTION_TOO_LARGE, PROBLEM_INVALID_PATCH,
 };
 enum { PROBLEMS_N = sizeof problems / sizeof *problems };
 
@@ -29,6 +29,8 @@ static size_t problem_number(enum problem problem) {
 }
 
 bool refusal_must_be_recorded(const struct exchange *x, const struct error *error) {
+  /* No copy of a malformed patch can take effect, and its client may correct it under the same key. */
+  if (error->problem == PROBLEM_INVALID_PATCH && !error->is_valid_elsewhere) return false;
   return idempotency_get_key_and_hash(x->call) != NULL && problem_number(error->problem) < PROBLEMS_N;
 }
 

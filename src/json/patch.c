@@ -118,7 +118,9 @@ static enum json_patch_progress fail(struct json_patch *p, enum json_patch_fault
 
 static enum json_patch_progress fail_with_advice(struct json_patch *p) {
   bytes_append(&p->advice, "", 1);
-  return fail(p, JSON_PATCH_INVALID, (const char *)p->advice.data);
+  fail(p, JSON_PATCH_INVALID, (const char *)p->advice.data);
+  p->fault.is_valid_elsewhere = p->operations.phase != PHASE_READ;
+  return JSON_PATCH_FAILED;
 }
 
 static enum json_patch_progress go_to(struct json_patch *p, enum phase phase) {

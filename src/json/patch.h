@@ -48,6 +48,8 @@ struct json_patch_fault {
   /* Of OUT_OF_RANGE: the number there (.n is 0: none yet), and the limit. Borrowed until the patch is freed.
    */
   struct slice number, limit;
+  /* INVALID: the patch is a likely mistake for this document, but may be valid for another. */
+  bool is_valid_elsewhere;
 };
 
 enum json_patch_progress {

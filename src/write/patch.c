@@ -152,6 +152,7 @@ static void explain_fault(const struct patcher *p, enum json_patch_kind kind, st
     error_set(error, problem, "%s%s", found.detail, limit);
   error->has_operation = kind == JSON_PATCH;
   error->operation = found.operation;
+  error->is_valid_elsewhere = found.is_valid_elsewhere;
 }
 
 /* Fails if the result is not an object, is too large, or has a different id. */

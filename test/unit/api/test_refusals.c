@@ -126,11 +126,29 @@ static void too_large_a_result_is_final(void **state) {
   bytes_close(&body);
 }
 
+/* These patches are taken for mistakes only while "n" is an array or an object. */
+static void an_invalid_patch_is_final_if_the_document_makes_it_so(void **state) {
+  (void)state;
+#define REMOVE "[{\"op\":\"remove\",\"path\":\"/n\",\"value\":5}]"
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  put(&c, A, "{\"n\":[5,6]}");
+  assert_refusal_is_final(&c, "PATCH", A, JSON KEY, REMOVE, 400, "invalid_patch");
+  client_open(&c, LEADER, API_REDIRECT);
+  put(&c, A, "{\"n\":[5,6]}");
+  assert_refusal_is_final(&c, "POST", TRANSACTIONS, JSON KEY, SALE(REMOVE), 400, "\"operation\":1");
+  client_open(&c, LEADER, API_REDIRECT);
+  put(&c, A, "{\"n\":{\"m\":1}}");
+  assert_refusal_is_final(&c, "PATCH", A, JSON KEY, "{\"n.m\":2}", 400, "invalid_patch");
+}
+
 static void a_malformed_patch_leaves_its_key_free(void **state) {
   (void)state;
   struct client c;
   open_sold_out(&c);
   ask(&c, "PATCH", A, JSON KEY, "[{\"op\":\"sell\",\"path\":\"/n\"}]");
+  assert_problem(&c, 400, "invalid_patch");
+  ask(&c, "PATCH", A, JSON KEY, "[{\"op\":\"increment\",\"path\":\"/n\",\"value\":1,\"minimum\":0}]");
   assert_problem(&c, 400, "invalid_patch");
   ask(&c, "PATCH", A, JSON KEY, "{}");
   assert_int_equal(c.status, 200);
@@ -253,6 +271,7 @@ UNIT(refusals) {
       cmocka_unit_test(each_refusal_of_a_patch_is_final),
       cmocka_unit_test(a_failed_condition_is_final),
       cmocka_unit_test(too_large_a_result_is_final),
+      cmocka_unit_test(an_invalid_patch_is_final_if_the_document_makes_it_so),
       cmocka_unit_test(a_malformed_patch_leaves_its_key_free),
       cmocka_unit_test(a_refusal_without_a_key_writes_nothing),
       cmocka_unit_test(the_record_is_a_failure_in_the_first_protocol),
