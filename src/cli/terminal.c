@@ -43,15 +43,6 @@ char *printable_copy(const char *text) {
   return bytes_text(&printable);
 }
 
-void catch_interrupt_once(void (*handler)(int number)) {
-  static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
-  struct sigaction action = {.sa_handler = handler, .sa_flags = (int)SA_RESETHAND}, before;
-  sigemptyset(&action.sa_mask);
-  for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
-    if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
-      sigaction(numbers[i], &action, NULL);
-}
-
 /* ---- Users' text ---- */
 
 /* Returns the code point of a valid UTF-8 character of n bytes. */

@@ -14,10 +14,6 @@ void printable_append(struct bytes *out, const char *text);
 /* Returns such a text, empty for NULL. The caller's to free. */
 char *printable_copy(const char *text);
 
-/* Calls `handler` at the first SIGINT, SIGTERM or SIGHUP; a second one ends the process. A signal that is
- * ignored, as under nohup(1), stays ignored. */
-void catch_interrupt_once(void (*handler)(int number));
-
 /* ---- Users' text ---- */
 
 /* Appends UTF-8 text without the characters that could control a terminal, cut to `columns` with an ellipsis.

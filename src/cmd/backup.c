@@ -5,6 +5,7 @@
  * here. The leader is asked only when the named node cannot answer now. */
 #include "base/memory.h"
 #include "cli/clock.h"
+#include "cli/signals.h"
 #include "client/client.h"
 #include "cmd/backup_text.h"
 #include "cmd/commands.h"
@@ -42,7 +43,7 @@ static const char *volatile unfinished; /* the temporary name, for the signal ha
 
 static void remove_and_end(int number) {
   if (unfinished != NULL) unlink(unfinished);
-  raise(number); /* by its default: SA_RESETHAND */
+  signals_die(number);
 }
 
 static void drop_file(struct file *file) {
@@ -66,7 +67,7 @@ static bool open_file(struct client *client, struct file *file, const char *name
     return client_fail_on_file(client, name, "already exists; choose another name, or pass --overwrite", 0);
   }
 
-  catch_interrupt_once(remove_and_end);
+  signals_catch_interrupt_once(remove_and_end);
   if (asprintf(&file->temporary, "%s" TEMPORARY_MARK "XXXXXX", name) < 0) memory_exhausted();
   file->fd = mkostemp(file->temporary, O_CLOEXEC); /* mode 0600 */
   if (file->fd < 0) {

@@ -4,6 +4,7 @@
 #include "base/protocol.h"
 #include "cli/manual.h"
 #include "cli/options.h"
+#include "cli/signals.h"
 #include "cmd/commands.h"
 #include "coracle/version.h"
 
@@ -52,6 +53,7 @@ static void refuse_unknown(const char *name) {
 
 int main(int argc, char **argv) {
   const struct subcommand *subcommand = NULL;
+  signals_reset_interrupts();
   if (argc < 2) {
     print_usage(stderr);
     return 2;

@@ -1,5 +1,6 @@
 #include "cmd/documents/output.h"
 
+#include "cli/signals.h"
 #include "cli/terminal.h"
 #include "client/client.h"
 
@@ -21,7 +22,7 @@ enum {
 
 void output_open(void) {
   setlocale(LC_CTYPE, "C.UTF-8");
-  signal(SIGPIPE, SIG_DFL); /* systemd, for one, starts programs with it ignored */
+  signals_set_fatal(SIGPIPE); /* systemd, for one, starts programs with it ignored */
 }
 
 static void check_reader(int number) {

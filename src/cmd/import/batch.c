@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "cli/clock.h"
+#include "cli/signals.h"
 #include "http/response.h"
 
 #include <ctype.h>
@@ -25,7 +26,7 @@ static void end(int number) {
 }
 
 void import_catch_signals(void) {
-  catch_interrupt_once(end);
+  signals_catch_interrupt_once(end);
 }
 
 bool import_is_ended(void) {
@@ -33,7 +34,7 @@ bool import_is_ended(void) {
 }
 
 void import_end_by_signal(void) {
-  if (ended_by != 0) raise(ended_by);
+  if (ended_by != 0) signals_die(ended_by);
 }
 
 /* ---- The batch ---- */

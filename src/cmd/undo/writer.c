@@ -5,6 +5,7 @@
 #include "api/response.h"
 #include "base/memory.h"
 #include "cli/clock.h"
+#include "cli/signals.h"
 #include "cli/terminal.h"
 #include "http/response.h"
 
@@ -364,7 +365,7 @@ enum outcome undo_write_plan(struct client *client, const struct undo_target *ta
       .target = target, .plan = plan, .client = client, .mutex = PTHREAD_MUTEX_INITIALIZER, .report = report};
   struct worker *workers = memory_zalloc(WORKERS_N * sizeof *workers);
   size_t started_n = 1;
-  catch_interrupt_once(on_interrupt);
+  signals_catch_interrupt_once(on_interrupt);
   for (size_t i = 0; i < WORKERS_N; i++) {
     workers[i] = (struct worker){
         .writer = &writer, .is_main = i == 0, .client = *client, .batch_max = COMMAND_TRANSACTION_MAX};
