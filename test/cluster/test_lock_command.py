@@ -2,7 +2,9 @@
 
 import json
 import os
+import shlex
 import signal
+import sys
 from pathlib import Path
 
 import pytest
@@ -14,6 +16,18 @@ from terminal import Terminal
 TAKEN, LOST, UNAVAILABLE, FAILED = 121, 122, 123, 125
 # It survives SIGTERM, as its child does. It prints the ids of its guard and of that child.
 STUBBORN = "trap '' TERM; sleep 60 & trap 'echo TERM' TERM; echo $PPID $!; while :; do wait; done"
+# Each of these wrappers takes its command out of the process group; setsid also out of the session.
+WRAPPERS = ["", "timeout 60", "setsid --wait"]
+# It prints its parent's id and its own, and then TERM for each SIGTERM that it gets, until SIGUSR2.
+COUNTER = """
+import os, signal
+signals = {signal.SIGTERM, signal.SIGUSR2}
+signal.pthread_sigmask(signal.SIG_BLOCK, signals)
+print(os.getppid(), os.getpid(), flush=True)
+while signal.sigwait(signals) == signal.SIGTERM:
+    print("TERM", flush=True)
+print("TERM" * len(signal.sigpending()), end="")
+"""
 
 
 @pytest.fixture(scope="module")
@@ -37,11 +51,25 @@ def hold(tmp_path, nodes):
         process.communicate(timeout=DEADLINE_S)
 
 
-def is_running(pid):
+def state(pid):
     try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0]
     except (FileNotFoundError, ProcessLookupError):
-        return False
+        return "Z"
+
+
+def is_running(pid):
+    return state(pid) != "Z"
+
+
+def stop(pid):
+    os.kill(pid, signal.SIGSTOP)
+    wait_until("it is stopped", lambda: state(pid) == "T")
+
+
+def wrapped(wrapper):
+    """A script that prints its guard's id, and that of a process below the wrapper which ignores SIGTERM."""
+    return f"""{wrapper} sh -c "trap '' TERM; echo $PPID \\$\\$; exec sleep 60"; exit"""
 
 
 def document(cluster, name):
@@ -84,6 +112,60 @@ def test_children_do_not_outlive_the_lock(hold):
     assert holder.wait(DEADLINE_S) == 0 and not is_running(child)
 
 
+def test_another_group_is_ended_but_a_daemon_stays(hold):
+    sleeper = "sh -c 'echo $$; exec sleep 60'"
+    script = f"(timeout 60 {sleeper} &) | head -1; setsid -f {sleeper} | head -1"
+    holder, (child,) = hold("daemon", f"exec 2>&-; {script}")
+    daemon = int(holder.stdout.readline())
+    try:
+        assert holder.wait(DEADLINE_S) == 0 and not is_running(child) and is_running(daemon)
+    finally:
+        os.kill(daemon, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("wrapper", WRAPPERS[1:])
+@pytest.mark.parametrize("fault", ["lost", "killed"])
+def test_a_process_outside_the_group_ends_with_the_lock(hold, shared_trio, wrapper, fault):
+    name = f"{fault}-{wrapper.split()[0]}"
+    holder, (_, child) = hold(name, wrapped(wrapper), "--seconds", 4)
+    if fault == "lost":
+        shared_trio.wait_leader().put(name, '{"holder": "other"}', collection="locks")
+        assert holder.wait(DEADLINE_S) == LOST and not is_running(child)
+    else:
+        holder.kill()
+        wait_until("the command is gone", lambda: not is_running(child))
+
+
+def test_a_signal_for_every_process_arrives_once(hold):
+    """`coracle lock` and the guard are stopped meanwhile, so the test may take any time between the signals."""
+    holder, pids = hold("once", f"exec {sys.executable} -c {shlex.quote(COUNTER)}")
+    guard, command = map(int, pids)
+    stop(holder.pid)
+    stop(guard)
+    for pid in holder.pid, guard, command:
+        os.kill(pid, signal.SIGTERM)
+    assert holder.stdout.readline() == "TERM\n"
+    holder.send_signal(signal.SIGCONT)
+    wait_until("the guard is continued", lambda: state(guard) != "T")
+    holder.send_signal(signal.SIGUSR2)
+    assert holder.stdout.read() == "" and holder.wait(DEADLINE_S) == 0
+
+
+def test_a_child_gets_no_second_sigterm_when_the_script_exits(hold):
+    """The script exits only when its child has taken the first signal, since two pending ones count as one."""
+    script = f"trap : TERM; trap 'exit 9' USR1; {sys.executable} -c {shlex.quote(COUNTER)} & while :; do wait; done"
+    holder, (shell, _) = hold("second", script, "--seconds", 4)
+    holder.terminate()
+    assert holder.stdout.readline() == "TERM\n"
+    os.kill(int(shell), signal.SIGUSR1)
+    assert holder.stdout.read() == "" and holder.wait(DEADLINE_S) == 9
+
+
+def test_the_guard_does_not_look_like_the_holder(hold):
+    _, (guard,) = hold("title", "echo $PPID; exec sleep 60")
+    wait_until("it is renamed", lambda: Path(f"/proc/{guard}/cmdline").read_text().rstrip("\0") == "lock-guard")
+
+
 def test_it_renews_until_the_lock_is_replaced(hold, shared_trio):
     holder, (_, child) = hold("replaced", STUBBORN, "--seconds", 2)
     first = document(shared_trio, "replaced").headers["etag"]
@@ -105,8 +187,9 @@ def test_the_command_ends_before_the_next_begins(tmp_path, nodes, hold, fault):
     assert holder.returncode == (LOST if fault == signal.SIGSTOP else -signal.SIGKILL)
 
 
-def test_the_guard_is_killed(hold):
-    holder, (guard, child) = hold("guard", STUBBORN)
+@pytest.mark.parametrize("wrapper", WRAPPERS)
+def test_the_guard_is_killed(hold, wrapper):
+    holder, (guard, child) = hold(f"guard{WRAPPERS.index(wrapper)}", wrapped(wrapper))
     os.kill(int(guard), signal.SIGKILL)
     assert holder.wait(DEADLINE_S) == FAILED
     wait_until("the command is gone", lambda: not is_running(child))
@@ -153,10 +236,32 @@ def test_no_cluster_and_no_right(tmp_path, fake_node):
     assert run(tmp_path, *words, CORACLE_NODE=node.address, status=FAILED).stdout == ""
 
 
-def test_the_command_can_read_the_terminal(tmp_path, nodes):
-    script = "echo ready; read -r line; echo got $line; read -r line"
-    terminal = Terminal(tmp_path, "lock", "keys", "--node", nodes, "--", "sh", "-c", script)
+@pytest.mark.parametrize("wrapper", ["", "timeout --foreground 60"])
+def test_the_command_can_read_the_terminal(tmp_path, nodes, shared_trio, wrapper):
+    """timeout ignores SIGTTIN, so only its child stops when it reads."""
+    script = "echo ready; read -r line; echo got $line; read -r line; echo got $line; read -r line"
+    terminal = Terminal(tmp_path, "lock", "keys", "--node", nodes, "--", *wrapper.split(), "sh", "-c", script)
     terminal.wait("ready")
     os.write(terminal.fd, b"this\n")
     terminal.wait("got this")
-    assert terminal.end(b"\x03")[0] == 128 + signal.SIGINT
+    os.write(terminal.fd, b"\x1a")  # Ctrl-Z
+    terminal.wait("^Z")
+    os.write(terminal.fd, b"that\n")
+    terminal.wait("got that")
+    assert terminal.end(b"\x03")[0] == -signal.SIGINT and document(shared_trio, "keys").status == 404
+
+
+@pytest.mark.parametrize("first", ["", "read -r line;"])
+def test_ctrl_c_stops_the_script_around_it(tmp_path, nodes, first):
+    """The terminal signals the script, or only the command once that has read from it."""
+    words = ["lock", "script", "--node", nodes, "--", "sh", "-c", f"{first} echo ready; exec sleep 60"]
+    terminal = Terminal(tmp_path, *words, wrapper=["bash", "-c", '"$@"; echo next step', "bash"])
+    os.write(terminal.fd, b"\n")
+    terminal.wait("ready")
+    assert terminal.end(b"\x03")[0] == -signal.SIGINT and "next step" not in terminal.text
+
+
+def test_the_script_gets_the_terminal_back(tmp_path, nodes):
+    words = ["lock", "back", "--node", nodes, "--", "sh", "-c", "read -r line"]
+    terminal = Terminal(tmp_path, *words, wrapper=["sh", "-c", '"$@"; read -r status; exit $status', "sh"])
+    assert terminal.end(b"first\n7\n")[0] == 7

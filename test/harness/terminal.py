@@ -19,14 +19,15 @@ WATCH_LIMIT_S = 30
 class Terminal:
     """A command in a terminal of its own."""
 
-    def __init__(self, folder, *arguments, **environment):
+    def __init__(self, folder, *arguments, wrapper=(), **environment):
         self.text = ""
         gate, opener = os.pipe()  # the command must not change the terminal's settings before they are noted
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
             os.read(gate, 1)
             signal.signal(signal.SIGINT, signal.SIG_DFL)  # a shell's background job inherits it as ignored
-            os.execve(BINARY, [BINARY, *arguments], clean_environment(folder) | {"TERM": "xterm"} | environment)
+            command = [*wrapper, BINARY, *arguments]
+            os.execvpe(command[0], command, clean_environment(folder) | {"TERM": "xterm"} | environment)
         self.keys = termios.tcgetattr(self.fd)
         os.write(opener, b"!")
         os.close(opener)

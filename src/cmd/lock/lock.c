@@ -1,6 +1,7 @@
 /* `coracle lock NAME -- COMMAND` runs a command while it holds a lock. The lock's document and its timing are
  * those of all clients: docs/locks.md, "What the clients store". */
 #include "cli/clock.h"
+#include "cli/signals.h"
 #include "client/retry.h"
 #include "cmd/commands.h"
 #include "cmd/lock/guard.h"
@@ -9,6 +10,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -162,7 +164,7 @@ static bool release(struct lock *lock, uint64_t total_ms) {
 /* Runs the command under the lock, releases it, and returns the exit status. */
 static int run(struct lock *lock, char **command) {
   struct client *client = &lock->client;
-  struct guard guard;
+  struct guard guard = {0};
   int status = STATUS_FAILED;
   if (!guard_start(&guard, command, deadline_ms(lock), lock->ttl_ms / 10)) {
     client_fail(client, "cannot start the command: %s", strerror(errno));
@@ -186,6 +188,8 @@ static int run(struct lock *lock, char **command) {
     client_fail(client, "the lock %s was not released, and will expire: %s", lock->name, client->error);
     client_print_error(client);
   }
+  /* bash ends a script at Ctrl-C only if the running command dies of SIGINT. */
+  if (guard.is_interrupted) signals_die(SIGINT);
   return is_lost ? STATUS_LOST : status;
 }
 
@@ -222,12 +226,11 @@ int lock_command(int argc, char **argv) {
   };
   static const struct option_command command = {
       .name = "lock",
-      .summary =
-          "Takes the lock NAME, runs the command, and releases the lock. The command gets the fencing "
-          "token in CORACLE_FENCING_TOKEN. If the lock cannot be renewed, the command's process group "
-          "gets SIGTERM and then SIGKILL before the lock expires. The exit status is the command's, or "
-          "121 if the lock is taken, 122 if it was lost, 123 if the cluster is unavailable, and 125 "
-          "after another error.",
+      .summary = "Takes the lock NAME, runs the command, and releases the lock. The command gets the fencing "
+                 "token in CORACLE_FENCING_TOKEN. If the lock cannot be renewed, the command's processes "
+                 "get SIGTERM and then SIGKILL before the lock expires. The exit status is the command's, or "
+                 "121 if the lock is taken, 122 if it was lost, 123 if the cluster is unavailable, and 125 "
+                 "after another error.",
       OPTION_TABLE(table),
       .argument = "NAME -- COMMAND [ARGUMENT]...",
       .argument_offset = offsetof(struct lock_options, arguments),
