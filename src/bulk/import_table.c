@@ -48,6 +48,17 @@ const struct parameter csv_parameters[] = {
     {0},
 };
 
+/* Returns the value of a parameter in Content-Type (RFC 4180, 3); empty: there is none. */
+static struct slice type_parameter(const struct http_request *request, const char *name) {
+  struct slice rest = http_request_header(request, HTTP_CONTENT_TYPE);
+  while (rest.n > 0) {
+    struct slice value = header_split_off(&rest, ';');
+    if (!slice_is_caseless(header_split_off(&value, '='), name)) continue;
+    return value.n >= 2 && value.at[0] == '"' ? (struct slice){value.at + 1, value.n - 2} : value;
+  }
+  return (struct slice){0};
+}
+
 static void reject_size(const struct response *a) {
   struct error error;
   error_set(&error, PROBLEM_TABLE_TOO_LARGE,
@@ -65,6 +76,10 @@ bool csv_import_validate_request(struct exchange *x) {
     return reject_request(x, PROBLEM_INVALID_PARAMETER,
                           "The parameter rows requires dry_run=true. To import only the beginning of the "
                           "file, give the last line number as last=LINE.");
+  if (slice_is_caseless(type_parameter(x->request, "header"), "absent") && !parameter_is_given(x, "header"))
+    return reject_request(x, PROBLEM_UNSUPPORTED_MEDIA_TYPE,
+                          "Content-Type says header=absent, but a table needs column names, which become the "
+                          "documents' fields. Add a first line with the names. Nothing was stored.");
   if (slice_to_u64(http_request_header(x->request, HTTP_CONTENT_LENGTH), &bytes) &&
       bytes > API_TABLE_BYTES_MAX) {
     reject_size(&x->response);
@@ -80,19 +95,6 @@ bool csv_import_validate_request(struct exchange *x) {
       follower_is_old ? "The node that forwarded this request" : "The leader");
 }
 
-/* Returns the value of charset in Content-Type (RFC 4180, 3); empty: there is none. Any encoding that
- * is found out reads ASCII too. */
-static struct slice charset_of(const struct http_request *request) {
-  struct slice rest = http_request_header(request, HTTP_CONTENT_TYPE);
-  while (rest.n > 0) {
-    struct slice value = header_split_off(&rest, ';');
-    if (!slice_is_caseless(header_split_off(&value, '='), "charset")) continue;
-    if (value.n >= 2 && value.at[0] == '"') value = (struct slice){value.at + 1, value.n - 2};
-    if (!slice_is_caseless(value, "us-ascii")) return value;
-  }
-  return (struct slice){0};
-}
-
 static bool set_option(struct exchange *x, struct import_table *t, const char *name, struct slice value) {
   struct bytes allowed = {0};
   const char *text = (const char *)t->values.data + t->values.n;
@@ -105,7 +107,8 @@ static bool set_option(struct exchange *x, struct import_table *t, const char *n
 }
 
 struct import_table *import_table_new(struct exchange *x) {
-  const struct slice charset = charset_of(x->request);
+  struct slice charset = type_parameter(x->request, "charset");
+  if (slice_is_caseless(charset, "us-ascii")) charset.n = 0; /* every detected encoding reads ASCII too */
   struct import_table *t = memory_zalloc(sizeof *t);
   t->options.is_request = true;
   memcpy(t->options.seed, x->api->secret, sizeof t->options.seed);

@@ -301,6 +301,14 @@ static bool is_complete(struct csv *csv) {
   return refuse_row(csv, check->part_line, check->part_cells_n);
 }
 
+/* True for digits that an export has marked as text, such as '01067 or '+49 30 1234. Some spreadsheets drop
+ * the apostrophe when they save the table. */
+static bool is_exported_code(struct slice text) {
+  if (text.n < 3 || *text.at != '\'') return *text.at == '0' && csv_is_code(text);
+  const char first = text.at[text.at[1] == '+' ? 2 : 1];
+  return first >= '0' && first <= '9';
+}
+
 void csv_columns_add_row(struct csv *csv) {
   struct csv_columns *columns = &csv->columns;
   struct csv_check *check = csv->check;
@@ -334,6 +342,7 @@ void csv_columns_add_row(struct csv *csv) {
     }
     stats->is_filled_last = true;
     column->filled++;
+    if (csv->options.exported && is_exported_code(text)) column->has_codes = true;
     if (column->stays_text || csv->options.exported) continue;
     if (text.n > 1 && *text.at == '\'' && strchr("=+-@0[{", text.at[1]) != NULL) csv->has_apostrophes = true;
     if (!column->has_numbers && csv_is_shortened(text)) note(&stats->shortened, row->line, text);

@@ -211,22 +211,37 @@ static bool find_separator(struct csv *csv) {
   return false;
 }
 
+/* True if the row could be a header in which some names are missing. `widest` counts the values of the
+ * table's fullest row. If an empty row follows every row, as with CR CR LF, it does not set a title apart. */
+static bool may_be_header(const struct csv_row *row, size_t widest, bool is_spaced) {
+  const size_t filled_n = count_filled(row);
+  const struct slice first = row->cells[0].text;
+  if (filled_n == 0 || (first.n > 1 && memcmp(first.at, "# ", 2) == 0)) return false;
+  if (is_spaced && filled_n > 1 && (first.n == 0 || *first.at != '#')) return true;
+  /* The first column often has no name, since it labels the rows. */
+  return row->cells_n >= widest && 2 * filled_n + (first.n == 0) > widest;
+}
+
 /* Skips title rows above the header, which have fewer cells than the table. A short row might also be the
  * header of a malformed table. So it is skipped only if an empty row follows, if it is padded with empty
- * cells, or if it is a comment. */
+ * cells, or if it is a comment. A row that may be the header is never skipped; it raises a question. */
 static void skip_title(struct csv *csv) {
   struct csv_reader ahead = sample_of(csv->reader);
   size_t widest = 0, wide_n = 0; /* wide_n counts rows with several cells since the last skipped row */
-  bool has_text = false;
-  for (size_t i = 0; i < ROWS_TRIED && read_row(&ahead, &csv->row) < CSV_NO_ROW; i++)
-    if (widest < count_filled(&csv->row)) widest = count_filled(&csv->row);
+  bool has_text = false, is_spaced = true;
+  for (size_t i = 0, before_n = 0; i < ROWS_TRIED && read_row(&ahead, &csv->row) < CSV_NO_ROW; i++) {
+    const size_t filled_n = count_filled(&csv->row);
+    if (widest < filled_n) widest = filled_n;
+    if (filled_n > 0 && before_n > 0) is_spaced = false;
+    before_n = filled_n;
+  }
   ahead = sample_of(csv->reader);
   /* The last row of the sample lacks its line end, and cannot be a title anyway. */
   while (read_row(&ahead, &csv->row) < CSV_NO_ROW && ahead.at < ahead.end) {
     const size_t filled_n = count_filled(&csv->row);
     const struct slice first = csv->row.cells[0].text;
     const bool is_comment = first.n > 1 && *first.at == '#';
-    if (filled_n == widest) return;
+    if (filled_n == widest || may_be_header(&csv->row, widest, is_spaced)) return;
     has_text = has_text || filled_n > 0;
     if (filled_n == 0 || is_comment || (filled_n == 1 && widest > 2 && csv->row.cells_n > 2)) {
       csv->reader.at = ahead.at;
@@ -238,6 +253,16 @@ static void skip_title(struct csv *csv) {
       return;
     }
   }
+}
+
+/* An export's first row is its header, whatever the names are. A row with gaps is not from the export: it was
+ * added in a spreadsheet. */
+static void find_exported_header(struct csv *csv) {
+  struct csv_reader ahead = sample_of(csv->reader);
+  read_row(&ahead, &csv->row);
+  for (size_t i = 0; i < csv->row.cells_n; i++)
+    if (csv->row.cells[i].text.n == 0 && !csv->row.cells[i].is_quoted) return;
+  csv->options.header = csv->row.line;
 }
 
 static void find_layout(struct csv *csv, size_t *budget) {
@@ -252,6 +277,7 @@ static void find_layout(struct csv *csv, size_t *budget) {
       skip_separator_line(csv) || options->separator != CSV_SEPARATOR_AUTO || find_separator(csv);
   if (options->separator != CSV_SEPARATOR_AUTO)
     csv->reader.separator = separators[options->separator].separator;
+  if (is_found && options->header == 0 && options->exported) find_exported_header(csv);
   if (is_found && options->header == 0) skip_title(csv);
   csv->check->stage = is_found ? CSV_FINDING_NAMES : CSV_DONE;
 }
@@ -347,7 +373,6 @@ static void check_row(struct csv *csv, size_t *budget) {
 
 void csv_open(struct csv *csv, struct slice file, const struct csv_options *options) {
   *csv = (struct csv){.options = *options, .check = memory_zalloc(sizeof *csv->check)};
-  if (options->exported && options->header == 0) csv->options.header = 1;
   if (options->exported && options->quotes == CSV_QUOTES_AUTO) csv->options.quotes = CSV_QUOTES_DOUBLE;
   csv->check->file = file.n > 0 ? file : slice_of("");
   csv->check->next.line = 1;
@@ -424,7 +449,8 @@ void csv_rewind(struct csv *csv) {
 
 /* Appends a cell of a table that Coracle exported. In an export, a string is quoted, and has a leading
  * apostrophe if a spreadsheet would misread it. An array or object is quoted JSON. */
-static void append_exported(struct csv *csv, const struct csv_cell *cell, struct bytes *out) {
+static void append_exported(struct csv *csv, const struct csv_column *column, const struct csv_cell *cell,
+                            struct bytes *out) {
   struct json_error error;
   bool is_true;
   csv->cell.n = 0;
@@ -436,7 +462,11 @@ static void append_exported(struct csv *csv, const struct csv_cell *cell, struct
   /* An integer that is too long for a spreadsheet has the apostrophe too. If a spreadsheet saved the table
    * again, most quotes are gone, and such an integer cannot be told from a string. */
   const bool is_number = !cell->is_quoted && (first == '-' || (first >= '0' && first <= '9')) &&
-                         (!has_mark || csv->check->has_quoted_names);
+                         (csv->check->has_quoted_names || !(has_mark || column->has_codes));
+  if (column->stays_text) {
+    name_quote(text, out);
+    return;
+  }
   if ((is_number || (!has_mark && (first == '[' || first == '{'))) &&
       json_check(text, csv->options.seed, &error)) {
     for (size_t i = 0; i < text.n; i++)
@@ -460,15 +490,16 @@ enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
     const struct csv_column *column = &csv->columns.all[i];
     const struct csv_cell *cell = &csv->row.cells[i];
     bool is_true;
-    const bool is_exported = csv->options.exported && !column->stays_text && !column->is_left_out;
-    if (is_exported ? cell->text.n == 0 && !cell->is_quoted : csv_is_left_out(csv, column, cell->text))
+    const bool is_exported = csv->options.exported && !column->is_left_out;
+    if (is_exported && !column->stays_text ? cell->text.n == 0 && !cell->is_quoted
+                                           : csv_is_left_out(csv, column, cell->text))
       continue;
     bytes_append(out, &before, 1);
     bytes_append_slice(out, slice_of_bytes(&column->member));
     bytes_append(out, ":", 1);
     before = ',';
     if (is_exported) {
-      append_exported(csv, cell, out);
+      append_exported(csv, column, cell, out);
       continue;
     }
     /* While questions are open, a cell may not match its column's type. */
@@ -544,8 +575,11 @@ void csv_append_row(const struct csv *csv, struct bytes *out) {
     if (i < csv->columns.n && csv->columns.all[i].is_left_out) continue;
     bytes_append(out, &csv->reader.separator, 1);
     if (cell->is_quoted) bytes_append_string(out, "\"");
-    if (!cell->is_quoted && cell->text.n > 0 && *cell->text.at == '"')
-      csv_quote(cell->text, out); /* the input was read with quotes=none */
+    /* A cell begins with a quote if the input was read with quotes=none. Codes get the quotes back that a
+     * spreadsheet has dropped, since the file of rejected rows is read like an untouched export. */
+    const bool is_code = i < csv->columns.n && csv->columns.all[i].has_codes && !csv->check->has_quoted_names;
+    if (!cell->is_quoted && cell->text.n > 0 && (*cell->text.at == '"' || is_code))
+      csv_quote(cell->text, out);
     else
       bytes_append_slice(out, cell->text);
     if (cell->is_quoted) bytes_append_string(out, "\"");

@@ -131,6 +131,7 @@ struct csv_column {
   bool is_left_out;     /* the column is CSV_REFUSED */
   bool stays_text;      /* the option `text` lists the column */
   bool has_numbers;     /* the option `numbers` lists the column */
+  bool has_codes;       /* in an exported table: a cell is a postcode, a phone number or the like */
   bool has_signs;       /* a text column that the option `numbers` would make numeric */
   bool could_be_values; /* a text column in which some cells look like numbers or booleans */
 };

@@ -94,6 +94,18 @@ static void the_charset_is_the_encoding(void **state) {
   client_close(&c);
 }
 
+static void a_table_without_a_header_is_refused(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  ask(&c, "POST", ITEMS, "Content-Type: text/csv; charset=utf-8; Header=\"Absent\"\r\n", "a,x\nb,y\n");
+  assert_problem(&c, 415, "unsupported_media_type");
+  assert_empty(&c);
+  ask(&c, "POST", ITEMS, "Content-Type: text/csv; header=present\r\n", "id,n\na,x\n");
+  assert_stored(&c, "a", "{\"id\":\"a\",\"n\":\"x\"}");
+  client_close(&c);
+}
+
 static void wrong_parameters_store_nothing(void **state) {
   (void)state;
   static const char *const queries[] = {"?decimal=dot",   "?header=0", "?text=a&text=b", "?id=c",
@@ -169,6 +181,7 @@ UNIT(import_table) {
       cmocka_unit_test(a_dry_run_shows_the_first_rows),
       cmocka_unit_test(all_questions_come_at_once),
       cmocka_unit_test(the_charset_is_the_encoding),
+      cmocka_unit_test(a_table_without_a_header_is_refused),
       cmocka_unit_test(wrong_parameters_store_nothing),
       cmocka_unit_test(a_long_row_fails_alone),
       cmocka_unit_test(a_larger_table_is_for_the_command),

@@ -168,6 +168,33 @@ static void options_decide(void **state) {
                    "{\"id 2\":1,\"id\":\"2\"}\n");
 }
 
+static void an_export_that_a_spreadsheet_has_saved_keeps_its_codes(void **state) {
+  (void)state;
+  static const char *const files[] = {"zip,tel,n\n80331,110,1\n'01067,'+49 30,2\n",
+                                      "zip;tel;n\n80331;110;1\n01067;'+49 30;2\n",
+                                      "Customers,,\n,,\nzip,tel,n\n80331,110,1\n'01067,'+49 30,2\n",
+                                      "sep=;\nzip;tel;n\n80331;110;1\n'01067;'+49 30;2\n"};
+  static const char documents[] =
+      "{\"zip\":\"80331\",\"tel\":\"110\",\"n\":1}\n{\"zip\":\"01067\",\"tel\":\"+49 30\",\"n\":2}\n";
+  for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+    assert_documents(slice_of(files[i]), &(struct csv_options){.exported = true}, documents);
+    assert_documents(slice_of(files[i]), &(struct csv_options){.exported = true, .text = "zip"}, documents);
+  }
+  struct csv csv;
+  struct bytes out = {0};
+  assert_true(csv_read(&csv, slice_of(files[0]), &(struct csv_options){.exported = true}));
+  assert_int_equal(csv_next(&csv, &out, &(size_t){SIZE_MAX}), CSV_DOCUMENT);
+  out.n = 0;
+  csv_append_row(&csv, &out);
+  assert_string_equal(bytes_text(&out), ",\"80331\",\"110\",1");
+  bytes_close(&out);
+  csv_close(&csv);
+
+  /* The export itself has its quotes, so each cell keeps its own type. */
+  assert_documents(slice_of("\"zip\"\n80331\n\"'01067\"\n"), &(struct csv_options){.exported = true},
+                   "{\"zip\":80331}\n{\"zip\":\"01067\"}\n");
+}
+
 static void messages(void **state) {
   (void)state;
   static const struct {
@@ -182,6 +209,14 @@ static void messages(void **state) {
        "3: “1.5”",
        {0}},
       {"a;b\nx;5\ny;none\nz;6\n", "line 3 has “none” in the column “b”, which otherwise has numbers", {0}},
+      {",name,city\r\r\nx,Ada,London\r\r\ny,Bob,Paris\r\r\n", "line 1 has no name for column 1", {0}},
+      {"name,city\r\r\nx,Ada,London\r\r\ny,Bob,Paris\r\r\n",
+       "line 3 has 3 cells, but the header in line 1",
+       {0}},
+      {",name\n\nx,Ada\ny,Bob\n", "line 1 has no name for column 1", {0}},
+      {"List\n\nname,city,\n,,\nAda,London,x\nBob,Paris,y\n", "line 3 has no name for column 3", {0}},
+      {"name,,city\n# a note\nAda,x,London\nBob,y,Paris\n", "line 1 has no name for column 2", {0}},
+      {"#name,,city\nAda,x,London\nBob,y,Paris\n", "line 1 has no name for column 2", {0}},
       {"List\na;b\n1;2\n", "line 2 has 2 cells, but the header in line 1", {0}},
       {"Date;today;\nBy;Ada;\n\na;b;c\n1;2;3\n", "line 1 has no name for column 3", {0}},
       {"a;;c\n1;2;3\n", "line 1 has no name for column 2, which has “2” in line 2", {0}},
@@ -392,6 +427,7 @@ UNIT(csv) {
       cmocka_unit_test(files_in_utf_16),
       cmocka_unit_test(cells),
       cmocka_unit_test(options_decide),
+      cmocka_unit_test(an_export_that_a_spreadsheet_has_saved_keeps_its_codes),
       cmocka_unit_test(messages),
       cmocka_unit_test(all_questions_come_together),
       cmocka_unit_test(a_request_has_limits),
