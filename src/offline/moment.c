@@ -14,27 +14,55 @@ enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S };
 
 /* ---- Zones ---- */
 
+/* True for a POSIX rule, such as EST5 or CET-1CEST,M3.5.0,M10.5.0/3. If a rule has daylight saving time but
+ * no dates for it, glibc takes those of New York, and musl applies it all year. */
+static bool is_zone_rule(const char *zone) {
+  const char *at = zone;
+  while (isalpha((unsigned char)*at)) at++;
+  if (*zone == '<' && strchr(zone, '>') != NULL) at = strchr(zone, '>') + 1;
+  if (at - zone < 3) return false;
+  at += *at == '+' || *at == '-';
+  if (!isdigit((unsigned char)*at)) return false;
+#ifdef __GLIBC__
+  return true;
+#else
+  return at[strspn(at, "0123456789:")] == '\0' || strchr(at, ',') != NULL;
+#endif
+}
+
+static bool is_zone_file(const char *path) {
+  char magic[4];
+  FILE *file = fopen(path, "rbe");
+  if (file == NULL) return false;
+  const bool is_zone = fread(magic, sizeof magic, 1, file) == 1 && memcmp(magic, "TZif", sizeof magic) == 0;
+  fclose(file);
+  return is_zone;
+}
+
+/* Rewrites TZ so that every C library reads it as date(1) does: musl ignores TZDIR, and takes names such as
+ * EST5EDT or GB-Eire for rules. Returns false for an unknown zone, for which the libraries silently take UTC.
+ * A minimal container has no zone files at all. */
+static bool settle_local_zone(void) {
+  char path[PATH_MAX], absolute[1 + PATH_MAX] = ":";
+  const char *zone = getenv("TZ"), *folder = getenv("TZDIR");
+  if (zone == NULL) return true;
+  const bool has_colon = *zone == ':';
+  zone += has_colon;
+  if (*zone == '/') return is_zone_file(zone);
+  snprintf(path, sizeof path, "%s/%s", folder != NULL && *folder != '\0' ? folder : "/usr/share/zoneinfo",
+           zone);
+  if (is_zone_file(path) && realpath(path, absolute + 1) != NULL) return setenv("TZ", absolute, 1) == 0;
+  if (is_zone_rule(zone)) return !has_colon || setenv("TZ", zone, 1) == 0;
+  return *zone == '\0' || strcmp(zone, "UTC") == 0 || strcmp(zone, "GMT") == 0;
+}
+
 /* Returns how many seconds the local time is ahead of UTC at that instant. */
 static long local_offset_s(time_t instant) {
   struct tm local;
+  const char *zone = getenv("TZ");
+  if (zone != NULL && strncmp(zone, ":/", 2) != 0) settle_local_zone();
   tzset();
   return localtime_r(&instant, &local) != NULL ? local.tm_gmtoff : 0;
-}
-
-/* The C library silently takes UTC for a zone whose file is missing, as it is in a minimal container. */
-static bool is_local_zone_known(void) {
-  char path[PATH_MAX];
-  const char *zone = getenv("TZ"), *folder = getenv("TZDIR");
-  if (zone == NULL) return true;
-  if (*zone == ':') zone++;
-  const bool is_rule = strpbrk(zone, "0123456789") != NULL; /* such as CET-1CEST */
-  if (*zone == '\0' || is_rule || strcmp(zone, "UTC") == 0 || strcmp(zone, "GMT") == 0) return true;
-  snprintf(path, sizeof path, "%s/%s",
-           *zone == '/'     ? ""
-           : folder != NULL ? folder
-                            : "/usr/share/zoneinfo",
-           zone);
-  return access(path, R_OK) == 0;
 }
 
 const char *moment_format(uint64_t wall_ms, char text[MOMENT_TEXT_BYTES]) {
@@ -51,7 +79,7 @@ const char *moment_format(uint64_t wall_ms, char text[MOMENT_TEXT_BYTES]) {
 
 /* Turns a local time, given as if it were UTC, into an instant. */
 static bool resolve_local_time(time_t local, time_t *instant, struct disk_fault *fault) {
-  if (!is_local_zone_known()) {
+  if (!settle_local_zone()) {
     disk_fault_set(fault, "is in a time zone that this host does not know: correct the variable TZ, or add "
                           "an offset such as +01:00");
     return false;

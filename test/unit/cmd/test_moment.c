@@ -84,8 +84,11 @@ static void test_unclear_times_are_refused(void **state) {
   assert_refused("17:00:01", "is in the future: this host's time is 2026-12-24 17:00:00 +01:00");
   assert_refused("2026-10-25 02:30", "'2026-10-25 02:30:00 +02:00' or '2026-10-25 02:30:00 +01:00'");
   assert_refused("2026-03-29 02:30", "'2026-03-29 01:30:00 +01:00' or '2026-03-29 03:30:00 +02:00'");
-  use_zone("Europe/Atlantis");
-  assert_refused("12:00", "does not know");
+  static const char *const unknown[] = {"Europe/Atlantis", "Etc/GMT-99", "Europe", "+03:00", "zone.tab"};
+  for (size_t i = 0; i < sizeof unknown / sizeof *unknown; i++) {
+    use_zone(unknown[i]);
+    assert_refused("12:00", "does not know");
+  }
 }
 
 UNIT(moment) {
