@@ -49,7 +49,7 @@ void transport_close(struct transport *transport) {
     (void)flush(transport);
   }
   close(transport->fd);
-  tls_free(transport->tls);
+  tls_connection_free(transport->tls);
   transport->fd = -1;
   transport->tls = NULL;
   transport->out.n = transport->out_at = 0;

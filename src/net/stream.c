@@ -75,7 +75,7 @@ static void on_closed(uv_handle_t *handle) {
   shell_step(
       stream->shell,
       (struct node_event){.type = NODE_CLOSED, .stream = stream->node_stream, .refused = stream->refused});
-  tls_free(stream->tls);
+  tls_connection_free(stream->tls);
   bytes_close(&stream->unread);
   bytes_close(&stream->gathered);
   free(stream);

@@ -96,7 +96,7 @@ struct tls *tls_connect(const struct tls_authorities *authorities, const char *h
   return tls;
 }
 
-void tls_free(struct tls *tls) {
+void tls_connection_free(struct tls *tls) {
   if (tls == NULL) return;
   openssl->SSL_free(tls->ssl);
   free(tls);

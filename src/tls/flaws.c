@@ -23,8 +23,8 @@ static bool can_shake_hands(const struct tls_identity *identity) {
   bytes_close(&to_server);
   bytes_close(&to_client);
   bytes_close(&plain);
-  tls_free(client);
-  tls_free(server);
+  tls_connection_free(client);
+  tls_connection_free(server);
   openssl->SSL_CTX_free(anybody.context);
   return is_open;
 }

@@ -72,7 +72,7 @@ struct tls *tls_accept(const struct tls_identity *);
 /* The server has to prove that it is this host, a name or an IP address. The handshake begins with the first
  * tls_receive(), which may be of no bytes. */
 struct tls *tls_connect(const struct tls_authorities *, const char *host);
-void tls_free(struct tls *); /* NULL is fine */
+void tls_connection_free(struct tls *); /* NULL is fine */
 
 enum tls_state {
   TLS_SHAKES_HANDS, /* nothing can be sent yet */

@@ -99,7 +99,7 @@ static void converse(struct fuzz_input *in) {
     FUZZ_CHECK(!sides[i].has_ended || tls_state(sides[!i].tls) == TLS_HAS_ENDED);
   }
   for (int i = 0; i < 2; i++) {
-    tls_free(sides[i].tls);
+    tls_connection_free(sides[i].tls);
     bytes_close(&sides[i].said);
     bytes_close(&sides[i].heard);
     bytes_close(&sides[i].sent);

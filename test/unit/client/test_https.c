@@ -49,7 +49,7 @@ static void show(const struct certificate *shown) {
 
 static void hang_up(void) {
   if (connection >= 0) close(connection);
-  tls_free(tls);
+  tls_connection_free(tls);
   connection = -1;
   tls = NULL;
   out.n = 0;

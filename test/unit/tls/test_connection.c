@@ -43,7 +43,7 @@ struct side {
 };
 
 static void side_close(struct side *side) {
-  tls_free(side->tls);
+  tls_connection_free(side->tls);
   bytes_close(&side->heard);
   bytes_close(&side->sent);
 }
