@@ -17,6 +17,9 @@ add_dependencies(coracle coracle_iconv_tables)
 target_sources(coracle PRIVATE ${dist}/iconv.c)
 target_link_options(coracle PRIVATE LINKER:--wrap=iconv_open,--wrap=iconv,--wrap=iconv_close)
 
+target_sources(coracle PRIVATE ${dist}/resolver.c)
+target_link_options(coracle PRIVATE LINKER:--wrap=gai_strerror)
+
 # These options keep the compiler from calling memcpy() in memcpy().
 add_library(coracle_strings OBJECT ${dist}/strings.c)
 target_compile_options(coracle_strings PRIVATE -fno-stack-protector -fno-builtin -fno-tree-loop-distribute-patterns)

@@ -95,7 +95,8 @@ build_openssl() {
     no-shared no-dso no-module no-engine no-tests no-legacy no-deprecated no-autoload-config no-async no-ui-console \
     no-sock no-dtls no-ssl3 no-comp no-psk no-srp no-srtp no-nextprotoneg no-cmp no-cms no-ct no-ocsp no-ts \
     no-aria no-bf no-blake2 no-camellia no-cast no-cmac no-des no-dsa no-ec2m no-gost no-idea no-md4 no-mdc2 no-ocb \
-    no-rc2 no-rc4 no-rmd160 no-scrypt no-seed no-siphash no-siv no-sm2 no-sm3 no-sm4 no-whirlpool
+    no-rc2 no-rc4 no-rmd160 no-scrypt no-seed no-siphash no-siv no-sm2 no-sm3 no-sm4 no-whirlpool \
+    no-apps no-docs no-quic no-http no-thread-pool no-ssl-trace no-argon2 no-slh-dsa no-integrity-only-ciphers
   make -j "$jobs" build_libs
   make install_dev DESTDIR="$root"
 }

@@ -8,8 +8,9 @@
 set -eu
 
 # The libraries are those of Debian 12, on any machine: these versions are the tested ones, and only that release has
-# llhttp as C. musl is Debian 13's, whose resolver also takes long answers. Debian's build of it is used as it is.
-libraries='jansson libsodium libuv1 openssl utf8proc xxhash'
+# llhttp as C. OpenSSL is Debian 13's, which upstream supports for longer. So is musl, whose resolver there also takes
+# long answers. Debian's build of musl is used as it is.
+libraries='jansson/bookworm libsodium/bookworm libuv1/bookworm openssl/trixie utf8proc/bookworm xxhash/bookworm'
 binaries='node-llhttp/bookworm linux-libc-dev/trixie musl-dev:amd64/trixie musl-dev:arm64/trixie'
 
 mkdir -p "$1/sources"
@@ -40,6 +41,8 @@ deb [$key arch=amd64] $mirror bookworm main
 deb-src [$key] $mirror bookworm main
 ${security:+deb-src [$key] $security bookworm-security main}
 deb [$key arch=amd64,arm64] $mirror trixie main
+deb-src [$key] $mirror trixie main
+${security:+deb-src [$key] $security trixie-security main}
 END
 
 # The machine's settings stay in force, such as a proxy. Its hooks are for its own lists.
@@ -62,9 +65,10 @@ Acquire::Languages "none";
 Acquire::GzipIndexes "false";
 END
 
-# Takes the newest version that the mirrors really have. Their lists are sometimes ahead of their files.
+# fetch_source NAME RELEASE takes the newest version that the mirrors really have. Their lists are sometimes ahead of
+# their files.
 fetch_source() {
-  for version in $(apt-cache -c apt/config showsrc --only-source "$1" | sed -n 's/^Version: //p' | sort -urV); do
+  for version in $(apt-cache -c apt/config madison "$1" | awk "/ $2(-security)?\\/main Sources/ { print \$3 }" | sort -urV); do
     if apt-get -c apt/config -qq source --download-only --only-source "$1=$version" >/dev/null; then
       echo "$1 $version" >>apt/versions.txt
       return
@@ -79,7 +83,7 @@ fetch_source() {
 echo "Fetching the sources of the libraries from Debian"
 apt-get -c apt/config -qq update --error-on=any
 for library in $libraries; do
-  fetch_source "$library"
+  fetch_source "${library%/*}" "${library#*/}"
 done
 # shellcheck disable=SC2086 # one argument per word
 apt-get -c apt/config -qq download $binaries
