@@ -44,7 +44,12 @@ enum {
   PROTOCOL_FILTERED_WRITES = 10,      /* a leader patches and deletes documents by filter */
   PROTOCOL_LONG_FORWARDED_HEADS = 10, /* a leader accepts larger headers in forwarded requests */
   PROTOCOL_BACKUP_TIMES = 10,         /* nodes tell each other the time of the last backup */
-  PROTOCOL_FORGET = 10, /* a command makes every node delete its older log, snapshots and history */
+  PROTOCOL_FORGET = 10,         /* a command makes every node delete its older log, snapshots and history */
+  PROTOCOL_SET_OPERATIONS = 10, /* a leader knows the patch operations include and exclude */
+  PROTOCOL_CREATE_IN_TRANSACTION = 10, /* a transaction's patch can create its document */
+  PROTOCOL_BACKUP_CHECKSUMS = 10,      /* a restore checks the backup, unless it is marked as edited */
+
+  PROTOCOL_CLAIMS_WITHOUT_IDS = 11, /* a replayed claim needs no id in its note, and a forget erases them */
 
   PROTOCOL_VERSION = 11, /* the protocol version of this build */
   /* A cluster that this build founds starts at this version, so nodes of 0.2.0 can join and lead it. */

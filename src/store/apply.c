@@ -242,6 +242,7 @@ static int apply_command(struct store *store, const struct command *command, str
     store_set_forget_revision(store, result->revision);
     deletions_forget(&store->deletions);
     unique_indexes_forget_deleted_ids(store);
+    if (store_protocol(store) >= PROTOCOL_CLAIMS_WITHOUT_IDS) keys_erase_claimed_ids(store);
     result->outcome = STORE_DONE;
     return 0;
   case COMMAND_CLOCK:

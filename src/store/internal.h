@@ -335,6 +335,8 @@ MUST_CHECK bool key_decode(const uint8_t bytes[KEY_BYTES], struct store_key *);
 /* Remembers a key that is not there yet, and forgets the oldest if that makes one too many. */
 void store_add_idempotency_key(struct store *, const uint8_t bytes[KEY_BYTES]);
 void keys_remember_result(struct store *, const struct command_once *, const struct store_result *);
+/* Clears the notes that hold bytes of a claimed id. The keys and their outcomes stay. */
+void keys_erase_claimed_ids(struct store *);
 /* Whether an operation with this outcome makes its transaction fail. */
 bool outcome_is_failure(enum store_outcome);
 

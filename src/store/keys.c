@@ -32,6 +32,7 @@ _Static_assert((BUCKETS & (BUCKETS - 1)) == 0, "a bucket is taken from the low b
 
 struct idempotency_chunk {
   uint32_t references; /* reference count: one for the table, and one for each snapshot view */
+  uint32_t ids_n;      /* number of its remembered keys for which has_claimed_id() is true */
   struct key_entry {
     uint8_t bytes[KEY_BYTES];
     uint32_t next; /* 1 + the slot of the next older key in the same bucket; 0 ends the chain */
@@ -49,6 +50,14 @@ struct idempotency_table {
 static struct key_entry *entry_at(const struct keys *keys, uint64_t number) {
   const uint64_t slot = number % SLOTS;
   return &keys->table->chunks[slot / KEYS_PER_CHUNK]->entries[slot % KEYS_PER_CHUNK];
+}
+
+enum { NOTE_OFFSET = offsetof(struct command_once, note) };
+
+/* An id has no control characters. All other notes begin with one: they are empty, or begin with a zero byte
+ * or with the highest byte of a generated id's time. */
+static bool has_claimed_id(const uint8_t bytes[KEY_BYTES]) {
+  return bytes[NOTE_OFFSET] >= ' ';
 }
 
 static uint32_t bucket_of(const struct keys *keys, const uint8_t digest[COMMAND_DIGEST_BYTES]) {
@@ -97,6 +106,7 @@ static void forget_oldest_key(struct keys *keys) {
     link = &entry_at(keys, *link - 1)->next;
   }
   *link = 0;
+  keys->table->chunks[slot / KEYS_PER_CHUNK]->ids_n -= has_claimed_id(entry_at(keys, slot)->bytes);
   keys->first++;
   if (keys->first % KEYS_PER_CHUNK == 0) chunk_unref(keys->table->chunks[slot / KEYS_PER_CHUNK]);
 }
@@ -114,6 +124,7 @@ void store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTE
   if (slot % KEYS_PER_CHUNK == 0) {
     struct idempotency_chunk *chunk = memory_alloc(sizeof *chunk);
     chunk->references = 1;
+    chunk->ids_n = 0;
     keys->table->chunks[slot / KEYS_PER_CHUNK] = chunk;
   }
   struct key_entry *entry = entry_at(keys, slot);
@@ -121,6 +132,7 @@ void store_add_idempotency_key(struct store *store, const uint8_t bytes[KEY_BYTE
   uint32_t **block = &keys->table->blocks[bucket / BLOCK_BUCKETS];
   if (*block == NULL) *block = memory_zalloc(BLOCK_BUCKETS * sizeof **block);
   memcpy(entry->bytes, bytes, KEY_BYTES);
+  keys->table->chunks[slot / KEYS_PER_CHUNK]->ids_n += has_claimed_id(bytes);
   entry->next = (*block)[bucket % BLOCK_BUCKETS];
   (*block)[bucket % BLOCK_BUCKETS] = slot + 1;
   keys->end++;
@@ -145,6 +157,44 @@ bool keys_free_step(struct keys *keys, size_t chunks) {
   keys->table = NULL;
   keys->first = keys->end = 0;
   return true;
+}
+
+/* ---- The ids of claimed documents ---- */
+
+/* Returns the number of the first key from `number` on that holds a claimed id, or keys->end. */
+static uint64_t next_claimed_id(const struct keys *keys, uint64_t number) {
+  for (; number < keys->end; number++) {
+    if (keys->table->chunks[number % SLOTS / KEYS_PER_CHUNK]->ids_n == 0)
+      number += KEYS_PER_CHUNK - 1 - number % KEYS_PER_CHUNK;
+    else if (has_claimed_id(entry_at(keys, number)->bytes))
+      return number;
+  }
+  return keys->end;
+}
+
+uint64_t store_oldest_claimed_id_revision(const struct store *store) {
+  const struct keys *keys = &store->keys;
+  const uint64_t number = next_claimed_id(keys, keys->first);
+  struct store_key key;
+  return number < keys->end && key_decode(entry_at(keys, number)->bytes, &key) ? key.revision : 0;
+}
+
+void keys_erase_claimed_ids(struct store *store) {
+  struct keys *keys = &store->keys;
+  for (uint64_t number = keys->first; (number = next_claimed_id(keys, number)) < keys->end; number++) {
+    struct idempotency_chunk **chunk = &keys->table->chunks[number % SLOTS / KEYS_PER_CHUNK];
+    if ((*chunk)->references > 1) { /* an image that is being written or sent must keep its bytes */
+      struct idempotency_chunk *copy = memcpy(memory_alloc(sizeof *copy), *chunk, sizeof *copy);
+      chunk_unref(*chunk);
+      copy->references = 1;
+      *chunk = copy;
+    }
+    uint8_t *bytes = entry_at(keys, number)->bytes;
+    state_hash_subtract(&store->state_hash, state_hash_of(bytes, KEY_BYTES));
+    memset(bytes + NOTE_OFFSET, 0, COMMAND_DIGEST_BYTES);
+    state_hash_add(&store->state_hash, state_hash_of(bytes, KEY_BYTES));
+    (*chunk)->ids_n--;
+  }
 }
 
 /* ---- Views of the keys, for snapshots ---- */

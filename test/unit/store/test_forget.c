@@ -44,6 +44,43 @@ static void deletions_are_dropped_and_a_current_reader_continues(void **state) {
   store_free(store);
 }
 
+/* A view from before the forget keeps its bytes. Notes of other kinds stay, and so do the keys. */
+static void claimed_ids_are_erased_from_protocol_11_on(void **state) {
+  (void)state;
+  enum { KEYS = 3000, CLAIM_EVERY = 1300 };
+  struct store *store = store_new(test_hash_key);
+  struct command put = put_command("c", "job", "{}");
+  struct store_key key;
+  for (int i = 1; i <= KEYS; i++) {
+    struct command_once once = {.key = {(uint8_t)i, (uint8_t)(i >> 8)}, .note = {1, 'i', 'd'}};
+    if (i % CLAIM_EVERY == 0) memcpy(once.note, "ada@example.org", sizeof once.note);
+    put.once = &once;
+    run(store, put);
+  }
+  forget(store);
+  assert_int_equal(store_oldest_claimed_id_revision(store), CLAIM_EVERY);
+
+  struct bytes before = encode_store(store);
+  struct store_view *view = store_view_take(store);
+  run(store, (struct command){.type = COMMAND_RAISE_PROTOCOL, .protocol = PROTOCOL_CLAIMS_WITHOUT_IDS});
+  forget(store);
+  assert_int_equal(store_oldest_claimed_id_revision(store), 0);
+  struct bytes image = encode_store(store), of_view = encode_view(view);
+  assert_null(memmem(image.data, image.n, "ada@", 4));
+  assert_true(slice_equal(slice_of_bytes(&of_view), slice_of_bytes(&before)));
+
+  struct store *back = decode_whole(&image);
+  assert_int_equal(store_idempotency_key_count(back), KEYS);
+  assert_true(store_find_idempotency_key(back, (uint8_t[COMMAND_DIGEST_BYTES]){1}, &key));
+  assert_int_equal(key.once.note[1], 'i');
+  bytes_close(&before);
+  bytes_close(&image);
+  bytes_close(&of_view);
+  store_view_free(view);
+  store_free(back);
+  store_free(store);
+}
+
 /* The check has passed the address, which is the first document of its collection or the second. */
 static void a_check_forgets_a_deleted_cursor(void **state) {
   (void)state;
@@ -78,6 +115,7 @@ UNIT(forget) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_image_carries_the_last_forget),
       cmocka_unit_test(deletions_are_dropped_and_a_current_reader_continues),
+      cmocka_unit_test(claimed_ids_are_erased_from_protocol_11_on),
       cmocka_unit_test(a_check_forgets_a_deleted_cursor),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
