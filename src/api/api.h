@@ -111,6 +111,9 @@ struct api_call {
   bool is_shared;      /* the request came over a follower's shared connection, which must stay open */
   bool is_pipelined;   /* set by the caller: the leader must finish the requests forwarded before this one */
   bool forwards_alone; /* set by a route's check: a follower forwards this long write on a new connection */
+  /* Set by a route's check, for a write that may be slow, but is too frequent for a new connection. A
+   * follower forwards it only together with writes of the same group. Group 0 has all quick writes. */
+  uint64_t forwarding_group;
   bool keep_alive;
   bool head_only;
   bool http_1_0;
@@ -210,6 +213,9 @@ size_t api_call_bytes(const struct api_call *);
 /* Responds with 503 to a request that is ended to free memory for others, and closes the connection. */
 void api_reject_busy(struct api *, const struct api_view *, const struct http_request *head,
                      const char *detail, struct bytes *out);
+/* Responds with 504 instead, to a write that may have taken effect. */
+void api_respond_evicted_write(struct api *, const struct api_view *, const struct api_call *,
+                               struct bytes *out);
 /* Returns true if the request carries a token that this node knows, whatever its rights. */
 bool api_knows_token(const struct api *, const struct http_request *);
 /* Returns true if the client authenticated with a valid token, or by proving the cluster's secret. */
@@ -246,6 +252,8 @@ static inline bool request_is_forwarded(const struct http_request *request) {
   return http_request_header(request, HTTP_CORACLE_FORWARDED_BY).at != NULL;
 }
 
+/* Returns false if the leader is known to be older than this protocol version. */
+bool leader_may_have_version(const struct api_view *, uint64_t version);
 /* Writes the request for the leader, with the same method, target, end-to-end headers and body. A streamed
  * body is left out; the caller sends it afterwards with http_response_chunk(). */
 void api_write_forwarded_request(struct api *, const struct api_view *, const struct api_call *,

@@ -91,6 +91,20 @@ enum api_action respond_change_interrupted(const struct response *r, const struc
   return respond_problem_body(r, PROBLEM_OUTCOME_UNKNOWN, &body);
 }
 
+void api_respond_evicted_write(struct api *api, const struct api_view *view, const struct api_call *call,
+                               struct bytes *out) {
+  struct response r = response_new(api, view, call, out);
+  struct bytes body = {0};
+  r.keep_alive = false;
+  problem_begin_body(
+      &body, PROBLEM_OUTCOME_UNKNOWN,
+      "This node is overloaded, and has ended the request before it could confirm the write. The "
+      "write may or may not take effect. Read the documents to find out before you try again.");
+  field_text(&body, "outcome", "unknown");
+  if (call->changed_n > 0) field_u64(&body, "changed", call->changed_n);
+  respond_problem_body(&r, PROBLEM_OUTCOME_UNKNOWN, &body);
+}
+
 /* ---- Redirecting, forwarding or rejecting a write on a follower ---- */
 
 /* Returns true if the client can probably follow a redirect to the leader's own address. Web pages, which
@@ -150,6 +164,8 @@ static enum api_action handle_write_at_follower(struct exchange *x) {
   }
   if (x->view->can_forward) {
     x->call->give_up_ms = leader_wait_deadline_ms(x);
+    /* A change of the members, or of the leader, may wait for seconds. */
+    if (x->route->responder == BY_LEADER) x->call->forwarding_group = UINT64_MAX;
     return API_FORWARD;
   }
   if (try_wait_for_leader(x, &action)) return action;
@@ -170,13 +186,16 @@ bool require_leader(struct exchange *x, enum api_action *action) {
   return false;
 }
 
+bool leader_may_have_version(const struct api_view *view, uint64_t version) {
+  return view->leader == NULL || view->leader->level == 0 || view->leader->level >= version;
+}
+
 bool require_leader_version(const struct exchange *x, uint64_t version, const char *feature) {
-  const struct api_member *leader = x->view->leader;
-  return leader == NULL || leader->level == 0 || leader->level >= version ||
+  return leader_may_have_version(x->view, version) ||
          reject_request(
              x, PROBLEM_CLUSTER_TOO_OLD,
              "The leader, %s, runs an older version, which does not support %s. Upgrade that node.",
-             leader->name, feature);
+             x->view->leader->name, feature);
 }
 
 /* ---- Forwarding a request ---- */

@@ -582,8 +582,7 @@ void clients_abandon(struct clients *c, const struct api_view *view) {
   struct list_link *next;
   c->view = view;
   c->abandoning = true;
-  if (c->forward != NULL) forward_end(c, c->forward->stream);
-  relays_leader_is(c, 0);
+  forwards_leader_is(c, 0);
   resend_try(c, true);
   for (struct list_link *at = list_first(&c->outbox->streams); at != NULL; at = next) {
     struct node_stream *stream = CONTAINER_OF(at, struct node_stream, link);

@@ -38,6 +38,8 @@ enum {
   READ_PER_UNIT = 4,                     /* bytes of requests, as they come */
   COPIED_PER_UNIT = 16,                  /* bytes of answers, which are only copied */
   FORWARDED_MAX = 16 * 1024,             /* unanswered requests at the leader */
+  SHARED_FORWARDS_MAX = 4,               /* connections to the leader that many writes share */
+  SLOW_FORWARD_IDLE_MS = 3000,           /* after so long without a write, one for slow writes is closed */
   KEPT_REQUEST_BYTES_MAX = 64 * 1024 * 1024, /* copies of these; beyond it none are made */
   RELAYS_MAX = 64,                           /* imports that are passed on to the leader */
   RELAYED_BYTES_MAX = 256 * 1024, /* of one import, each way: beyond it the faster side is not read */

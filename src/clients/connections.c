@@ -185,6 +185,12 @@ static bool marks_pipelined_requests(const struct client *client) {
   return client->is_follower && client->stream->peer_level >= PROTOCOL_PIPELINE_MARKS;
 }
 
+/* Returns true if the call may have gone to the leader over another connection than its client's next write.
+ */
+static bool is_forwarded_apart(const struct call *call) {
+  return call->relay != NULL || (call->is_forwarded && call->api.forwarding_group != 0);
+}
+
 /* Begins client->request, or defers it. The parser rests while a request is deferred, and keeps its texts. */
 static void take_request(struct clients *c, struct client *client) {
   struct http_request *request = client->request;
@@ -194,9 +200,10 @@ static void take_request(struct clients *c, struct client *client) {
   const bool is_independent =
       marks_pipelined_requests(client) && http_request_header(request, HTTP_CORACLE_PIPELINED).at == NULL;
   /* All unanswered requests are of one kind, and an upgrade begins when there are none. */
-  const bool may_begin = first == NULL || (client->unsent_n == 0 && !request->upgrade &&
-                                           first->relay == NULL && (is_independent || client->jobs_n == 0) &&
-                                           first->is_write == is_write && accounts_may_pipeline(c, client));
+  const bool may_begin =
+      first == NULL || (client->unsent_n == 0 && !request->upgrade && !is_forwarded_apart(first) &&
+                        (is_independent || client->jobs_n == 0) && first->is_write == is_write &&
+                        accounts_may_pipeline(c, client));
   if (!list_is_linked(&client->put_off)) client->rank = rank_of(c, client);
   client->deferred = !may_begin || turn_is_spent(c, client);
   if (client->deferred) return;
@@ -236,7 +243,8 @@ static void take_request(struct clients *c, struct client *client) {
   if (call->api.lacks_token && action != API_LEADERLESS) tokenless_note(c, client);
 
   const bool needs_relay = action == API_FORWARD && (call->body_streams || call->api.forwards_alone);
-  if (needs_relay && !call->body_streams && first != NULL) { /* it must not overtake the earlier writes */
+  const bool goes_apart = needs_relay || (action == API_FORWARD && call->api.forwarding_group != 0);
+  if (goes_apart && !call->body_streams && first != NULL) { /* it must not overtake the earlier writes */
     client->deferred = true;
     client->is_proven = call->api.is_proven;
     call_free(c, call);
@@ -244,9 +252,10 @@ static void take_request(struct clients *c, struct client *client) {
   }
   if (needs_relay && relay_begin(c, call, request)) return;
   /* The leader opens another connection when its last spare one is used, so the request can wait for it. */
-  const bool awaits_relay = needs_relay && c->view->leader != NULL && c->view->leader_token == NULL &&
-                            c->relays_n < RELAYS_MAX && c->outbox->now_ms < call->api.give_up_ms;
-  if (action == API_LEADERLESS || awaits_relay) {
+  const bool awaits_connection = action == API_FORWARD && c->view->leader != NULL &&
+                                 c->view->leader_token == NULL && c->outbox->now_ms < call->api.give_up_ms &&
+                                 (needs_relay ? c->relays_n < RELAYS_MAX : !forward_has_connection(c, call));
+  if (action == API_LEADERLESS || awaits_connection) {
     client->deferred = client->was_leaderless = true;
     client->is_proven = call->api.is_proven; /* only for the same request again */
     client->give_up_ms = call->api.give_up_ms;
@@ -301,11 +310,12 @@ void client_evict(struct clients *c, struct client *client, const char *detail) 
   struct node_stream *stream = client->stream;
   const struct call *first = client_first_call(client);
   const bool has_asked = first != NULL || client->deferred || client->waiting != HTTP_WAITING_IDLE;
-  const bool is_untouched =
-      first == NULL || (client->calls_n == 1 && !first->begun &&
-                        (!first->is_write || first->is_head || first->api.has_no_effect));
-  const bool is_told = has_asked && is_untouched && !client->last_request && client->body != BODY_SKIPPED &&
-                       !client_has_output(client);
+  const bool awaits_answer =
+      first != NULL ? client->calls_n == 1 && !first->begun && client->parser != NULL : !client->last_request;
+  const bool is_told =
+      has_asked && awaits_answer && client->body != BODY_SKIPPED && !client_has_output(client);
+  const bool is_in_doubt = first != NULL && first->is_write && !first->is_head && !first->api.has_no_effect;
+  if (is_told && is_in_doubt) api_respond_evicted_write(c->api, c->view, &first->api, &stream->out);
   calls_close(c, client);
   client->deferred = false;
   client->last_request = true;
@@ -314,7 +324,7 @@ void client_evict(struct clients *c, struct client *client, const char *detail) 
   bytes_close(&stream->in);
   if (is_told) {
     http_parser_headers(client->parser, client->request);
-    api_reject_busy(c->api, c->view, client->request, detail, &stream->out);
+    if (!is_in_doubt) api_reject_busy(c->api, c->view, client->request, detail, &stream->out);
     outbox_stream_close_after_flush(c->outbox, stream);
   } else {
     slots_cut_off(c, client);

@@ -1,11 +1,14 @@
 /* Requests that need the leader, on a node that follows it: they are passed on, sent again where that does no
  * harm, or wait until there is a leader.
  *
- * All writes go over one connection to the leader, and their answers come back in the same order. When the
+ * Quick writes go over one connection to the leader, and their answers come back in the same order. When the
  * connection ends, nobody knows whether the leader has acted on the unanswered ones. A request with an
  * Idempotency-Key is then sent again, since it takes effect once however often it is sent. So is a request
  * that never reached a leader, or that a leader has refused: it leads no more, or was restarted and has a new
  * token. A repeated request goes where a new one would go: to the next leader, which may be this node.
+ *
+ * A slow answer holds back all behind it. So each group of writes that may be slow, such as the claims on one
+ * collection, shares another connection, as far as there are enough (api_call.forwarding_group).
  *
  * An import has a connection of its own. Its body goes to the leader as it comes, and the leader's answer
  * comes back likewise. Nothing is gathered: a side that is ahead by RELAYED_BYTES_MAX is not read until the
@@ -56,7 +59,9 @@ static struct forward *find_offered(const struct clients *c, uint64_t leader) {
 }
 
 bool clients_reach_leader(const struct clients *c, uint64_t leader) {
-  return (c->forward != NULL && c->forward->leader == leader) || find_offered(c, leader) != NULL;
+  for (size_t i = 0; i < SHARED_FORWARDS_MAX; i++)
+    if (c->shared[i] != NULL && c->shared[i]->leader == leader) return true;
+  return find_offered(c, leader) != NULL;
 }
 
 /* An unused connection to the leader, which takes writes; NULL: there is none now. */
@@ -84,7 +89,53 @@ void clients_connected(struct clients *c, struct node_stream *stream) {
   if (f->import != NULL) relay_send(c, f);
 }
 
+/* Returns the connection's place in c->shared, or NULL if it gets no further writes. */
+static struct forward **find_shared(struct clients *c, const struct forward *f) {
+  for (size_t i = 0; i < SHARED_FORWARDS_MAX; i++)
+    if (c->shared[i] == f) return &c->shared[i];
+  return NULL;
+}
+
+/* Returns the connection at that place of c->shared, and takes a spare one if necessary. NULL: there is none.
+ */
+static struct forward *open_shared(struct clients *c, struct forward **place) {
+  /* While the secret is replaced, writes move to a new connection. The old one ends with its last answer. */
+  if (*place != NULL && (*place)->stream->is_outdated && find_offered(c, c->view->leader->id) != NULL) {
+    if ((*place)->calls.n == 0) forward_end(c, (*place)->stream);
+    *place = NULL;
+  }
+  if (*place == NULL) *place = forward_open(c);
+  return *place;
+}
+
+/* A slow write prefers the connection of its group, then an idle one, then a new one. If the leader has none
+ * to spare, it shares any other rather than wait for the end of an import. */
+static struct forward *choose_shared(struct clients *c, uint64_t group) {
+  struct forward **idle = NULL, **unused = NULL, **busy = NULL;
+  if (c->view->leader == NULL || !c->view->can_forward) return NULL;
+  if (group == 0) return open_shared(c, &c->shared[0]);
+  for (struct forward **place = &c->shared[1]; place < c->shared + SHARED_FORWARDS_MAX; place++) {
+    if (*place == NULL)
+      unused = place;
+    else if ((*place)->group == group)
+      return open_shared(c, place);
+    else if ((*place)->calls.n == 0)
+      idle = place;
+    else
+      busy = place;
+  }
+  if (c->shared[0] == NULL && busy != NULL) unused = NULL; /* the next spare one may be the last */
+  struct forward *f = idle != NULL ? open_shared(c, idle) : unused != NULL ? open_shared(c, unused) : NULL;
+  if (f == NULL) return busy != NULL ? *busy : c->shared[0];
+  f->group = group;
+  return f;
+}
+
 /* ---- Writes ---- */
+
+bool forward_has_connection(struct clients *c, const struct call *call) {
+  return choose_shared(c, call->api.forwarding_group) != NULL;
+}
 
 static size_t bytes_of(const struct http_request *request) {
   return sizeof *request + HTTP_HEAD_BYTES_MAX + request->body.n;
@@ -99,14 +150,7 @@ static bool fits_older_leader(struct slice head) {
 }
 
 bool forward_submit(struct clients *c, struct call *call, const struct http_request *request) {
-  if (c->view->leader == NULL || !c->view->can_forward) return false;
-  /* While the secret is replaced, writes move to a new connection. The old one ends with its last answer. */
-  if (c->forward != NULL && c->forward->stream->is_outdated && find_offered(c, c->view->leader->id) != NULL) {
-    if (c->forward->calls.n == 0) forward_end(c, c->forward->stream);
-    c->forward = NULL;
-  }
-  if (c->forward == NULL) c->forward = forward_open(c);
-  struct forward *f = c->forward;
+  struct forward *f = choose_shared(c, call->api.forwarding_group);
   if (f == NULL || f->calls.n >= FORWARDED_MAX) return false;
   struct bytes *out = &f->stream->out;
   const size_t before = out->n;
@@ -168,7 +212,9 @@ void forward_receive(struct clients *c, struct node_stream *stream, const uint8_
     }
     struct call *call = *first;
     queue_pop(&f->calls);
-    stream->deadline_ms = f->calls.n > 0 ? c->outbox->now_ms + BODY_DEADLINE_MS : UINT64_MAX;
+    stream->deadline_ms = f->calls.n > 0  ? c->outbox->now_ms + BODY_DEADLINE_MS
+                          : f->group != 0 ? c->outbox->now_ms + SLOW_FORWARD_IDLE_MS
+                                          : UINT64_MAX;
     /* A request that the leader has refused unseen is sent again, and its client hears nothing of it. */
     const bool is_refused =
         api_forward_can_retry(response.status, slice_of_bytes(&response.body), call->in_doubt);
@@ -179,7 +225,7 @@ void forward_receive(struct clients *c, struct node_stream *stream, const uint8_
     }
     const bool keep_alive = response.keep_alive;
     http_response_close(&response);
-    if (!keep_alive || (f != c->forward && f->calls.n == 0)) forward_end(c, stream);
+    if (!keep_alive || (f->calls.n == 0 && find_shared(c, f) == NULL)) forward_end(c, stream);
   }
   bytes_consume(&stream->in, used);
 }
@@ -195,7 +241,8 @@ static void fail_all(struct clients *c, struct forward *f) {
     if (!import->begun && import->answer.n == 0) forward_fail(c, import);
     call_complete(c, import);
   }
-  if (c->forward == f) c->forward = NULL;
+  struct forward **place = find_shared(c, f);
+  if (place != NULL) *place = NULL;
   for (struct call **first; (first = queue_at(&f->calls, 0)) != NULL;) {
     struct call *call = *first;
     queue_pop(&f->calls);
@@ -230,14 +277,22 @@ void forward_release(struct clients *c, struct node_stream *stream) {
   free(f);
 }
 
+void forwards_leader_is(struct clients *c, uint64_t leader) {
+  for (size_t i = 0; i < SHARED_FORWARDS_MAX; i++)
+    if (c->shared[i] != NULL && c->shared[i]->leader != leader) forward_end(c, c->shared[i]->stream);
+  for (struct list_link *at = list_first(&c->relays); at != NULL; at = list_next(&c->relays, at)) {
+    struct forward *f = CONTAINER_OF(at, struct forward, relay);
+    if (f->leader != leader && !f->stream->closing) forward_end(c, f->stream);
+  }
+}
+
 void clients_leader_is(struct clients *c, const struct api_view *view, uint64_t leader) {
   c->view = view;
-  if (c->forward != NULL && c->forward->leader != leader) forward_end(c, c->forward->stream);
+  forwards_leader_is(c, leader);
   for (struct list_link *at = list_first(&c->offered); at != NULL; at = list_next(&c->offered, at)) {
     const struct forward *f = CONTAINER_OF(at, struct forward, offered);
     if (f->leader != leader) outbox_stream_close(c->outbox, f->stream);
   }
-  relays_leader_is(c, leader);
 }
 
 /* ---- Imports ---- */
@@ -340,13 +395,6 @@ void relay_end(struct clients *c, struct call *call) {
   call->relay = NULL;
   f->import = NULL;
   outbox_stream_close(c->outbox, f->stream);
-}
-
-void relays_leader_is(struct clients *c, uint64_t leader) {
-  for (struct list_link *at = list_first(&c->relays); at != NULL; at = list_next(&c->relays, at)) {
-    struct forward *f = CONTAINER_OF(at, struct forward, relay);
-    if (f->leader != leader && !f->stream->closing) forward_end(c, f->stream);
-  }
 }
 
 /* ---- Requests that are sent again ---- */

@@ -160,10 +160,11 @@ struct source {
   size_t clients_n;
 };
 
-/* A connection to the leader: for all writes, for one import, or spare. */
+/* A connection to the leader: for the writes of a group, for one import, or spare. */
 struct forward {
   struct node_stream *stream;
   uint64_t leader;
+  uint64_t group; /* api_call.forwarding_group of the writes for which it was last chosen */
   bool connected;
   struct http_response_parser *responses; /* owned */
   struct queue calls;                     /* of struct call *, in order */
@@ -234,7 +235,7 @@ struct clients {
   size_t kept_bytes;       /* of call->request, of all calls */
 
   /* Connections to the leader. */
-  struct forward *forward; /* for all writes; NULL: none */
+  struct forward *shared[SHARED_FORWARDS_MAX]; /* the first is for quick writes; any may be NULL */
   struct list offered;     /* of struct forward: spare ones, which the leader has opened */
   uint64_t offers;         /* how many there have been */
   struct list relays;      /* of struct forward: each for an import */
@@ -287,8 +288,9 @@ uint64_t client_deadline_ms(const struct clients *, enum http_waiting);
 bool client_check_head(struct clients *, struct client *, bool lacks_body, bool closes);
 /* The leader's answer to BODY_ASKS is in the call. */
 void client_head_answered(struct clients *, struct call *);
-/* Closes the client and frees its memory. It gets 503 with that sentence, if nothing of its request has been
- * done or answered. Only for callers that are not in the middle of any client's request. */
+/* Closes the client and frees its memory. If it waits for the answer to one request, it gets 503 with that
+ * sentence, or 504 for a write that may have taken effect. Only for callers that are not in the middle of any
+ * client's request. */
 void client_evict(struct clients *, struct client *, const char *detail);
 
 /* accounts.c */
@@ -393,6 +395,8 @@ uint64_t timing_now_us(const struct clients *);
 uint64_t tokenless_due_ms(const struct clients *);
 
 /* forward.c */
+/* Returns true if there is a connection over which forward_submit() can send the call. */
+bool forward_has_connection(struct clients *, const struct call *);
 /* Sends a request to the leader, and keeps a copy if it may be repeated. False: that is not possible now.
  * A request that this leader can never take is answered, and its call is done. */
 bool forward_submit(struct clients *, struct call *, const struct http_request *);
@@ -413,8 +417,8 @@ void relay_send(struct clients *, struct forward *);
 void relay_take(struct clients *, struct forward *);
 /* Nobody waits for the leader's answer any more. */
 void relay_end(struct clients *, struct call *);
-/* Ends the imports that go to any other leader. */
-void relays_leader_is(struct clients *, uint64_t leader);
+/* Ends the connections that are in use, and go to any other leader. */
+void forwards_leader_is(struct clients *, uint64_t leader);
 
 /* Releases the copy of the call's request. */
 void resend_forget(struct clients *, struct call *);

@@ -19,6 +19,10 @@ extern const struct parameter patch_parameters[];
 endpoint filtered_write;
 bool filtered_write_validate(struct exchange *);
 
+/* Checks that an older leader supports the request: older_leader.c */
+bool patch_check_leader(struct exchange *), transaction_check_leader(struct exchange *);
+bool restore_check_leader(struct exchange *);
+
 /* Lists of collections and of documents: lists.c */
 endpoint collections_get, collection_get;
 

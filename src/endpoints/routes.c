@@ -26,13 +26,15 @@ static const struct route routes[] = {
     {PATH_DOCUMENT, HTTP_PUT_, BY_WRITER, NEED_WRITE, document_put, TAKES(wait_parameters, expiry_parameters),
      .body_types = TYPE_JSON},
     {PATH_DOCUMENT, HTTP_PATCH_, BY_WRITER, NEED_WRITE, document_patch,
-     TAKES(wait_parameters, expiry_parameters, patch_parameters), .body_types = TYPES_PATCH},
+     TAKES(wait_parameters, expiry_parameters, patch_parameters), .body_types = TYPES_PATCH,
+     .check = patch_check_leader},
     {PATH_DOCUMENT, HTTP_DELETE_, BY_WRITER, NEED_WRITE, document_delete, TAKES(wait_parameters),
      .flags = ROUTE_IGNORES_BODY, .check = document_delete_validate},
     {PATH_COLLECTIONS, HTTP_GET_, BY_READER, NEED_READ, collections_get,
      TAKES(READ_PARAMETERS, paging_parameters, backup_parameters), .produces = MEDIA_JSON | MEDIA_NDJSON},
     {PATH_COLLECTIONS, HTTP_POST_, BY_WRITER, NEED_WRITE, backup_post,
-     TAKES(wait_parameters, restore_parameters), .body_types = API_STREAMED_TYPE},
+     TAKES(wait_parameters, restore_parameters), .body_types = API_STREAMED_TYPE,
+     .check = restore_check_leader},
     {PATH_COLLECTION, HTTP_GET_, BY_READER, NEED_READ, collection_get,
      TAKES(READ_PARAMETERS, paging_parameters, order_parameters, filter_parameters),
      .produces = MEDIA_JSON | MEDIA_EXPORTS, .check = list_parse_parameters},
@@ -101,7 +103,7 @@ static const struct route routes[] = {
 
     {"/v1/replication", HTTP_GET_, BY_ANY, NEED_NOTHING, replication_upgrade_get, .flags = ROUTE_PLAIN_HTTP},
     {"/v1/transactions", HTTP_POST_, BY_WRITER, NEED_WRITE, transaction_post, TAKES(wait_parameters),
-     .body_types = TYPE_JSON, .flags = ROUTE_READS_FIRST},
+     .body_types = TYPE_JSON, .flags = ROUTE_READS_FIRST, .check = transaction_check_leader},
 };
 
 /* Responds with 404. Other servers keep collections at /NAME, /api/NAME or /v1/NAME, so for such a path the

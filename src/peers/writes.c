@@ -5,7 +5,7 @@
  * have proved that they have the secret, clients/ speaks HTTP over them. The bytes are sealed here, in frames
  * of at most PIECE_BYTES_MAX.
  *
- * A follower always has one stream that it does not use yet. All its writes share one, and each import takes
+ * A follower always has one stream that it does not use yet. Its writes share a few, and each import takes
  * one for itself. The leader sees that by the first bytes, and opens the next. */
 #include <stdlib.h>
 
@@ -15,7 +15,7 @@
 enum {
   PIECE_BYTES_MAX = 64 * 1024,
   WRITES_MAX = 48, /* with all followers, more than a leader takes imports at a time; but ... */
-  FEW = 2,         /* ... each follower may have so many: for its writes, and for the next import */
+  FEW = 3,         /* ... each follower may have so many: for quick writes, slow ones, and an import */
 };
 
 /* ---- Opening ---- */

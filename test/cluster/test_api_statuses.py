@@ -320,6 +320,7 @@ def test_members_and_tokens_without_others(make_cluster):
     leader, (follower, other) = cluster.wait_formed()
     changes = [("PUT", SIZE, '{"size":3}'), ("DELETE", MEMBERS + other.name, None), ("POST", FORGET, None)]
     changes += [change[:3] for change in CHANGES_OF_TOKENS]
+    assert follower.put("first", "{}").status == 201  # else some would wait for a connection, and never be sent
     leader.pause()
     with contextlib.ExitStack() as stack:
         connections = [stack.enter_context(follower.connect()) for _ in changes]

@@ -1,0 +1,70 @@
+/* Checks, on a follower, whether its leader knows all that a request asks for. An older leader would answer
+ * 400, as if the request were wrong. These checks read the body, so they run only under such a leader.
+ *
+ * Two newer features are left to the leader, because subcommands act on its errors: the PATCH of a token, and
+ * the parameter tokens of a restore. */
+#include "api/content.h"
+#include "api/parameters.h"
+#include "api/writes.h"
+#include "endpoints/endpoints.h"
+
+/* Returns false if the body need not be checked, or is no JSON, which the leader will report. */
+static bool read_body(struct exchange *x, struct slice *body) {
+  struct json_error syntax;
+  if (leader_may_have_version(x->view, PROTOCOL_SET_OPERATIONS)) return false;
+  x->call->units += x->body.n;
+  body_validate_and_find_id(x->api, x->body, &syntax);
+  *body = json_trim(x->body);
+  return syntax.fault == JSON_FINE;
+}
+
+static bool is_text(struct slice value, const char *quoted) {
+  return json_type(value) == JSON_STRING && json_strings_equal(value, slice_of(quoted));
+}
+
+static bool check_patch(const struct exchange *x, struct slice patch) {
+  struct slice operation, name;
+  if (json_type(patch) != JSON_ARRAY) return true;
+  for (struct json_cursor cursor = json_open(patch); json_next_element(&cursor, &operation);)
+    if (json_type(operation) == JSON_OBJECT && json_member(operation, "op", &name) &&
+        (is_text(name, "\"include\"") || is_text(name, "\"exclude\"")))
+      return require_leader_version(x, PROTOCOL_SET_OPERATIONS, "the patch operations include and exclude");
+  return true;
+}
+
+bool patch_check_leader(struct exchange *x) {
+  struct slice patch;
+  return !read_body(x, &patch) || content_type_is_one_of(x->request, "application/merge-patch+json") ||
+         check_patch(x, patch);
+}
+
+static bool check_operation(const struct exchange *x, struct slice operation) {
+  struct slice name, value;
+  bool is_known = true;
+  for (struct json_cursor cursor = json_open(operation);
+       is_known && json_next_member(&cursor, &name, &value);)
+    if (is_text(name, "\"body\""))
+      is_known = check_patch(x, value);
+    else if (is_text(name, "\"create\""))
+      is_known = require_leader_version(x, PROTOCOL_CREATE_IN_TRANSACTION, "create in a transaction");
+    else if (is_text(name, "\"renew\""))
+      is_known = require_leader_version(x, PROTOCOL_KEPT_EXPIRY, "renew");
+    else if (is_text(name, "\"expires_in\"") && is_text(value, "\"keep\""))
+      is_known = require_leader_version(x, PROTOCOL_KEPT_EXPIRY, "expires_in=keep");
+  return is_known;
+}
+
+bool transaction_check_leader(struct exchange *x) {
+  struct slice body, operations, operation;
+  if (!read_body(x, &body) || json_type(body) != JSON_OBJECT ||
+      !json_member(body, "operations", &operations) || json_type(operations) != JSON_ARRAY)
+    return true;
+  for (struct json_cursor cursor = json_open(operations); json_next_element(&cursor, &operation);)
+    if (json_type(operation) == JSON_OBJECT && !check_operation(x, operation)) return false;
+  return true;
+}
+
+bool restore_check_leader(struct exchange *x) {
+  return !parameter_is_given(x, "edited") ||
+         require_leader_version(x, PROTOCOL_BACKUP_CHECKSUMS, "the parameter edited");
+}

@@ -1,0 +1,48 @@
+/* Goal: a follower answers 409 cluster_too_old for each feature that its leader lacks, and forwards all other
+ * requests, malformed ones too. */
+#include "api_client.h"
+#include "unit.h"
+
+#define TRANSACTION(operation) "{\"operations\":[1,{\"path\":\"items/a\"," operation "}]}"
+#define SET_PATCH(op) "[1,{\"path\":\"/tags\",\"value\":1,\"op\":\"" op "\"}]"
+
+static void only_what_the_leader_lacks_is_rejected(void **state) {
+  (void)state;
+  static const struct {
+    const char *method, *target, *body;
+    bool is_newer;
+  } requests[] = {
+      {"PATCH", ITEMS "/a", SET_PATCH("include"), true},
+      {"PATCH", ITEMS "/a", SET_PATCH("\\u0065xclude"), true},
+      {"PATCH", ITEMS "/a?expires_in=keep", "{}", true},
+      {"POST", "/v1/transactions", TRANSACTION("\"body\":" SET_PATCH("include")), true},
+      {"POST", "/v1/transactions", TRANSACTION("\"expires_in\":\"keep\""), true},
+      {"POST", "/v1/transactions", TRANSACTION("\"expires_in\":5,\"renew\":false"), true},
+      {"POST", "/v1/transactions", TRANSACTION("\"create\":true"), true},
+      {"POST", "/v1/collections?edited=true", "", true},
+      {"PATCH", ITEMS "/a", SET_PATCH("increment"), false},
+      {"PATCH", ITEMS "/a", "{\"op\":\"include\"}", false},
+      {"PATCH", ITEMS "/a", "[{\"op\":7},{\"op\":\"include\"", false},
+      {"PATCH", ITEMS "/a", "", false},
+      {"POST", "/v1/transactions", TRANSACTION("\"expires_in\":5,\"body\":{\"create\":true}"), false},
+      {"POST", "/v1/transactions", "{\"operations\":7}", false},
+      {"POST", "/v1/transactions", "[]", false},
+  };
+  for (size_t i = 0; i < sizeof requests / sizeof *requests; i++)
+    for (uint64_t version = PROTOCOL_HTTPS; version <= PROTOCOL_RAISE; version++) {
+      struct client c;
+      client_open(&c, FOLLOWER, API_FORWARD_WRITES);
+      c.members[1].level = version;
+      ask(&c, requests[i].method, requests[i].target, JSON, requests[i].body);
+      if (requests[i].is_newer && version == PROTOCOL_HTTPS)
+        assert_problem(&c, 409, "cluster_too_old");
+      else
+        assert_int_equal(c.action, API_FORWARD);
+      client_close(&c);
+    }
+}
+
+UNIT(older_leader) {
+  const struct CMUnitTest tests[] = {cmocka_unit_test(only_what_the_leader_lacks_is_rejected)};
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
