@@ -3,7 +3,8 @@
  * The leader scans a view of the store, and proposes the matches in batches, one batch at a time. Each write
  * is conditional on the revision that was matched. If a document has changed meanwhile, its filters are
  * evaluated again, so no edit is lost and no deleted document comes back. Followers see only ordinary
- * commands.
+ * commands. Where a unique index may reject a write, a batch is proposed as a transaction, so that no
+ * document behind the rejected one is changed.
  *
  * A claim skips documents that have a pending write, so concurrent workers get different documents. If only
  * such documents match, it waits a few times, and then competes for them as a larger change does. A claim
@@ -17,8 +18,10 @@
 #include "api/parameters.h"
 #include "api/writes.h"
 #include "base/memory.h"
+#include "endpoints/claims.h"
 #include "endpoints/endpoints.h"
 #include "query/scan.h"
+#include "store/unique.h"
 #include "write/document.h"
 #include "write/latches.h"
 #include "write/patch.h"
@@ -31,10 +34,10 @@ enum {
   ENTRY_WAIT_MS = 200,               /* longest single wait for the next log entry */
   RACES_BEFORE_LATCH = 2,            /* after so many lost races for a document, the change takes its latch */
   CLAIM_WAITS_MAX = 4, /* after so many waits for pending writes, a claim no longer skips documents */
+  CLAIM_SMALL_BYTES = 16 * 1024, /* a claim keeps its permit only for a document up to this size */
 };
 
 static const struct concurrency_limit change_slots = {64, "changes by filter"};
-static const struct endpoint_state_type claims_n_type = {.bytes = sizeof(size_t)};
 
 /* ---- Validating the request ---- */
 
@@ -92,6 +95,8 @@ bool filtered_write_validate(struct exchange *x) {
         "them for a limit of up to %d. Use such a limit, or leave these parameters out.",
         CHANGE_LISTED_MAX);
   x->call->forwards_alone = limit > 1;
+  /* A claim may have to scan. If it does, the other claims on its collection probably do too. */
+  if (limit == 1) x->call->forwarding_group = api_keyed_hash(x->api, x->collection.at, x->collection.n) | 1;
   return require_leader_version(x, PROTOCOL_FILTERED_WRITES, "changes by filter");
 }
 
@@ -123,7 +128,7 @@ struct change {
   bool is_current;     /* a linearizable read has completed */
   uint64_t give_up_ms; /* a change that has begun waits for a busy leader until this time */
 
-  size_t *claims_n;           /* in a claim, the node's number of running claims; otherwise NULL */
+  struct claim_permit permit;
   unsigned attempts, waits;   /* races that the claim has lost, and its waits for pending writes */
   bool has_skipped;           /* this attempt has skipped a match that has a pending write */
   struct store_result replay; /* the outcome of the original request with this idempotency key */
@@ -147,12 +152,13 @@ struct change {
   struct selected_row row;
   struct bytes body; /* the unsent part of the response; owned */
 
+  size_t cut_n; /* after a failed transaction, the next one has at most so many writes; otherwise 0 */
   size_t batch_max, batch_n, ready_n; /* ready_n <= batch_n <= batch_max; the first ready_n can be proposed */
   struct candidate batch[];
 };
 
 static bool is_claim(const struct change *c) {
-  return c->claims_n != NULL;
+  return c->limit == 1;
 }
 
 static bool skips_pending_writes(const struct change *c) {
@@ -186,6 +192,7 @@ static void unprepare_batch(struct change *c) {
 }
 
 static void discard_candidates(struct replica *replica, struct change *c) {
+  claim_permit_release(&c->permit);
   release_latch(c);
   unprepare_batch(c);
   while (c->batch_n > 0) store_record_unref(c->batch[--c->batch_n].record);
@@ -228,6 +235,7 @@ static enum api_action fail(struct exchange *x, struct change *c, const struct s
 
 static enum api_action begin_response(struct exchange *x, struct change *c) {
   c->phase = PHASE_RESPONDING;
+  claim_permit_release(&c->permit);
   close_scan(x->replica, c);
   for (size_t i = 0; i < c->documents_n; i++) c->documents_bytes += c->documents[i]->body_bytes;
   bytes_append_string(&c->body, "{");
@@ -276,35 +284,16 @@ static enum api_action write_response(struct exchange *x, struct change *c, size
   return API_RESPONDED;
 }
 
-/* ---- Replaying a claim ----
- *
- * The store keeps an idempotency key with the claim's revision and a note, which holds the first bytes of the
- * document's id. Only one document ever had that revision. */
-
-static void set_note(struct api_call *call, struct slice id) {
-  memset(call->once.note, 0, sizeof call->once.note);
-  memcpy(call->once.note, id.at, id.n < sizeof call->once.note ? id.n : sizeof call->once.note);
-}
+/* ---- Replaying a claim ---- */
 
 static enum api_action find_claimed_document(struct exchange *x, struct change *c, size_t *budget) {
-  const struct store *store = replica_store(x->replica);
-  const char *note = (const char *)c->replay.note;
-  const struct slice collection = slice_of_bytes(&c->collection),
-                     prefix = {note, strnlen(note, sizeof c->replay.note)};
-  struct store_record *record = c->after.n == 0 ? store_get(store, collection, prefix) : NULL;
-  if (record == NULL && prefix.n == sizeof c->replay.note)
-    record = store_after(store, collection, c->after.n == 0 ? prefix : slice_of_bytes(&c->after));
-  budget_spend(budget, DOCUMENT_UNITS);
-  if (record != NULL && record->revision == c->replay.revision) {
+  struct store_record *record;
+  if (!claim_find_document(x, slice_of_bytes(&c->collection), c->replay.revision, &c->after, budget, &record))
+    return API_WORKING;
+  if (record != NULL) {
     c->documents[c->documents_n++] = store_record_ref(record);
     x->call->changed_n = 1;
     return begin_response(x, c);
-  }
-  if (record != NULL && record->id_bytes >= prefix.n &&
-      memcmp(store_record_id(record).at, note, prefix.n) == 0) {
-    c->after.n = 0;
-    bytes_append_slice(&c->after, store_record_id(record));
-    return API_WORKING;
   }
   struct bytes body = {0};
   problem_begin_body(&body, PROBLEM_DOCUMENT_CHANGED,
@@ -346,13 +335,27 @@ static enum api_action begin_claim_attempt(struct exchange *x, struct change *c)
 
 /* ---- Proposing a batch ---- */
 
+static bool has_unique_index(const struct store *store, struct slice collection) {
+  struct store_index index;
+  for (size_t i = 0; store_index_at(store, i, &index); i++) {
+    if (!slice_equal(index.collection, collection)) continue;
+    const struct store_unique unique = store_find_unique(store, collection, index.member);
+    if (unique.enforced != UNIQUE_NONE || unique.checking != UNIQUE_NONE) return true;
+  }
+  return false;
+}
+
 static enum api_action propose(struct exchange *x, struct change *c) {
   const struct slice collection = slice_of_bytes(&c->collection);
   struct command writes[COMMAND_BATCH_MAX];
-  const struct command batch = {.type = COMMAND_BATCH, .operations = writes, .operations_n = c->ready_n};
+  struct command batch = {.type = COMMAND_BATCH, .operations = writes, .operations_n = c->ready_n};
   struct error error;
   uint64_t growth_bytes = 0;
-  for (size_t i = 0; i < c->ready_n; i++) {
+  if (c->ready_n > 1 && !is_delete(c) && has_unique_index(replica_store(x->replica), collection)) {
+    batch.type = COMMAND_TRANSACTION;
+    if (c->ready_n > COMMAND_TRANSACTION_MAX) batch.operations_n = COMMAND_TRANSACTION_MAX;
+  }
+  for (size_t i = 0; i < batch.operations_n; i++) {
     const struct candidate *candidate = &c->batch[i];
     struct command *write = &writes[i];
     *write = (struct command){.type = COMMAND_DELETE,
@@ -367,7 +370,7 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     write->lasts_ms = patched_document_ttl(c->lasts_ms, true, candidate->record->expires);
     growth_bytes += write_store_growth_bytes(x, write);
   }
-  if (is_claim(c)) set_note(x->call, store_record_id(c->batch[0].record));
+  if (is_claim(c) && !is_delete(c)) claim_set_note(x, writes[0].id);
   if (skips_pending_writes(c)) {
     /* Another claim may have taken the document while this one waited for its next slice. */
     if (replica_has_pending_write(x->replica, collection, writes[0].id)) {
@@ -382,6 +385,7 @@ static enum api_action propose(struct exchange *x, struct change *c) {
     return fail(x, c, NULL, &error);
   }
   c->awaited = AWAITED_OUTCOME;
+  x->call->has_no_effect = false;
   if (job_try_propose(x, &c->job, is_claim(c) ? &writes[0] : &batch, growth_bytes, &error))
     return API_WAITING;
   return fail(x, c, NULL, &error);
@@ -415,9 +419,23 @@ static enum api_action handle_outcomes(struct exchange *x, struct change *c, uin
     c->batch[kept_n++] = candidate;
   }
   c->batch_n = kept_n;
+  c->cut_n = 0;
   c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
   unprepare_batch(c);
   return failed != NULL ? fail(x, c, failed, &error) : API_WORKING;
+}
+
+/* A transaction that fails writes nothing. The documents before the failed write are proposed again without
+ * it, until it comes first. Only then does its failure count. */
+static enum api_action handle_failed_transaction(struct exchange *x, struct change *c,
+                                                 const struct store_result *stored) {
+  const size_t failed = stored->operations_n - 1;
+  if (failed == 0) return handle_outcomes(x, c, stored->revision, stored->operations, 1);
+  /* If each document wants the value of the next, the last write fails every time. Halving ends that soon. */
+  c->cut_n = failed == c->ready_n - 1 ? c->ready_n / 2 : failed;
+  c->give_up_ms = x->view->now_ms + WAIT_DEFAULT_MS;
+  unprepare_batch(c);
+  return API_WORKING;
 }
 
 static enum api_action result(struct exchange *x, struct job *job, struct replica_result *reply) {
@@ -437,7 +455,10 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
       error_set(&error, PROBLEM_BUSY, "The leader accepts no more writes at the moment.");
     return fail(x, c, NULL, &error);
   }
-  if (!is_claim(c)) return handle_outcomes(x, c, stored->revision, stored->operations, stored->operations_n);
+  if (!is_claim(c))
+    return stored->outcome == STORE_DONE
+               ? handle_outcomes(x, c, stored->revision, stored->operations, stored->operations_n)
+               : handle_failed_transaction(x, c, stored);
   if (stored->replayed || stored->outcome == STORE_KEY_REUSED) return begin_claim_attempt(x, c);
   if (has_lost_race(stored->outcome)) {
     if (skips_pending_writes(c) && ++c->attempts < PATCH_ATTEMPTS_MAX) return begin_claim_attempt(x, c);
@@ -468,6 +489,7 @@ static enum api_action patch_candidate(struct exchange *x, struct change *c, siz
                                     .id = store_record_id(candidate->record),
                                     .document = store_record_body(candidate->record)};
   struct error error;
+  if (input.document.n + input.patch.n > CLAIM_SMALL_BYTES) claim_permit_release(&c->permit);
   if (!patcher_is_open(&c->patcher) && c->ready_n > 0 && c->text.n + input.document.n > BATCH_BYTES)
     return propose(x, c);
   const enum json_patch_progress progress = patcher_step(&c->patcher, x, &input, &c->patched, budget, &error);
@@ -524,7 +546,8 @@ static enum api_action prepare_candidate(struct exchange *x, struct change *c, s
  * out, the number doubles, since each request may cost a pass over the collection. */
 static uint64_t matches_wanted(const struct exchange *x, const struct change *c) {
   const uint64_t max = c->selection->query.keys_n > 0 ? SELECTION_SORTED_MAX : PLAN_PASS_MAX;
-  uint64_t n = is_claim(c) ? *c->claims_n : c->limit - x->call->changed_n - c->batch_n;
+  uint64_t n = c->limit - x->call->changed_n - c->batch_n;
+  if (skips_pending_writes(c)) n += claim_permits_in_use(x->api, slice_of_bytes(&c->collection));
   if (c->is_scanning && n < 2 * c->scan.given) n = 2 * c->scan.given;
   return n < max ? n : max;
 }
@@ -547,6 +570,9 @@ static void open_scan(struct exchange *x, struct change *c) {
 
 static enum api_action find_candidate(struct exchange *x, struct change *c, size_t *budget) {
   const bool is_sorted = c->selection->query.keys_n > 0;
+  if (!c->is_scanning && skips_pending_writes(c) &&
+      !claim_permit_acquire(&c->permit, x, slice_of_bytes(&c->collection)))
+    return API_SLEEPING;
   if (!c->is_scanning || (!is_sorted && c->view_bytes > VIEW_BYTES_MAX)) open_scan(x, c);
   switch (scan_next(&c->scan, budget)) {
   case SCAN_MORE:
@@ -584,6 +610,7 @@ static enum api_action change_documents(struct exchange *x, struct change *c, si
     if (!latches_are_granted(&c->latches)) return API_SLEEPING;
     if (c->ready_n == 1) return propose(x, c);
   }
+  if (c->cut_n > 0 && c->ready_n == c->cut_n) return propose(x, c);
   if (c->ready_n < c->batch_n) return prepare_candidate(x, c, budget);
   if (c->batch_n < c->batch_max && x->call->changed_n + c->batch_n < c->limit && !c->is_exhausted)
     return find_candidate(x, c, budget);
@@ -617,7 +644,6 @@ static void release(struct job *job) {
   struct change *c = CONTAINER_OF(job, struct change, job);
   struct bytes *const buffers[] = {&c->collection, &c->patch, &c->after, &c->patched, &c->text, &c->body};
   discard_candidates(job->replica, c);
-  if (is_claim(c)) --*c->claims_n;
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
   free(c->documents);
   judge_close(&c->judge);
@@ -682,8 +708,7 @@ enum api_action filtered_write(struct exchange *x) {
   if (limit == 1 || (limit <= CHANGE_LISTED_MAX && !x->call->minimal))
     c->documents = memory_alloc((size_t)limit * sizeof(struct store_record *));
   job_begin(x, &c->job, &type);
+  x->call->has_no_effect = true;
   if (limit > 1) return await(x, c, AWAITED_READ);
-  c->claims_n = api_endpoint_state(x->api, &claims_n_type);
-  ++*c->claims_n;
   return begin_claim_attempt(x, c);
 }

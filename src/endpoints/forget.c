@@ -34,6 +34,11 @@ static enum api_action propose(struct exchange *x, struct job *job, size_t *budg
     return respond_problem(&x->response, PROBLEM_BUSY,
                            "The leader has not finished the last forget yet; try again.");
   concurrency_force_acquire(x, &proposals);
+  /* Older nodes cannot erase the ids that their claims have left. A higher protocol version ends the way back
+   * to them, so it is raised only if there are such ids. */
+  const bool erases_ids = store_oldest_claimed_id_revision(replica_store(x->replica)) != 0 &&
+                          cluster_supports_protocol_version(x, PROTOCOL_CLAIMS_WITHOUT_IDS);
+  if (erases_ids) replica_raise_protocol_version(x->replica, PROTOCOL_CLAIMS_WITHOUT_IDS);
   const enum api_action action = job_propose(x, job, &(struct command){.type = COMMAND_FORGET}, 0);
   if (action == API_WAITING) access_audit(x, "asks every node to forget its past");
   return action;
@@ -73,5 +78,7 @@ void forget_append_json_field(struct bytes *out, const struct exchange *x) {
              : x->view->forget_lacks_space   ? "disk_space"
              : x->view->forget_keeps_history ? "history"
                                              : "snapshot");
+  const uint64_t claim_revision = store_oldest_claimed_id_revision(replica_store(x->replica));
+  field_bool(out, "keeps_claimed_ids", claim_revision != 0 && claim_revision < revision);
   bytes_append_string(out, "}");
 }

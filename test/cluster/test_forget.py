@@ -29,6 +29,12 @@ def write_address(node):
     assert node.put("order", json.dumps({"buyer": ADDRESS})).status in (200, 201)
 
 
+def claim_address(node):
+    """Claims its document with an idempotency key, as the clients' queues do."""
+    headers = {"Content-Type": "application/json", "Idempotency-Key": "claim"}
+    return node.request("PATCH", "/v1/collections/users?id:exists=true&limit=1", '{"claimed":true}', headers)
+
+
 def erase_address(node):
     assert node.request("DELETE", f"/v1/collections/users/{ADDRESS}").status == 204
     assert node.put("order", "{}").status == 200
@@ -53,6 +59,7 @@ def test_grep_finds_the_address_on_no_node(make_cluster, patience, tmp_path, ret
     cluster = make_cluster(3, [*patience, "--compact-bytes", "100000"]).start()
     leader, (follower, absent) = cluster.wait_formed()
     write_address(leader)
+    assert claim_address(leader).json()["changed"] == 1
     for _ in range(5):
         assert leader.put("large", json.dumps({"text": "x" * 60000})).status in (200, 201)
     for node in cluster.nodes:

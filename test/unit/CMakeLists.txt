@@ -105,7 +105,7 @@ coracle_unit(MODULE clients
 # Several whole nodes in one process, and a host around them.
 coracle_unit(MODULE node
   SUPPORT ../world_failed.c node_impostor.c node_talk.c
-  USES node http join replica peers raft store base
+  USES node clients endpoints http join replica peers raft store base
   LIBRARIES coracle_world PkgConfig::jansson)
 
 # serve() in child processes, with a fake node; and the disk's thread over a disk of its own.

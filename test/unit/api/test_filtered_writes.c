@@ -213,6 +213,59 @@ static void a_lost_leadership_tells_the_count(void **state) {
   }
 }
 
+static void open_with_unique_due(struct client *c, int jobs) {
+  open_with_jobs(c, jobs);
+  fake_replica_write(c->replica, &(struct command){.type = COMMAND_DECLARE_UNIQUE,
+                                                   .collection = slice_of("items"),
+                                                   .id = slice_of("due"),
+                                                   .unique = UNIQUE_EXACT,
+                                                   .work = UINT16_MAX});
+}
+
+/* The job that is due at `rejected` wants a value that another document has. */
+static void a_unique_index_stops_the_change_at_its_document(void **state) {
+  (void)state;
+  static const int positions[] = {1, 2, 77, 128, 129, 300};
+  for (size_t i = 0; i < sizeof positions / sizeof *positions; i++) {
+    const int rejected = positions[i];
+    struct client c;
+    char text[80];
+    open_with_unique_due(&c, 300);
+    snprintf(text, sizeof text, "{\"due\":%d}", 1000 + rejected);
+    put(&c, "other", text);
+    snprintf(text, sizeof text, "\"id\":\"j%d\",\"changed\":%d}", 300 - rejected, rejected - 1);
+    expect(&c, "PATCH", READY "&sort=due&limit=all", JSON, COUNT, 409, text);
+    assert_non_null(strstr(c.body, "not_unique"));
+    snprintf(text, sizeof text, "%d", 300 - rejected + 1);
+    assert_count(&c, READY "&due:lte=300", text);
+    client_close(&c);
+  }
+}
+
+/* Each job wants the value of the next. That works from the last job on, and takes few entries either way. */
+static void unique_values_are_shifted_in_few_entries(void **state) {
+  (void)state;
+  static const char shift[] = "[{\"op\":\"increment\",\"path\":\"/due\",\"value\":1}]";
+  struct client c;
+  open_with_unique_due(&c, 300);
+  const uint64_t before = replica_applied(c.replica);
+  expect(&c, "PATCH", READY "&sort=due&limit=all", JSON, shift, 409, "\"id\":\"j299\",\"changed\":0}");
+  expect(&c, "PATCH", READY "&sort=-due&limit=all", JSON, shift, 200, "{\"changed\":300}");
+  assert_in_range(replica_applied(c.replica) - before, 1, 12);
+  client_close(&c);
+}
+
+static void a_lost_race_under_a_unique_index_patches_each_once(void **state) {
+  (void)state;
+  const struct command edit = put_of("j5", "{\"id\":\"j5\",\"state\":\"ready\",\"due\":15}");
+  struct client c;
+  open_with_unique_due(&c, 20);
+  fake_replica_overtake(c.replica, &edit, 5);
+  expect(&c, "PATCH", READY "&limit=all", JSON, COUNT, 200, "{\"changed\":20}");
+  assert_count(&c, READY "&due:gt=1000&due:lte=1020", "20");
+  client_close(&c);
+}
+
 static void a_patch_keeps_the_expiry_unless_asked(void **state) {
   (void)state;
   struct client c;
@@ -273,16 +326,38 @@ static void a_claim_is_replayed_while_its_document_is_unchanged(void **state) {
   static const char *const ids[] = {"j", "sixteen-letters!", "sixteen-letters!b"};
   for (size_t i = 0; i < 3; i++) {
     struct client c;
-    open_with_jobs(&c, 2);
+    open_with_jobs(&c, 200);
     put(&c, "sixteen-letters!a", "{}");
     put(&c, ids[i], "{\"state\":\"ready\",\"due\":0}");
     expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 200, ids[i]);
     expect(&c, "PATCH", CLAIM "&wait_ms=9", JSON KEY, RUN, 200, ids[i]);
+    fake_replica_compact(c.replica);
+    expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 200, ids[i]);
     assert_header(&c, "Idempotency-Replayed", "true");
     expect(&c, "PATCH", READY "&limit=1", JSON KEY, RUN, 422, "idempotency_key_reused");
     put(&c, ids[i], "{}");
     expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 409, "document_changed");
-    assert_count(&c, READY, "2");
+    assert_count(&c, READY, "200");
+    client_close(&c);
+  }
+}
+
+/* Only a member of 0.2.0 needs the id, and the replay does not depend on it. */
+static void a_claims_key_holds_an_id_only_beside_an_older_node(void **state) {
+  (void)state;
+  static const uint64_t versions[] = {PROTOCOL_VERSION, 0, PROTOCOL_HTTPS, PROTOCOL_FILTERED_WRITES};
+  for (size_t i = 0; i < 4; i++) {
+    struct client c;
+    open_with_jobs(&c, 2);
+    const struct store *store = replica_store(c.replica);
+    c.members[1].level = versions[i];
+    expect(&c, "DELETE", CLAIM, "Idempotency-Key: first\r\n", NULL, 200, "j1");
+    expect(&c, "POST", ITEMS, JSON "Idempotency-Key: second\r\n", "{}", 201, "");
+    expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 200, "j0");
+    assert_int_equal(store_oldest_claimed_id_revision(store), i == 3 ? store_revision(store) : 0);
+    expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 200, "j0");
+    put(&c, "j0", RUN);
+    expect(&c, "PATCH", CLAIM, JSON KEY, RUN, 409, "document_changed");
     client_close(&c);
   }
 }
@@ -336,10 +411,14 @@ UNIT(filtered_writes) {
       cmocka_unit_test(a_changed_document_is_evaluated_again),
       cmocka_unit_test(a_failure_names_the_document_and_the_count),
       cmocka_unit_test(a_lost_leadership_tells_the_count),
+      cmocka_unit_test(a_unique_index_stops_the_change_at_its_document),
+      cmocka_unit_test(unique_values_are_shifted_in_few_entries),
+      cmocka_unit_test(a_lost_race_under_a_unique_index_patches_each_once),
       cmocka_unit_test(a_patch_keeps_the_expiry_unless_asked),
       cmocka_unit_test(a_claim_skips_pending_writes),
       cmocka_unit_test(a_claim_gets_a_busy_document),
       cmocka_unit_test(a_claim_is_replayed_while_its_document_is_unchanged),
+      cmocka_unit_test(a_claims_key_holds_an_id_only_beside_an_older_node),
       cmocka_unit_test(a_lost_race_is_not_replayed),
       cmocka_unit_test(the_response_names_the_revision_that_undoes_it),
   };

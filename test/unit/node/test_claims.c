@@ -1,0 +1,216 @@
+/* Goal: claims and changes by filter are good neighbours. Through a follower they neither fail nor delay
+ * other writes, a crowd of claims gets its answers in bounded memory, and a forget erases the ids that they
+ * leave. */
+#include "node_talk.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/protocol.h"
+#include "endpoints/claims.h"
+#include "node/internal.h"
+#include "node_look.h"
+#include "unit.h"
+
+#define JOBS "/v1/collections/c"
+#define CLAIM JOBS "?taken:exists=false&sort=-id&limit=1"
+#define TAKE "{\"taken\":true}"
+#define OTHER "/v1/collections/other"
+
+static struct world *formed_with(uint64_t seed, bool has_disks, int *follower) {
+  struct world *w = world_new_formed(&(struct world_options){.seed = seed,
+                                                             .nodes = 3,
+                                                             .follower_writes = API_FORWARD_WRITES,
+                                                             .connections_max = 2000,
+                                                             .durable = has_disks});
+  *follower = (world_leader(w) + 1) % 3;
+  WORLD_UNTIL(w, node_can_forward(world_node(w, *follower)), 1000);
+  return w;
+}
+
+static void expect_and_close(struct client *client, int status) {
+  WORLD_UNTIL(client->world, client_answers(client) == 1, 20000);
+  assert_int_equal(client_answer(client, 0)->status, status);
+  client_close(client);
+}
+
+/* The follower reads all requests in one turn, while it has one spare connection and none in use. */
+static void first_writes_wait_for_a_connection(void **state) {
+  (void)state;
+  for (uint64_t seed = 1; seed <= 20; seed++) {
+    int follower;
+    struct world *w = formed_with(seed, false, &follower);
+    struct client clients[6];
+    for (int i = 0; i < 6; i++) client_open(&clients[i], w, follower);
+    world_run(w, 5);
+    world_pause(w, follower);
+    for (int i = 0; i < 4; i++) client_ask(&clients[i], "PATCH", JOBS "?id=a&limit=all", TAKE);
+    client_ask(&clients[4], "PATCH", CLAIM, TAKE);
+    client_ask(&clients[5], "PUT", OTHER "/a", "{}");
+    world_run(w, 5);
+    world_resume(w, follower);
+    for (int i = 0; i < 6; i++) expect_and_close(&clients[i], i == 5 ? 201 : 200);
+    world_free(w);
+  }
+}
+
+static size_t count_connections_in_use(struct world *w, int node) {
+  size_t n = 0;
+  for (struct stream_look look = {0}; node_next_stream(world_node(w, node), &look);)
+    n += look.kind == STREAM_FORWARD && !look.closing && !look.is_offered;
+  return n;
+}
+
+static void a_scanning_claim_holds_back_no_other_write(void **state) {
+  (void)state;
+  int follower;
+  struct world *w = formed_with(1, false, &follower);
+  struct client slow[40];
+  import(w, 300, 4000);
+  assert_answer(w, follower, "PUT", OTHER "/a", "{}", 201, NULL);
+  world_run(w, 10);
+  for (int i = 0; i < 40; i++) {
+    client_open(&slow[i], w, follower);
+    client_ask(&slow[i], "PATCH", CLAIM, TAKE);
+  }
+  WORLD_UNTIL(w, count_connections_in_use(w, follower) == 2, 100);
+  assert_answer(w, follower, "PUT", OTHER "/a", "{}", 200, NULL);
+  assert_answer(w, follower, "PATCH", OTHER "?id=a&limit=1", TAKE, 200, "\"changed\":1");
+  for (int i = 0; i < 40; i++) assert_int_equal(client_answers(&slow[i]), 0);
+  for (int i = 0; i < 40; i++) expect_and_close(&slow[i], 200);
+  WORLD_UNTIL(w, count_connections_in_use(w, follower) == 1, 2 * SLOW_FORWARD_IDLE_MS);
+  world_free(w);
+}
+
+static void a_pipelined_claim_keeps_its_place(void **state) {
+  (void)state;
+  for (uint64_t seed = 1; seed <= 10; seed++) {
+    int follower;
+    struct world *w = formed_with(seed, false, &follower);
+    struct client client;
+    client_open(&client, w, follower);
+    for (int i = 0; i < 5; i++) {
+      client_ask(&client, "PUT", JOBS "/a", "{}");
+      client_ask(&client, "PATCH", CLAIM, TAKE);
+      client_ask(&client, "PATCH", JOBS "/a", "[{\"op\":\"test\",\"path\":\"/taken\",\"value\":true}]");
+    }
+    WORLD_UNTIL(w, client_answers(&client) == 15, 2000);
+    for (size_t i = 1; i < 15; i++) assert_int_equal(client_answer(&client, i)->status, 200);
+    client_close(&client);
+    world_free(w);
+  }
+}
+
+/* Lets n claims reach the leader in one turn. The caller frees the clients. */
+static struct client *claim_at_once(struct world *w, size_t n, const char *patch) {
+  const int leader = world_leader(w);
+  struct client *clients = calloc(n, sizeof *clients);
+  for (size_t i = 0; i < n; i++) client_open(&clients[i], w, leader);
+  world_run(w, 20);
+  world_pause(w, leader);
+  for (size_t i = 0; i < n; i++) client_ask(&clients[i], "PATCH", CLAIM, patch);
+  world_run(w, 5);
+  world_resume(w, leader);
+  return clients;
+}
+
+/* The disks hang for a while, so each claim that runs has to pass the documents of all before it. Some
+ * clients leave meanwhile. */
+static void a_crowd_of_claims_takes_turns(void **state) {
+  (void)state;
+  enum { CLAIMS = 300, LEAVING_EVERY = 7 };
+  int follower;
+  struct world *w = formed_with(1, true, &follower);
+  const struct replica *replica = node_replica(world_node(w, world_leader(w)));
+  import(w, CLAIMS, 50);
+  for (int node = 0; node < 3; node++) world_hang_disk(w, node, 200);
+  struct client *clients = claim_at_once(w, CLAIMS, TAKE);
+  world_run(w, 100);
+  assert_non_null(replica_entry(replica, replica_applied(replica) + CLAIM_PERMITS_MAX));
+  assert_null(replica_entry(replica, replica_applied(replica) + CLAIM_PERMITS_MAX + 1));
+  for (size_t i = 0; i < CLAIMS; i += LEAVING_EVERY) client_close(&clients[i]);
+  for (size_t i = 0; i < CLAIMS; i++) {
+    if (i % LEAVING_EVERY == 0) continue;
+    WORLD_UNTIL(w, client_answers(&clients[i]) == 1, 20000);
+    assert_non_null(strstr((const char *)client_answer(&clients[i], 0)->body.data, "\"changed\":1"));
+    client_close(&clients[i]);
+  }
+  WORLD_UNTIL(w, claim_permits_in_use(world_node(w, world_leader(w))->api, slice_of("c")) == 0, 1000);
+  free(clients);
+  world_free(w);
+}
+
+/* The documents are so large that the claims under way exceed the memory for clients. */
+static void an_evicted_claim_gets_an_answer(void **state) {
+  (void)state;
+  enum { CLAIMS = 200 };
+  int follower;
+  size_t unknown_n = 0;
+  struct world *w = formed_with(1, true, &follower);
+  char patch[8000];
+  snprintf(patch, sizeof patch, "{\"taken\":\"%7000s\"}", "");
+  import(w, CLAIMS, 4000);
+  for (int node = 0; node < 3; node++) world_hang_disk(w, node, 300);
+  clients_limit_memory(world_node(w, world_leader(w))->clients, 0, 1024 * 1024 * 1024);
+  struct client *clients = claim_at_once(w, CLAIMS, patch);
+  for (size_t i = 0; i < CLAIMS; i++) {
+    WORLD_UNTIL(w, client_answers(&clients[i]) == 1, 20000);
+    const struct answer_seen *answer = client_answer(&clients[i], 0);
+    unknown_n += answer_is(answer, "outcome_unknown");
+    assert_true(answer->status == 200 || answer_is(answer, "busy") || answer_is(answer, "outcome_unknown"));
+    client_close(&clients[i]);
+  }
+  assert_true(unknown_n > 0);
+  free(clients);
+  world_free(w);
+}
+
+static void forget(struct world *w, const char *expected, uint64_t version) {
+  const int leader = world_leader(w);
+  const struct store *store = replica_store(node_replica(world_node(w, leader)));
+  assert_answer(w, leader, "POST", "/v1/cluster/forget", NULL, 202, NULL);
+  for (int node = 0; node < 3; node++) {
+    if (!world_is_running(w, node)) continue;
+    WORLD_UNTIL(w, node_forgotten(world_node(w, node)) == store_forget_revision(store), 2000);
+    assert_answer(w, node, "GET", "/v1/cluster", NULL, 200, expected);
+  }
+  assert_int_equal(store_protocol(store), version);
+}
+
+/* The key is that of a claim under a leader of 0.2.0. A node that is down may still run that version. */
+static void a_forget_raises_the_version_only_to_erase_ids(void **state) {
+  (void)state;
+  const struct command_once once = {.key = {1}, .note = "ada@example.org"};
+  const struct command claim = {
+      .type = COMMAND_DELETE, .collection = slice_of("c"), .id = slice_of("a"), .once = &once};
+  int follower;
+  struct world *w = formed_with(1, true, &follower);
+  forget(w, "\"keeps_claimed_ids\":false", PROTOCOL_FORGET);
+  assert_true(world_propose(w, world_leader(w), &claim));
+  world_kill(w, follower);
+  world_run(w, 2 * ELECTION_TIMEOUT_MS);
+  assert_answer(w, world_leader(w), "GET", "/v1/cluster", NULL, 200, "\"keeps_claimed_ids\":false");
+  forget(w, "\"keeps_claimed_ids\":true", PROTOCOL_FORGET);
+  world_start(w, follower);
+  WORLD_UNTIL(w, world_is_formed(w), 2000);
+  forget(w, "\"keeps_claimed_ids\":false", PROTOCOL_CLAIMS_WITHOUT_IDS);
+  world_free(w);
+}
+
+UNIT(claims) {
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(first_writes_wait_for_a_connection),
+      cmocka_unit_test(a_scanning_claim_holds_back_no_other_write),
+      cmocka_unit_test(a_pipelined_claim_keeps_its_place),
+      cmocka_unit_test(a_crowd_of_claims_takes_turns),
+      cmocka_unit_test(an_evicted_claim_gets_an_answer),
+      cmocka_unit_test(a_forget_raises_the_version_only_to_erase_ids),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
