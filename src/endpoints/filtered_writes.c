@@ -16,6 +16,7 @@
 #include "api/content.h"
 #include "api/job.h"
 #include "api/parameters.h"
+#include "api/refusal.h"
 #include "api/writes.h"
 #include "base/memory.h"
 #include "endpoints/claims.h"
@@ -144,6 +145,7 @@ struct change {
   struct store_record *contested; /* a reference to a version of batch[0], or NULL */
   struct judge judge;
   struct patcher patcher;
+  struct refusal refusal; /* the failure of a claim's patch, while it is being recorded */
   struct bytes patched, text; /* the latest patched document, and all those of the batch; owned */
 
   struct store_record **documents; /* references to the changed documents; owned; NULL if not wanted */
@@ -460,6 +462,7 @@ static enum api_action result(struct exchange *x, struct job *job, struct replic
                ? handle_outcomes(x, c, stored->revision, stored->operations, stored->operations_n)
                : handle_failed_transaction(x, c, stored);
   if (stored->replayed || stored->outcome == STORE_KEY_REUSED) return begin_claim_attempt(x, c);
+  if (stored->outcome == STORE_REFUSED) return fail(x, c, c->batch[0].record, c->refusal.error);
   if (has_lost_race(stored->outcome)) {
     if (skips_pending_writes(c) && ++c->attempts < PATCH_ATTEMPTS_MAX) return begin_claim_attempt(x, c);
     if (skips_pending_writes(c)) c->batch[0].attempts = PATCH_ATTEMPTS_MAX - 1;
@@ -494,6 +497,10 @@ static enum api_action patch_candidate(struct exchange *x, struct change *c, siz
     return propose(x, c);
   const enum json_patch_progress progress = patcher_step(&c->patcher, x, &input, &c->patched, budget, &error);
   if (progress == JSON_PATCH_MORE) return API_WORKING;
+  if (progress == JSON_PATCH_FAILED && c->is_current && refusal_must_be_recorded(x, &error)) {
+    c->awaited = AWAITED_OUTCOME;
+    return refusal_record(x, &c->job, &c->refusal, &error, REFUSAL_NO_OPERATION, false);
+  }
   if (progress == JSON_PATCH_FAILED)
     return c->is_current || error.problem == PROBLEM_BUSY ? fail(x, c, candidate->record, &error)
                                                           : await(x, c, AWAITED_READ);
@@ -647,6 +654,7 @@ static void release(struct job *job) {
   while (c->documents_n > 0) store_record_unref(c->documents[--c->documents_n]);
   free(c->documents);
   judge_close(&c->judge);
+  refusal_close(&c->refusal);
   for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) bytes_close(buffers[i]);
   free(c);
 }

@@ -180,11 +180,25 @@ static bool is_address_taken(struct sim *s, const struct crowd_request *r, const
   return false;
 }
 
+/* Returns true if a document that matches after the entry at `index` rejects the claim's patch in this way.
+ */
+static bool is_claim_rejected(struct sim *s, const struct crowd_write *write, struct slice text,
+                              uint64_t index) {
+  for (int document = 0; document < CROWD_DOCUMENTS; document++) {
+    const struct crowd_state state = crowd_state_at(s->crowd, document, index);
+    const char *code = expected_problem(write, state);
+    if (matches_filter(write->method, state) && code != NULL && has_code(text, code)) return true;
+  }
+  return false;
+}
+
 static void check_rejection(struct sim *s, const struct crowd_request *r, const struct crowd_write *write,
                             const struct outcome *outcome) {
   s->counts[COUNT_CROWD_REJECTIONS]++;
   s->counts[COUNT_NOT_UNIQUE] += has_code(outcome->text, "not_unique");
   for (uint64_t index = outcome->from; index <= outcome->until; index++) {
+    if (r->form == CROWD_BY_FILTER && is_claim_rejected(s, write, outcome->text, index)) return;
+    if (r->form == CROWD_BY_FILTER) continue;
     const struct crowd_state state = crowd_state_at(s->crowd, write->document, index);
     const char *code = expected_problem(write, state);
     if (code == NULL && is_address_taken(s, r, write, outcome->text, index)) code = "not_unique";
@@ -312,7 +326,7 @@ enum crowd_verdict crowd_check_response(struct sim *s, struct crowd_request *r,
   if (is_unavailable) return CROWD_UNAVAILABLE;
   WORLD_CHECK(s->world, outcome.until <= crowd_model(s)->applied && (r->has_key || !is_replay));
 
-  if (r->form == CROWD_BY_FILTER) {
+  if (r->form == CROWD_BY_FILTER && r->limit != 1) {
     world_fail(s->world, "a change by filter is rejected: %s", outcome.text.at);
   } else if (r->form == CROWD_DROP || r->form == CROWD_REMOVE_INDEX) {
     WORLD_CHECK(s->world, status == 204 || answer_is(answer, "index_not_found"));

@@ -67,7 +67,7 @@ static void draw_job(struct sim *s, struct crowd_request *r) {
   if (kind < 40) {
     r->form = CROWD_BY_FILTER;
     r->limit = 1;
-    add_write(s, r, CROWD_INCREMENT, 0)->amount = -1;
+    add_write(s, r, CROWD_INCREMENT, 0)->amount = happens(s, 90) ? -1 : -2; /* -2 is often refused */
   } else if (kind < 52) {
     r->form = CROWD_BY_FILTER;
     r->limit = happens(s, 50) ? 2 : 0;

@@ -100,6 +100,14 @@ static void a_failed_condition_is_final(void **state) {
                           "precondition_failed");
 }
 
+static void the_refusal_of_a_claim_is_final(void **state) {
+  (void)state;
+  struct client c;
+  open_sold_out(&c);
+  assert_refusal_is_final(&c, "PATCH", ITEMS "?n:gte=0&limit=1", JSON KEY, SELL, 422,
+                          "\"id\":\"a\",\"changed\":0");
+}
+
 static void too_large_a_result_is_final(void **state) {
   (void)state;
   enum { DOCUMENTS = 70 }; /* they exceed a log entry */
@@ -270,6 +278,7 @@ UNIT(refusals) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(each_refusal_of_a_patch_is_final),
       cmocka_unit_test(a_failed_condition_is_final),
+      cmocka_unit_test(the_refusal_of_a_claim_is_final),
       cmocka_unit_test(too_large_a_result_is_final),
       cmocka_unit_test(an_invalid_patch_is_final_if_the_document_makes_it_so),
       cmocka_unit_test(a_malformed_patch_leaves_its_key_free),
