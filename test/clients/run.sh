@@ -32,7 +32,7 @@ CORACLE_OLD_BIN=$CORACLE_OLD_BIN "$CORACLE_PYTHON" -m pytest -q -p no:cacheprovi
   ../cluster/old_nodes.py::test_upgraded_and_back ../cluster/old_nodes.py::test_changes_by_filter_while_some_are_upgraded ../cluster/old_sale.py ../cluster/old_unique.py ../cluster/old_forget.py ../cluster/old_commands.py
 release_0_2_0=5e7177867a0fa613fda4c4633909c9f52ca4cedd
 CORACLE_OLD_BIN=$(./old_binary.sh "$build" $release_0_2_0)
-CORACLE_OLD_BIN=$CORACLE_OLD_BIN "$CORACLE_PYTHON" -m pytest -q -p no:cacheprovider ../cluster/old_protocol_10.py \
+CORACLE_OLD_BIN=$CORACLE_OLD_BIN "$CORACLE_PYTHON" -m pytest -q -p no:cacheprovider ../cluster/old_protocol_10.py ../cluster/old_claims.py \
   "../cluster/old_nodes.py::test_upgraded_and_back[forward]"
 CORACLE_OLD_BIN=$CORACLE_OLD_BIN ./old_clients.sh $release_0_2_0
 
