@@ -157,10 +157,6 @@ bool pointer_token_index(struct slice token, size_t *index);
 
 /* Makes ASCII letters lower case. */
 void search_lower(uint8_t *text, size_t n);
-/* Removes case and accents from the text behind its first `from` bytes, which is UTF-8, and spells
- * characters that look the same in one way. A mark may change the character before `from`. Returns the number
- * of characters that were not ASCII, since these take longer. */
-size_t search_fold(struct bytes *text, size_t from);
 
 /* ---- Looking at bytes: sieve.c ---- */
 

@@ -155,6 +155,16 @@ size_t search_fold(struct bytes *text, size_t from) {
   return others;
 }
 
+size_t text_space_bytes(struct slice text) {
+  utf8proc_int32_t character;
+  const utf8proc_ssize_t n = utf8proc_iterate((const uint8_t *)text.at, (utf8proc_ssize_t)text.n, &character);
+  if (n <= 0) return 0;
+  const utf8proc_category_t category = utf8proc_category(character);
+  const bool is_space = category == UTF8PROC_CATEGORY_ZS || category == UTF8PROC_CATEGORY_ZL ||
+                        category == UTF8PROC_CATEGORY_ZP || category == UTF8PROC_CATEGORY_CC;
+  return is_space ? (size_t)n : 0;
+}
+
 /* ---- Searching a string ---- */
 
 void search_begin(struct search *s, enum search_place place, struct slice wanted, struct slice string) {

@@ -86,7 +86,8 @@ static bool add_operand(struct condition *c, struct slice name, struct slice tex
                  (int)name.n, name.at);
     return false;
   }
-  if (!is_literal && text.n > 0 && text.at[0] == '"') {
+  o->is_quoted = !is_literal && text.n > 0 && text.at[0] == '"';
+  if (o->is_quoted) {
     if (!unquote(text, &o->text, &text)) {
       bytes_printf(fault,
                    "The value of %.*s begins with a quote but is not a valid JSON string. Add the closing "
@@ -379,7 +380,8 @@ bool query_set_search(struct query *q, struct slice text, struct bytes *fault) {
   bytes_append_slice(&q->search, text);
   search_fold(&q->search, 0);
   struct slice rest = slice_of_bytes(&q->search);
-  while (rest.n > 0) {
+  q->has_empty_word = rest.n == 0 || rest.at[rest.n - 1] == ' ';
+  for (bool follows_phrase = false; rest.n > 0;) {
     const bool is_quoted = *rest.at == '"' && rest.n > 1 && memchr(rest.at + 1, '"', rest.n - 1) != NULL;
     const char *begin = rest.at + is_quoted, *end = memchr(begin, is_quoted ? '"' : ' ', rest.n - is_quoted);
     const size_t n = end != NULL ? (size_t)(end - begin) : rest.n;
@@ -390,6 +392,8 @@ bool query_set_search(struct query *q, struct slice text, struct bytes *fault) {
       return false;
     }
     if (n > 0) q->words[q->words_n++] = (struct slice){begin, n};
+    if (n == 0 && (is_quoted || !follows_phrase)) q->has_empty_word = true;
+    follows_phrase = is_quoted;
     rest = end != NULL ? (struct slice){end + 1, rest.n - n - is_quoted - 1} : (struct slice){0};
   }
   return true;

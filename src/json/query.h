@@ -24,6 +24,7 @@ struct operand {
       folded; /* the text in lower case as far as it is ASCII, for `contains` also without accents; owned */
   struct slice scalar; /* for numbers and words: the text without white space around it */
   enum json_type type; /* of `scalar`: NUMBER, NULL, TRUE or FALSE; STRING: it is none of these */
+  bool is_quoted;      /* the client wrote it as a JSON string */
 };
 
 enum query_operator {
@@ -88,6 +89,7 @@ struct query {
   struct bytes search;                 /* folded */
   struct slice words[QUERY_WORDS_MAX]; /* in `search`; each has to be in some string of the document */
   size_t words_n;
+  bool has_empty_word; /* the search has a needless space, or quotes around nothing, or is empty */
   struct query_field searched[QUERY_SEARCHED_MAX]; /* the words must be in these fields; none: in any */
   size_t searched_n;
   struct json_paths fields; /* the members that are wanted of a document; none: all of it */
@@ -134,6 +136,13 @@ bool query_is_about_id(const struct query *, size_t path);
  * SEARCH_ANYWHERE ignores case and accents in any script: "ollampe" is in "Öllampe". At the beginning and end
  * only the case of ASCII letters is ignored, since an index finds beginnings by their bytes. Takes time
  * linear in the string. */
+
+/* Removes case and accents from the text behind its first `from` bytes, which is UTF-8, and spells
+ * characters that look the same in one way. A mark may change the character before `from`. Returns the number
+ * of characters that were not ASCII, since these take longer. */
+size_t search_fold(struct bytes *text, size_t from);
+/* Returns the length of the text's first character if that is white space or a control character; else 0. */
+size_t text_space_bytes(struct slice text);
 
 enum search_place { SEARCH_ANYWHERE, SEARCH_BEGINNING, SEARCH_END };
 enum searched { SEARCHED_MORE, SEARCHED_FOUND, SEARCHED_NOT_FOUND };

@@ -150,7 +150,7 @@ test('a change has the filters and the count that it shows', OPTIONS, async (t) 
   await page.goto(`${cluster.leader.url}/#/c/counted?status:ne=`); // as if a variable was not set
   await press(page, 'Delete all 8');
   await press(page, 'Delete 8 documents');
-  await see(page, 'Nothing was changed: the filter status:ne has no value');
+  await see(page, 'Nothing was changed: the filter on status has an empty or blank value');
   assert.equal(await count('counted?id:exists=true'), 8);
 });
 
