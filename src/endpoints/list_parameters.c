@@ -379,6 +379,7 @@ bool list_parse_parameters(struct exchange *x) {
     return true; /* no filters to check, and not CSV */
   struct list_parameters *listing = ensure_list_parameters(x);
   struct selection *s = &listing->selection;
+  query_finish(&s->query);
   s->offset = parameter_number(x, "offset", 0);
   s->limit = list_max_documents(x);
   s->is_uncounted = parameter_equals(x, "count", "false");

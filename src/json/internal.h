@@ -153,6 +153,11 @@ void pointer_next_token(struct slice *rest, struct bytes *token);
 /* False: the token is no index of an array. */
 bool pointer_token_index(struct slice token, size_t *index);
 
+/* ---- Sets of operands: query.c ---- */
+
+/* Compares two struct slice that hold JSON numbers, for qsort() and bsearch(). */
+int number_slices_compare(const void *a, const void *b);
+
 /* ---- Folding for searches: judge.c ---- */
 
 /* Makes ASCII letters lower case. */

@@ -2,6 +2,7 @@
 #include "json/internal.h"
 #include "json/query.h"
 
+#include <stdlib.h>
 #include <utf8proc.h>
 
 /* ---- Folding ---- */
@@ -265,9 +266,37 @@ static bool compare(const struct operand *o, struct slice value, int *difference
   return true;
 }
 
-/* True if one of the operands equals the value. */
-static bool has_operand(const struct condition *c, struct slice value) {
+static int compare_text_with_operand(const void *text, const void *operand) {
+  return slice_compare(*(const struct slice *)text, slice_of_bytes(&((const struct operand *)operand)->text));
+}
+
+static bool set_has(const struct condition *c, struct slice value, enum json_type type) {
+  const struct operand_set *set = c->set;
+  if (type == JSON_NUMBER)
+    return bsearch(&value, set->numbers, set->numbers_n, sizeof *set->numbers, number_slices_compare) != NULL;
+  if (type != JSON_STRING) return (set->types >> type & 1) != 0;
+  /* One byte more than the longest operand has is enough to tell a longer string from all of them. */
+  struct bytes decoded = {0};
+  struct slice inner = {value.at + 1, value.n - 2};
+  struct slice text = {inner.at, (size_t)smaller_of(inner.n, set->text_bytes_max + 1)};
+  if (memchr(text.at, '\\', text.n) != NULL) {
+    json_decode_some(&inner, set->text_bytes_max + 1, &decoded);
+    text = slice_of_bytes(&decoded);
+  }
+  const bool has =
+      bsearch(&text, c->operands, c->operands_n, sizeof *c->operands, compare_text_with_operand) != NULL;
+  bytes_close(&decoded);
+  return has;
+}
+
+/* Returns how many operands condition_has_operand() compares a value with. */
+static size_t comparisons_of(const struct condition *c) {
+  return c->set != NULL ? (size_t)(64 - __builtin_clzll(c->operands_n)) : c->operands_n;
+}
+
+bool condition_has_operand(const struct condition *c, struct slice value) {
   const enum json_type type = json_type(value);
+  if (c->set != NULL) return set_has(c, value, type);
   const bool is_word = type == JSON_NULL || type == JSON_TRUE || type == JSON_FALSE;
   for (size_t i = 0; i < c->operands_n; i++) {
     const struct operand *o = &c->operands[i];
@@ -295,9 +324,10 @@ static bool is_negation(const struct condition *c) {
 
 /* Returns true if a value meets the positive form of a condition that does not search. */
 static bool meets(const struct condition *c, struct slice value, size_t *budget) {
-  budget_spend(budget, CONDITION_UNITS * c->operands_n);
+  budget_spend(budget, CONDITION_UNITS * comparisons_of(c));
   if (c->op == OPERATOR_EXISTS) return true;
-  if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN || c->op == OPERATOR_NE) return has_operand(c, value);
+  if (c->op == OPERATOR_EQ || c->op == OPERATOR_IN || c->op == OPERATOR_NE)
+    return condition_has_operand(c, value);
   if (c->op == OPERATOR_PREFIX) {
     const struct slice prefix = slice_of_bytes(&c->operands[0].text);
     return json_type(value) == JSON_STRING && compare_beginning(value, prefix.n, prefix) == 0;
@@ -353,7 +383,7 @@ static bool begins_plainly(struct slice name) {
  * is no index of an array. */
 static bool lacks_value(struct slice document, const struct json_path *path, const struct condition *c,
                         size_t *budget) {
-  if (document.n > SIFTED_FIELD_BYTES_MAX || path->n == 0 || c->operands_n > SIFTED_TESTS_MAX) return false;
+  if (document.n > SIFTED_FIELD_BYTES_MAX || path->n == 0) return false;
   const struct slice name = path->steps[path->n - 1].name;
   if (!can_sift(document, name) || !begins_plainly(name)) return false;
   budget_spend(budget, document.n / SIFTED_BYTES_PER_UNIT);
@@ -444,8 +474,8 @@ static enum judgement judge_array(struct judge *j, const struct condition *c, st
   if (!j->is_within) j->elements = json_open(value);
   j->is_within = false;
   while (json_next_element(&j->elements, &element)) {
-    if (has_operand(c, element)) return JUDGEMENT_HOLDS;
-    budget_spend(budget, (CONDITION_UNITS + element.n / BYTES_PER_UNIT) * c->operands_n);
+    if (condition_has_operand(c, element)) return JUDGEMENT_HOLDS;
+    budget_spend(budget, (CONDITION_UNITS + element.n / BYTES_PER_UNIT) * comparisons_of(c));
     j->is_within = *budget == 0;
     if (j->is_within) return JUDGEMENT_MORE;
   }

@@ -17,6 +17,7 @@ void query_close(struct query *q) {
       bytes_close(&c->operands[j].folded);
     }
     free(c->operands);
+    free(c->set);
   }
   json_paths_close(&q->paths);
   json_paths_close(&q->fields);
@@ -230,6 +231,34 @@ bool query_add_plain(struct query *q, struct slice name, struct slice value, str
   return add_operand(condition, name, value, true, fault);
 }
 
+static int compare_operands(const void *a, const void *b) {
+  const struct operand *x = a, *y = b;
+  return slice_compare(slice_of_bytes(&x->text), slice_of_bytes(&y->text));
+}
+
+int number_slices_compare(const void *a, const void *b) {
+  return json_numbers_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+static void sort_operands(struct condition *c) {
+  struct operand_set *set = c->set = memory_zalloc(sizeof *set + c->operands_n * sizeof *set->numbers);
+  qsort(c->operands, c->operands_n, sizeof *c->operands, compare_operands);
+  for (const struct operand *o = c->operands; o < c->operands + c->operands_n; o++) {
+    if (o->text.n > set->text_bytes_max) set->text_bytes_max = o->text.n;
+    if (o->type == JSON_NUMBER) set->numbers[set->numbers_n++] = o->scalar;
+    set->types |= 1U << o->type;
+  }
+  qsort(set->numbers, set->numbers_n, sizeof *set->numbers, number_slices_compare);
+}
+
+void query_finish(struct query *q) {
+  enum { UNSORTED_MAX = 4 }; /* so few operands are compared faster one by one */
+  for (size_t i = 0; i < q->conditions_n + q->others_n; i++) {
+    struct condition *c = i < q->conditions_n ? &q->conditions[i] : &q->others[i - q->conditions_n];
+    if (c->operands_n > UNSORTED_MAX) sort_operands(c);
+  }
+}
+
 const struct condition *query_ids(const struct query *q) {
   for (size_t i = 0; i < q->conditions_n; i++) {
     const struct condition *c = &q->conditions[i];
@@ -310,6 +339,13 @@ static size_t direction_bytes(struct slice item) {
       return n;
   }
   return 0;
+}
+
+bool query_field_has_direction(struct slice field) {
+  if (field.n == 0 || field.at[0] == '/') return false;
+  const char *colon = memrchr(field.at, ':', field.n), *end = field.at + field.n;
+  return field.at[0] == '-' || field.at[0] == '+' || field.at[0] == ' ' || direction_bytes(field) > 0 ||
+         (colon != NULL && slice_is((struct slice){colon, (size_t)(end - colon)}, ":-1"));
 }
 
 bool query_set_order(struct query *q, struct slice members, struct bytes *fault) {

@@ -3,6 +3,7 @@
  *     struct query query = {0};
  *     query_add_condition(&query, slice_of("left:lt"), slice_of("5"), &fault);
  *     query_set_order(&query, slice_of("-price,name"), &fault);
+ *     query_finish(&query);
  *
  * A judge decides whether a document meets the conditions; order.h sorts documents. Documents are texts that
  * json_check() has accepted, and they are read as they are.
@@ -43,6 +44,14 @@ enum query_operator {
   OPERATOR_EXISTS,
 };
 
+/* Lets a binary search find a value among many operands, which are then sorted by their text. */
+struct operand_set {
+  size_t text_bytes_max; /* length of the longest operand */
+  unsigned types;        /* a bit for each enum json_type that an operand has */
+  size_t numbers_n;
+  struct slice numbers[]; /* the operands that are numbers, in ascending order */
+};
+
 /* FIELD:OPERATOR=VALUE. docs/lists.md says what each operator means for each type. */
 struct condition {
   enum query_operator op;
@@ -50,10 +59,14 @@ struct condition {
   struct json_path rest;    /* the steps of the field from its first * on; `path` ends before them */
   struct operand *operands; /* owned; IN, NE and CONTAINS may have several, EXISTS has none, others one */
   size_t operands_n;
+  struct operand_set *set; /* owned; NULL if the operands are few, and before query_finish() */
   bool exists;         /* of EXISTS: the member has to exist */
   bool is_plain;       /* of IN: it comes from MEMBER=VALUE, and the same parameter adds more operands */
   bool is_alternative; /* it ends in :or */
 };
+
+/* Returns true if one of the operands equals the JSON value. */
+bool condition_has_operand(const struct condition *, struct slice value);
 
 /* ---- Queries ---- */
 
@@ -106,6 +119,8 @@ bool query_add_condition(struct query *, struct slice name, struct slice value, 
 /* Adds MEMBER=VALUE: the member equals one of the values that are given for it. MEMBER may end with _gte,
  * _lte, _ne or _like. */
 bool query_add_plain(struct query *, struct slice name, struct slice value, struct bytes *fault);
+/* Prepares conditions with many operands for quick evaluation. Call it once, after the last is added. */
+void query_finish(struct query *);
 /* `members` is a list such as -MEMBER,MEMBER. */
 bool query_set_order(struct query *, struct slice members, struct bytes *fault);
 /* `members` is a list, `directions` has "asc" or "desc" for each of them. The last directions may be missing.
@@ -124,6 +139,9 @@ bool query_next_item(struct slice *list, struct slice *item);
 /* Adds the field that such an item names to `paths`, and appends its text without quotes to `name`. */
 bool query_read_field(struct json_paths *paths, const char *parameter, struct slice item,
                       struct query_field *, struct bytes *name, struct bytes *fault);
+
+/* Returns true if a field is written with a direction, as in -created, +created or "created desc". */
+bool query_field_has_direction(struct slice field);
 
 /* Returns a condition that names the ids of all documents that can meet it; NULL: there is none, and any
  * document may meet the conditions. */

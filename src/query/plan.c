@@ -37,41 +37,90 @@ static struct source *append_source(struct plan *plan) {
   return &plan->sources[plan->sources_n++];
 }
 
-/* Adds the sources that an index offers. It offers none unless its first field is filtered or sorted by. */
-static void add_index_sources(struct plan *plan, const struct field_index *index, const struct query *query) {
-  bool helps =
-      query->keys_n > 0 && json_path_equal(&index->fields[0], &query->paths.paths[query->keys[0].path]);
+static void add_use(struct plan *plan, struct index_use use) {
+  plan->uses = memory_realloc(plan->uses, (plan->uses_n + 1) * sizeof use);
+  plan->uses[plan->uses_n++] = use;
+}
+
+static bool begins_with_path(const struct field_index *index, const struct query *query, size_t path) {
+  return json_path_equal(&index->fields[0], &query->paths.paths[path]);
+}
+
+/* Adds the uses that an index offers. It offers none unless its first field is filtered or sorted by. */
+static void add_uses_of_index(struct plan *plan, const struct field_index *index) {
+  const struct query *query = plan->query;
+  bool helps = query->keys_n > 0 && begins_with_path(index, query, query->keys[0].path);
   for (size_t i = 0, contains_n = 0; i < query->conditions_n; i++) {
     const struct condition *c = &query->conditions[i];
-    if (!json_path_equal(&index->fields[0], &query->paths.paths[c->path])) continue;
+    if (!begins_with_path(index, query, c->path)) continue;
     if (c->op != OPERATOR_CONTAINS)
       helps = true;
     else if (contains_n++ < CONTAINS_MAX)
-      source_open_index(append_source(plan), index, query, c);
+      add_use(plan, (struct index_use){.index = index, .contains = c});
   }
-  if (helps) source_open_index(append_source(plan), index, query, NULL);
+  if (helps) add_use(plan, (struct index_use){.index = index});
+}
+
+/* Adds the indexes for each :or filter, or none at all if one of the filters has no index. */
+static void add_uses_for_alternatives(struct plan *plan, size_t indexes_n) {
+  const struct query *query = plan->query;
+  const size_t before_all = plan->uses_n;
+  for (const struct condition *c = query->others; c < query->others + query->others_n; c++) {
+    const size_t before = plan->uses_n;
+    if (!c->is_alternative) continue;
+    for (size_t i = 0; i < indexes_n && c->rest.n == 0; i++)
+      if (begins_with_path(&plan->indexes[i], query, c->path))
+        add_use(plan, (struct index_use){&plan->indexes[i], c->op == OPERATOR_CONTAINS ? c : NULL, c});
+    if (plan->uses_n > before) continue;
+    plan->uses_n = before_all;
+    return;
+  }
 }
 
 void plan_open(struct plan *plan, const struct store_view *view, struct slice collection,
-               const struct query *query, const struct scan_goal *goal, uint64_t listed,
-               uint64_t with_words) {
-  *plan = (struct plan){0};
+               const struct query *query, const struct scan_goal *goal, uint64_t listed, uint64_t with_words,
+               size_t *budget) {
+  *plan = (struct plan){.query = query, .goal = *goal, .with_words = UINT64_MAX};
   if (listed != UINT64_MAX) {
     *append_source(plan) = (struct source){
         .type = SOURCE_ID_LIST, .candidates = listed, .ordered = query->keys_n == 0 ? listed : 0};
-  } else {
-    struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
-    const size_t n = store_view_field_indexes(view, collection, indexes);
-    source_open_collection(append_source(plan), view, collection, query);
-    for (size_t i = 0; i < n; i++) add_index_sources(plan, &indexes[i], query);
-    struct source joined;
-    if (query->has_alternatives && source_open_alternatives(&joined, indexes, n, query))
-      *append_source(plan) = joined;
-    if (with_words != UINT64_MAX)
-      *append_source(plan) =
-          (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = with_words};
+    return;
   }
+  const size_t n = store_view_field_indexes(view, collection, plan->indexes);
+  source_open_collection(append_source(plan), view, collection, query, budget);
+  for (size_t i = 0; i < n; i++) add_uses_of_index(plan, &plan->indexes[i]);
+  add_uses_for_alternatives(plan, n);
+  plan->with_words = with_words;
+}
 
+static struct source take_source(struct source *source) {
+  const struct source taken = *source;
+  *source = (struct source){0};
+  return taken;
+}
+
+/* Keeps the result of a search. The source for alternatives joins the smallest source of each. */
+static void keep_found_source(struct plan *plan) {
+  const struct condition *alternative = plan->uses[plan->searched_n++].alternative;
+  const bool is_last = plan->searched_n == plan->uses_n;
+  if (alternative == NULL) {
+    *append_source(plan) = take_source(&plan->found);
+    return;
+  }
+  if (plan->smallest.type != SOURCE_INDEX || plan->found.candidates < plan->smallest.candidates) {
+    source_close(&plan->smallest);
+    plan->smallest = take_source(&plan->found);
+  }
+  source_close(&plan->found);
+  if (!is_last && plan->uses[plan->searched_n].alternative == alternative) return;
+  plan->joined.type = SOURCE_INDEX;
+  source_join(&plan->joined, &plan->smallest);
+  if (is_last) *append_source(plan) = take_source(&plan->joined);
+}
+
+static void choose_sources(struct plan *plan) {
+  const struct query *query = plan->query;
+  const struct scan_goal *goal = &plan->goal;
   uint64_t matches = UINT64_MAX; /* at most */
   for (size_t i = 0; i < plan->sources_n; i++)
     if (plan->sources[i].candidates < matches) matches = plan->sources[i].candidates;
@@ -107,7 +156,35 @@ void plan_open(struct plan *plan, const struct store_view *view, struct slice co
     plan->fallback = NULL;
 }
 
+bool plan_step(struct plan *plan, size_t *budget) {
+  while (plan->searched_n < plan->uses_n) {
+    if (plan->search == NULL)
+      plan->search = index_search_new(&plan->found, &plan->uses[plan->searched_n], plan->query);
+    if (!index_search_step(plan->search, budget)) return false;
+    index_search_free(plan->search);
+    plan->search = NULL;
+    keep_found_source(plan);
+  }
+  if (plan->with_words != UINT64_MAX)
+    *append_source(plan) =
+        (struct source){.type = SOURCE_WORDS, .index = slice_of("*"), .candidates = plan->with_words};
+  choose_sources(plan);
+  return true;
+}
+
+size_t plan_memory_bytes(const struct plan *plan) {
+  size_t bytes = source_memory_bytes(&plan->found) + source_memory_bytes(&plan->smallest) +
+                 source_memory_bytes(&plan->joined) + plan->uses_n * sizeof *plan->uses;
+  for (size_t i = 0; i < plan->sources_n; i++) bytes += source_memory_bytes(&plan->sources[i]);
+  return bytes;
+}
+
 void plan_close(struct plan *plan) {
+  index_search_free(plan->search);
+  source_close(&plan->found);
+  source_close(&plan->smallest);
+  source_close(&plan->joined);
+  free(plan->uses);
   for (size_t i = 0; i < plan->sources_n; i++) source_close(&plan->sources[i]);
   free(plan->sources);
   *plan = (struct plan){0};

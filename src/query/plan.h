@@ -25,6 +25,7 @@ struct scan_goal {
 };
 
 struct plan {
+  /* The result, once plan_step() has returned true. */
   struct source *sources; /* all sources that were considered; owned */
   size_t sources_n;
   const struct source *page;     /* the source of the page's documents */
@@ -32,12 +33,28 @@ struct plan {
   bool counts_with_page;         /* one full pass over `page` yields both the page and the count */
   const struct source *fallback; /* replaces `page` if that is too slow; may be NULL */
   uint64_t patience;             /* switch to `fallback` after reading this many candidates of `page` */
+
+  /* The work in progress. */
+  const struct query *query; /* not owned */
+  struct scan_goal goal;
+  uint64_t with_words;
+  struct field_index indexes[STORE_INDEXES_OF_ONE_MAX];
+  struct index_use *uses; /* the searches to make, with those of each alternative together; owned */
+  size_t uses_n, searched_n;
+  struct index_search *search; /* the current search, which fills `found`; owned, or NULL */
+  struct source found;
+  struct source smallest; /* the smallest source so far for the current alternative */
+  struct source joined;   /* the ranges of the earlier alternatives */
 };
 
-/* Makes a plan. `listed` is the number of documents that an id filter names, and `with_words` is the word
- * index's estimate of its candidates. Each is UINT64_MAX if the query has no such source. */
+/* Begins a plan, which must not move afterwards. `listed` is the number of documents that an id filter names,
+ * and `with_words` is the word index's estimate of its candidates. Each is UINT64_MAX if the query has no
+ * such source. */
 void plan_open(struct plan *, const struct store_view *, struct slice collection, const struct query *,
-               const struct scan_goal *, uint64_t listed, uint64_t with_words);
+               const struct scan_goal *, uint64_t listed, uint64_t with_words, size_t *budget);
+/* Finds the sources, and then chooses among them. Returns false if the budget ran out; then call it again. */
+bool plan_step(struct plan *, size_t *budget);
+size_t plan_memory_bytes(const struct plan *);
 void plan_close(struct plan *);
 
 /* Returns true if the list is in id order and so are the source's candidates, so nothing is sorted. */

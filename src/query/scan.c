@@ -6,9 +6,9 @@
 
 /* Fetching a candidate costs this many units of the work budget. Evaluating its filters costs extra. */
 enum {
-  WALK_UNITS = 24,    /* for a step to the next document of the collection */
-  ENTRY_UNITS = 64,   /* for a step to the next entry of an index */
-  SEARCH_UNITS = 128, /* for each search in a tree */
+  WALK_UNITS = 24,  /* for a step to the next document of the collection */
+  ENTRY_UNITS = 64, /* for a step to the next entry of an index */
+  RANGE_UNITS = 16, /* for opening a range */
 };
 
 static int compare_ids(const void *a, const void *b) {
@@ -59,7 +59,6 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
                const struct selection *selection, const struct scan_goal *goal) {
   const struct query *query = &selection->query;
   const struct condition *ids = query_ids(query);
-  const struct plan *plan = &scan->plan;
   *scan = (struct scan){.selection = selection,
                         .view = store_view_take_documents(store),
                         .place = selection->after_place,
@@ -74,8 +73,15 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
   const uint64_t listed = ids != NULL ? look_up_listed_ids(scan, store, collection, ids) : UINT64_MAX;
   const uint64_t with_words =
       open_word_reader(scan) ? word_reader_estimate_candidates(&scan->words, &scan->units) : UINT64_MAX;
-  plan_open(&scan->plan, scan->view, collection, query, goal, listed, with_words);
-  for (size_t i = 0; i < plan->sources_n; i++) scan->units += plan->sources[i].searches * SEARCH_UNITS;
+  size_t budget = SIZE_MAX;
+  plan_open(&scan->plan, scan->view, collection, query, goal, listed, with_words, &budget);
+  scan->units += SIZE_MAX - budget;
+}
+
+bool scan_plan(struct scan *scan, size_t *budget) {
+  const struct plan *plan = &scan->plan;
+  if (scan->stage != SCAN_PLANS) return true;
+  if (!plan_step(&scan->plan, budget)) return false;
   scan->patience = plan->fallback != NULL ? plan->patience : UINT64_MAX;
   if (plan->count != NULL && !plan->counts_with_page) {
     scan->total = plan->count->sure;
@@ -83,9 +89,10 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
   } else {
     begin_pass(scan, SCAN_LOOKS, plan->page, plan->counts_with_page);
   }
+  return true;
 }
 
-/* Returns the next candidate, or NULL if the pass has ended or the word index has used up the budget. */
+/* Returns the next candidate, or NULL if the pass has ended or the budget ran out. */
 static const struct store_record *next_candidate(struct scan *scan, size_t *budget) {
   const struct source *source = scan->source;
   const struct query *query = &scan->selection->query;
@@ -101,13 +108,14 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
   }
   for (;;) {
     const struct store_record *record = scan->is_reading ? reader_next(reader) : NULL;
+    budget_spend(budget, reader->searches * TREE_SEARCH_UNITS);
+    reader->searches = 0;
     if (record != NULL) {
-      budget_spend(budget, (source->type == SOURCE_INDEX ? ENTRY_UNITS : WALK_UNITS) +
-                               reader->searches * SEARCH_UNITS);
-      reader->searches = 0;
+      budget_spend(budget, source->type == SOURCE_INDEX ? ENTRY_UNITS : WALK_UNITS);
       return record;
     }
-    if (scan->next == source->ranges_n) return NULL;
+    if (scan->next == source->ranges_n || *budget == 0) return NULL;
+    budget_spend(budget, RANGE_UNITS);
     const struct range *range = &source->ranges[scan->next++];
     scan->is_reading = scan->stage != SCAN_COUNTS || !range->is_sure;
     if (scan->is_counting)
@@ -116,6 +124,12 @@ static const struct store_record *next_candidate(struct scan *scan, size_t *budg
       reader_open_ordered(reader, scan->view, scan->collection, range, query,
                           scan->has_place ? &scan->place : NULL);
   }
+}
+
+/* Tells why next_candidate() has returned NULL. */
+static bool is_source_at_end(const struct scan *scan) {
+  if (scan->source->type == SOURCE_WORDS) return word_reader_is_at_end(&scan->words);
+  return scan->next >= scan->source->ranges_n;
 }
 
 static void end_pass(struct scan *scan) {
@@ -182,16 +196,18 @@ static void record_string_paths(struct scan *scan) {
 
 static enum scan_result examine_next_candidate(struct scan *scan, size_t *budget) {
   if (!scan->is_judging) {
-    if (scan->stage == SCAN_LOOKS && scan->patience-- == 0) {
+    if (scan->stage == SCAN_LOOKS && scan->patience == 0) {
+      scan->patience = UINT64_MAX;
       scan->abandoned = scan->source;
       begin_pass(scan, SCAN_LOOKS, scan->plan.fallback, false);
     }
     scan->record = next_candidate(scan, budget);
     if (scan->record == NULL) {
-      if (scan->source->type != SOURCE_WORDS || word_reader_is_at_end(&scan->words)) end_pass(scan);
+      if (is_source_at_end(scan)) end_pass(scan);
       return SCAN_MORE;
     }
     scan->examined++;
+    if (scan->stage == SCAN_LOOKS) scan->patience--;
     /* Evaluating the filters also extracts the sort values, so only an unsorted list can skip it. */
     if (scan->is_reading && scan->reader.range->is_sure && scan->selection->query.keys_n == 0)
       return handle_match(scan, budget);
@@ -210,6 +226,9 @@ enum scan_result scan_next(struct scan *scan, size_t *budget) {
   scan->units = 0;
   while (*budget > 0) {
     switch (scan->stage) {
+    case SCAN_PLANS:
+      scan_plan(scan, budget);
+      break;
     case SCAN_COUNTS:
     case SCAN_LOOKS:
       if (examine_next_candidate(scan, budget) == SCAN_MATCH) return SCAN_MATCH;
@@ -241,10 +260,7 @@ void scan_want_more(struct scan *scan, uint64_t n) {
 }
 
 size_t scan_memory_bytes(const struct scan *scan) {
-  size_t bytes = scan->best.capacity * sizeof(struct ranked);
-  for (size_t i = 0; i < scan->plan.sources_n; i++)
-    bytes += sizeof(struct source) + 2 * scan->plan.sources[i].ranges_n * sizeof(struct range);
-  return bytes;
+  return scan->best.capacity * sizeof(struct ranked) + plan_memory_bytes(&scan->plan);
 }
 
 struct store_view *scan_close(struct scan *scan) {

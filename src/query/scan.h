@@ -15,6 +15,7 @@
 #include "query/selection.h"
 
 enum scan_stage {
+  SCAN_PLANS,  /* searching the indexes for the plan's sources */
   SCAN_COUNTS, /* counting: checks those candidates of plan.count that may not match */
   SCAN_LOOKS,  /* reading `source`, and returning the matches or keeping them for sorting */
   SCAN_SORTS,  /* sorting the kept matches */
@@ -48,7 +49,7 @@ struct scan {
   uint64_t first;    /* number of matches that the caller needs (goal->first) */
   bool is_unordered; /* goal->is_unordered */
   uint64_t patience; /* candidates left to read before switching to plan.fallback */
-  size_t units;      /* planning work that is not yet charged to the budget */
+  size_t units;      /* work of scan_open() that is not yet charged to the budget */
   struct range_reader reader;
   struct word_reader words;
   struct store_record **listed; /* the documents that an id filter names, by id; owned, or NULL */
@@ -65,6 +66,8 @@ struct scan {
  * keeps up to goal->first documents in memory. */
 void scan_open(struct scan *, const struct store *, struct slice collection, const struct selection *,
                const struct scan_goal *);
+/* Completes scan->plan, which scan_next() otherwise does. Returns false if the budget ran out. */
+bool scan_plan(struct scan *, size_t *budget);
 enum scan_result {
   SCAN_MORE,  /* the budget ran out; call again */
   SCAN_MATCH, /* scan->record is the next match */

@@ -30,8 +30,6 @@ static void begin_scan(struct shortlist *list, const struct store *store, const 
   list->scan = memory_alloc(sizeof *list->scan);
   scan_open(list->scan, store, collection, selection,
             &(struct scan_goal){.first = IDS_MAX, .after = slice_of_bytes(&list->after)});
-  const struct plan *plan = &list->scan->plan;
-  list->is_useless = plan->page->type == SOURCE_COLLECTION && plan->fallback == NULL;
 }
 
 enum shortlist_result shortlist_next(struct shortlist *list, const struct store *store,
@@ -47,6 +45,9 @@ enum shortlist_result shortlist_next(struct shortlist *list, const struct store 
     }
     begin_scan(list, store, selection, collection, after);
   }
+  if (!scan_plan(list->scan, budget)) return SHORTLIST_MORE;
+  const struct plan *plan = &list->scan->plan;
+  list->is_useless = plan->page->type == SOURCE_COLLECTION && plan->fallback == NULL;
   enum scan_result result = SCAN_MATCH;
   while (!list->is_useless && result == SCAN_MATCH && list->ids.n < IDS_BYTES_MAX) {
     result = scan_next(list->scan, budget);

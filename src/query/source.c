@@ -7,11 +7,19 @@
 #include "base/memory.h"
 #include "query/id_prefix.h"
 
-/* Planning cannot pause, so its work is limited. Filters past these limits are checked on each document. */
+/* The filters on ids are planned in one step, so that work is limited. Further filters are checked on each
+ * document. */
 enum {
-  KEY_RANGES_MAX = 512, /* most key ranges to look up in one index */
-  SPELLINGS_MAX = 128,  /* most upper/lower case spellings of an id prefix to look up */
-  CONTAINED_MAX = 32,   /* most operands of containsAny to look up */
+  ID_SEARCHES_MAX = 512,
+  SPELLINGS_MAX = 128, /* most upper/lower case spellings of an id prefix to look up */
+};
+
+/* An index always looks up a few key ranges, and more only where that is cheaper than checking the documents.
+ * Filters on later fields repeat their ranges for each value of the earlier ones, so these have a limit. */
+enum {
+  KEY_RANGES_FEW = 512,
+  ENTRIES_PER_KEY_RANGE = 2, /* looking up a key range costs as much as checking so many documents */
+  KEY_RANGES_MAX = 65536,
 };
 
 /* ---- Sets of ranks ---- */
@@ -19,6 +27,7 @@ enum {
 struct span {
   uint64_t at, end;
   bool is_sure; /* all its entries match the filters; if false, each must be checked */
+  uint32_t key; /* number of the filter's key range that gave the span; only `contains` needs it */
 };
 
 /* Spans that are not empty, in order and without overlap. */
@@ -27,13 +36,17 @@ struct spans {
   size_t n, capacity;
 };
 
-static void spans_add(struct spans *spans, uint64_t at, uint64_t end, bool is_sure) {
-  if (at >= end) return;
+static void spans_append(struct spans *spans, struct span span) {
+  if (span.at >= span.end) return;
   if (spans->n == spans->capacity) {
     spans->capacity = 2 * spans->capacity + 4;
     spans->all = memory_realloc(spans->all, spans->capacity * sizeof *spans->all);
   }
-  spans->all[spans->n++] = (struct span){at, end, is_sure};
+  spans->all[spans->n++] = span;
+}
+
+static void spans_add(struct spans *spans, uint64_t at, uint64_t end, bool is_sure) {
+  spans_append(spans, (struct span){.at = at, .end = end, .is_sure = is_sure});
 }
 
 static int compare_spans(const void *a, const void *b) {
@@ -68,7 +81,10 @@ static void spans_intersect(struct spans *spans, struct spans *other) {
   struct spans both = {0};
   for (size_t i = 0, j = 0; i < spans->n && j < other->n;) {
     const struct span a = spans->all[i], b = other->all[j];
-    spans_add(&both, a.at > b.at ? a.at : b.at, a.end < b.end ? a.end : b.end, a.is_sure && b.is_sure);
+    spans_append(&both, (struct span){.at = a.at > b.at ? a.at : b.at,
+                                      .end = smaller_of(a.end, b.end),
+                                      .is_sure = a.is_sure && b.is_sure,
+                                      .key = b.key});
     if (a.end < b.end)
       i++;
     else
@@ -97,6 +113,16 @@ void source_close(struct source *source) {
   *source = (struct source){0};
 }
 
+void source_join(struct source *joined, struct source *part) {
+  if (joined->index.n == 0) joined->index = part->index;
+  for (size_t i = 0; i < part->ranges_n; i++) add_range(joined, part->ranges[i]);
+  source_close(part);
+}
+
+size_t source_memory_bytes(const struct source *source) {
+  return sizeof *source + 2 * source->ranges_n * sizeof *source->ranges;
+}
+
 /* Returns true if nothing is left to check. `answered` has a bit for each filter that the tree covers. */
 static bool covers_all_filters(const struct query *query, uint64_t answered) {
   return query->words_n == 0 && query->others_n == 0 &&
@@ -110,16 +136,16 @@ static bool is_comparison(const struct condition *c) {
 /* ---- The tree of documents ---- */
 
 struct id_search {
-  struct source *source;
   const struct index *documents;
   struct slice collection;
   struct span whole; /* the collection */
   struct bytes id;   /* scratch space; owned */
+  size_t searches;   /* number of tree searches so far */
 };
 
 /* Returns the rank of the first document whose id is greater than `id`. */
 static uint64_t rank_after_id(struct id_search *s, struct slice id) {
-  s->source->searches++;
+  s->searches++;
   return index_rank(s->documents, &(struct index_key){.collection = s->collection, .id = id});
 }
 
@@ -192,8 +218,8 @@ static void spans_of_id_prefix(struct id_search *s, struct slice prefix, struct 
 }
 
 void source_open_collection(struct source *source, const struct store_view *view, struct slice collection,
-                            const struct query *query) {
-  struct id_search s = {.source = source, .documents = store_view_documents(view), .collection = collection};
+                            const struct query *query, size_t *budget) {
+  struct id_search s = {.documents = store_view_documents(view), .collection = collection};
   struct spans spans = {0};
   uint64_t answered = 0;
   *source = (struct source){.type = SOURCE_COLLECTION};
@@ -201,7 +227,7 @@ void source_open_collection(struct source *source, const struct store_view *view
   s.whole.end =
       index_rank(s.documents, &(struct index_key){.collection = collection, .past_collection = true});
   spans_add(&spans, s.whole.at, s.whole.end, true);
-  for (size_t i = 0; i < query->conditions_n && source->searches < KEY_RANGES_MAX; i++) {
+  for (size_t i = 0; i < query->conditions_n && s.searches < ID_SEARCHES_MAX; i++) {
     const struct condition *c = &query->conditions[i];
     struct spans own = {0};
     if (!query_is_about_id(query, c->path)) continue;
@@ -225,18 +251,35 @@ void source_open_collection(struct source *source, const struct store_view *view
                                      .decides_order = query->keys_n == 0});
   free(spans.all);
   bytes_close(&s.id);
+  budget_spend(budget, s.searches * TREE_SEARCH_UNITS);
 }
 
 /* ---- Indexes on fields ---- */
 
+/* The state for one field of the index: the entries that have the same values in all earlier fields. The
+ * filters on this field narrow them first, and then each remaining span is passed on. */
+struct search_level {
+  struct field_key prefix; /* the values of the earlier fields */
+  struct span whole;
+  uint64_t answered;  /* a bit for each filter that has narrowed the spans so far */
+  struct spans spans; /* the parts of `whole` that pass those filters */
+  size_t filter;      /* number of the current filter */
+  size_t key;         /* number of its next key range */
+  struct spans own;   /* the spans of its key ranges so far */
+  size_t span;        /* number of the next span to pass on, once all filters are done */
+};
+
 struct index_search {
   struct source *source;
+  const struct index_use *use;
   const struct field_index *index;
   const struct query *query;
   struct field_cursor cursor;        /* a cursor in the tree being searched */
-  size_t key_ranges_left;            /* how many more key ranges may be looked up */
+  size_t key_ranges;                 /* how many key ranges were looked up */
   const struct condition *yields_to; /* copied into each range that is added */
-  size_t earlier_keys;               /* likewise */
+  size_t key;                        /* likewise */
+  size_t depth;                      /* number of open levels */
+  struct search_level levels[INDEX_FIELDS_MAX];
 };
 
 /* Returns the position of the query's path number `path` among the index's fields, or fields_n if absent. */
@@ -254,7 +297,6 @@ static uint64_t rank_of_value(struct index_search *s, const struct field_key *pr
   key.is_exact = true;
   memcpy(key.bytes, prefix->bytes, prefix->n);
   field_key_append(&key, value);
-  s->source->searches++;
   return is_after ? field_tree_prefix_end(s->cursor.tree, field_key_slice(&key))
                   : field_tree_prefix_begin(s->cursor.tree, field_key_slice(&key));
 }
@@ -270,26 +312,8 @@ static struct span span_of_key_range(struct index_search *s, const struct field_
   if (c->op == OPERATOR_STARTS_WITH && range.from.n != 1 + c->operands[0].folded.n) is_sure = false;
   return (struct span){.at = rank_of_value(s, prefix, &range.from, is_sure && c->op == OPERATOR_GT),
                        .end = rank_of_value(s, prefix, &range.to, !is_sure || c->op != OPERATOR_LT),
-                       .is_sure = is_sure};
-}
-
-/* Finds the spans for a filter on the field that follows `prefix`. Returns false if the index cannot help. */
-static bool spans_of_filter(struct index_search *s, const struct field_key *prefix, struct span whole,
-                            const struct condition *filter, struct spans *spans) {
-  struct condition c = *filter;
-  if (c.op == OPERATOR_NE) c.op = OPERATOR_EQ;
-  const size_t n = ranges_of_condition(&c);
-  if (n == 0 || n > s->key_ranges_left) return false;
-  s->key_ranges_left -= n;
-  for (size_t i = 0; i < n; i++) {
-    /* An operand has a second key range only if it can also be read as a number, true, false or null. */
-    if (i % 2 == 1 && c.op != OPERATOR_STARTS_WITH && c.operands[i / 2].type == JSON_STRING) continue;
-    const struct span span = span_of_key_range(s, prefix, &c, i);
-    spans_add(spans, span.at, span.end, span.is_sure);
-  }
-  spans_sort(spans);
-  if (filter->op == OPERATOR_NE) spans_negate(spans, whole);
-  return true;
+                       .is_sure = is_sure,
+                       .key = (uint32_t)i};
 }
 
 /* Adds a span whose first `fixed` fields are constant, and records which sort keys its order satisfies. */
@@ -300,7 +324,8 @@ static void add_span_with_order(struct index_search *s, struct span span, size_t
                         .end = span.end,
                         .is_sure = span.is_sure && covers_all_filters(query, answered),
                         .yields_to = s->yields_to,
-                        .earlier_keys = s->earlier_keys,
+                        .key = s->key,
+                        .alternative = s->use->alternative,
                         .fixed = (uint8_t)fixed};
   for (; range.keys_n < query->keys_n; range.keys_n++) {
     const size_t field = index_field_of_path(s, query->keys[range.keys_n].path);
@@ -316,10 +341,12 @@ static void add_span_with_order(struct index_search *s, struct span span, size_t
 /* Adds a span whose documents must all be checked against the filters and then sorted. */
 static void add_unsure_range(struct index_search *s, const struct field_tree *tree, uint64_t at,
                              uint64_t end) {
-  add_range(
-      s->source,
-      (struct range){
-          .tree = tree, .at = at, .end = end, .yields_to = s->yields_to, .earlier_keys = s->earlier_keys});
+  add_range(s->source, (struct range){.tree = tree,
+                                      .at = at,
+                                      .end = end,
+                                      .yields_to = s->yields_to,
+                                      .key = s->key,
+                                      .alternative = s->use->alternative});
 }
 
 /* Sets *key to the first `parts` fields of the span's keys. Returns false if they vary or are truncated. */
@@ -333,144 +360,159 @@ static bool find_common_key_prefix(struct index_search *s, struct span span, siz
   return last.n >= key->n && memcmp(last.bytes, key->bytes, key->n) == 0;
 }
 
-/* Adds the entries of `whole` that pass the filters on index field `field` and on later ones. `prefix` holds
- * their values for the earlier fields. The next field helps only where this field has a single value. */
-/* NOLINTNEXTLINE(misc-no-recursion): once for each field of the index */
-static void add_ranges_from_field(struct index_search *s, const struct field_key *prefix, size_t field,
-                                  struct span whole, uint64_t answered) {
-  struct spans spans = {0};
-  if (field == s->index->fields_n) {
-    add_span_with_order(s, whole, field, answered);
+/* Continues with entries that have the values `prefix` in all open levels: at the next field, if any. */
+static void open_level(struct index_search *s, const struct field_key *prefix, struct span whole,
+                       uint64_t answered) {
+  if (s->depth == s->index->fields_n) {
+    add_span_with_order(s, whole, s->depth, answered);
     return;
   }
-  spans_add(&spans, whole.at, whole.end, whole.is_sure);
-  for (size_t i = 0; i < s->query->conditions_n && spans.n > 0; i++) {
-    const struct condition *c = &s->query->conditions[i];
-    struct spans own = {0};
-    if (index_field_of_path(s, c->path) != field || !spans_of_filter(s, prefix, whole, c, &own)) continue;
-    spans_intersect(&spans, &own);
-    answered |= UINT64_C(1) << i;
-  }
-  for (size_t i = 0; i < spans.n; i++) {
-    struct field_key key;
-    if (find_common_key_prefix(s, spans.all[i], field + 1, &key))
-      add_ranges_from_field(s, &key, field + 1, spans.all[i], answered);
-    else
-      add_span_with_order(s, spans.all[i], field, answered);
-  }
-  free(spans.all);
+  struct search_level *level = &s->levels[s->depth++];
+  level->prefix = *prefix;
+  level->whole = whole;
+  level->answered = answered;
+  level->spans = level->own = (struct spans){0};
+  level->filter = level->key = level->span = 0;
+  spans_add(&level->spans, whole.at, whole.end, whole.is_sure);
 }
 
-/* Adds the ranges for a `contains` filter, which matches an equal array element or a substring. */
-static void add_ranges_for_contains(struct index_search *s, const struct field_key *empty,
-                                    const struct condition *contains) {
-  struct condition equals = *contains, any_string = {.op = OPERATOR_GTE, .operands_n = 1};
-  struct operand no_text = {.type = JSON_STRING};
-  equals.op = OPERATOR_EQ;
-  any_string.operands = &no_text;
-  if (contains->operands_n > CONTAINED_MAX) {
-    add_unsure_range(s, s->index->values, 0, field_tree_entry_count(s->index->values));
+/* The first part of the keys in the tree of elements is an array's element, and not the field's value. */
+static bool is_at_elements(const struct index_search *s) {
+  return s->depth == 1 && s->use->contains != NULL;
+}
+
+/* Returns the level's current filter, or NULL after the last. The alternative follows the other filters. */
+static const struct condition *current_filter(const struct index_search *s,
+                                              const struct search_level *level) {
+  if (level->filter < s->query->conditions_n) return &s->query->conditions[level->filter];
+  return level->filter == s->query->conditions_n ? s->use->alternative : NULL;
+}
+
+static bool is_worth_looking_up(const struct index_search *s, struct span whole, size_t key_ranges) {
+  if (is_at_elements(s) || s->key_ranges + key_ranges <= KEY_RANGES_FEW) return key_ranges > 0;
+  return key_ranges > 0 && key_ranges * ENTRIES_PER_KEY_RANGE <= whole.end - whole.at &&
+         (s->depth == 1 || s->key_ranges + key_ranges <= KEY_RANGES_MAX);
+}
+
+/* Looks up the filter's key ranges as far as the budget reaches, and then narrows the level's spans. */
+static void apply_filter(struct index_search *s, struct search_level *level, const struct condition *filter,
+                         size_t *budget) {
+  if (is_at_elements(s) ? filter != s->use->contains : index_field_of_path(s, filter->path) != s->depth - 1) {
+    level->filter++;
     return;
   }
-  const struct span strings = span_of_key_range(s, empty, &any_string, 0);
-  add_unsure_range(s, s->index->values, strings.at, strings.end);
-
-  s->cursor = (struct field_cursor){.tree = s->index->elements};
-  add_unsure_range(s, s->cursor.tree, 0, field_tree_unknown_key_count(s->cursor.tree));
-  for (size_t i = 0; i < ranges_of_condition(&equals); i++) {
-    if (i % 2 == 1 && contains->operands[i / 2].type == JSON_STRING) continue;
-    struct span span = span_of_key_range(s, empty, &equals, i);
-    struct field_key key;
-    if (span.at == span.end) continue;
-    if (s->yields_to != NULL) span.is_sure = false;
-    s->earlier_keys = i;
-    if (find_common_key_prefix(s, span, 1, &key))
-      add_ranges_from_field(s, &key, 1, span, UINT64_C(1) << (contains - s->query->conditions));
-    else
-      add_unsure_range(s, s->cursor.tree, span.at, span.end);
-    s->yields_to = contains;
+  struct condition c = *filter;
+  if (c.op == OPERATOR_NE || is_at_elements(s)) c.op = OPERATOR_EQ;
+  const size_t n = ranges_of_condition(&c);
+  if (level->key == 0 && !is_worth_looking_up(s, level->whole, n)) {
+    level->filter++;
+    return;
   }
+  for (; level->key < n; level->key++, s->key_ranges++) {
+    const size_t i = level->key;
+    /* An operand has a second key range only if it can also be read as a number, true, false or null. */
+    if (i % 2 == 1 && c.op != OPERATOR_STARTS_WITH && c.operands[i / 2].type == JSON_STRING) continue;
+    if (*budget == 0) return;
+    spans_append(&level->own, span_of_key_range(s, &level->prefix, &c, i));
+    budget_spend(budget, 2 * (size_t)TREE_SEARCH_UNITS);
+  }
+  spans_sort(&level->own);
+  if (filter->op == OPERATOR_NE) spans_negate(&level->own, level->whole);
+  spans_intersect(&level->spans, &level->own);
+  level->own = (struct spans){0};
+  level->answered |= UINT64_C(1) << level->filter++;
+  level->key = 0;
 }
 
-void source_open_index(struct source *source, const struct field_index *index, const struct query *query,
-                       const struct condition *contains) {
-  struct index_search s = {.source = source,
-                           .index = index,
-                           .query = query,
-                           .cursor = {.tree = index->values},
-                           .key_ranges_left = KEY_RANGES_MAX};
+/* Passes the level's next span on. The next field helps only where this field has a single value. */
+static void pass_span_on(struct index_search *s, struct search_level *level) {
+  struct span span = level->spans.all[level->span++];
+  struct field_key key;
+  if (is_at_elements(s)) { /* no matching element is less than the first key, if that is exact */
+    if (level->span > 1) span.is_sure = false;
+    s->yields_to = span.is_sure ? NULL : s->use->contains;
+    s->key = span.key;
+  }
+  if (find_common_key_prefix(s, span, s->depth, &key))
+    open_level(s, &key, span, level->answered);
+  else if (is_at_elements(s))
+    add_unsure_range(s, s->cursor.tree, span.at, span.end);
+  else
+    add_span_with_order(s, span, s->depth - 1, level->answered);
+}
+
+struct index_search *index_search_new(struct source *source, const struct index_use *use,
+                                      const struct query *query) {
+  struct index_search *s = memory_alloc(sizeof *s);
+  const struct field_index *index = use->index;
   struct field_key empty;
+  memset(s, 0, offsetof(struct index_search, levels));
+  s->source = source;
+  s->use = use;
+  s->index = index;
+  s->query = query;
+  s->cursor.tree = index->values;
   field_key_clear(&empty);
   *source = (struct source){.type = SOURCE_INDEX, .index = index->name};
-  if (contains != NULL) {
-    add_ranges_for_contains(&s, &empty, contains);
-    return;
+  if (use->contains != NULL) { /* the filter also matches a part of any string */
+    struct operand no_text = {.type = JSON_STRING};
+    const struct condition any_string = {.op = OPERATOR_GTE, .operands = &no_text, .operands_n = 1};
+    const struct span strings = span_of_key_range(s, &empty, &any_string, 0);
+    add_unsure_range(s, index->values, strings.at, strings.end);
+    s->cursor = (struct field_cursor){.tree = index->elements};
   }
-  const uint64_t unknown = field_tree_unknown_key_count(index->values);
-  add_ranges_from_field(&s, &empty, 0, (struct span){unknown, field_tree_entry_count(index->values), true},
-                        0);
-  add_unsure_range(&s, index->values, 0, unknown);
+  const uint64_t unknown = field_tree_unknown_key_count(s->cursor.tree);
+  add_unsure_range(s, s->cursor.tree, 0, unknown);
+  open_level(s, &empty,
+             (struct span){.at = unknown, .end = field_tree_entry_count(s->cursor.tree), .is_sure = true}, 0);
+  return s;
 }
 
-/* Opens the smallest source that an index has for the query's last condition. False: none has its field. */
-static bool open_smallest_source(struct source *smallest, const struct field_index *indexes, size_t indexes_n,
-                                 const struct query *query, size_t *searches) {
-  const struct condition *c = &query->conditions[query->conditions_n - 1];
-  *smallest = (struct source){0};
-  for (size_t i = 0; i < indexes_n && *searches < KEY_RANGES_MAX; i++) {
-    struct source source;
-    if (c->rest.n > 0 || !json_path_equal(&indexes[i].fields[0], &query->paths.paths[c->path])) continue;
-    source_open_index(&source, &indexes[i], query, c->op == OPERATOR_CONTAINS ? c : NULL);
-    *searches += source.searches;
-    const bool is_smaller = smallest->type != SOURCE_INDEX || source.candidates < smallest->candidates;
-    source_close(is_smaller ? smallest : &source);
-    if (is_smaller) *smallest = source;
+bool index_search_step(struct index_search *s, size_t *budget) {
+  while (s->depth > 0 && *budget > 0) {
+    struct search_level *level = &s->levels[s->depth - 1];
+    const struct condition *filter = level->spans.n > 0 ? current_filter(s, level) : NULL;
+    if (filter != NULL) {
+      apply_filter(s, level, filter, budget);
+      budget_spend(budget, 1);
+    } else if (level->span < level->spans.n) {
+      pass_span_on(s, level);
+      budget_spend(budget, TREE_SEARCH_UNITS);
+    } else {
+      free(level->spans.all);
+      s->depth--;
+    }
   }
-  return smallest->type == SOURCE_INDEX;
+  return s->depth == 0;
 }
 
-bool source_open_alternatives(struct source *source, const struct field_index *indexes, size_t indexes_n,
-                              const struct query *query) {
-  struct query narrowed = *query; /* borrows the query's memory, and requires one alternative at a time */
-  narrowed.conditions_n++;
-  *source = (struct source){.type = SOURCE_INDEX};
-  for (const struct condition *c = query->others; c < query->others + query->others_n; c++) {
-    struct source part;
-    if (!c->is_alternative) continue;
-    narrowed.conditions[query->conditions_n] = *c;
-    if (!open_smallest_source(&part, indexes, indexes_n, &narrowed, &source->searches)) {
-      source_close(source);
-      return false;
-    }
-    if (source->index.n == 0) source->index = part.index;
-    for (size_t i = 0; i < part.ranges_n; i++) {
-      part.ranges[i].alternative = c;
-      if (part.ranges[i].yields_to != NULL) part.ranges[i].yields_to = c;
-      add_range(source, part.ranges[i]);
-    }
-    source_close(&part);
+void index_search_free(struct index_search *s) {
+  for (size_t i = 0; s != NULL && i < s->depth; i++) {
+    free(s->levels[i].spans.all);
+    free(s->levels[i].own.all);
   }
-  return true;
+  free(s);
 }
 
 bool range_repeats_document(const struct range *range, const struct judge *judge) {
   if (range->alternative != NULL && range->alternative != judge->alternative) return true;
   if (range->yields_to == NULL) return false;
   struct condition equals = *range->yields_to;
+  struct key_range own;
   struct slice element;
+  bool has_own_key = false;
   equals.op = OPERATOR_EQ;
+  range_of_condition(&equals, range->key, &own);
   struct json_cursor elements = json_open(judge->finder.found[equals.path]);
   while (json_next_element(&elements, &element)) { /* long arrays are not indexed, so this is quick */
     struct value_key key;
-    struct key_range earlier;
+    if (!condition_has_operand(&equals, element)) continue;
     value_key_of(&key, element);
-    /* Even keys are those of strings, and odd keys those of other values. */
-    for (size_t i = key.bytes[0] != KEY_STRING; i < range->earlier_keys; i += 2) {
-      range_of_condition(&equals, i, &earlier);
-      if (slice_equal(value_key_slice(&key), value_key_slice(&earlier.from))) return true;
-    }
+    const int difference = slice_compare(value_key_slice(&key), value_key_slice(&own.from));
+    if (difference < 0) return true;
+    if (difference == 0) has_own_key = true;
   }
-  return false;
+  return !has_own_key; /* a long element that does not match can have the same key as an operand */
 }
 
 void field_key_keep_parts(struct field_key *key, size_t parts) {

@@ -8,16 +8,18 @@
 
 #include "store/field_index.h"
 
+enum { TREE_SEARCH_UNITS = 128 }; /* work for each search in a tree */
+
 /* The entries of a tree whose ranks are in [at, end). */
 struct range {
   const struct field_tree *tree; /* NULL for the tree of documents */
   uint64_t at, end;
   bool is_sure; /* every document in the range is known to match the query */
   /* Usually NULL. An array can be in several ranges of a `contains` filter: 7 matches both "7" and 7, and
-   * containsAny has several operands. Later ranges point to the filter, and omit arrays that also have an
-   * element with one of its first `earlier_keys` keys. */
+   * containsAny has several operands. It belongs to the range of its least matching element. To check that,
+   * a range points to the filter, and has the number of its own key for range_of_condition(). */
   const struct condition *yields_to;
-  size_t earlier_keys;
+  size_t key;
   /* Usually NULL. The range serves this :or filter, and omits documents that meet an earlier one. */
   const struct condition *alternative;
 
@@ -49,21 +51,30 @@ struct source {
   uint64_t candidates; /* number of candidates; an estimate for SOURCE_WORDS */
   uint64_t sure;       /* number of candidates that are known to match */
   uint64_t ordered;    /* number of candidates in ranges that can be read in the query's sort order */
-  size_t searches;     /* number of tree searches that were needed to find the ranges */
 };
 void source_close(struct source *);
 
 /* Finds the ranges of the collection that can satisfy the query's filters on the id. */
 void source_open_collection(struct source *, const struct store_view *, struct slice collection,
-                            const struct query *);
-/* Finds the ranges of an index that can satisfy the query's filters. `contains` is NULL, or a `contains`
- * filter on the index's first field; then the index's entries for array elements are used. */
-void source_open_index(struct source *, const struct field_index *, const struct query *,
-                       const struct condition *contains);
-/* Joins the ranges that the indexes have for each :or filter. Returns false if one of the filters has no
- * index; the source is then closed. */
-bool source_open_alternatives(struct source *, const struct field_index *indexes, size_t indexes_n,
-                              const struct query *);
+                            const struct query *, size_t *budget);
+/* Moves the ranges of `part` into `joined`, and closes `part`. */
+void source_join(struct source *joined, struct source *part);
+size_t source_memory_bytes(const struct source *);
+
+/* One way to use an index for a query. */
+struct index_use {
+  const struct field_index *index;
+  const struct condition *contains; /* NULL, or a `contains` filter on the first field, for array elements */
+  const struct condition *alternative; /* NULL, or an :or filter that is taken to be required */
+};
+
+/* Finds the ranges of an index that can satisfy the query's filters. That takes steps, since a filter may
+ * have thousands of values. The search fills the source, and both the source and the use must stay in place.
+ */
+struct index_search *index_search_new(struct source *, const struct index_use *, const struct query *);
+/* Returns true when the source is complete. Any budget but 0 makes progress. */
+bool index_search_step(struct index_search *, size_t *budget);
+void index_search_free(struct index_search *); /* accepts NULL */
 
 /* Returns true if the document that just matched belongs to an earlier range. */
 bool range_repeats_document(const struct range *, const struct judge *);

@@ -160,7 +160,7 @@ def random_filters(rng):
     parameters, required, alternatives = [], [], []
     for suffix in [""] * rng.choice([0, 1, 1, 2]) + [":or"] * rng.choice([0, 0, 2, 3]):
         field, operator = rng.choice(FIELDS), rng.choice(OPERATORS)
-        count = rng.randint(1, 4) if operator in ("in", "notIn", "containsAny") else 1
+        count = rng.choice((1, 2, 3, 4, 5, 12)) if operator in ("in", "notIn", "containsAny") else 1
         operands = [rng.choice(rng.choice([STRINGS, ["o", "OA", "東"], NUMBERS, WORDS])) for _ in range(count)]
         operands = [json.dumps(operand) if rng.random() < 0.1 else operand for operand in operands]
         if operator == "exists":

@@ -188,6 +188,70 @@ static void an_array_with_both_meanings_of_the_operand_comes_once(void **state) 
   close_orders(p);
 }
 
+/* Appends `n` values: the prefix with the numbers 0, step, 2 * step and so on. */
+static void append_values(struct bytes *target, const char *filter, const char *prefix, int n, int step) {
+  bytes_append_string(target, filter);
+  for (int i = 0; i < n; i++) bytes_printf(target, "%s%s%d", i > 0 ? "," : "", prefix, i * step);
+}
+
+/* Checks a list's count and work, also in the smallest slices. Releases `target`. */
+static void assert_long_list(struct pair *p, struct bytes *target, const char *total, unsigned long most) {
+  ask(&p->plain, "GET", bytes_text(target), NULL, NULL);
+  assert_header(&p->plain, "X-Total-Count", total);
+  for (p->indexed.budget = 1; p->indexed.budget < 10000000; p->indexed.budget *= 3000) {
+    ask(&p->indexed, "GET", bytes_text(target), NULL, NULL);
+    assert_string_equal(p->indexed.body, p->plain.body);
+    assert_header(&p->indexed, "X-Total-Count", total);
+    const char *timing = header(&p->indexed, "Server-Timing");
+    if (strtoul(timing + strlen("examined;desc="), NULL, 10) > most)
+      fail_msg("%.80s: %s", bytes_text(target), timing);
+  }
+  bytes_close(target);
+}
+
+static void many_values_are_looked_up_like_few(void **state) {
+  (void)state;
+  struct pair *p = open_orders(ORDERS_N);
+  struct bytes target = {0};
+  declare(p, "created");
+  declare(p, "tags");
+  declare(p, "status,total");
+  append_values(&target, ORDERS "?created:in=", "100", 1000, 1); /* 100100 to 100999 exist */
+  assert_long_list(p, &target, "900", 900);
+  append_values(&target, ORDERS "?created:notIn=", "100", 1000, 1);
+  assert_long_list(p, &target, "6100", 1001);
+  append_values(&target, ORDERS "?tags:containsAny=", "t", 1000, 25);
+  assert_long_list(p, &target, "280", 280);
+  append_values(&target, ORDERS "?status:in=open,paid,sent,done,lost,late,void&total:in=", "", 100, 7);
+  assert_long_list(p, &target, "700", 1001);
+  append_values(&target, ORDERS "?created:in:or=", "100", 400, 1);
+  append_values(&target, "&tags:containsAny:or=", "t", 100, 50);
+  assert_long_list(p, &target, "434", 440);
+  close_orders(p);
+}
+
+static size_t slices_of_scan(struct client *c, const char *filter, const char *prefix, int n) {
+  struct bytes target = {0};
+  bytes_append_string(&target, ORDERS "?");
+  append_values(&target, filter, prefix, n, 1);
+  c->budget = 1000;
+  ask(c, "GET", bytes_text(&target), NULL, NULL);
+  assert_int_equal(c->status, 200);
+  bytes_close(&target);
+  return c->slices;
+}
+
+static void a_scan_does_not_compare_with_each_value(void **state) {
+  (void)state;
+  static const char *const rows[][2] = {
+      {"total:in=", "-1"}, {"user:notIn=", "x"}, {"tags:containsAny=", "x"}, {"tags.*:in=", "x"}};
+  struct pair *p = open_orders(1000);
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+    assert_true(slices_of_scan(&p->plain, rows[i][0], rows[i][1], 1000) <
+                3 * slices_of_scan(&p->plain, rows[i][0], rows[i][1], 10));
+  close_orders(p);
+}
+
 /* Asks both nodes in small slices, and compares their work. */
 static void assert_saves_work(struct pair *p, const char *target, const char *headers) {
   p->plain.budget = p->indexed.budget = 2000;
@@ -311,6 +375,8 @@ UNIT(planner) {
       cmocka_unit_test(the_index_of_words_serves_searches),
       cmocka_unit_test(ranges_of_ids_need_no_index),
       cmocka_unit_test(an_array_with_both_meanings_of_the_operand_comes_once),
+      cmocka_unit_test(many_values_are_looked_up_like_few),
+      cmocka_unit_test(a_scan_does_not_compare_with_each_value),
       cmocka_unit_test(exports_and_changes_use_indexes),
       cmocka_unit_test(more_matches_than_one_pass_keeps_come_in_several),
       cmocka_unit_test(explain_names_the_index_that_would_help),

@@ -261,7 +261,7 @@ static void add_filter_with(struct world *w, struct bytes *target, const char *f
     bytes_append_string(&value, one_in(w, 2) ? "true" : "false");
   else
     add_operand(w, &value, field);
-  for (size_t n = takes_list ? below(w, 4) : 0; n > 0 && value.n < 500; n--) {
+  for (size_t n = takes_list ? below(w, one_in(w, 3) ? 40 : 4) : 0; n > 0 && value.n < 500; n--) {
     bytes_append_string(&value, ",");
     add_operand(w, &value, field);
   }
