@@ -215,7 +215,8 @@ static void sort_some(struct csv_export *e, size_t *budget) {
                "Leave out sort, or add filters or a limit.";
     return;
   }
-  if (matching == SCAN_MORE) return;
+  e->error = scan->error;
+  if (matching == SCAN_MORE || e->error != NULL) return;
   /* A scan with an order has found all its matches before it gives the first. */
   if (e->sorted == NULL) e->sorted = memory_alloc((scan->sorted_n + 1) * sizeof(struct store_record *));
   if (matching == SCAN_MATCH)

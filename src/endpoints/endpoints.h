@@ -61,6 +61,8 @@ endpoint openapi_get, page_get, page_file_get, client_js_get, client_py_get;
 
 enum { MEDIA_EXPORTS = MEDIA_NDJSON | MEDIA_CSV }; /* lists in these formats are streamed, not paged */
 
+enum { LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32 }; /* longest URL that a node accepts */
+
 extern const struct parameter paging_parameters[], order_parameters[], change_parameters[],
     filter_parameters[];
 
@@ -69,7 +71,6 @@ struct list_parameters {
   struct request_attachment attachment;
   struct selection selection;
   struct bytes link;         /* the request's URL without its paging parameters, for the Link header; owned */
-  struct bytes link_after;   /* the `after` parameter as it was sent; owned */
   bool has_json_server_page; /* the request uses json-server's paging: _start, _end, _page or _limit */
   bool explains;             /* respond with the query plan instead of the documents */
 };

@@ -11,12 +11,12 @@
 #include "endpoints/endpoints.h"
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000, JSON_SERVER_LIMIT_DEFAULT = 10 };
+enum { CURSOR_BYTES_USUAL = 1024 }; /* space that a link leaves for its paging parameters, if it can */
 
 static void list_parameters_release(struct request_attachment *attachment) {
   struct list_parameters *listing = CONTAINER_OF(attachment, struct list_parameters, attachment);
   selection_close(&listing->selection);
   bytes_close(&listing->link);
-  bytes_close(&listing->link_after);
   free(listing);
 }
 
@@ -332,25 +332,25 @@ static bool read_grouping(const struct exchange *x, struct selection *s) {
 }
 
 /* Saves the request's URL without its paging parameters, for the Link header. The non-empty pieces of the
- * query string correspond to the parsed parameters, in the same order. */
-static void save_query_for_link(const struct http_request *request, struct list_parameters *listing) {
-  static const char *const paging[] = {"limit", "offset", "_start", "_end", "_page", "_limit", "_"};
+ * query string correspond to the parsed parameters, in the same order. They are copied as they were sent,
+ * except for the characters in `escaped`. */
+static void save_query_for_link(const struct http_request *request, const char *escaped, struct bytes *out) {
+  static const char *const paging[] = {"limit", "after", "offset", "_start", "_end", "_page", "_limit", "_"};
   const char *at = request->target.at + request->path.n + 1, *end = request->target.at + request->target.n;
-  bytes_append_slice(&listing->link, request->path);
-  bytes_append_string(&listing->link, "?");
+  out->n = 0;
+  bytes_append_slice(out, request->path);
+  bytes_append_string(out, "?");
   for (size_t i = 0; i < request->parameters_n;) {
     const char *ampersand = memchr(at, '&', (size_t)(end - at));
     const struct slice piece = {at, (size_t)((ampersand != NULL ? ampersand : end) - at)};
     at = ampersand != NULL ? ampersand + 1 : end;
     if (piece.n == 0) continue;
     const struct slice name = request->parameters[i++].name;
-    struct bytes *out = slice_is(name, "after") ? &listing->link_after : &listing->link;
     size_t p = 0;
     while (p < sizeof paging / sizeof *paging && !slice_is(name, paging[p])) p++;
     if (p < sizeof paging / sizeof *paging) continue;
-    /* Copy the piece as it was sent, but escape the characters that would end the URL in the header. */
     for (size_t c = 0; c < piece.n; c++) {
-      if (strchr("<>\"", piece.at[c]) == NULL)
+      if (strchr(escaped, piece.at[c]) == NULL)
         bytes_append(out, &piece.at[c], 1);
       else
         bytes_printf(out, "%%%02X", (unsigned)piece.at[c]);
@@ -410,7 +410,11 @@ bool list_parse_parameters(struct exchange *x) {
     return reject_parameter(x, "In a sorted list, the parameter after must hold a document's sort values and "
                                "id, such as after=[12.5,\"grace\"]. Request the first page without this "
                                "parameter, then follow the Link header.");
-  save_query_for_link(x->request, listing);
+  /* A strict parser of the header takes none of these characters in a URL, but only > would end it. A long
+   * URL keeps the others, since their escapes could make it too long to follow. */
+  save_query_for_link(x->request, "<>\"", &listing->link);
+  if (listing->link.n > LINK_BYTES_MAX - CURSOR_BYTES_USUAL)
+    save_query_for_link(x->request, ">", &listing->link);
   listing->attachment.bytes = list_parameters_memory_bytes(listing);
   return true;
 }

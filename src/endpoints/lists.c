@@ -14,9 +14,8 @@
 #include "query/groups.h"
 
 enum {
-  PAGE_BYTES_MAX = 2 * 1024 * 1024,                  /* a page ends early when it reaches this size */
-  ENTRY_UNITS = 64,                                  /* cost of listing one item, as bytes of JSON parsed */
-  LINK_BYTES_MAX = HTTP_REQUEST_LINE_BYTES_MAX - 32, /* longest URL that a node accepts */
+  PAGE_BYTES_MAX = 2 * 1024 * 1024, /* a page ends early when it reaches this size */
+  ENTRY_UNITS = 64,                 /* cost of listing one item, as bytes of JSON parsed */
 };
 
 static const struct concurrency_limit list_slots = {64, "filtered or sorted lists"};
@@ -150,32 +149,38 @@ static bool write_page_rows(struct page_job *p, uint64_t clock_ms, size_t *budge
   return true;
 }
 
-/* Links to the next page by a cursor, or by an offset if the cursor would make the URL too long. */
+/* Appends the position of a page's last document. It gets the short form if the URL would be too long
+ * otherwise. An offset is no way out, since a write between two pages would repeat or skip documents. */
+static void append_cursor(const struct selection *s, const struct place *last, struct bytes *link) {
+  if (s->query.keys_n == 0) {
+    percent_encode(link, last->id);
+    return;
+  }
+  const size_t before = link->n;
+  struct bytes cursor = {0};
+  order_write(&s->query, last, &cursor);
+  percent_encode(link, (struct slice){(const char *)cursor.data, smaller_of(cursor.n, LINK_BYTES_MAX)});
+  if (link->n > LINK_BYTES_MAX) {
+    link->n = before;
+    cursor.n = 0;
+    selection_write_short_cursor(s, last, &cursor);
+    percent_encode(link, slice_of_bytes(&cursor));
+  }
+  bytes_close(&cursor);
+}
+
 static void write_selection_page_link(const struct page_job *p, const struct list_parameters *listing,
                                       const struct response *a) {
   const struct selection *s = p->scan.selection;
   const uint64_t next = s->offset + p->written_n;
-  const struct place *last = &p->rows[p->written_n - 1].place;
-  struct bytes link = {0}, place = {0};
+  struct bytes link = {0};
   bytes_append_slice(&link, slice_of_bytes(&listing->link));
   if (listing->has_json_server_page) {
     bytes_printf(&link, "_start=%" PRIu64 "&_end=%" PRIu64, next, next + s->limit);
-    write_next_link_header(a, &link);
-    return;
+  } else {
+    bytes_printf(&link, "limit=%" PRIu64 "&after=", s->limit);
+    append_cursor(s, &p->rows[p->written_n - 1].place, &link);
   }
-  const size_t before = link.n;
-  if (s->query.keys_n > 0)
-    order_write(&s->query, last, &place);
-  else
-    bytes_append_slice(&place, last->id);
-  bytes_printf(&link, "limit=%" PRIu64 "&after=", s->limit);
-  if (place.n < LINK_BYTES_MAX) percent_encode(&link, slice_of_bytes(&place));
-  if (place.n >= LINK_BYTES_MAX || link.n > LINK_BYTES_MAX) {
-    link.n = before;
-    bytes_append_slice(&link, slice_of_bytes(&listing->link_after));
-    bytes_printf(&link, "limit=%" PRIu64 "&offset=%" PRIu64, s->limit, next);
-  }
-  bytes_close(&place);
   write_next_link_header(a, &link);
 }
 
@@ -186,6 +191,8 @@ static enum api_action page_job_step(struct exchange *x, struct job *job, size_t
   const struct list_parameters *listing = list_parameters_of(x);
   job->bytes = scan_memory_bytes(&p->scan) + (size_t)s->limit * sizeof *p->rows + p->body.capacity;
   if (!p->has_rows && !collect_page_rows(p, budget)) return API_WORKING;
+  if (p->scan.error != NULL)
+    return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", p->scan.error);
   p->has_rows = true;
   if (!listing->explains && !write_page_rows(p, x->response.clock_ms, budget)) return API_WORKING;
   bytes_append_slice(out, slice_of_bytes(&p->head));

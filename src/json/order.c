@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "json/internal.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -54,6 +55,17 @@ void judge_place(const struct judge *j, struct place *place) {
   for (size_t i = 0; i < j->query->keys_n; i++) place->values[i] = j->finder.found[j->query->keys[i].path];
 }
 
+/* Appends the part of a long string that counts, up to the end of its last character. */
+static void write_beginning(struct slice string, struct bytes *out) {
+  struct slice inner = {string.at + 1, string.n - 2};
+  struct bytes decoded = {0};
+  json_decode_some(&inner, ORDER_STRING_BYTES_MAX + CHARACTER_BYTES_MAX, &decoded);
+  size_t n = (size_t)smaller_of(decoded.n, ORDER_STRING_BYTES_MAX);
+  while (n < decoded.n && (decoded.data[n] & 0xc0) == 0x80) n++;
+  name_quote((struct slice){(const char *)decoded.data, n}, out);
+  bytes_close(&decoded);
+}
+
 void order_write(const struct query *q, const struct place *place, struct bytes *out) {
   bytes_append_string(out, "[");
   for (size_t i = 0; i < q->keys_n; i++) {
@@ -62,6 +74,8 @@ void order_write(const struct query *q, const struct place *place, struct bytes 
       bytes_append_string(out, "{}");
     else if (rank_of(value) == JSON_ARRAY)
       bytes_append_string(out, "[]");
+    else if (rank_of(value) == JSON_STRING && value.n > ORDER_STRING_BYTES_MAX)
+      write_beginning(value, out);
     else
       bytes_append_slice(out, value);
     bytes_append_string(out, ",");

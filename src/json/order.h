@@ -24,7 +24,7 @@ int order_compare(const struct query *, const struct place *, const struct place
 void judge_place(const struct judge *, struct place *);
 
 /* Appends the place as a JSON array of the values and the id, so that a list can continue behind it. An array
- * or object is written as [], a missing value as {}. */
+ * or object is written as [], a missing value as {}, and a string only as far as it counts. */
 void order_write(const struct query *, const struct place *, struct bytes *out);
 /* Reads such an array. The place points into the text, and for the id to `id`. False: it does not fit these
  * keys. */

@@ -76,6 +76,26 @@ void scan_open(struct scan *scan, const struct store *store, struct slice collec
   size_t budget = SIZE_MAX;
   plan_open(&scan->plan, scan->view, collection, query, goal, listed, with_words, &budget);
   scan->units += SIZE_MAX - budget;
+  scan->stage = selection->has_short_cursor ? SCAN_RESUMES : SCAN_PLANS;
+  if (selection->has_short_cursor) scan->record = store_get(store, collection, scan->place.id);
+  if (scan->record != NULL)
+    json_finder_begin(&scan->judge.finder, &query->paths, store_record_body(scan->record));
+}
+
+/* Takes the sort values from the document that a short cursor names, if they are still the same. */
+static void resume_at_short_cursor(struct scan *scan, size_t *budget) {
+  struct bytes cursor = {0};
+  if (scan->record != NULL) {
+    if (!json_finder_go_on(&scan->judge.finder, budget)) return;
+    judge_place(&scan->judge, &scan->place);
+    selection_write_short_cursor(scan->selection, &scan->place, &cursor);
+  }
+  if (!slice_equal(slice_of_bytes(&cursor), slice_of_bytes(&scan->selection->after)))
+    scan->error = "The list cannot continue: the last document of the previous page was deleted or has other "
+                  "sort values now, and its values were too long for the Link header. Start again at the "
+                  "first page. To avoid this, sort by shorter values, or shorten the filters.";
+  scan->stage = scan->error != NULL ? SCAN_IS_OVER : SCAN_PLANS;
+  bytes_close(&cursor);
 }
 
 bool scan_plan(struct scan *scan, size_t *budget) {
@@ -226,6 +246,9 @@ enum scan_result scan_next(struct scan *scan, size_t *budget) {
   scan->units = 0;
   while (*budget > 0) {
     switch (scan->stage) {
+    case SCAN_RESUMES:
+      resume_at_short_cursor(scan, budget);
+      break;
     case SCAN_PLANS:
       scan_plan(scan, budget);
       break;

@@ -15,11 +15,12 @@
 #include "query/selection.h"
 
 enum scan_stage {
-  SCAN_PLANS,  /* searching the indexes for the plan's sources */
-  SCAN_COUNTS, /* counting: checks those candidates of plan.count that may not match */
-  SCAN_LOOKS,  /* reading `source`, and returning the matches or keeping them for sorting */
-  SCAN_SORTS,  /* sorting the kept matches */
-  SCAN_GIVES,  /* returning the sorted matches */
+  SCAN_RESUMES, /* reading the sort values of a short cursor from its document */
+  SCAN_PLANS,   /* searching the indexes for the plan's sources */
+  SCAN_COUNTS,  /* counting: checks those candidates of plan.count that may not match */
+  SCAN_LOOKS,   /* reading `source`, and returning the matches or keeping them for sorting */
+  SCAN_SORTS,   /* sorting the kept matches */
+  SCAN_GIVES,   /* returning the sorted matches */
   SCAN_IS_OVER,
 };
 
@@ -38,6 +39,7 @@ struct scan {
   uint64_t examined;                 /* number of documents that were read, for any purpose */
   uint64_t string_paths; /* bit i: the first match had a string at path i of a `contains` filter */
   const struct source *abandoned; /* the source that was given up for plan.fallback, or NULL */
+  const char *error;              /* if not NULL, why the scan has ended without a plan or results; static */
 
   /* The current pass over a source. */
   enum scan_stage stage;
@@ -66,7 +68,7 @@ struct scan {
  * keeps up to goal->first documents in memory. */
 void scan_open(struct scan *, const struct store *, struct slice collection, const struct selection *,
                const struct scan_goal *);
-/* Completes scan->plan, which scan_next() otherwise does. Returns false if the budget ran out. */
+/* Completes the plan of an unsorted scan, which scan_next() otherwise does. False: the budget ran out. */
 bool scan_plan(struct scan *, size_t *budget);
 enum scan_result {
   SCAN_MORE,  /* the budget ran out; call again */

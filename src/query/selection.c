@@ -1,13 +1,35 @@
 #include "query/selection.h"
 
+#include <sodium.h>
 #include <stdlib.h>
+
+/* A short cursor is a tilde, the digest in hexadecimal, and the id. */
+enum { SHORT_CURSOR_HEAD_BYTES = 1 + 2 * crypto_shorthash_BYTES };
 
 bool selection_set_after(struct selection *s, struct slice after) {
   bytes_append_slice(&s->after, after);
+  s->has_short_cursor = s->query.keys_n > 0 && after.n > SHORT_CURSOR_HEAD_BYTES && after.at[0] == '~';
+  if (s->has_short_cursor) {
+    s->after_place.id = (struct slice){(const char *)s->after.data + SHORT_CURSOR_HEAD_BYTES,
+                                       after.n - SHORT_CURSOR_HEAD_BYTES};
+    return true;
+  }
   if (s->query.keys_n > 0 && after.n > 0)
     return order_read(&s->query, slice_of_bytes(&s->after), &s->after_place, &s->after_id);
   s->after_place.id = slice_of_bytes(&s->after);
   return true;
+}
+
+void selection_write_short_cursor(const struct selection *s, const struct place *place, struct bytes *out) {
+  static const uint8_t no_key[crypto_shorthash_KEYBYTES]; /* the next page may come from another node */
+  uint8_t digest[crypto_shorthash_BYTES];
+  struct bytes whole = {0};
+  order_write(&s->query, place, &whole);
+  crypto_shorthash(digest, whole.data, whole.n, no_key);
+  bytes_close(&whole);
+  bytes_append_string(out, "~");
+  for (size_t i = 0; i < sizeof digest; i++) bytes_printf(out, "%02x", digest[i]);
+  bytes_append_slice(out, place->id);
 }
 
 void selection_close(struct selection *s) {

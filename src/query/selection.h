@@ -22,11 +22,15 @@ struct selection {
   struct bytes after;       /* the cursor after which the result starts, as the client gave it; owned */
   struct bytes after_id;    /* the decoded id in the cursor of a sorted result; owned */
   struct place after_place; /* the parsed cursor, which points into the two buffers above */
+  bool has_short_cursor;    /* `after_place` has only the id; the document has the sort values */
 };
 
-/* Sets the cursor: an id, or for a sorted selection the sort values and the id. The sort keys must be set
- * before this call. Returns false if the cursor does not match the sort keys. */
+/* Sets the cursor: an id, or for a sorted selection the sort values and the id, or a short cursor.
+ * The sort keys must be set before this call. Returns false if the cursor does not match the sort keys. */
 bool selection_set_after(struct selection *, struct slice after);
+/* Appends a short cursor, for sort values that are too long for a URL: a digest of them, and the id. It is
+ * valid as long as that document has these values. */
+void selection_write_short_cursor(const struct selection *, const struct place *, struct bytes *out);
 void selection_close(struct selection *);
 
 /* The state for writing one document in steps, since finding fields in a large document takes time. It must

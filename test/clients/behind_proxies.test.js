@@ -214,6 +214,36 @@ async function checkRequests(url) {
   assert.equal((await ask({ url }, 'DELETE', '/v1/tokens/reader')).status, 204);
 }
 
+/** Link repeats the URL of a list, and adds sort values. Node's fetch takes 16 KiB of headers. */
+async function checkLongLinks(url) {
+  const text = 'д'.repeat(600);
+  const body = { a: text, b: text, c: text, d: text };
+  for (const id of [1, 2]) await ask({ url }, 'PUT', `/v1/collections/long/${id}`, { body });
+  const list = '/v1/collections/long?limit=1&fields=id';
+  const padded = (path, bytes) => `${path}&a:ne=`.padEnd(bytes, 'x');
+  const paths = [padded(list, 8100), padded(`${list}&sort=a`, 8100), `${list}&sort=a,b`, `${list}&sort=a,b,c,d`];
+  for (const prefix of ['', '/db']) {
+    const longest = await fetch(url + prefix + padded(list, 8192 - 'GET  HTTP/1.1'.length));
+    assert.deepEqual(await longest.json(), [{ id: '1' }]);
+    for (const path of paths) {
+      const first = await fetch(url + prefix + path);
+      assert.deepEqual(await first.json(), [{ id: '1' }]);
+      const [, next] = /<(.*)>; rel="next"/.exec(first.headers.get('link'));
+      assert.deepEqual(await (await fetch(url + next)).json(), [{ id: '2' }]);
+    }
+  }
+  await ask({ url }, 'DELETE', '/v1/collections/long');
+}
+
+for (const [name, start] of Object.entries(SERVERS)) {
+  test(`the longest URLs and links pass ${name}`, { timeout: LIMIT_MS }, async () => {
+    await endAll();
+    const [, url] = start('127.0.0.1');
+    await takesWrites(url);
+    await checkLongLinks(url);
+  });
+}
+
 /** A stream that stays open: the proxy keeps nothing of it back. */
 const firstEvent = (page) =>
   page.evaluate(

@@ -138,20 +138,30 @@ static void fill(struct client *c) {
   bytes_close(&body);
 }
 
+/* Sets `target` to the URL in the Link header, which must not be an offset. */
+static void take_long_link(struct client *c, struct bytes *target) {
+  const char *link = strstr((const char *)c->answer.data, "\r\nLink: <");
+  assert_non_null(link);
+  link += strlen("\r\nLink: <");
+  target->n = 0;
+  bytes_append(target, link, strcspn(link, ">"));
+  assert_null(strstr(bytes_text(target), "offset="));
+}
+
 /* Appends the ids of all pages. */
 static void follow(struct client *c, const char *query, struct bytes *ids) {
-  char target[9000];
-  snprintf(target, sizeof target, ITEMS "?%s", query);
-  for (int pages = 0; target[0] != '\0'; pages++) {
+  struct bytes target = {0};
+  bytes_printf(&target, ITEMS "?%s", query);
+  for (int pages = 0;; pages++) {
     assert_true(pages <= MANY);
-    ask(c, "GET", target, NULL, NULL);
+    ask(c, "GET", bytes_text(&target), NULL, NULL);
     assert_int_equal(c->status, 200);
     assert_header(c, "X-Total-Count", "300");
     for (const char *at = c->body; (at = strstr(at, "\"id\":\"")) != NULL; at++) bytes_append(ids, at + 6, 3);
-    const char *link = header(c, "Link");
-    target[0] = '\0';
-    if (link != NULL) snprintf(target, sizeof target, "%.*s", (int)strcspn(link + 1, ">"), link + 1);
+    if (strstr((const char *)c->answer.data, "\r\nLink: ") == NULL) break;
+    take_long_link(c, &target);
   }
+  bytes_close(&target);
 }
 
 static void every_match_comes_once(void **state) {
@@ -172,6 +182,64 @@ static void every_match_comes_once(void **state) {
     bytes_close(&all);
     bytes_close(&paged);
   }
+  client_close(&c);
+}
+
+/* The four fields are equal in all documents, and the limit of the order cuts one of their characters. */
+static void put_long_values(struct client *c, const char *id, const char *first) {
+  struct bytes body = {0};
+  bytes_printf(&body, "{\"id\":\"%s\"", id);
+  for (const char *field = "abcd"; *field != '\0'; field++) {
+    bytes_printf(&body, ",\"%c\":\"%s", *field, first);
+    for (int i = 0; i < 2000; i++) bytes_append_string(&body, *field == 'a' ? "\\u0434" : "д");
+    bytes_append_string(&body, "\"");
+  }
+  bytes_append_string(&body, "}");
+  put(c, id, bytes_text(&body));
+  bytes_close(&body);
+}
+
+static void long_sort_values_do_not_shift_pages(void **state) {
+  (void)state;
+  /* The values of two fields fit into a URL, and those of four need the short cursor. */
+  static const char *const queries[] = {"sort=a,b&limit=2&fields=id", "sort=a,b,c,d&limit=2&fields=id"};
+  for (size_t i = 0; i < 4; i++) {
+    const bool is_short = i % 2 == 1;
+    struct client c;
+    struct bytes next = {0};
+    client_open(&c, LEADER, API_REDIRECT);
+    c.budget = i / 2;
+    for (char id[] = "1"; id[0] <= '4'; id[0]++) put_long_values(&c, id, "m");
+    assert_list(&c, queries[i % 2], "4", "[{\"id\":\"1\"},{\"id\":\"2\"}]");
+    take_long_link(&c, &next);
+    put_long_values(&c, "0", "a");
+    ask(&c, "PATCH", ITEMS "/2", JSON, "{\"seen\":true}");
+    ask(&c, "GET", bytes_text(&next), NULL, NULL);
+    assert_string_equal(c.body, "[{\"id\":\"3\"},{\"id\":\"4\"}]");
+    for (int deletes = 0; deletes < 2; deletes++) {
+      ask(&c, deletes ? "DELETE" : "PATCH", ITEMS "/2", deletes ? NULL : JSON, deletes ? NULL : "{\"a\":1}");
+      ask(&c, "GET", bytes_text(&next), "Accept: text/csv\r\n", NULL);
+      assert_int_equal(c.status, is_short ? 400 : 200);
+      ask(&c, "GET", bytes_text(&next), NULL, NULL);
+      assert_non_null(strstr(c.body, is_short ? "Start again" : "[{\"id\":\"3\"},{\"id\":\"4\"}]"));
+    }
+    bytes_close(&next);
+    client_close(&c);
+  }
+}
+
+static void a_long_url_with_plain_quotes_has_a_next_page(void **state) {
+  (void)state;
+  struct client c;
+  struct bytes target = {0};
+  open_oars(&c);
+  bytes_append_string(&target, ITEMS "?limit=3&fields=id&name:notIn=\"x\"");
+  while (target.n < 8000) bytes_append_string(&target, ",\"x\"");
+  ask(&c, "GET", bytes_text(&target), NULL, NULL);
+  take_long_link(&c, &target);
+  ask(&c, "GET", bytes_text(&target), NULL, NULL);
+  assert_string_equal(c.body, "[{\"id\":\"c\"}]");
+  bytes_close(&target);
   client_close(&c);
 }
 
@@ -273,9 +341,14 @@ static void so_many_are_under_way_at_a_time(void **state) {
 
 UNIT(selection) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test(documents_are_selected),          cmocka_unit_test(json_server_is_understood),
-      cmocka_unit_test(exports_are_selected_too),        cmocka_unit_test(every_match_comes_once),
-      cmocka_unit_test(all_that_are_named_come),         cmocka_unit_test(what_is_wrong_is_said),
+      cmocka_unit_test(documents_are_selected),
+      cmocka_unit_test(json_server_is_understood),
+      cmocka_unit_test(exports_are_selected_too),
+      cmocka_unit_test(every_match_comes_once),
+      cmocka_unit_test(long_sort_values_do_not_shift_pages),
+      cmocka_unit_test(a_long_url_with_plain_quotes_has_a_next_page),
+      cmocka_unit_test(all_that_are_named_come),
+      cmocka_unit_test(what_is_wrong_is_said),
       cmocka_unit_test(so_many_are_under_way_at_a_time),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
