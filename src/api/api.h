@@ -42,6 +42,13 @@ struct api_options {
   const char *cors_origins;         /* comma-separated allowed origins, or "*"; may be NULL; copied */
 };
 
+/* The memory for all requests and unread responses (clients/accounts.c) is at most a part of the process's
+ * limit. It is never less than api_clients_bytes_min(). */
+enum { API_CLIENTS_MEMORY_PART = 8 };
+static inline uint64_t api_clients_bytes_min(size_t document_bytes_max) {
+  return 4 * ((uint64_t)document_bytes_max + UINT64_C(1024) * 1024);
+}
+
 /* Validates the value of --cors-origin. Returns NULL, or an error text that follows the option's name. */
 const char *api_origins_validate(const char *list);
 

@@ -2,6 +2,7 @@
 #include "api/job.h"
 
 #include <assert.h>
+#include <inttypes.h>
 
 #include "api/access.h"
 #include "api/reads.h"
@@ -97,6 +98,21 @@ static enum api_action end_unauthorized_job(struct exchange *x, struct job *job)
   if (x->call->changed_n > 0 && !x->call->streams) return respond_change_interrupted(&x->response, x->call);
   access_end(x);
   return API_RESPONDED;
+}
+
+bool job_require_list_fits(const struct exchange *x) {
+  enum { BUFFER_BYTES = 8 * API_STREAM_BYTES }; /* of the connection and a streamed response */
+  const struct measures *measures = x->view->measures;
+  if (measures == NULL || measures->memory_max_bytes == 0) return true;
+  const uint64_t part = measures->memory_max_bytes / API_CLIENTS_MEMORY_PART,
+                 least = api_clients_bytes_min(x->api->document_bytes_max),
+                 most = part > least ? part : least;
+  return api_call_bytes(x->call) + BUFFER_BYTES <= most ||
+         reject_request(
+             x, PROBLEM_INVALID_PARAMETER,
+             "This list needs more than the %" PRIu64 " MiB that this node has for requests. Add "
+             "filters, ask for fewer groups, totals or sorted documents, or give the node more memory.",
+             most / 1024 / 1024);
 }
 
 enum api_action api_step_job(struct api *api, const struct api_view *view, struct replica *replica,

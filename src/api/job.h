@@ -64,6 +64,10 @@ enum api_action job_propose(struct exchange *, struct job *, const struct comman
 /* Like job_propose(), but returns false and writes no response if memory runs out. */
 bool job_try_propose(struct exchange *, struct job *, const struct command *, uint64_t growth_bytes,
                      struct error *);
+/* Call this after setting job->bytes, before the response has begun. It rejects a list with 400 if that alone
+ * needs more memory than the node ever gives to clients. The 503 that would follow invites useless retries.
+ */
+bool job_require_list_fits(const struct exchange *);
 /* Frees a store snapshot in steps, so as not to block the event loop, or at once if the replica is NULL. */
 void job_free_store_view(struct replica *, struct store_view *);
 

@@ -25,6 +25,8 @@ enum {
 struct column {
   struct bytes name;  /* as a JSON string; owned */
   struct slice value; /* in the current document; .at NULL: it has none */
+  struct json_path rest; /* the steps of its field from the first * on; not owned */
+  struct bytes array;    /* the values of such a field in the current document; owned */
 };
 
 struct csv_export {
@@ -43,9 +45,14 @@ struct csv_export {
 
   struct column columns[CSV_COLUMNS_MAX];
   size_t columns_n, names_bytes;
+  struct json_paths paths; /* those of ?fields=, each up to its first *; the selection owns their steps */
 
   /* The search for the values of the current document. */
   struct json_finder finder; /* with ?fields= */
+  struct json_values values; /* of a field with * */
+  size_t found_n;            /* columns that have their values */
+  size_t values_n;           /* values that the next column has so far */
+  bool has_values;           /* `values` is under way */
   const char *at, *token;    /* without: the position, and the start of a name or value that it is in */
   struct json_skip skip;
   struct column *named; /* the column of the last name */
@@ -65,6 +72,11 @@ static bool is_digits(struct slice text) {
   return n == text.n;
 }
 
+/* Spreadsheets for East Asia also start a formula with the full-width forms of =, +, - and @. */
+static bool begins_with_full_width_sign(struct slice text) {
+  return text.n >= 3 && memcmp(text.at, "\xef\xbc", 2) == 0 && strchr("\x9d\x8b\x8d\xa0", text.at[2]) != NULL;
+}
+
 /* `text` is the first piece of the value. Brackets and apostrophes get one so that an import can tell a
  * string from an array, and the string's own apostrophe from this one. */
 static bool needs_apostrophe(enum json_type type, struct slice text) {
@@ -75,6 +87,7 @@ static bool needs_apostrophe(enum json_type type, struct slice text) {
   }
   if (type != JSON_STRING) return false;
   if ((uint8_t)*text.at <= ' ' || strchr("=+-@'[{", *text.at) != NULL) return true;
+  if ((uint8_t)*text.at >= 0x80) return text_space_bytes(text) > 0 || begins_with_full_width_sign(text);
   return (text.n >= CODE_DIGITS_MIN || (text.n > 1 && *text.at == '0')) && is_digits(text);
 }
 
@@ -166,15 +179,47 @@ static void add_field(struct csv_export *e, const struct json_path *path) {
     if (i > 0) bytes_append_string(&name, ".");
     bytes_append_slice(&name, path->steps[i].name);
   }
-  name_quote(slice_of_bytes(&name), &e->columns[e->columns_n++].name);
+  struct column *column = &e->columns[e->columns_n++];
+  name_quote(slice_of_bytes(&name), &column->name);
+  e->paths.paths[e->paths.n] = *path;
+  column->rest = json_path_split(&e->paths.paths[e->paths.n++]);
   bytes_close(&name);
+}
+
+/* Gathers the values of a field with * into an array. `from` is the value before the first *. If that is an
+ * object, the * is a name, and one value stays as it is. False: the budget is used up. */
+static bool gather_values(struct csv_export *e, struct column *column, struct slice from, size_t *budget) {
+  if (!e->has_values) {
+    json_values_begin(&e->values, column->rest, from, false);
+    column->array.n = e->values_n = 0;
+    bytes_append_string(&column->array, "[");
+    e->has_values = true;
+  }
+  for (enum json_values_result next; (next = json_values_next(&e->values, budget)) != JSON_VALUES_END;) {
+    if (next == JSON_VALUES_MORE) return false;
+    if (e->values_n++ > 0) bytes_append_string(&column->array, ",");
+    bytes_append_slice(&column->array, e->values.value);
+    column->value = e->values.value;
+  }
+  bytes_append_string(&column->array, "]");
+  if (e->values_n > 1 || json_type(from) == JSON_ARRAY) column->value = slice_of_bytes(&column->array);
+  e->has_values = false;
+  return true;
 }
 
 /* Gives each column its value in the current document. False: the budget is used up, or e->error is set. */
 static bool find_values(struct csv_export *e, size_t *budget) {
   if (e->selection->query.fields.n > 0) {
     if (!json_finder_go_on(&e->finder, budget)) return false;
-    for (size_t i = 0; i < e->columns_n; i++) e->columns[i].value = e->finder.found[i];
+    for (; e->found_n < e->columns_n; e->found_n++) {
+      struct column *column = &e->columns[e->found_n];
+      const struct slice found = e->finder.found[e->found_n];
+      if (column->rest.n == 0 || found.at == NULL)
+        column->value = found;
+      else if (!gather_values(e, column, found, budget))
+        return false;
+    }
+    e->found_n = 0;
     return true;
   }
   const struct slice body = store_record_body(e->record);
@@ -241,7 +286,7 @@ static void next_document(struct csv_export *e, size_t *budget) {
   if (e->passed++ < s->offset) return;
   e->record = e->sorted == NULL ? scan->record : e->sorted[e->passed - 1];
   e->at = store_record_body(e->record).at + 1;
-  if (s->query.fields.n > 0) json_finder_begin(&e->finder, &s->query.fields, store_record_body(e->record));
+  if (s->query.fields.n > 0) json_finder_begin(&e->finder, &e->paths, store_record_body(e->record));
 }
 
 /* ---- The response ---- */
@@ -287,11 +332,12 @@ static enum api_action step(struct exchange *x, struct job *job, size_t *budget)
   response_write_chunk(&x->response, &text);
   job->bytes = sizeof *e + e->names_bytes + scan_memory_bytes(&e->scans[0]) +
                scan_memory_bytes(&e->scans[1]) + e->sorted_n * sizeof(struct store_record *);
+  for (size_t i = 0; i < e->paths.n; i++) job->bytes += e->columns[i].array.capacity;
   if (e->error != NULL)
     respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", e->error);
   else if (e->stage == CSV_IS_OVER)
     response_end_stream(&x->response);
-  else
+  else if (x->call->streams || job_require_list_fits(x))
     return API_WORKING;
   return API_RESPONDED;
 }
@@ -301,7 +347,11 @@ static void release(struct job *job) {
   job_free_store_view(job->replica, scan_close(&e->scans[0]));
   job_free_store_view(job->replica, scan_close(&e->scans[1]));
   free(e->sorted);
-  for (size_t i = 0; i < e->columns_n; i++) bytes_close(&e->columns[i].name);
+  for (size_t i = 0; i < e->columns_n; i++) {
+    bytes_close(&e->columns[i].name);
+    bytes_close(&e->columns[i].array);
+  }
+  json_values_close(&e->values);
   bytes_close(&e->head);
   free(e);
 }

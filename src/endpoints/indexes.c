@@ -164,6 +164,23 @@ static enum api_action respond_check_failed(const struct exchange *x, const stru
   return respond_problem_body(&x->response, error->problem, &body);
 }
 
+/* An index on status,-created would look for a field with a minus in its name. Such an index may exist
+ * already, from an older version or a backup; only a new one is rejected. */
+static bool require_no_directions(const struct exchange *x, const struct index_declaration *d) {
+  struct slice fields[INDEX_FIELDS_MAX];
+  struct store_index index;
+  if (store_find_index(replica_store(x->replica), d->collection, d->name, &index)) return true;
+  for (size_t i = 0, n = index_name_fields(d->name, fields); i < n; i++)
+    if (query_field_has_direction(fields[i]))
+      return reject_request(
+          x, PROBLEM_INVALID_MEMBER,
+          "An index takes names of fields without spaces or directions, as in status,created; "
+          "it serves both directions of sort. If a field is really named \"%.*s\", write it "
+          "as a JSON pointer, with %%2F in front.",
+          (int)fields[i].n, fields[i].at);
+  return true;
+}
+
 static enum api_action declaration_result(struct exchange *x, struct job *job, struct replica_result *of) {
   struct index_change *c = CONTAINER_OF(job, struct index_change, job);
   struct index_declaration *d = &c->index;
@@ -172,6 +189,7 @@ static enum api_action declaration_result(struct exchange *x, struct job *job, s
   if (!c->has_read && of->verdict == REPLICA_TOO_LATE) return job_respond_read_failed(x, of->verdict);
   if (c->has_read ? d->is_proposed && of->verdict != REPLICA_APPLIED : of->verdict != REPLICA_READABLE)
     return respond_write_unconfirmed(&x->response, of->verdict);
+  if (!c->has_read && !require_no_directions(x, d)) return API_RESPONDED;
   c->has_read = true;
 
   const struct store_unique unique = store_find_unique(store, d->collection, d->name);

@@ -184,17 +184,22 @@ static void write_selection_page_link(const struct page_job *p, const struct lis
   write_next_link_header(a, &link);
 }
 
+static enum api_action pause_page_job(const struct exchange *x, struct page_job *p) {
+  p->job.bytes =
+      scan_memory_bytes(&p->scan) + (size_t)p->scan.selection->limit * sizeof *p->rows + p->body.capacity;
+  return job_require_list_fits(x) ? API_WORKING : API_RESPONDED;
+}
+
 static enum api_action page_job_step(struct exchange *x, struct job *job, size_t *budget) {
   struct page_job *p = CONTAINER_OF(job, struct page_job, job);
   const struct selection *s = p->scan.selection;
   struct bytes *out = x->response.out;
   const struct list_parameters *listing = list_parameters_of(x);
-  job->bytes = scan_memory_bytes(&p->scan) + (size_t)s->limit * sizeof *p->rows + p->body.capacity;
-  if (!p->has_rows && !collect_page_rows(p, budget)) return API_WORKING;
+  if (!p->has_rows && !collect_page_rows(p, budget)) return pause_page_job(x, p);
   if (p->scan.error != NULL)
     return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", p->scan.error);
   p->has_rows = true;
-  if (!listing->explains && !write_page_rows(p, x->response.clock_ms, budget)) return API_WORKING;
+  if (!listing->explains && !write_page_rows(p, x->response.clock_ms, budget)) return pause_page_job(x, p);
   bytes_append_slice(out, slice_of_bytes(&p->head));
   if (!s->is_uncounted) http_response_header_u64(out, "X-Total-Count", p->scan.total);
   explain_write_scan_timing(out, &p->scan);
@@ -353,6 +358,7 @@ static enum api_action groups_job_step(struct exchange *x, struct job *job, size
   if (x->call->streams) return stream_groups(x, j, budget);
   const bool is_computed = compute_groups(j, budget);
   job->bytes = sizeof *j + scan_memory_bytes(&j->scan) + groups_memory_bytes(&j->groups);
+  if (!job_require_list_fits(x)) return API_RESPONDED;
   if (!is_computed) return API_WORKING;
   if (j->groups.error.n > 0)
     return respond_problem(&x->response, PROBLEM_INVALID_PARAMETER, "%s", bytes_text(&j->groups.error));

@@ -112,11 +112,23 @@ static void copy_bracket(struct json_finder *f, bool closes) {
   bytes_append(f->copy, closes ? is_object ? "}" : "]" : is_object ? "{" : "[", 1);
 }
 
+static void stop_looking_for(struct json_finder *f, uint64_t paths) {
+  f->missing &= ~paths | f->repeated;
+}
+
 /* The value from `begin` to f->at is what these paths lead to. */
 static void found(struct json_finder *f, uint64_t ends, const char *begin) {
-  f->missing &= ~ends;
+  stop_looking_for(f, ends);
   for (; ends != 0; ends &= ends - 1)
     f->found[__builtin_ctzll(ends)] = (struct slice){begin, (size_t)(f->at - begin)};
+}
+
+/* Finds the paths that have a * for the array which the walk has just entered. */
+static void repeat_paths_with_star(struct json_finder *f, struct finder_level *level) {
+  for (uint64_t left = level->live; left != 0; left &= left - 1)
+    if (slice_is(f->paths->paths[__builtin_ctzll(left)].steps[f->depth - 1].name, "*"))
+      level->every |= left & -left;
+  f->repeated |= level->every;
 }
 
 static void enter(struct json_finder *f) {
@@ -125,7 +137,9 @@ static void enter(struct json_finder *f) {
       .live = f->deeper, .ends = f->ends, .begin = f->value, .is_object = *f->value == '{'};
   f->at = f->value + 1;
   f->place = FINDER_ITEM;
-  if (f->copy != NULL) copy_bracket(f, false);
+  if (f->copy == NULL) return;
+  copy_bracket(f, false);
+  if (*f->value == '[') repeat_paths_with_star(f, &f->levels[f->depth - 1]);
 }
 
 /* Chooses the paths that lead to the level's next item. `name` has its quotes; an array ignores it. */
@@ -138,7 +152,7 @@ static inline void choose_paths(struct json_finder *f, struct finder_level *leve
     const size_t wanted_n = step->name.n + 2; /* with quotes; a name with escapes is longer */
     bool leads_on;
     if (!level->is_object)
-      leads_on = step->index == level->index;
+      leads_on = step->index == level->index || (level->every & left & -left) != 0;
     else if (is_escaped)
       leads_on = name.n > wanted_n && name_is(name, step->name);
     else
@@ -165,7 +179,11 @@ static void begin_item(struct json_finder *f) {
     f->at++;
     if (f->copy != NULL) copy_bracket(f, true);
     f->depth--;
-    f->missing &= ~level->live; /* names are unique, so these paths lead nowhere */
+    if (level->every != 0) {
+      f->repeated = 0;
+      for (size_t i = 0; i < f->depth; i++) f->repeated |= f->levels[i].every;
+    }
+    stop_looking_for(f, level->live); /* names are unique, so these paths lead nowhere */
     found(f, level->ends, level->begin);
     return;
   }
@@ -189,7 +207,7 @@ static void begin_item(struct json_finder *f) {
 static void begin_value(struct json_finder *f) {
   f->value = f->at;
   if (f->copy != NULL && f->ends != 0) { /* all of it is copied, so paths into it add nothing */
-    f->missing &= ~f->deeper;
+    stop_looking_for(f, f->deeper);
     f->deeper = 0;
   }
   const bool enters = f->deeper != 0 && (*f->at == '{' || *f->at == '[');
@@ -203,7 +221,7 @@ static void begin_value(struct json_finder *f) {
     enter(f);
     return;
   }
-  f->missing &= ~f->deeper;
+  stop_looking_for(f, f->deeper);
   f->skip = (struct json_skip){0};
   f->place = FINDER_SKIP;
 }
@@ -274,7 +292,7 @@ void json_finder_begin(struct json_finder *f, const struct json_paths *paths, st
   f->end = object.at + object.n;
   f->missing = f->deeper = all;
   f->depth = 0;
-  f->ends = 0;
+  f->ends = f->repeated = 0;
   f->value = object.at;
   enter(f);
 }

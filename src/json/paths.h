@@ -45,6 +45,7 @@ bool json_path_equal(const struct json_path *, const struct json_path *);
 struct finder_level {
   uint64_t live; /* bits: the paths that lead into it */
   uint64_t ends; /* bits: the paths that end with it */
+  uint64_t every; /* bits: the paths whose * leads to each element of this array; only in a copy */
   const char *begin;
   size_t index; /* of the next element */
   bool is_object;
@@ -58,6 +59,7 @@ struct json_finder {
   bool has_begun_copy;
   const char *at, *end;
   uint64_t missing; /* bits: the paths that may still be found */
+  uint64_t repeated; /* bits: the paths that are within such an array, and so stay missing until its end */
   size_t depth;
 
   /* The current item. */
@@ -74,7 +76,8 @@ void json_finder_begin(struct json_finder *, const struct json_paths *, struct s
  * json_checker_go_on(). */
 bool json_finder_go_on(struct json_finder *, size_t *budget);
 /* Use this instead of json_finder_go_on() to append a copy of the object that has only the values of the
- * paths and what is around them, in the text's own bytes and order. Each call may have another `out`. */
+ * paths and what is around them, in the text's own bytes and order. Here a step * leads to every element
+ * of an array. Each call may have another `out`. */
 bool json_finder_copy(struct json_finder *, struct bytes *out, size_t *budget);
 
 #endif

@@ -28,6 +28,14 @@ void query_close(struct query *q) {
 
 static bool add_path(struct json_paths *paths, const char *parameter, struct slice member,
                      struct bytes *fault) {
+  if (paths->n == JSON_PATHS_MAX) {
+    bytes_printf(
+        fault,
+        "The request names too many fields. It may have %d filters, including the fields of sort and "
+        "search, and as many names in fields. Several values of one field fit into one filter: a:in=1,2.",
+        JSON_PATHS_MAX);
+    return false;
+  }
   const char *wrong = json_paths_add(paths, member);
   if (wrong == NULL) return true;
   bytes_printf(fault,
@@ -344,7 +352,8 @@ static size_t direction_bytes(struct slice item) {
 bool query_field_has_direction(struct slice field) {
   if (field.n == 0 || field.at[0] == '/') return false;
   const char *colon = memrchr(field.at, ':', field.n), *end = field.at + field.n;
-  return field.at[0] == '-' || field.at[0] == '+' || field.at[0] == ' ' || direction_bytes(field) > 0 ||
+  return field.at[0] == '-' || field.at[0] == '+' || field.at[0] == ' ' || end[-1] == ' ' ||
+         direction_bytes(field) > 0 ||
          (colon != NULL && slice_is((struct slice){colon, (size_t)(end - colon)}, ":-1"));
 }
 

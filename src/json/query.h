@@ -140,7 +140,8 @@ bool query_next_item(struct slice *list, struct slice *item);
 bool query_read_field(struct json_paths *paths, const char *parameter, struct slice item,
                       struct query_field *, struct bytes *name, struct bytes *fault);
 
-/* Returns true if a field is written with a direction, as in -created, +created or "created desc". */
+/* Returns true if a field is written with a direction, as in -created or created:desc, or with a space
+ * at either end, which may be a plus in a URL. */
 bool query_field_has_direction(struct slice field);
 
 /* Returns a condition that names the ids of all documents that can meet it; NULL: there is none, and any

@@ -25,7 +25,8 @@ static void append_path(struct bytes *out, const struct json_path *path) {
   bool is_pointer = false;
   for (size_t i = 0; i < path->n; i++) {
     const struct slice name = path->steps[i].name;
-    if (name.n == 0 || name.at[0] == '/' || slice_is(name, "*") || memchr(name.at, '.', name.n) != NULL)
+    if (name.n == 0 || name.at[0] == '/' || slice_is(name, "*") || memchr(name.at, '.', name.n) != NULL ||
+        query_field_has_direction(name))
       is_pointer = true;
   }
   for (size_t i = 0; i < path->n; i++) {

@@ -29,18 +29,28 @@ static void count_numbers(struct decimal *d, uint64_t n) {
   d->count += n;
 }
 
+bool decimal_holds_exactly(struct slice text) {
+  const struct json_number number = json_number_parts(text);
+  const struct slice digits = number.digits;
+  const int64_t digits_n = (int64_t)digits.n - (memchr(digits.at, '.', digits.n) != NULL);
+  return number.integers <= DECIMAL_DIGITS_MAX && digits_n - number.integers <= DECIMAL_DIGITS_MAX;
+}
+
 bool decimal_add_number(struct decimal *d, struct slice text) {
   static const int64_t powers[LIMB_DIGITS] = {1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000};
   const struct json_number number = json_number_parts(text);
   const struct slice digits = number.digits;
-  const int64_t digits_n = (int64_t)digits.n - (memchr(digits.at, '.', digits.n) != NULL);
-  if (number.integers > DECIMAL_DIGITS_MAX || digits_n - number.integers > DECIMAL_DIGITS_MAX) return false;
-  size_t place = (size_t)(DECIMAL_DIGITS_MAX + number.integers);
-  for (size_t i = 0; i < digits.n; i++) {
+  const int64_t sign = number.is_negative ? -1 : 1;
+  if (number.integers > DECIMAL_DIGITS_MAX) return false;
+  int64_t places_left = DECIMAL_DIGITS_MAX + number.integers;
+  for (size_t i = 0; i < digits.n && places_left >= 0; i++) {
     if (digits.at[i] == '.') continue;
-    place--;
-    const int64_t value = (digits.at[i] - '0') * powers[place % LIMB_DIGITS];
-    d->limbs[place / LIMB_DIGITS] += number.is_negative ? -value : value;
+    if (places_left-- == 0) {
+      if (digits.at[i] >= '5') d->limbs[0] += sign;
+      break;
+    }
+    const size_t place = (size_t)places_left;
+    d->limbs[place / LIMB_DIGITS] += sign * (digits.at[i] - '0') * powers[place % LIMB_DIGITS];
   }
   count_numbers(d, 1);
   return true;

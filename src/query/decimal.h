@@ -1,12 +1,12 @@
-/* Exact sums and averages of JSON numbers. Only integers are used, so the result is the same on every machine
- * and in any order of the numbers. */
+/* Decimal sums and averages of JSON numbers. Only integers are used, so the result is the same on every
+ * machine and in any order of the numbers. */
 #ifndef CORACLE_QUERY_DECIMAL_H
 #define CORACLE_QUERY_DECIMAL_H
 
 #include "base/bytes.h"
 
 enum {
-  DECIMAL_DIGITS_MAX = 45,     /* of a number that is added: before the decimal point, and after it */
+  DECIMAL_DIGITS_MAX = 45,     /* that a sum keeps of a number: before the decimal point, and after it */
   DECIMAL_AVERAGE_DIGITS = 20, /* significant digits of an average */
   DECIMAL_TEXT_BYTES = 112,    /* enough for any result and a NUL */
   DECIMAL_LIMBS = 11,
@@ -18,7 +18,10 @@ struct decimal {
   uint64_t count;               /* of the numbers; below 10^18 */
 };
 
-/* Returns false, and adds nothing, if the number has too many digits when written without an exponent. */
+/* Returns true if the number can be added without rounding. */
+bool decimal_holds_exactly(struct slice number);
+/* Rounds each number by itself, half away from zero, so the sum does not depend on their order. Returns
+ * false, and adds nothing, if the number has too many digits before the decimal point. */
 bool decimal_add_number(struct decimal *, struct slice number);
 void decimal_add(struct decimal *, const struct decimal *other);
 

@@ -1,5 +1,6 @@
 #include "query/groups.h"
 
+#include <inttypes.h>
 #include <sodium.h>
 #include <stdlib.h>
 
@@ -122,11 +123,34 @@ static struct bytes *begin_error(struct groups *g) {
 
 static void add_number(struct groups *g, struct decimal *sum, struct slice number) {
   if (decimal_add_number(sum, number)) return;
-  bytes_printf(
-      begin_error(g),
-      "a number with more than %d digits before or after the decimal point. Round it, or leave it out "
-      "with a filter.",
-      DECIMAL_DIGITS_MAX);
+  bytes_printf(begin_error(g),
+               "a number with more than %d digits before the decimal point. Leave it out with a filter.",
+               DECIMAL_DIGITS_MAX);
+}
+
+static void reject_long_value(struct groups *g) {
+  bytes_printf(begin_error(g), "a value of more than %d bytes. Leave it out with a filter.",
+               GROUP_VALUE_BYTES_MAX);
+}
+
+/* Appends a number that a struct decimal cannot hold, in the form 1.5e-60. Rounding would merge groups. */
+static void append_with_exponent(struct groups *g, struct slice value, struct bytes *out) {
+  static const int64_t exponent_max = 1000000000000000; /* json_number_parts() is exact up to here */
+  const struct json_number number = json_number_parts(value);
+  if (value.n > GROUP_VALUE_BYTES_MAX) {
+    reject_long_value(g);
+    return;
+  }
+  if (number.integers > exponent_max || number.integers < -exponent_max) {
+    bytes_append_string(begin_error(g), "a number with a huge exponent. Leave it out with a filter.");
+    return;
+  }
+  if (number.is_negative) bytes_append_string(out, "-");
+  for (size_t i = 0; i < number.digits.n; i++) {
+    if (i == 1) bytes_append_string(out, ".");
+    if (number.digits.at[i] != '.') bytes_append(out, &number.digits.at[i], 1);
+  }
+  bytes_printf(out, "e%" PRId64, number.integers - 1);
 }
 
 /* Appends the first `characters` of a string, or all, with only the escapes that JSON requires. */
@@ -165,6 +189,9 @@ static void collect_field_value(struct groups *g, struct slice value, size_t *bu
   } else if (type != JSON_NUMBER ||
              (value.n <= DECIMAL_DIGITS_MAX && json_is_integer(value) && !slice_is(value, "-0"))) {
     bytes_append_slice(out, value);
+  } else if (!decimal_holds_exactly(value)) {
+    append_with_exponent(g, value, out);
+    budget_spend(budget, DECIMAL_UNITS);
   } else {
     struct decimal number = {0};
     char text[DECIMAL_TEXT_BYTES];
@@ -190,6 +217,16 @@ static void keep_extreme(const struct group_column *column, struct slice *extrem
   if (difference < 0 || (difference == 0 && slice_compare(value, *extreme) < 0)) *extreme = value;
 }
 
+/* A string counts by its meaning, since some clients escape every character that is not ASCII. */
+static bool is_too_long(struct groups *g, struct slice value) {
+  if (value.n <= GROUP_VALUE_BYTES_MAX || json_type(value) != JSON_STRING)
+    return value.n > GROUP_VALUE_BYTES_MAX;
+  struct slice rest = {value.at + 1, value.n - 2};
+  g->scratch.n = 0;
+  json_decode_some(&rest, GROUP_VALUE_BYTES_MAX + 1, &g->scratch);
+  return g->scratch.n > GROUP_VALUE_BYTES_MAX;
+}
+
 static void collect_total_value(struct groups *g, struct slice value) {
   const struct group_column *column = &g->grouping->columns[g->column];
   union group_total *total = &g->totals[g->column - g->grouping->fields_n - 1];
@@ -197,11 +234,10 @@ static void collect_total_value(struct groups *g, struct slice value) {
   if (!is_extreme(column)) {
     if (type == JSON_NUMBER) add_number(g, &total->sum, value);
   } else if (type == JSON_NUMBER || type == JSON_STRING) {
-    if (value.n - (type == JSON_STRING ? 2 : 0) <= GROUP_VALUE_BYTES_MAX)
-      keep_extreme(column, &total->extreme, value);
+    if (is_too_long(g, value))
+      reject_long_value(g);
     else
-      bytes_printf(begin_error(g), "a value of more than %d bytes. Leave it out with a filter.",
-                   GROUP_VALUE_BYTES_MAX);
+      keep_extreme(column, &total->extreme, value);
   }
 }
 

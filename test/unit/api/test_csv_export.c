@@ -115,6 +115,18 @@ static void text_stays_text(void **state) {
   client_close(&c);
 }
 
+static void white_space_and_signs_of_any_script_get_an_apostrophe(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  put(&c, "a",
+      "{\"a\":\"\\u00a0=1\",\"b\":\"\u3000=1\",\"c\":\"\u2028=1\",\"d\":\"＝1\",\"e\":\"Ａ\",\"f\":\"é\"}");
+  assert_csv(&c, "",
+             "\"a\",\"b\",\"c\",\"d\",\"e\",\"f\"\r\n"
+             "\"'\u00a0=1\",\"'\u3000=1\",\"'\u2028=1\",\"'＝1\",\"Ａ\",\"é\"\r\n");
+  client_close(&c);
+}
+
 static void only_a_client_that_accepts_nothing_else_gets_csv(void **state) {
   (void)state;
   static const char *const others[] = {"", "Accept: */*\r\n", "Accept: text/csv, */*\r\n",
@@ -203,6 +215,7 @@ UNIT(csv_export) {
       cmocka_unit_test(every_field_gets_a_column),
       cmocka_unit_test(the_parameters_of_lists_choose_rows_and_columns),
       cmocka_unit_test(text_stays_text),
+      cmocka_unit_test(white_space_and_signs_of_any_script_get_an_apostrophe),
       cmocka_unit_test(only_a_client_that_accepts_nothing_else_gets_csv),
       cmocka_unit_test(both_passes_see_one_revision),
       cmocka_unit_test(a_long_value_leaves_in_pieces),

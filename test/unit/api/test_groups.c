@@ -134,9 +134,8 @@ static void limits_hold(void **state) {
   struct bytes text = {0};
   open_with(&c, "{'id':'x','big':1e45,'small':1e-46,'huge':1e999999,'vast':-1e-99999999999999999999999}\n");
   expect_refusal(&c, "sum=big", "sum=big: the document \\\"x\\\" has a number with more than 45 digits");
-  expect_refusal(&c, "avg=small", "45 digits");
-  expect_refusal(&c, "group=huge", "45 digits");
-  expect_refusal(&c, "sum=vast", "45 digits");
+  expect(&c, "sum=vast&avg=small", "[{'group':{},'count':1,'sum':{'vast':0},'avg':{'small':0}}]");
+  expect_refusal(&c, "group=vast", "a huge exponent");
   expect(&c, "max=huge", "[{'group':{},'count':1,'max':{'huge':1e999999}}]");
 
   bytes_printf(&text, "\"%0*d\"", GROUP_VALUE_BYTES_MAX, 0);
@@ -157,6 +156,59 @@ static void limits_hold(void **state) {
   put_numbers(&c, 0, GROUPS_OF_DOCUMENT_MAX / 2 + 1, "[1,2]");
   expect_refusal(&c, "id=d0&group=a,b", "more than 10,000 elements");
   bytes_close(&text);
+  client_close(&c);
+}
+
+static void extreme_numbers_keep_their_own_groups(void **state) {
+  (void)state;
+  struct client c;
+  open_with(&c, "{'p':1.25e-60}\n{'p':12.50e-61}\n{'p':125e-62}\n{'p':-2e-60}\n{'p':0}\n{'p':10e299}\n");
+  expect(&c, "group=p",
+         "[{'group':{'p':-2e-60},'count':1},{'group':{'p':0},'count':1},{'group':{'p':1.25e-60},'count':3},"
+         "{'group':{'p':1e300},'count':1}]");
+  client_close(&c);
+}
+
+static void escapes_count_as_their_characters(void **state) {
+  (void)state;
+  struct client c;
+  struct bytes text = {0};
+  client_open(&c, LEADER, API_REDIRECT);
+  for (size_t more = 0; more < 2; more++) {
+    text.n = 0;
+    bytes_append_string(&text, "\"");
+    for (size_t i = 0; i < GROUP_VALUE_BYTES_MAX / 2; i++) bytes_append_string(&text, "\\u044f");
+    bytes_append_string(&text, more ? "x\"" : "\"");
+    put_numbers(&c, 0, 1, bytes_text(&text));
+    get(&c, "max=b", NULL);
+    assert_non_null(strstr(c.body, more ? "more than 1024 bytes" : bytes_text(&text)));
+  }
+  bytes_close(&text);
+  client_close(&c);
+}
+
+static void a_list_that_can_never_fit_is_not_told_to_retry(void **state) {
+  (void)state;
+  static const char *const rows[][2] = {{"group=a&sum=a&avg=a&max=a&limit=1", NULL},
+                                        {"sort=a&offset=99000&limit=1", NULL},
+                                        {"sort=a&fields=a", "Accept: text/csv\r\n"}};
+  struct measures measures = {0};
+  struct client c;
+  struct bytes lines = {0};
+  client_open(&c, LEADER, API_REDIRECT);
+  for (int i = 0; i < GROUPS_MAX; i++) bytes_printf(&lines, "{\"id\":%d,\"a\":%d}\n", i, i);
+  ask(&c, "POST", ITEMS, "Prefer: return=minimal\r\nContent-Type: " NDJSON, bytes_text(&lines));
+  c.view.measures = &measures;
+  for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    measures.memory_max_bytes = 64 << 20;
+    get(&c, rows[i][0], rows[i][1]);
+    assert_problem(&c, 400, "invalid_parameter");
+    assert_non_null(strstr(c.body, "more than the 8 MiB"));
+    measures.memory_max_bytes = 512 << 20;
+    get(&c, rows[i][0], rows[i][1]);
+    assert_int_equal(c.status, 200);
+  }
+  bytes_close(&lines);
   client_close(&c);
 }
 
@@ -264,6 +316,9 @@ UNIT(groups) {
       cmocka_unit_test(groups_are_sorted_paged_and_exported),
       cmocka_unit_test(spellings_do_not_matter),
       cmocka_unit_test(limits_hold),
+      cmocka_unit_test(extreme_numbers_keep_their_own_groups),
+      cmocka_unit_test(escapes_count_as_their_characters),
+      cmocka_unit_test(a_list_that_can_never_fit_is_not_told_to_retry),
       cmocka_unit_test(wrong_requests_are_told_the_right_form),
       cmocka_unit_test(filters_reach_into_arrays_and_fields),
       cmocka_unit_test(advice_leads_to_an_index_for_each_alternative),

@@ -76,6 +76,38 @@ static void what_cannot_be_is_refused(void **state) {
   client_close(&c);
 }
 
+static void only_new_indexes_must_have_no_direction(void **state) {
+  (void)state;
+  static const char *const wrong[] = {
+      "status,-created", "status,%20created",      "%2Bcreated", "a%20,b", "created%20DESC",
+      "created:-1",      "created:asc?unique=true"};
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+    char target[80];
+    snprintf(target, sizeof target, ITEMS "/indexes/%s", wrong[i]);
+    ask(&c, "PUT", target, NULL, NULL);
+    assert_problem(&c, 400, "invalid_member");
+    assert_non_null(strstr(c.body, "both directions"));
+  }
+  ask(&c, "POST", "/v1/collections", "Content-Type: " NDJSON "\r\n",
+      "{\"coracle_backup\":2,\"documents\":0}\n{\"collection\":\"items\",\"index\":\"status,-created\"}\n"
+      "{\"end\":true,\"documents\":0}\n");
+  assert_int_equal(c.status, 200);
+  ask(&c, "PUT", ITEMS "/indexes/status,-created", NULL, NULL);
+  assert_int_equal(c.status, 200);
+  ask(&c, "DELETE", ITEMS "/indexes/status,-created", NULL, NULL);
+  assert_int_equal(c.status, 204);
+
+  /* The advice for a field that really has such a name can be followed. */
+  ask(&c, "PUT", ITEMS "/a", JSON, "{}");
+  ask(&c, "GET", ITEMS "?-n:eq=1&explain=true", NULL, NULL);
+  assert_non_null(strstr(c.body, "PUT " ITEMS "/indexes/%2F-n\""));
+  ask(&c, "PUT", ITEMS "/indexes/%2F-n", NULL, NULL);
+  assert_int_equal(c.status, 201);
+  client_close(&c);
+}
+
 static void a_backup_has_them(void **state) {
   (void)state;
   struct client from, to;
@@ -113,6 +145,7 @@ UNIT(indexes) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(indexes_are_declared_and_removed),
       cmocka_unit_test(what_cannot_be_is_refused),
+      cmocka_unit_test(only_new_indexes_must_have_no_direction),
       cmocka_unit_test(a_backup_has_them),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

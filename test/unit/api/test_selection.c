@@ -115,6 +115,25 @@ static void exports_are_selected_too(void **state) {
   client_close(&c);
 }
 
+static void a_star_in_fields_is_every_element(void **state) {
+  (void)state;
+  struct client c;
+  client_open(&c, LEADER, API_REDIRECT);
+  put(&c, "a",
+      "{\"l\":[{\"p\":1,\"t\":[{\"x\":1,\"y\":1},{\"x\":2}]},{},7,{\"t\":[{\"x\":3}],\"p\":\"b\"}],\"z\":0}");
+  put(&c, "b", "{\"l\":{\"p\":1,\"*\":{\"p\":2}}}");
+  for (c.budget = 0; c.budget < 2; c.budget++) {
+    assert_list(&c, "fields=l.*.p,z", "2",
+                "[{\"l\":[{\"p\":1},{},{\"p\":\"b\"}],\"z\":0},{\"l\":{\"*\":{\"p\":2}}}]");
+    assert_list(&c, "fields=l.*.t.*.x,l.0.p&id=a", "1",
+                "[{\"l\":[{\"p\":1,\"t\":[{\"x\":1},{\"x\":2}]},{},{\"t\":[{\"x\":3}]}]}]");
+    ask(&c, "GET", ITEMS "?fields=l.*.p,l.*.t.*.x,z", "Accept: text/csv\r\n", NULL);
+    assert_string_equal(strchr(c.body, '"'),
+                        "\"l.*.p\",\"l.*.t.*.x\",\"z\"\r\n\"[1,\"\"b\"\"]\",\"[1,2,3]\",0\r\n2,,\r\n");
+  }
+  client_close(&c);
+}
+
 /* ---- Following Link ---- */
 
 enum { MANY = 300 };
@@ -297,6 +316,11 @@ static void what_is_wrong_is_said(void **state) {
     assert_problem(&c, 400, "invalid_parameter");
     if (strstr(c.body, rows[i][1]) == NULL) fail_msg("%s: %s", rows[i][0], c.body);
   }
+  struct bytes filters = {0};
+  for (int i = 0; i < 65; i++) bytes_printf(&filters, "&a:eq:or=%d", i);
+  get(&c, bytes_text(&filters));
+  assert_non_null(strstr(c.body, "may have 64 filters"));
+  bytes_close(&filters);
   ask(&c, "GET", "/v1/collections?sort=name", NULL, NULL);
   assert_problem(&c, 400, "invalid_parameter");
   client_close(&c);
@@ -345,6 +369,7 @@ UNIT(selection) {
       cmocka_unit_test(json_server_is_understood),
       cmocka_unit_test(exports_are_selected_too),
       cmocka_unit_test(every_match_comes_once),
+      cmocka_unit_test(a_star_in_fields_is_every_element),
       cmocka_unit_test(long_sort_values_do_not_shift_pages),
       cmocka_unit_test(a_long_url_with_plain_quotes_has_a_next_page),
       cmocka_unit_test(all_that_are_named_come),

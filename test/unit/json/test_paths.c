@@ -36,6 +36,8 @@ static void a_copy_has_what_was_asked_for(void **state) {
   } rows[] = {
       {{"name", "id"}, "{\"id\": 7,\"name\" :\"\\u0041da\"}"},
       {{"last"}, "{\"last\":null}"},
+      {{"tags.*.m"}, "{\"tags\" : [{\"m\":2}]}"},
+      {{"address.zip.*", "last"}, "{\"address\":{\"zip\":[1,2]},\"last\":null}"},
       {{"address.city"}, "{\"address\":{\"city\":\"Oslo\"}}"},
       {{"address", "address.city"}, "{\"address\":{\"city\":\"Oslo\" , \"zip\":[1, 2]}}"},
       {{"address.zip.1", "tags.1.n", "tags.0"},
