@@ -19,11 +19,10 @@
 #include <stdlib.h>
 
 enum {
-  UNCOUNTED_BYTES = 4 * 1024,         /* of a connection's buffers, and of its only call */
-  SMALL_ACCOUNT_PART = 16,            /* of the bound */
-  BOUND_BASE_BYTES = 4 * 1024 * 1024, /* the bound is at least this and four documents */
-  END_BYTES_MAX = 64 * 1024 * 1024,   /* of the node's memory, which clients leave alone */
-  UNREAD_BYTES_PER_MS = 1024,         /* a client that reads slower has stalled */
+  UNCOUNTED_BYTES = 4 * 1024,       /* of a connection's buffers, and of its only call */
+  SMALL_ACCOUNT_PART = 16,          /* of the bound */
+  END_BYTES_MAX = 64 * 1024 * 1024, /* of the node's memory, which clients leave alone */
+  UNREAD_BYTES_PER_MS = 1024,       /* a client that reads slower has stalled */
 };
 
 static const char no_memory[] =
@@ -182,9 +181,9 @@ void clients_limit_memory(struct clients *c, uint64_t max_bytes, uint64_t left_b
   /* The rest of the node needs what is left too, so clients take half of it, and nothing of its end. */
   const uint64_t end_bytes = max_bytes / 16 < END_BYTES_MAX ? max_bytes / 16 : END_BYTES_MAX;
   const uint64_t spare_bytes = left_bytes > end_bytes ? (left_bytes - end_bytes) / 2 : 0;
-  const uint64_t least = BOUND_BASE_BYTES + 4 * (uint64_t)c->document_bytes_max;
+  const uint64_t least = api_clients_bytes_min(c->document_bytes_max);
   uint64_t bound = c->numbers.bytes + spare_bytes;
-  if (bound > max_bytes / CLIENTS_MEMORY_PART) bound = max_bytes / CLIENTS_MEMORY_PART;
+  if (bound > max_bytes / API_CLIENTS_MEMORY_PART) bound = max_bytes / API_CLIENTS_MEMORY_PART;
   c->numbers.bytes_max = bound > least ? bound : least;
   c->may_resume = c->waiting_n > 0;
   slots_limit_memory(c, spare_bytes);

@@ -23,8 +23,7 @@ enum {
   UNDRAINED_BYTES_MAX = 256 * 1024, /* written to one client and not yet gone: no more requests are read */
   IMPORT_UNDRAINED_BYTES_MAX = 8 * 1024 * 1024, /* the same during an import; there are 16 of them at most */
   PIPELINE_BYTES_MAX = 8 * 1024 * 1024,         /* of a connection's unanswered requests: no more are read */
-  CLIENTS_MEMORY_PART = 8,                  /* of the memory, for requests and unread answers: accounts.c */
-  CLIENTS_BYTES_DEFAULT = 64 * 1024 * 1024, /* the same until clients_limit_memory() is called */
+  CLIENTS_BYTES_DEFAULT = 64 * 1024 * 1024,     /* the same until clients_limit_memory() is called */
   CLIENT_BYTES_SPARED = 64 * 1024,          /* of buffers that an idle connection keeps while there is room */
   HELD_ANSWER_BYTES_MAX = 4 * 1024 * 1024,  /* results that wait for the end of an import's body */
   ANSWER_KEPT_BYTES = 2 * API_STREAM_BYTES, /* larger buffers of answers are released at once */

@@ -21,6 +21,7 @@
 #include "base/memory.h"
 #include "endpoints/claims.h"
 #include "endpoints/endpoints.h"
+#include "query/overreach.h"
 #include "query/scan.h"
 #include "store/unique.h"
 #include "write/document.h"
@@ -47,37 +48,31 @@ static bool is_filter(struct slice name) {
          slice_is(name, "q");
 }
 
-/* Returns true if the filter's value is blank, as it is when it comes from a variable that was not set. */
-static bool lacks_value(struct http_field filter) {
-  const char *equals = slice_is(filter.name, "where") ? memchr(filter.value.at, '=', filter.value.n) : NULL;
-  const char *at = equals != NULL ? equals + 1 : filter.value.at, *end = filter.value.at + filter.value.n;
-  while (at < end && (*at == ' ' || *at == ',')) at++;
-  return at == end;
+/* Rejects parameters that a list accepts but a change would ignore. */
+static bool check_parameter(struct exchange *x, struct slice name) {
+  static const char options[] = "limit,sort,search,fields,with,expires_in,renew,wait_ms,_";
+  return is_filter(name) || header_has_item(slice_of(options), name) ||
+         reject_request(x, PROBLEM_INVALID_PARAMETER,
+                        "Nothing was changed: the parameter %.*s is only for lists. To see which documents "
+                        "the filters select, send the request with GET.",
+                        (int)name.n, name.at);
 }
 
-/* Rejects parameters that a list accepts but a change would ignore, and filters that may select too much. */
-static bool check_parameter(struct exchange *x, struct http_field given) {
-  static const char options[] = "limit,sort,search,fields,with,expires_in,renew,wait_ms,_";
-  const bool has_no_words = slice_is(given.name, "q") && list_parameters_of(x)->selection.query.words_n == 0;
-  if (!is_filter(given.name))
-    return header_has_item(slice_of(options), given.name) ||
-           reject_request(x, PROBLEM_INVALID_PARAMETER,
-                          "Nothing was changed: the parameter %.*s is only for lists. To see which documents "
-                          "the filters select, send the request with GET.",
-                          (int)given.name.n, given.name.at);
-  return (!has_no_words && !lacks_value(given)) ||
-         reject_request(
-             x, PROBLEM_INVALID_PARAMETER,
-             "Nothing was changed: the filter %.*s has no value, so it might select more documents "
-             "than you mean. Give it a value; the empty string is written \"\".",
-             (int)given.name.n, given.name.at);
+static bool reject_overreach(struct exchange *x, const struct query *query) {
+  struct bytes message = {0};
+  const bool overreaches = query_overreaches(query, &message);
+  if (overreaches)
+    reject_request(x, PROBLEM_INVALID_PARAMETER, "Nothing was changed: %s", bytes_text(&message));
+  bytes_close(&message);
+  return !overreaches;
 }
 
 bool filtered_write_validate(struct exchange *x) {
   for (size_t i = 0; i < x->request->parameters_n; i++)
-    if (!check_parameter(x, x->request->parameters[i])) return false;
+    if (!check_parameter(x, x->request->parameters[i].name)) return false;
   if (!list_parse_parameters(x)) return false;
   const struct list_parameters *listing = list_parameters_of(x);
+  if (listing != NULL && !reject_overreach(x, &listing->selection.query)) return false;
   if (listing == NULL || !query_selects(&listing->selection.query))
     return reject_request(
         x, PROBLEM_INVALID_PARAMETER,

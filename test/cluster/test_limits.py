@@ -60,6 +60,9 @@ TRIED = {
     "Documents of a transaction": transaction,
     "Operations of a JSON patch": patch,
     "Documents of a page": lambda size: request_bytes("GET", f"{ITEMS}?limit={size}"),
+    "Filters of a request, with the fields of `sort` and `search`": lambda size: request_bytes(
+        "GET", f"{ITEMS}?sort=a" + "&a:ne=1" * (size - 1)
+    ),
     "Fields of a search": lambda size: request_bytes("GET", f"{ITEMS}?q=a&search={names(size)}"),
     "Fields of `group`": lambda size: request_bytes("GET", f"{ITEMS}?group={names(size)}"),
     "Fields of `sum`, `min`, `max` and `avg` together": lambda size: request_bytes(
@@ -89,15 +92,15 @@ CONSTANTS = {
     "Memory of a result's groups": ("GROUPS_BYTES_MAX", 1),
     "Elements, or combinations of them, by which one document is grouped": ("GROUPS_OF_DOCUMENT_MAX", 1),
     "Bytes of a value in `group`, `min` or `max`": ("GROUP_VALUE_BYTES_MAX", 1),
-    "Digits of a number in `group`, `sum` or `avg`": ("DECIMAL_DIGITS_MAX", 1),
-    "Values of `containsAny` that an index looks up": ("CONTAINED_MAX", 1),
+    "Digits of a number in `sum` or `avg`": ("DECIMAL_DIGITS_MAX", 1),
     "Bytes at the start of a document in which an index finds a field": ("LOOKED_AT_BYTES", 1),
     "Values of a document in a [unique index](unique.md)": ("UNIQUE_VALUES_MAX", 1),
     "Seconds that a `PUT` waits for an index to become unique": ("CHECK_WAIT_MS", 1000),
     "Fields of an index": ("INDEX_FIELDS_MAX", 1),
     "Elements of an array that an index holds": ("INDEX_ELEMENTS_MAX", 1),
     "Bytes of a value that an index tells apart": ("VALUE_KEY_BYTES_MAX", 1, 2),  # a key adds two bytes to its value
-    "Values that a list looks up in one index": ("KEY_RANGES_MAX", 2),  # a value may be a string or a number
+    # A value may be a string or a number.
+    "Combinations of values that a list looks up in a compound index": ("KEY_RANGES_MAX", 2),
     "Bytes of a document in the index of words": ("WORD_DOCUMENT_BYTES_MAX", 1),
     "Indexes of a collection": ("STORE_INDEXES_OF_ONE_MAX", 1),
     "Bytes of a transaction's documents, after its patches": ("CORACLE_RAFT_ENTRY_BYTES_MAX", 1),
