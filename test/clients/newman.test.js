@@ -1,5 +1,5 @@
 // newman, Postman's own runner, runs docs/postman/ against the leader, and by HTTPS against a follower, whose redirects
-// it follows. When another node leads, and the cluster needs a token, it goes on.
+// it follows. It also runs after a change of leader, with a token, and with followers that reject writes.
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -45,10 +45,26 @@ async function run(t, url, token = '') {
   assert.equal(summary.run.executions.length, items.length);
   assert.ok(assertions.total >= items.length, 'every request has a test');
   t.diagnostic(`${requests.total} requests, ${assertions.total} tests`);
+  return Object.fromEntries(summary.run.executions.map(({ item, response }) => [item.name, response.code]));
 }
 
-test('the Postman collection at the leader', (t) => run(t, cluster.leader.url.replace('https:', 'http:')));
+test('the Postman collection at the leader', async (t) => {
+  const statuses = await run(t, cluster.leader.url.replace('https:', 'http:'));
+  assert.equal(statuses['A follower does not write'], 307);
+});
 test('the Postman collection at a follower, by HTTPS', (t) => run(t, cluster.followers[0].url));
+test('the Postman collection with followers that reject writes', async (t) => {
+  const restartFollowers = async (option) => {
+    for (const { name } of cluster.followers) {
+      await cluster.tell('kill', name);
+      await cluster.tell('start', `${name} ${option}`);
+    }
+  };
+  await restartFollowers('--follower-writes=reject');
+  const statuses = await run(t, cluster.leader.url);
+  assert.equal(statuses['A follower does not write'], 403);
+  await restartFollowers('');
+});
 test('the Postman collection at the former leader, with a token', async (t) => {
   const { name } = cluster.leader;
   await cluster.tell('kill', name);
