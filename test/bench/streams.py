@@ -17,7 +17,7 @@ import statistics
 import time
 
 from measure import (
-    DEADLINE_S, Failure, Pipe, allow_many_files, parser_of, put_request, receive_until, run_benchmark, wait,
+    DEADLINE_S, Pipe, allow_many_files, parser_of, put_request, receive_until, run_benchmark, wait,
 )  # fmt: skip
 
 BATCH = 250  # writes that are sent at once where they go as fast as they can
@@ -75,12 +75,8 @@ class Readers:
 
     def wait(self, wanted):
         """Likewise, of so many events."""
-        found, deadline = self.take(), time.monotonic() + DEADLINE_S
-        while len(found) < wanted:
-            if time.monotonic() > deadline:
-                raise Failure(f"{len(found)} events of {wanted}")
-            time.sleep(0.1)
-            found += self.take()
+        found = []
+        wait(f"{wanted} events", lambda: found.extend(self.take()) or len(found) >= wanted, every_s=0.1)
         return found
 
     def end(self):

@@ -9,6 +9,7 @@ import random
 import time
 
 import pytest
+from client import wait_until
 from documents import wait_same
 from keyed import KeyedWork
 from torture import count_logged
@@ -21,8 +22,7 @@ COMPACT = ["--compact-bytes", "20000"]  # so that keys come back out of snapshot
 
 def kill_in_mid_request(work, leader, dice):
     """How many writes were under way when it died."""
-    while work.under_way == 0:
-        time.sleep(0.0005)
+    wait_until("a write is under way", lambda: work.under_way, every_s=0.0005)
     time.sleep(dice.uniform(0, 0.01))
     if dice.random() < 0.2:
         leader.pause()  # it dies in its sleep, and what it has not sent is lost

@@ -111,6 +111,25 @@ def request_bytes(method, path, body=None, headers=None):
     return head.encode("latin-1") + (body or b"")
 
 
+def parse_answer(received, head_only=False):
+    """Returns the first response in these bytes and the bytes behind it, or None while it is incomplete. A body in
+    chunks is left among the bytes behind it."""
+    end = received.find(b"\r\n\r\n")
+    if end < 0:
+        return None
+    first, *lines = received[:end].decode("latin-1").split("\r\n")
+    version, status = first.split(" ", 2)[:2]
+    assert version == "HTTP/1.1", first
+    headers = {}
+    for line in lines:
+        name, _, value = line.partition(":")
+        assert name.lower() not in headers, f"{name} came twice"
+        headers[name.lower()] = value.strip()
+    start = end + 4
+    end = start + (0 if head_only or int(status) < 200 else int(headers.get("content-length", 0)))
+    return (Answer(int(status), headers, received[start:end]), received[end:]) if len(received) >= end else None
+
+
 class Connection:
     """A TCP connection to a node's HTTP port. Bytes go out as they are; answers are read one by one."""
 
@@ -151,22 +170,10 @@ class Connection:
 
     def answer(self, head_only=False):
         """The next response; ConnectionError when the connection ends first, TimeoutError when none comes."""
-        while b"\r\n\r\n" not in self.received:
+        while not (parsed := parse_answer(self.received, head_only)):
             self._fill()
-        head, self.received = self.received.split(b"\r\n\r\n", 1)
-        lines = head.decode("latin-1").split("\r\n")
-        version, status = lines[0].split(" ", 2)[:2]
-        assert version == "HTTP/1.1", lines[0]
-        headers = {}
-        for line in lines[1:]:
-            name, _, value = line.partition(":")
-            assert name.lower() not in headers, f"{name} came twice"
-            headers[name.lower()] = value.strip()
-        length = 0 if head_only or int(status) < 200 else int(headers.get("content-length", 0))
-        while len(self.received) < length:
-            self._fill()
-        body, self.received = self.received[:length], self.received[length:]
-        return Answer(int(status), headers, body)
+        answer, self.received = parsed
+        return answer
 
     def is_quiet(self, for_s):
         """True when nothing arrives, not even the end of the connection, for so long."""

@@ -7,7 +7,7 @@ import subprocess
 import time
 
 from background import Background
-from client import DEADLINE_S, wait_until
+from client import DEADLINE_S, parse_answer, request_bytes, wait_until
 
 NDJSON = "application/x-ndjson"
 CURL_LIMIT_S = 600
@@ -91,7 +91,6 @@ class ChunkedAnswer:
     def __init__(self, sock):
         self.sock = sock
         self.rest = b""
-        self.headers = None
         self.ended = False
 
     def _fill(self):
@@ -109,13 +108,11 @@ class ChunkedAnswer:
     def read_head(self):
         """The status. Whatever it says of 100 Continue is passed over."""
         while True:
-            status = int(self._line().split()[1])
-            self.headers = {}
-            while line := self._line():
-                name, _, value = line.decode("latin-1").partition(":")
-                self.headers[name.lower()] = value.strip()
-            if status != 100:
-                return status
+            while not (parsed := parse_answer(self.rest, head_only=True)):
+                self._fill()
+            answer, self.rest = parsed
+            if answer.status != 100:
+                return answer.status
 
     def read_chunk(self):
         """The next one; empty at the end of the answer."""
@@ -141,9 +138,7 @@ def open_export(node, collection, query="", receive_bytes=None):
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_bytes)
     sock.settimeout(DEADLINE_S)
     sock.connect((node.host, node.port))
-    sock.sendall(
-        f"GET {collection_path(collection, query)} HTTP/1.1\r\nHost: localhost\r\nAccept: {NDJSON}\r\n\r\n".encode()
-    )
+    sock.sendall(request_bytes("GET", collection_path(collection, query), headers={"Accept": NDJSON}))
     return sock
 
 

@@ -13,7 +13,7 @@ import time
 from collections import Counter
 from typing import NamedTuple
 
-from client import DEADLINE_S, Answer, request_bytes
+from client import DEADLINE_S, parse_answer, request_bytes
 from documents import wait_same
 
 OPTIONS = ["--follower-writes", "forward"]
@@ -44,15 +44,17 @@ class Buyer:
         if not self.writer:
             self.reader, self.writer = await asyncio.open_connection(self.node.host, self.node.port)
         self.writer.write(request)
-        status, *lines = (await self.reader.readuntil(b"\r\n\r\n")).decode().splitlines()[:-1]
-        headers = {name.lower(): value for name, value in (line.split(": ", 1) for line in lines)}
-        body = await self.reader.readexactly(int(headers.get("content-length", 0)))
-        return Answer(int(status.split()[1]), headers, body)
+        received = b""
+        while not (parsed := parse_answer(received)):
+            if not (piece := await self.reader.read(1 << 16)):
+                raise ConnectionError("closed before the end of the response")
+            received += piece
+        return parsed[0]
 
     async def ask(self, *request):
         deadline, answer = time.monotonic() + DEADLINE_S, None
         while time.monotonic() < deadline:
-            with contextlib.suppress(OSError, asyncio.IncompleteReadError):
+            with contextlib.suppress(OSError):
                 answer = await self.send(request_bytes(*request))
                 if answer.status not in (503, 504) and answer.code != "idempotency_key_in_flight":
                     return answer
