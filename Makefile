@@ -9,9 +9,8 @@ NAME =
 MODULE = $(ROOM)
 
 TORTURES = processes once sale unique locks desk holders undo moments power sim
-PYTHON_BENCHES = absence abuse backup change drop export failover groups history_cost lists restart rolling sdk streams tls tokens undo unique
-C_BENCHES = snapshot turns units
-BENCHES = $(sort busy compare distance download page static $(PYTHON_BENCHES) $(C_BENCHES))
+PYTHON_BENCHES = abuse backup change export groups history_cost lists restart rolling sdk streams tls undo unique
+BENCHES = $(sort busy compare distance download page static turns $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -288,9 +287,9 @@ bench-sdk: $(NODE_MODULES)
 $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 	$(BENCH_PYTHON) test/bench/$*.py $(CORACLE) $(ARGS)
 
-$(C_BENCHES:%=bench-%): bench-%: $(BUILD)/release/CTestTestfile.cmake
-	cmake --build $(BUILD)/release --target coracle-bench-$*
-	$(BUILD)/release/coracle-bench-$* $(ARGS)
+bench-turns: $(BUILD)/release/CTestTestfile.cmake
+	cmake --build $(BUILD)/release --target coracle-bench-turns
+	$(BUILD)/release/coracle-bench-turns $(ARGS)
 
 bench-download: everything $(NODE_MODULES)
 	test/clients/run.sh $(BUILD)/release console/large_backup.js

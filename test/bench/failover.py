@@ -1,19 +1,15 @@
-#!/usr/bin/env python3
-"""How long writes fail when the leader is killed: from `kill -9` to the next accepted write, seen by a client.
-
-    python3 test/bench/failover.py BUILD/coracle [--rounds 20]
+"""The part "failover" of `make bench`: the time from the loss of the leader to the next accepted write.
 
 Three nodes on this machine. A client writes to the leader all the time, one document every few
 milliseconds. In each round the leader is killed at a random moment; the client then tries both survivors,
 each again 0.2 ms after it has refused, over connections that are open already. The killed node is started
 again, and the next round begins when all three nodes are voters. At the end every acknowledged write must
-be on every node as it was written; the exit status is 1 if one is missing, or if the cluster does not come
+be on every node as it was written; the run fails if one is missing, or if the cluster does not come
 together again.
 
 Everything happens in one loop over non-blocking sockets, so that the client costs the nodes little of the
 machine."""
 
-import collections
 import json
 import math
 import os
@@ -23,8 +19,9 @@ import signal
 import socket
 import time
 
-from measure import Failure, parser_of, run_benchmark
+from measure import Failure
 
+from client import Answer, parse_answer, request_bytes
 from process import Process
 
 STEADY_S = 0.005  # between writes while there is a leader
@@ -34,8 +31,6 @@ LOOK_S = 0.01  # between looks at the cluster while it comes together
 ANSWER_S = 1.0  # a connection that has not answered by then is closed
 DEADLINE_S = 30.0  # for anything that must happen at all
 PAGE = 1000  # documents in one answer, at the end
-
-Answer = collections.namedtuple("Answer", "status head body")  # status 0: the connection failed
 
 
 class Wire:
@@ -54,10 +49,7 @@ class Wire:
         return self.on_answer is None
 
     def request(self, method, path, body, on_answer):
-        head = f"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1:{self.node.port}\r\n"
-        if body:
-            head += f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
-        self.unsent = head.encode() + b"\r\n" + body
+        self.unsent = request_bytes(method, path, body or None)
         self.on_answer = on_answer
         self.deadline = time.perf_counter() + self.answer_s
         if self.socket is None:
@@ -94,17 +86,11 @@ class Wire:
             self.fail()
             return
         self.received += piece
-        head, gap, rest = self.received.partition(b"\r\n\r\n")
-        if not gap:
-            return
-        head = head.decode("latin-1").lower()
-        length = int(field(head, "content-length") or 0)
-        if len(rest) < length:
-            return
-        self.received = rest[length:]
-        if field(head, "connection") == "close":
-            self._hang_up()
-        self._answer(Answer(int(head.split(" ", 2)[1]), head, rest[:length]))
+        if parsed := parse_answer(self.received):
+            answer, self.received = parsed
+            if answer.closes:
+                self._hang_up()
+            self._answer(answer)
 
     def handle(self, events):
         if events & selectors.EVENT_WRITE:
@@ -125,15 +111,7 @@ class Wire:
 
     def fail(self):
         self._hang_up()
-        self._answer(Answer(0, "", b""))
-
-
-def field(head, name):
-    for line in head.split("\r\n")[1:]:
-        key, _, value = line.partition(":")
-        if key == name:
-            return value.strip()
-    return None
+        self._answer(Answer(0, {}, b""))  # status 0 stands for a failed connection
 
 
 class Bench:
@@ -196,7 +174,7 @@ class Bench:
             self.acknowledged[document_id] = body
             self.last = (now, node)
         elif answer.status == 307 and len(self.targets) == 1:
-            where = field(answer.head, "location") or ""
+            where = answer.header("location") or ""
             self.targets = [n for n in self.nodes if f"//127.0.0.1:{n.port}/" in where] or self.targets
 
     # ---- looking
@@ -317,31 +295,3 @@ class Bench:
 def quantile(values, part):
     """By nearest rank."""
     return sorted(values)[max(0, math.ceil(part * len(values)) - 1)]
-
-
-def measure(make_cluster, options):
-    if (rounds := options.rounds) < 1:
-        raise Failure("--rounds must be at least 1")
-    bench = Bench(make_cluster().start().nodes)
-    took_ms = []
-    for i in range(rounds):
-        failover_s, return_s = bench.round()
-        took_ms.append(failover_s * 1000)
-        print(
-            f"round {i + 1:2}: next accepted write after {took_ms[-1]:7.2f} ms; "
-            f"three voters {return_s * 1000:5.0f} ms after the restart",
-            flush=True,
-        )
-    missing = bench.missing()
-    print(
-        f"{rounds} rounds, milliseconds from kill -9 to the next accepted write: "
-        f"min {min(took_ms):.2f}, median {quantile(took_ms, 0.5):.2f}, p90 {quantile(took_ms, 0.9):.2f}, "
-        f"max {max(took_ms):.2f}"
-    )
-    print(f"{len(bench.acknowledged)} acknowledged writes, {len(missing)} missing {' '.join(missing[:10])}")
-    if missing:
-        raise Failure("acknowledged writes are missing")
-
-
-if __name__ == "__main__":
-    run_benchmark(measure, parser_of(__doc__, rounds=20).parse_args())

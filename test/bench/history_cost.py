@@ -10,9 +10,19 @@ moved and deleted all the time, as on a node that has run for long."""
 import statistics
 
 from measure import Failure, ask, in_turns, parser_of, run_benchmark, wait
-from tokens import load
+
+from load_clients import wrk
 
 LARGE = {"filling": "x" * 900_000}
+DOCUMENTS = 10_000
+# The arguments of wrk.format(), in Lua.
+PUT = """"PUT", "/v1/collections/bench/" .. n, {["Content-Type"] = "application/json"},
+  '{"name":"abcdefgh","price":12.5,"n":' .. n .. ',"text":"%s"}'""" % ("x" * 80)
+
+
+def write_rate(folder, leader, options):
+    load = wrk(folder, leader.port, PUT, DOCUMENTS, options.connections, options.seconds)
+    return load.requests / load.seconds
 
 
 def fill(leader, megabytes):
@@ -34,12 +44,12 @@ def measure(make_cluster, options):
         fill(leader, options.megabytes)
         if name == "with":
             wait("the history is at its bound", lambda: leader.view()["history"]["limited_by"])
-        load(make_cluster.folder, leader, "writes", "", options)  # creates the documents
+        write_rate(make_cluster.folder, leader, options)  # creates the documents
         clusters[name] = leader, segments_written(leader)
 
     for name in in_turns(list(settings), options.rounds):
         leader, _ = clusters[name]
-        rates[name].append(load(make_cluster.folder, leader, "writes", "", options)[0])
+        rates[name].append(write_rate(make_cluster.folder, leader, options))
 
     leader, segments_before = clusters["with"]
     if not any((leader.data_dir / "history").glob("*.log")):

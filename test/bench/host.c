@@ -141,15 +141,12 @@ static void carry_out(struct host *host, int i, const struct node_effect *effect
     end->closed = true;
     return;
   case NODE_LOG:
-    if (host->verbose)
-      fprintf(stderr, "%8llu %c %s\n", (unsigned long long)host->now_ms, 'a' + i, effect->text);
     return;
   case NODE_WAKE:
     node->wake_ms = effect->at_ms;
     return;
   case NODE_PERSIST:
     node->given = effect->persist->sequence;
-    if (effect->persist->raft != NULL) node->image_bytes += effect->persist->raft->chunk.n;
     return;
   case NODE_LOAD:
     fprintf(stderr, "a node is so far behind that it needs entries from a disk, and there is none here\n");
@@ -255,14 +252,10 @@ static void take_turn(struct host *host, int i) {
   }
   turns->n++;
   turns->ns += turn.ns;
-  turns->over_1_ms += turn.ns > 1000000;
-  turns->over_5_ms += turn.ns > 5000000;
   const size_t units = turn.began ? node_turn_units(host->nodes[i].node) : 0;
   turns->units += units;
   if (units > turns->most_units) turns->most_units = units;
-  if (turn.ns <= turns->longest_ns) return;
-  turns->longest_ns = turn.ns;
-  turns->longest_at_ms = host->now_ms;
+  if (turn.ns > turns->longest_ns) turns->longest_ns = turn.ns;
 }
 
 void host_turn(struct host *host) {

@@ -26,8 +26,7 @@ struct host_end {
 
 /* Turns of one node since host_measure(). */
 struct host_turns {
-  uint64_t n, ns, longest_ns, longest_at_ms;
-  uint64_t over_1_ms, over_5_ms;
+  uint64_t n, ns, longest_ns;
   uint64_t units, most_units; /* node_turn_units(): of all, and of the turn that took most */
 };
 
@@ -37,7 +36,6 @@ struct host_node {
   uint64_t wake_ms;
   bool has_bound, has_lost; /* the election address: to be told */
   uint64_t given, told;     /* persist sequences */
-  uint64_t image_bytes;     /* that went to its disk */
   struct queue letters;     /* of struct letter *, for the next turn */
   struct host_turns turns;
 };
@@ -47,7 +45,6 @@ struct host {
   int holder; /* of the election address */
   struct host_node nodes[HOST_NODES_MAX];
   struct list ends;
-  bool verbose; /* what nodes log goes to stderr */
 };
 
 void host_open(struct host *);
