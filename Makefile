@@ -43,7 +43,7 @@ help:
 	@echo 'make tsan          runs the tests with processes and threads under ThreadSanitizer'
 	@echo 'make jitter        runs the tests with processes, with random pauses; ARGS go to ctest'
 	@echo 'make coverage      measures the line coverage of src/raft/ and src/join/'
-	@echo 'make mutants       puts known bugs back in, and checks that the tests find them'
+	@echo 'make mutants       puts known bugs back in, and checks that the tests find them; ARGS="--sample 6" tries six'
 	@echo 'make model         checks every state of the Spin models of founding, joining and membership'
 	@echo 'make fuzz          runs each fuzz target for MINUTES=10; needs clang'
 	@echo 'make torture       runs the long fault tests, or one of them, such as NAME=sim'
@@ -192,8 +192,8 @@ coverage: $(BUILD)/coverage/CTestTestfile.cmake | setup-all
 	gcovr --root . $(COVERED) --exclude-throw-branches --fail-under-line 95 $(BUILD)/coverage
 
 # Known bugs put back in, each of which some test must find.
-mutants: setup
-	python3 -B test/mutants/run.py $(BUILD)/mutants $(ARGS)
+mutants: everything
+	JOBS=$(JOBS) python3 -B test/mutants/run.py $(BUILD)/release $(ARGS)
 
 # Checks every state of the models of the rules that Coracle adds to Raft.
 model: setup-all
@@ -308,5 +308,5 @@ format:
 	clang-format -i $$(find src include test docs/examples -name '*.[ch]')
 
 clean:
-	rm -rf $(BUILD)/release $(BUILD)/debug $(BUILD)/asan $(BUILD)/tsan $(BUILD)/jitter $(BUILD)/fuzz $(BUILD)/coverage $(BUILD)/mutants \
+	rm -rf $(BUILD)/release $(BUILD)/debug $(BUILD)/asan $(BUILD)/tsan $(BUILD)/jitter $(BUILD)/fuzz $(BUILD)/coverage \
 	  $(BUILD)/static-* $(BUILD)/dist

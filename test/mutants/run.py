@@ -1,311 +1,244 @@
 #!/usr/bin/env python3
-"""Puts known bugs back in, one at a time, and shows that the tests find each.
+"""Puts known bugs back in, one at a time, and shows that the tests find each. Exits with 1 if one is not caught.
 
-    run.py BUILD                                  all of them; exit 1 unless every one is caught
-    run.py BUILD NAME...                          these
-    run.py BUILD --write test/mutants/README.md   all, and the table between its markers; with names, their rows of it
-    run.py --check-applies                        builds nothing: does each mutant still fit the tree?
+    run.py BUILD               all of them
+    run.py BUILD NAME...       these; a single one is tried in all of its places
+    run.py BUILD --sample N    N of them, chosen by the id of the commit
+    run.py --check-applies     builds nothing: does each mutant still fit the tree?
 
-A mutant is a text in this folder. It says, a line each:
+BUILD is a Ninja folder in which the tests are built and up to date. Its commands are repeated for the files that a
+mutant changes, into a temporary folder. Neither BUILD nor the source tree is written to. README.md has the format."""
 
-    Pitfall: the bug, in a few words, and where it was seen
-    Look: scenario NAME | unit NAME | sim [WORKLOAD]    where to look, at least one; all are tried, in this order
-
-and then what to change, as often as needed:
-
-    <<<<
-    the text of today, whole lines, which stand once in all of src/
-    ====
-    the text that takes their place
-    >>>>
-
-Which file the lines are in, and how they are indented and broken, does not matter: a mutant survives when code moves.
-It is put into a copy of the tree in BUILD, which is built as a release. One that does not fit, or does not compile,
-fails as one that nothing catches does. "sim" runs seeds from 1 on until one fails, for at
-most CORACLE_MUTANT_SEEDS (500) of them, and names the first, how many events of its world had happened by
-then, and what was wrong."""
-
-import filecmp
+import argparse
+import contextlib
+import functools
+import hashlib
 import os
 import re
-import resource
+import shlex
 import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-COPIED = ("CMakeLists.txt", "CMakePresets.json", "LICENSE", "README.md",
-          "cmake", "docs", "include", "packaging", "sdk", "src", "test")
 SEEDS = int(os.environ.get("CORACLE_MUTANT_SEEDS", "500"))
-JOBS = os.environ.get("JOBS", "2")
+JOBS = int(os.environ.get("JOBS", "2"))
+# A bug may be an endless loop that takes memory. These limits count processor time, so that a busy machine catches
+# nothing by being slow. Real time is limited to five times as much, for a test that sleeps for ever.
+TEST_PROCESSOR_S, SIM_PROCESSOR_S = 60, 60 + SEEDS
+MEMORY_KIB = 1 << 20
+PLACE = re.compile(r"scenario \w+|unit test_[a-z]+_\w+|sim( \w+)?")
 CHANGE = re.compile(r"^<<<<\n(.*?)^====\n(.*?)^>>>>$", re.M | re.S)
-BUILD_LIMIT_S, SIM_LIMIT_S, TEST_LIMIT_S = 900, 300, 60
-MEMORY_BYTES_MAX = 1 << 30  # of a test
-HANGS = -signal.SIGKILL  # the status of what was ended for taking too long
-WHAT_CHARACTERS = 90  # of what was wrong, in the table
-BEGIN, END = "<!-- mutants: begin -->", "<!-- mutants: end -->"
+OUTPUT = re.compile(r" (?:-o|qc) (\S+)")  # in a command of the compiler, the linker or ar
+DEPENDENCY_FILE = re.compile(r" -MD -MT \S+ -MF \S+| (?:-Wl,|-Xlinker )--dependency-file=\S+")
+# What a failed simulator, unit test or scenario says.
+REASON = re.compile(r"^seed \d+, after .*|(?<=\[  FAILED  \] )[a-z]\w+$|\w+\.txt:\d+", re.M)
 
 
-def run(words, limit_s=BUILD_LIMIT_S, **options):
-    """With all that it starts, for at most so long."""
-    process = subprocess.Popen(
-        [str(w) for w in words],
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        stdin=subprocess.DEVNULL,
-        text=True,
-        errors="replace",
-        start_new_session=True,
-        **options,
-    )
-    try:
-        output = process.communicate(timeout=limit_s)[0]
-    except subprocess.TimeoutExpired:
-        os.killpg(process.pid, signal.SIGKILL)
-        output = process.communicate()[0]
-    except BaseException:
-        os.killpg(process.pid, signal.SIGKILL)
-        raise
-    return subprocess.CompletedProcess(words, process.returncode, output)
+class Unfit(Exception):
+    """A mutant cannot be tried."""
 
 
-def run_test(words, limit_s):
-    """A bug may well be a loop without an end, that takes memory."""
-    limit = (MEMORY_BYTES_MAX, MEMORY_BYTES_MAX)
-    return run(words, limit_s, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_AS, limit))
-
-
-class Mutant:
-    def __init__(self, path):
-        self.path, self.name = path, path.stem
-        text = path.read_text()
-        head = text.split("\n<<<<\n", 1)[0]
-        self.pitfall = re.search(r"^Pitfall: (.+)$", head, re.M).group(1)
-        self.looks = [look.split() for look in re.findall(r"^Look: (.+)$", head, re.M)]
-        assert self.looks, f"{path}: says nowhere to look"
-        assert all(look[0] in LOOKS for look in self.looks), f"{path}: looks where nothing is"
-
-        self.changes = CHANGE.findall(text)
-        assert self.changes, f"{path}: changes nothing"
-
-    def fault(self, sources):
-        """Why it does not fit, or None."""
-        for name in (look[-1] for look in self.looks if look[0] == "unit"):
-            if not re.fullmatch(r"test_[a-z]+_\w+", name):
-                return f"looks in {name}, which is no test_MODULE_GROUP"
+def run(command: str, folder: Path, limit_s: int = 900) -> tuple[int, str]:
+    """Returns the exit status and the output of a shell command. No process of it stays behind."""
+    with tempfile.TemporaryFile("w+", errors="replace") as output:
+        process = subprocess.Popen(
+            command, shell=True, cwd=folder, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+            start_new_session=True,
+        )  # fmt: skip
         try:
-            self.put_into(sources)
-        except LookupError as fault:
-            return str(fault)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(limit_s)
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+        status = process.wait()
+        output.seek(0)
+        return status, output.read()
+
+
+def output_of(command: str, folder: Path) -> str:
+    status, output = run(command, folder)
+    if status != 0:
+        sys.exit(f"`{command}` failed in {folder}: {output}")
+    return output
+
+
+@functools.cache
+def sources() -> dict[Path, str]:
+    return {path.relative_to(ROOT): path.read_text() for path in (ROOT / "src").rglob("*.[ch]")}
+
+
+def read_mutant(name: str) -> tuple[list[str], dict[Path, str]]:
+    """Returns the places to look in, with the slow simulator last, and the new texts of the files that change."""
+    text = (HERE / f"{name}.txt").read_text()
+    places, changes = re.findall(r"^Look: (.+)$", text, re.M), CHANGE.findall(text)
+    if not (re.search(r"^Pitfall: .", text, re.M) and places and all(map(PLACE.fullmatch, places)) and changes):
+        raise Unfit("it needs a Pitfall, a Look and a change, in the format of test/mutants/README.md")
+    changed: dict[Path, str] = {}
+    for old, new in changes:
+        pattern = re.compile(r"(?<!\S)" + r"\s+".join(map(re.escape, old.split())) + r"(?!\S)")
+        longest = max(old.split(), key=len)  # a search for one word is fast, and few files have it
+        texts = {path: text for path, text in (sources() | changed).items() if longest in text}
+        matches = [(path, match) for path, text in texts.items() for match in pattern.finditer(text)]
+        if len(matches) != 1:
+            raise Unfit(f"these lines occur {len(matches)} times in src/: {' '.join(old.split())}")
+        path, match = matches[0]
+        changed[path] = texts[path][:match.start()] + new.strip() + texts[path][match.end():]
+    return sorted(places, key=lambda place: place.startswith("sim")), changed
+
+
+def test_of(place: str) -> tuple[str, str]:
+    """Returns the build target of a place's program, and its arguments."""
+    kind, _, name = place.partition(" ")
+    if kind == "scenario":
+        return "coracle-scenario", shlex.quote(str(ROOT / f"test/scenario/{name}.txt"))
+    if kind == "sim":
+        return "coracle-sim", f"--workload {name or 'mixed'} --jobs {JOBS} --first {SEEDS}"
+    _, module, group = name.split("_", 2)  # test_MODULE_GROUP is a group of the program unit_MODULE
+    return f"unit_{module}", group
+
+
+def run_test(program: Path, arguments: str, folder: Path) -> tuple[int, str]:
+    limit_s = SIM_PROCESSOR_S if program.name == "coracle-sim" else TEST_PROCESSOR_S
+    limits = f"ulimit -c 0; ulimit -v {MEMORY_KIB}; ulimit -t {limit_s}"
+    return run(f"{limits}; exec {shlex.quote(str(program))} {arguments}", folder, 5 * limit_s)
+
+
+class Build:
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.objects_of: dict[Path, set[str]] = {}  # the objects that a source or header is compiled into
+        resolve = functools.cache(lambda file: (folder / file).resolve())  # ccache makes the paths relative
+        for paragraph in output_of("ninja -n -t deps", folder).strip().split("\n\n"):  # without -n it may write logs
+            head, *files = paragraph.split("\n    ")
+            for file in files:
+                self.objects_of.setdefault(resolve(file), set()).add(head.partition(":")[0])
+        # The commands spell the tree's path as CMake was given it, perhaps with symbolic links.
+        self.root = Path(re.findall(r"CMAKE_HOME_DIRECTORY:\w+=(.*)", (folder / "CMakeCache.txt").read_text())[0])
+        if self.root.resolve() != ROOT:
+            sys.exit(f"{folder} was built from {self.root}, not from {ROOT}")
+
+    @functools.cache
+    def commands(self, target: str) -> dict[str, str]:
+        """Returns the commands that build a program, by their outputs. Each follows its inputs; the program is last."""
+        lines = output_of(f"ninja -n -t commands {target}", self.folder).splitlines()
+        return {found[1]: DEPENDENCY_FILE.sub("", line) for line in lines if (found := OUTPUT.search(line))}
+
+    def program(self, target: str) -> Path:
+        return self.folder / list(self.commands(target))[-1]
+
+    def mutated_program(self, target: str, changed: dict[Path, str], scratch: Path) -> Path:
+        """Makes the objects, libraries and the program that depend on the changed files, at their paths in scratch."""
+        objects = {name for path in changed for name in self.objects_of.get(ROOT / path, ())}
+        if objects.isdisjoint(self.commands(target)):
+            raise Unfit(f"it changes nothing that {target} is built from")
+        remade: dict[str, Path] = {}
+        for output, command in self.commands(target).items():
+            if output in objects:
+                command = command.replace(f"{self.root}/src", f"{scratch}/src") + " -O1 -g0 -w"
+            elif remade.keys().isdisjoint(command.split()):
+                continue
+            remade[output] = scratch / "built" / output
+            if remade[output].exists():
+                continue
+            remade[output].parent.mkdir(parents=True, exist_ok=True)
+            status, said = run(re.sub(r"\S+", lambda word: str(remade.get(word[0], word[0])), command), self.folder)
+            if status != 0:
+                raise Unfit(f"it does not compile:\n{said[-1000:]}")
+        return remade[list(self.commands(target))[-1]]
+
+    @functools.cache
+    def passes(self, target: str, arguments: str) -> bool:
+        with tempfile.TemporaryDirectory(prefix="coracle-mutant-") as scratch:
+            return run_test(self.program(target), arguments, Path(scratch))[0] == 0
+
+
+def look(build: Build, place: str, changed: dict[Path, str], scratch: Path) -> str | None:
+    """Returns how the test of this place fails with the changes, or None if it passes."""
+    target, arguments = test_of(place)
+    if not build.program(target).exists():
+        raise Unfit(f"{build.program(target)} is not built: run `make everything`")
+    status, said = run_test(build.mutated_program(target, changed, scratch), arguments, scratch)
+    if status == 0:
         return None
-
-    def put_into(self, sources):
-        """The texts that become others, by their paths."""
-        changed = {}
-        for old, new in self.changes:
-            pattern = re.compile(r"(?<!\S)" + r"\s+".join(map(re.escape, old.split())) + r"(?!\S)")
-            longest = max(old.split(), key=len)  # a search for it alone is fast, and few files have it
-            texts = {path: text for path, text in {**sources, **changed}.items() if longest in text}
-            places = [(path, match) for path, text in texts.items() for match in pattern.finditer(text)]
-            if len(places) != 1:
-                raise LookupError(f"stands {len(places)} times in src/: {' '.join(old.split())}")
-            path, match = places[0]
-            changed[path] = texts[path][: match.start()] + new.strip() + texts[path][match.end() :]
-        return changed
-
-    def targets(self):
-        programs = {"scenario": "coracle-scenario", "sim": "coracle-sim"}
-        return sorted({programs.get(look[0]) or program_of(look[-1])[0] for look in self.looks})
+    if seed := re.search(r"^FAILED: seed (\d+)", said, re.M):
+        arguments = arguments.replace(f"--first {SEEDS}", f"--seed {seed[1]} --hash")
+    if not build.passes(target, arguments):
+        raise Unfit(f"`{target} {arguments}` fails without the mutant too")
+    reason = REASON.search(said) or seed
+    return f"{place} ({reason[0][:150] if reason else f'status {status}'})"
 
 
-def read_sources(tree):
-    return {path: path.read_text() for pattern in ("*.c", "*.h") for path in (tree / "src").rglob(pattern)}
-
-
-def bring(source, target):
-    """Makes target equal to source. A file that is equal already is left alone, whatever its time: one that a
-    mutant changed and gave back is newer than what was built from it, and must stay so."""
-    if source.is_dir():
-        target.mkdir(exist_ok=True)
-        for extra in set(os.listdir(target)) - set(os.listdir(source)):
-            shutil.rmtree(target / extra) if (target / extra).is_dir() else (target / extra).unlink()
-        for name in os.listdir(source):
-            if name not in ("__pycache__", "node_modules"):
-                bring(source / name, target / name)
-    elif not target.exists() or not filecmp.cmp(source, target, shallow=False):
-        shutil.copyfile(source, target)
-
-
-class Copy:
-    """The tree that the mutants go into, and what is built of it; both stay for the next run."""
-
-    def __init__(self, build):
-        self.tree, self.build = build / "tree", build / "built"
-        self.tree.mkdir(parents=True, exist_ok=True)
-        for name in COPIED:
-            bring(ROOT / name, self.tree / name)
-        done = run(["cmake", "--preset", "release", "-S", self.tree, "-B", self.build], cwd=self.tree)
-        assert done.returncode == 0, done.stdout
-
-    def make(self, targets):
-        return run(["cmake", "--build", self.build, "-j", JOBS, "--target", *targets])
-
-
-# ---- Where to look: each says what it has found, or None ----
-
-
-def look_at_scenario(copy, name):
-    script = copy.tree / f"test/scenario/{name}.txt"
-    assert script.exists(), f"there is no scenario {name}"
-    done = run_test([copy.build / "coracle-scenario", script], TEST_LIMIT_S)
-    if done.returncode == 0:
-        return None
-    line = re.search(rf"{re.escape(script.name)}:(\d+)", done.stdout)
-    return f"scenario `{name}`" + (f", line {line.group(1)}" if line else "")
-
-
-def program_of(test):
-    """test_MODULE_GROUP is a group of the program unit_MODULE."""
-    _, room, group = test.split("_", 2)
-    return f"unit_{room}", group
-
-
-def look_at_unit(copy, name):
-    program, group = program_of(name)
-    done = run_test([copy.build / "test/unit" / program, group], TEST_LIMIT_S)
-    if done.returncode == 0:
-        return None
-    failed = re.search(r"\[  FAILED  \] (\w+)", done.stdout)
-    return f"`{name}`" + (f", {failed.group(1)}" if failed else "")
-
-
-def run_seeds(copy, workload, last):
-    return run_test([copy.build / "coracle-sim", "--workload", workload, "--first", last, "--jobs", JOBS], SIM_LIMIT_S)
-
-
-def look_at_sim(copy, workload="mixed"):
-    """The lowest seed that fails, whichever of several processes was the first to find one."""
-    seed, last = None, SEEDS
-    while last > 0 and (done := run_seeds(copy, workload, last)).returncode != 0:
-        if done.returncode == HANGS:
-            return "sim: it hangs"
-        seed, text = int(re.search(r"FAILED: seed (\d+)", done.stdout).group(1)), done.stdout
-        last = seed - 1
-    name = "" if workload == "mixed" else f" of {workload}"
-    return f"sim, seed {seed}{name}" + what_failed(text) if seed else None
-
-
-def what_failed(text):
-    found = re.search(r"^seed \d+, after (\d+) events, at [\d.]+ ms: (.*)$", text, re.M)
-    if found is None:
-        return ""
-    asserted = re.search(r"Assertion `(.*)' failed", text)
-    what = f"`{asserted.group(1)}`" if asserted else found.group(2).split("/")[-1].rstrip(":")
-    what = what if len(what) <= WHAT_CHARACTERS else what[: WHAT_CHARACTERS - 2] + " …"
-    return f", after {int(found.group(1)):,} events: {what}"
-
-
-LOOKS = {"scenario": look_at_scenario, "unit": look_at_unit, "sim": look_at_sim}
-
-
-# ---- All of them ----
-
-
-def judge(copy, mutant):
-    """(caught, where or why not)."""
-    sources = read_sources(copy.tree)
-    fault = mutant.fault(sources)
-    if fault:
-        return False, fault
-    changed = mutant.put_into(sources)
+def try_mutant(build: Build, name: str, everywhere: bool) -> tuple[bool, str]:
+    """Returns whether the mutant was caught, and where or why not."""
+    found: dict[str, str | None] = {}
     try:
-        for path, text in changed.items():
-            path.write_text(text)
-        built = copy.make(mutant.targets())
-        if built.returncode != 0:
-            errors = [line for line in built.stdout.splitlines() if "error" in line]
-            return False, f"does not compile: {errors[:1]}"
-        found = [LOOKS[kind](copy, *name) for kind, *name in mutant.looks]
-        missed = [" ".join(look) for look, where in zip(mutant.looks, found) if where is None]
-        text = "; ".join(where for where in found if where) or "NOT CAUGHT"
-        return any(found), text + (f"; not by {', '.join(missed)}" if missed else "")
-    finally:
-        for path in changed:
-            path.write_text(sources[path])
+        places, changed = read_mutant(name)
+        with tempfile.TemporaryDirectory(prefix="coracle-mutant-") as folder:
+            scratch = Path(folder)
+            # The whole folder is needed, since the compiler first looks for a header beside the file that includes it.
+            shutil.copytree(ROOT / "src", scratch / "src")
+            for path, text in changed.items():
+                (scratch / path).write_text(text)
+            for place in places:
+                found[place] = look(build, place, changed, scratch)
+                if found[place] and not everywhere:
+                    break
+    except Unfit as error:
+        return False, str(error)
+    return any(found.values()), "; ".join(how or f"not by {place}" for place, how in found.items())
 
 
-def write_table(path, rows):
-    """The rows of mutants that were not run now stay as they are, as long as there is such a mutant."""
-    text = path.read_text()
-    before, rest = text.split(BEGIN, 1)
-    old, after = rest.split(END, 1)
-    lines = {name: line for line, name in re.findall(r"^(\| `(\w+)` .*\n)", old, re.M) if (HERE / f"{name}.txt").exists()}
-    for name, pitfall, where in rows:
-        lines[name] = f"| `{name}` | {pitfall} | {where.replace('|', chr(92) + '|')} |\n"
-    table = "| mutant | the bug put back in | found by |\n|---|---|---|\n" + "".join(lines[name] for name in sorted(lines))
-    path.write_text(f"{before}{BEGIN}\n{table}{END}{after}")
-
-
-def check_applies(mutants):
-    sources = read_sources(ROOT)
-    stale = {mutant.name: fault for mutant in mutants if (fault := mutant.fault(sources))}
-    for name, fault in stale.items():
-        print(f"test/mutants/{name}.txt does not fit any more: {fault}")
-    return 1 if stale else 0
-
-
-def check_clean(copy, mutants):
-    """What fails without a bug finds none. (The simulator's seeds are another test's affair.)"""
-    built = copy.make(sorted({target for mutant in mutants for target in mutant.targets()}))
-    assert built.returncode == 0, built.stdout[-3000:]
-    looks = {tuple(look) for mutant in mutants for look in mutant.looks if look[0] != "sim"}
-    found = [LOOKS[kind](copy, *name) for kind, *name in sorted(looks)]
-    assert not any(found), f"without a mutant: {[where for where in found if where]}"
-
-
-def run_all(build, mutants, page):
-    copy, began = Copy(build), time.monotonic()
-    check_clean(copy, mutants)
-    rows, escaped = [], []
-    for mutant in mutants:
-        caught, where = judge(copy, mutant)
-        print(f"{'caught ' if caught else 'ESCAPED'} {mutant.name}: {where}", flush=True)
-        rows.append((mutant.name, mutant.pitfall, where))
-        escaped += [] if caught else [mutant.name]
-    by_sim = sum("sim, seed" in where for *_, where in rows)
-    print(
-        f"{len(rows) - len(escaped)} of {len(rows)} caught, {by_sim} of them by the simulator, "
-        f"in {time.monotonic() - began:.0f} s"
-    )
-    if page:
-        write_table(page, rows)
+def try_all(build: Build, names: list[str]) -> int:
+    began, escaped = time.monotonic(), 0
+    with ThreadPoolExecutor(JOBS) as pool:
+        for name, (caught, text) in zip(names, pool.map(lambda n: try_mutant(build, n, len(names) == 1), names)):
+            print(f"{'caught ' if caught else 'ESCAPED'} {name}: {text}", flush=True)
+            escaped += not caught
+    print(f"{len(names) - escaped} of {len(names)} caught, in {time.monotonic() - began:.0f} s")
     return 1 if escaped else 0
 
 
-def main(arguments):
-    words, page = [], None
-    while arguments:
-        word = arguments.pop(0)
-        if word == "--write" and arguments:
-            page = Path(arguments.pop(0))
-        else:
-            words.append(word)
-    build = words.pop(0) if words else None
-    if build is None or (build.startswith("-") and build != "--check-applies"):
-        sys.exit(__doc__)
+def check_applies(names: list[str]) -> int:
+    status = 0
+    for name in names:
+        try:
+            read_mutant(name)
+        except Unfit as error:
+            print(f"test/mutants/{name}.txt does not fit: {error}")
+            status = 1
+    return status
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("build", metavar="BUILD", nargs="?", type=Path)
+    parser.add_argument("names", metavar="NAME", nargs="*")
+    parser.add_argument("--sample", metavar="N", type=int)
+    parser.add_argument("--check-applies", action="store_true")
+    options = parser.parse_intermixed_args()
     known = sorted(path.stem for path in HERE.glob("*.txt"))
-    unknown = set(words) - set(known)
-    assert not unknown, f"no such mutant: {', '.join(sorted(unknown))}"
-    mutants = [Mutant(HERE / f"{name}.txt") for name in known if not words or name in words]
-    assert mutants, "there are no mutants"
-    if build == "--check-applies":
-        return check_applies(mutants)
-    return run_all(Path(build).resolve(), mutants, page)
+    if unknown := sorted(set(options.names) - set(known)):
+        parser.error(f"there is no {unknown[0]}.txt in {HERE}")
+    names = options.names or known
+    if options.sample is not None:
+        if options.sample < 1:
+            parser.error("--sample must be at least 1")
+        commit = output_of("git rev-parse HEAD", ROOT).strip()
+        names = sorted(names, key=lambda name: hashlib.sha256(f"{commit} {name}".encode()).digest())[:options.sample]
+    if options.check_applies:
+        return check_applies(names)
+    if options.build is None or not (options.build / "build.ninja").exists():
+        parser.error("BUILD must be a build folder, such as build/release after `make everything`")
+    return try_all(Build(options.build.resolve()), names)
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(main())
