@@ -10,7 +10,7 @@ MODULE = $(ROOM)
 
 TORTURES = processes once sale unique locks desk holders undo moments power sim
 PYTHON_BENCHES = abuse backup change export groups history_cost lists restart rolling sdk streams tls undo unique
-BENCHES = $(sort busy compare distance download page static turns $(PYTHON_BENCHES))
+BENCHES = $(sort busy compare distance page static turns $(PYTHON_BENCHES))
 
 CORACLE = $(BUILD)/release/coracle
 # Most tests wait more than they compute.
@@ -290,9 +290,6 @@ $(PYTHON_BENCHES:%=bench-%): bench-%: build | setup-all
 bench-turns: $(BUILD)/release/CTestTestfile.cmake
 	cmake --build $(BUILD)/release --target coracle-bench-turns
 	$(BUILD)/release/coracle-bench-turns $(ARGS)
-
-bench-download: everything $(NODE_MODULES)
-	test/clients/run.sh $(BUILD)/release console/large_backup.js
 
 bench-page: everything $(NODE_MODULES)
 	test/clients/run.sh $(BUILD)/release console/first_view.js
