@@ -25,8 +25,26 @@ static void set_bits_for_text(uint64_t *signature, uint32_t bits_n, struct slice
   }
 }
 
+/* Folds a string in pieces, and adds the cost to *units. Stops when that exceeds SIGNATURE_UNITS_MAX. */
+static void fold_string(struct slice inner, struct bytes *folded, size_t *units) {
+  enum {
+    PIECE_BYTES = 4096,
+    OTHER_UNITS = 12, /* extra cost of each non-ASCII character */
+    GROWTH_UNITS = 3, /* for each byte that folding adds: one character may become 18 */
+  };
+  folded->n = 0;
+  while (inner.n > 0 && *units <= SIGNATURE_UNITS_MAX) {
+    const size_t before = folded->n;
+    json_decode_some(&inner, PIECE_BYTES, folded);
+    while (inner.n > 0 && ((uint8_t)inner.at[0] & 0xc0) == 0x80) /* the piece has cut a character */
+      json_decode_some(&inner, 1, folded);
+    const size_t piece_bytes = folded->n - before;
+    *units += OTHER_UNITS * search_fold(folded, before);
+    if (folded->n > before + piece_bytes) *units += GROWTH_UNITS * (folded->n - before - piece_bytes);
+  }
+}
+
 size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice document) {
-  enum { OTHER_UNITS = 12 }; /* extra cost of each non-ASCII character */
   size_t units = document.n;
   struct bytes folded = {0};
   const char *end = document.at + document.n;
@@ -38,10 +56,12 @@ size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice
     if (next < end && *next == ':') continue; /* a search does not look at the names of fields */
     struct slice text = {begin + 1, (size_t)(at - begin - 1)};
     if (at != plain_end) {
-      folded.n = 0;
-      json_decode((struct slice){begin, text.n + 2}, &folded);
-      units += OTHER_UNITS * search_fold(&folded, 0);
+      fold_string(text, &folded, &units);
       text = slice_of_bytes(&folded);
+    }
+    if (units > SIGNATURE_UNITS_MAX) {
+      for (uint32_t bit = 0; bit < bits_n; bit++) set_bit(signature, bit);
+      break;
     }
     set_bits_for_text(signature, bits_n, text);
   }

@@ -9,7 +9,7 @@
 
 #include "json/query.h"
 
-enum { SIGNATURE_GRAMS_MAX = 32 };
+enum { SIGNATURE_GRAMS_MAX = 32, SIGNATURE_UNITS_MAX = 512 * 1024 };
 
 static inline uint32_t signature_bit_of_gram(uint32_t gram, uint32_t bits_n) {
   uint32_t hash = gram * UINT32_C(0x9e3779b1);
@@ -17,7 +17,8 @@ static inline uint32_t signature_bit_of_gram(uint32_t gram, uint32_t bits_n) {
   return (uint32_t)((uint64_t)hash * bits_n >> 32);
 }
 
-/* Sets the bits for a document's grams. Returns the work done, to be charged to the caller's work budget. */
+/* Sets the bits for a document's grams. Returns the work done, to be charged to the caller's work budget.
+ * A text that takes more than SIGNATURE_UNITS_MAX to fold sets all bits, so every search examines it. */
 size_t signature_add_document(uint64_t *signature, uint32_t bits_n, struct slice document);
 /* Fills `grams` with grams that every match must contain, and returns how many. Words under 3 bytes add
  * none. */
