@@ -20,21 +20,21 @@ enum {
 
 /* The block layout of one size class: a bit matrix with one column (slot) per document. */
 struct shape {
-  uint32_t rows;  /* number of bits in a signature; 0 in the class of the largest documents */
+  uint32_t rows;  /* number of bits in a signature; 0 in the classes without signatures */
   uint32_t slots; /* number of documents per block; a power of two */
 };
 
 /* Size classes begin at 16, 24, 32, 48, 64 bytes and so on. The first also has all smaller documents. */
 static size_t size_class_of_record(const struct store_record *record) {
   const uint32_t bytes = record->body_bytes;
-  if (bytes > WORD_DOCUMENT_BYTES_MAX) return WORD_CLASSES - 1;
+  if (bytes > WORD_DOCUMENT_BYTES_MAX) return WORD_CLASS_LARGEST;
   if (bytes < 16) return 0;
   const unsigned power = 31 - (unsigned)__builtin_clz(bytes);
   return 2 * (power - 4) + (bytes >> (power - 1) & 1);
 }
 
 static struct shape block_shape_of_class(size_t class) {
-  if (class == WORD_CLASSES - 1) return (struct shape){0, WORD_SLOTS_MAX};
+  if (class >= WORD_CLASS_LARGEST) return (struct shape){0, WORD_SLOTS_MAX};
   struct shape shape = {BITS_PER_BYTE * ((class % 2 == 0 ? 16U : 24U) << class / 2), WORD_SLOTS_MAX};
   while (shape.rows * shape.slots > BLOCK_BITS_MAX) shape.slots /= 2;
   return shape;
@@ -155,8 +155,7 @@ struct change {
   size_t units; /* units of work done so far */
 };
 
-static struct change begin_size_class_change(struct word_index *index, const struct store_record *record) {
-  const size_t class = size_class_of_record(record);
+static struct change begin_class_change(struct word_index *index, size_t class) {
   return (struct change){index, &index->classes[class], block_shape_of_class(class), 0};
 }
 
@@ -240,8 +239,8 @@ static void rehash_bucket(const struct change *c, uint32_t bucket) {
   }
 }
 
-/* Replaces the record in a slot; the old or the new record may be NULL. Only the signature bits that differ
- * are written, because each bit lies in a different cache line. */
+/* Puts a record into a slot, which may be empty. Only the signature bits that differ are written, because
+ * each bit lies in a different cache line. */
 static void set_slot_record(struct change *c, uint32_t number, const struct store_record *record) {
   struct word_node *block = make_block_writable(c, number);
   const struct shape shape = c->shape;
@@ -255,7 +254,7 @@ static void set_slot_record(struct change *c, uint32_t number, const struct stor
   memset(before, 0, words_n * sizeof before[0]);
   memset(after, 0, words_n * sizeof after[0]);
   if (old != NULL) c->units += signature_add_document(before, shape.rows, store_record_body(old));
-  if (record != NULL) c->units += signature_add_document(after, shape.rows, store_record_body(record));
+  c->units += signature_add_document(after, shape.rows, store_record_body(record));
   for (size_t i = 0; i < words_n; i++) {
     for (uint64_t changed = before[i] ^ after[i]; changed != 0; changed &= changed - 1) {
       const size_t bit = (64 * i + (size_t)__builtin_ctzll(changed)) * shape.slots + column;
@@ -280,32 +279,69 @@ static size_t replace_document(struct change c, const struct store_record *old,
   return c.units;
 }
 
+/* Moves the signature of slot `from` to slot `to`, and leaves `from` without bits, even if both are the same.
+ * A block of few slots has several rows in each word, and these move together. */
+static void move_signature(struct change *c, uint32_t from, uint32_t to) {
+  enum { WORDS_PER_UNIT = 4 };
+  const uint32_t slots = c->shape.slots, from_column = from % slots, to_column = to % slots;
+  uint64_t *source = bits_of(make_block_writable(c, from)) + from_column / 64;
+  uint64_t *target = bits_of(make_block_writable(c, to)) + to_column / 64;
+  const uint64_t first_column = slots < 64 ? UINT64_MAX / ((UINT64_C(1) << slots) - 1) : 1;
+  const size_t words_n = u64_count_for_bits((size_t)c->shape.rows * slots), step = u64_count_for_bits(slots);
+  for (size_t i = 0; i < words_n; i += step) {
+    const uint64_t bits = source[i] >> from_column % 64 & first_column;
+    target[i] = (target[i] & ~(first_column << to_column % 64)) | bits << to_column % 64;
+    source[i] &= ~(first_column << from_column % 64);
+  }
+  c->units += words_n / step / WORDS_PER_UNIT;
+}
+
 /* Moves the class's last document into the freed slot, so that the index shrinks with its collection. */
 static size_t remove_document(struct change c, const struct store_record *old) {
   const uint32_t number = remove_from_hash_table(&c, old), last = c.class->documents - 1;
+  move_signature(&c, last, number);
   if (number != last) {
     const struct store_record *moved = slot_at(&c, last)->record;
     remove_from_hash_table(&c, moved);
-    set_slot_record(&c, number, moved);
+    slot_at(&c, number)->record = moved;
     add_slot_to_hash_table(&c, number);
   }
-  set_slot_record(&c, last, NULL);
+  slot_at(&c, last)->record = NULL;
   c.class->documents--;
   rehash_bucket(&c, last);
   if (last % c.shape.slots == 0) free_last_block(c.index, &c.class->root);
   return c.units;
 }
 
+/* Returns the class of a record that is in the index. */
+static size_t find_class(struct word_index *index, const struct store_record *record) {
+  if (word_index_has_pending(index)) {
+    const struct change pending = begin_class_change(index, WORD_CLASS_PENDING);
+    for (uint32_t link = *bucket_of(&pending, record); link != 0; link = slot_at(&pending, link - 1)->next)
+      if (slot_at(&pending, link - 1)->record == record) return WORD_CLASS_PENDING;
+  }
+  return size_class_of_record(record);
+}
+
 size_t word_index_change(struct word_index *index, const struct store_record *old,
-                         const struct store_record *record) {
-  size_t units = 0;
-  if (old != NULL && record != NULL && size_class_of_record(old) == size_class_of_record(record)) {
-    units = replace_document(begin_size_class_change(index, old), old, record);
+                         const struct store_record *record, bool leaves_pending) {
+  enum { REPLACED_BYTES_MAX = 4096 }; /* a longer document is removed sooner than its signature is computed */
+  const size_t from = old != NULL ? find_class(index, old) : WORD_CLASSES;
+  size_t to = record != NULL ? size_class_of_record(record) : WORD_CLASSES, units = 0;
+  if (leaves_pending && to < WORD_CLASS_LARGEST) to = WORD_CLASS_PENDING;
+  if (old != NULL && from == to && (to >= WORD_CLASS_LARGEST || old->body_bytes <= REPLACED_BYTES_MAX)) {
+    units = replace_document(begin_class_change(index, from), old, record);
   } else {
-    if (old != NULL) units += remove_document(begin_size_class_change(index, old), old);
-    if (record != NULL) units += add_document(begin_size_class_change(index, record), record);
+    if (old != NULL) units += remove_document(begin_class_change(index, from), old);
+    if (record != NULL) units += add_document(begin_class_change(index, to), record);
   }
   return 1 + units / UNITS_PER_OPERATION;
+}
+
+size_t word_index_sign_pending(struct word_index *index) {
+  const struct change pending = begin_class_change(index, WORD_CLASS_PENDING);
+  const struct store_record *record = slot_at(&pending, pending.class->documents - 1)->record;
+  return word_index_change(index, record, record, false);
 }
 
 uint64_t word_index_estimate_bytes(const struct store_record *record) {

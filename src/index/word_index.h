@@ -9,6 +9,10 @@
  * A dictionary of words would have to be scanned in full for every substring search, and would grow with the
  * number of unique words, such as ids. A signature's size is known in advance: at most 3/8 of its document.
  *
+ * A signature takes up to two milliseconds to compute, and one log entry may write hundreds of documents. So
+ * a removal computes none, and a write may leave its document *pending*: a candidate for every search, until
+ * word_index_sign_pending() gets to it.
+ *
  * The index borrows its records from the document tree of the same store or store view. */
 #ifndef CORACLE_INDEX_WORD_INDEX_H
 #define CORACLE_INDEX_WORD_INDEX_H
@@ -18,7 +22,9 @@
 #include "json/signature.h"
 
 enum {
-  WORD_CLASSES = 25,
+  WORD_CLASSES = 26,
+  WORD_CLASS_LARGEST = WORD_CLASSES - 2, /* these two classes have no signatures */
+  WORD_CLASS_PENDING = WORD_CLASSES - 1,
   /* Most documents per block. Each row of a search lies in another memory page, so larger blocks are searched
    * faster. But a write copies a whole block if a view shares it. */
   WORD_SLOTS_MAX = 2048,
@@ -39,7 +45,12 @@ struct word_index {
 
 /* Replaces `old` with `record`; either may be NULL. Returns the cost, counted in store operations. */
 size_t word_index_change(struct word_index *, const struct store_record *old,
-                         const struct store_record *record);
+                         const struct store_record *record, bool leaves_pending);
+static inline bool word_index_has_pending(const struct word_index *index) {
+  return index->classes[WORD_CLASS_PENDING].documents > 0;
+}
+/* Computes the signature of one pending document, which must exist. Returns the cost, as above. */
+size_t word_index_sign_pending(struct word_index *);
 /* Returns the bytes that a document adds to the index, which is its share of one block. */
 uint64_t word_index_estimate_bytes(const struct store_record *);
 /* Returns a read-only copy of the index, in constant time. The caller must free it. */

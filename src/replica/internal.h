@@ -226,6 +226,7 @@ struct replica {
   size_t operations_per_turn, deletions_max;
   struct index_budget index_budget; /* as it was last given */
   size_t work_left, bytes_left; /* that may be applied in this turn */
+  size_t work_done;             /* operations of this turn; an entry may take more than were left */
   uint64_t established_by;      /* index of the last entry that establishes the cluster; 0: none does */
   struct queue queued;          /* of struct waiter: not yet proposed */
   size_t queued_bytes;          /* of their entries */

@@ -243,6 +243,11 @@ bool replica_knows_tokens(const struct replica *r) {
 
 /* ---- Applying the log ---- */
 
+static void spend_work(struct replica *r, size_t operations) {
+  r->work_done += operations;
+  budget_spend(&r->work_left, operations);
+}
+
 /* When all nodes were restarted, a log of a million entries may become committed at once. Applied in one go,
  * it would keep this node from answering for seconds. So a turn applies only a part. */
 static void apply_committed(struct replica *r) {
@@ -252,11 +257,17 @@ static void apply_committed(struct replica *r) {
     assert(entry != NULL && entry->index == r->applied + 1);
     if (waiter != NULL && waiter->index != entry->index) waiter = NULL;
     assert(waiter == NULL || (waiter->term == entry->term && entry->type == CORACLE_RAFT_COMMAND));
-    r->work_left--;
+    spend_work(r, 1);
     budget_spend(&r->bytes_left, entry->bytes);
     if (entry->type == CORACLE_RAFT_COMMAND) {
       struct replica_result result = {.verdict = REPLICA_APPLIED, .index = entry->index};
-      if (store_apply(r->store, entry->index, entry->data, entry->bytes, &result.store) != 0) {
+      const int error = store_apply_in_steps(r->store, entry->index, entry->data, entry->bytes, r->work_left,
+                                             &result.store);
+      if (error == CORACLE_EBUSY) {
+        spend_work(r, store_take_index_work_count(r->store));
+        break;
+      }
+      if (error != 0) {
         /* Another version wrote it. If this node continued without it, it would differ from the others for
          * good. */
         fprintf(stderr,
@@ -266,7 +277,7 @@ static void apply_committed(struct replica *r) {
         _exit(1);
       }
       const size_t more = result.store.operations_n > 1 ? result.store.operations_n - 1 : 0;
-      budget_spend(&r->work_left, more + store_take_index_work_count(r->store));
+      spend_work(r, more + store_take_index_work_count(r->store));
       if (result.store.clock_ms != 0) expiry_follow(r, entry->index, entry->term);
       note_tokens(r);
       if (waiter != NULL)
@@ -446,10 +457,11 @@ static void free_dropped(struct replica *r) {
   if (!store_is_busy(r->store)) return;
   const size_t documents = r->snapshots.left_bytes == 0 ? r->work_left : (r->work_left + 1) / 2;
   store_go_on(r->store, documents);
-  r->work_left -= documents;
+  spend_work(r, documents);
 }
 
 void replica_begin_turn(struct replica *r) {
+  r->work_done = 0;
   r->work_left = r->operations_per_turn;
   r->bytes_left = APPLIED_BYTES_PER_TURN;
   r->snapshots.turn_received = r->evicted.turn_loaded = 0;
@@ -457,7 +469,7 @@ void replica_begin_turn(struct replica *r) {
   free_dropped(r);
   apply_committed(r);
   snapshots_make_room(r);
-  budget_spend(&r->work_left, store_build_indexes_step(r->store, (r->work_left + 1) / 2));
+  spend_work(r, store_build_indexes_step(r->store, (r->work_left + 1) / 2));
   snapshots_tidy(r);
   if (r->is_emptied) return; /* there is no image of that */
   if (may_have_snapshot(r) && snapshots_are_due(r)) snapshots_take(r);
@@ -469,8 +481,8 @@ size_t replica_turn_units(const struct replica *r) {
     IMAGE_BYTE_UNITS = 2,  /* of an image that came in, and became documents */
     LOADED_UNITS = 16,     /* for an entry that came back from the disk */
   };
-  return OPERATION_UNITS * (r->operations_per_turn - r->work_left) +
-         IMAGE_BYTE_UNITS * r->snapshots.turn_received + LOADED_UNITS * r->evicted.turn_loaded;
+  return OPERATION_UNITS * r->work_done + IMAGE_BYTE_UNITS * r->snapshots.turn_received +
+         LOADED_UNITS * r->evicted.turn_loaded;
 }
 
 bool replica_is_behind(const struct replica *r) {

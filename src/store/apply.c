@@ -256,8 +256,27 @@ static int apply_command(struct store *store, const struct command *command, str
   abort(); /* command_decode() has removed these prefixes */
 }
 
+/* Continues to scan the documents that a transaction or batch names. Returns true when all are scanned. */
+static bool scan_ahead(struct store *store, const struct command *command, size_t work_max) {
+  struct declared_indexes *m = &store->indexes;
+  struct slice left = command->encoded_operations;
+  struct command operation;
+  for (size_t i = 0; m->n > 0 && command_next(&left, &operation); i++) {
+    if (i < m->scanned_operations) continue;
+    if (m->work > work_max) return false;
+    declared_indexes_scan_ahead(store, operation.collection, operation.id);
+    m->scanned_operations++;
+  }
+  return true;
+}
+
 int store_apply(struct store *store, uint64_t index, const void *command, size_t bytes,
                 struct store_result *result) {
+  return store_apply_in_steps(store, index, command, bytes, SIZE_MAX, result);
+}
+
+int store_apply_in_steps(struct store *store, uint64_t index, const void *command, size_t bytes,
+                         size_t work_max, struct store_result *result) {
   struct store_result r = {.revision = index};
   struct command c;
   struct command_once once;
@@ -267,10 +286,12 @@ int store_apply(struct store *store, uint64_t index, const void *command, size_t
   assert(index > store->revision); /* each entry is applied once, in log order */
 
   if (!has_once || !store_replay_outcome(store, &once, c.shared_key, &r)) {
+    if (c.operations_n > 1 && !scan_ahead(store, &c, work_max)) return CORACLE_EBUSY;
     /* The clock is advanced first, because the command's times to live count from its own timestamp. */
     const uint64_t before_ms = store_clock_ms(store);
     if (c.clock_ms > before_ms) store_set_clock(store, c.clock_ms);
     error = apply_command(store, &c, &r);
+    declared_indexes_end_scans(&store->indexes);
     if (error != 0) {
       store_set_clock(store, before_ms);
       return error;

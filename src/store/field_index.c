@@ -28,8 +28,8 @@ static struct field_span add_index_fields_to_paths(struct json_paths *paths, con
  * in store operations. */
 static size_t contents_update_document(struct index_contents *c, struct field_span fields,
                                        const struct field_values *before, const struct field_values *after,
-                                       struct field_batch *batch) {
-  if (fields.n == 0) return word_index_change(&c->words, before->record, after->record);
+                                       struct field_batch *batch, bool is_hurried) {
+  if (fields.n == 0) return word_index_change(&c->words, before->record, after->record, is_hurried);
   return field_entries_update(&c->entries, fields, before, after, batch);
 }
 
@@ -251,8 +251,45 @@ static bool is_built_up_to_id(const struct declared_index *index, struct slice i
   return index->is_ready || slice_compare(id, slice_of_bytes(&index->built)) <= 0;
 }
 
+void declared_indexes_scan_ahead(struct store *store, struct slice collection, struct slice id) {
+  enum { SHORT_BYTES_MAX = 1024 }; /* one turn has time for a whole batch of these */
+  struct declared_indexes *m = &store->indexes;
+  struct json_paths paths;
+  paths.n = 0;
+  for (size_t i = find_index_position(m, collection, (struct slice){0});
+       is_index_on_collection(m, i, collection); i++)
+    add_index_fields_to_paths(&paths, m->all[i].declaration);
+  struct store_record *record = paths.n > 0 ? store_get(store, collection, id) : NULL;
+  if (record == NULL || record->body_bytes <= SHORT_BYTES_MAX) return;
+  struct document_scan *scan = queue_push(&m->scans);
+  scan->record = store_record_ref(record);
+  m->work += field_values_find(&scan->values, &paths, record);
+}
+
+void declared_indexes_end_scans(struct declared_indexes *m) {
+  m->scanned_operations = 0;
+  if (m->scans.n == 0) return;
+  for (struct document_scan *scan; (scan = queue_at(&m->scans, 0)) != NULL; queue_pop(&m->scans))
+    store_record_unref(scan->record);
+  queue_close(&m->scans);
+  m->scans = QUEUE_OF(struct document_scan);
+}
+
+static void find_old_values(struct declared_indexes *m, struct field_values *values,
+                            const struct json_paths *paths, const struct store_record *old) {
+  for (size_t i = 0; old != NULL && i < m->scans.n; i++) {
+    const struct document_scan *scan = queue_at(&m->scans, i);
+    if (scan->record != old) continue;
+    *values = scan->values;
+    return;
+  }
+  m->work += field_values_find(values, paths, old);
+}
+
 void declared_indexes_apply_write(struct declared_indexes *m, const struct store_record *old,
                                   const struct store_record *record) {
+  /* An entry is applied in one turn. Once it has taken so many operations, it leaves its words for later. */
+  enum { ENTRY_WORK_MAX = 768 };
   if (m->n == 0) return;
   const struct store_record *any = old != NULL ? old : record;
   const struct slice collection = store_record_collection(any), id = store_record_id(any);
@@ -271,7 +308,7 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
   struct field_batch batch;
   paths.n = batch.n = 0;
   for (size_t i = 0; i < n; i++) fields[i] = add_index_fields_to_paths(&paths, indexes[i].declaration);
-  m->work += field_values_find(&before, &paths, old);
+  find_old_values(m, &before, &paths, old);
   m->work += field_values_find(&after, &paths, record);
   for (size_t i = 0; i < n; i++) {
     if (!is_built_up_to_id(&indexes[i], id)) continue;
@@ -280,7 +317,8 @@ void declared_indexes_apply_write(struct declared_indexes *m, const struct store
       continue;
     }
     const uint64_t bytes_before = contents_bytes(&indexes[i].contents);
-    m->work += contents_update_document(&indexes[i].contents, fields[i], &before, &after, &batch);
+    m->work += contents_update_document(&indexes[i].contents, fields[i], &before, &after, &batch,
+                                        m->work >= ENTRY_WORK_MAX);
     if (old == NULL) indexes[i].documents++;
     if (record == NULL) indexes[i].documents--;
     if (record == NULL || !m->budget.is_used_up) continue;
@@ -322,7 +360,8 @@ static void continue_index_build(struct declared_indexes *m, struct declared_ind
         return;
       }
       m->budget.bytes -= bytes;
-      const size_t work = contents_update_document(&index->contents, fields, &no_document, &values, &batch);
+      const size_t work =
+          contents_update_document(&index->contents, fields, &no_document, &values, &batch, false);
       field_batch_apply(&batch);
       m->work += work > 0 ? work : 1;
       index->documents++;
@@ -334,6 +373,15 @@ static void continue_index_build(struct declared_indexes *m, struct declared_ind
     }
     index->built.n = 0;
     bytes_append_slice(&index->built, store_record_id(records[i - 1]));
+  }
+}
+
+static void sign_pending_documents(struct declared_indexes *m, struct declared_index *index, size_t until) {
+  while (m->work < until && word_index_has_pending(&index->contents.words)) {
+    const uint64_t bytes_before = contents_bytes(&index->contents);
+    m->work += word_index_sign_pending(&index->contents.words);
+    if (m->budget.is_used_up && contents_bytes(&index->contents) > bytes_before)
+      discard_index_for_memory(m, index);
   }
 }
 
@@ -351,6 +399,7 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
     if (contents_free_some(&m->removed[m->removed_n - 1], operations * RELEASED_PER_OPERATION))
       m->removed_n--;
   }
+  for (size_t i = 0; i < m->n; i++) sign_pending_documents(m, &m->all[i], until);
   for (size_t i = 0; i < m->n && m->work < until; i++)
     if (is_building(&m->all[i])) continue_index_build(m, &m->all[i], &store->index, until);
   return store_take_index_work_count(store);
@@ -358,7 +407,8 @@ size_t store_build_indexes_step(struct store *store, size_t operations) {
 
 bool store_index_work_is_done(const struct store *store) {
   for (size_t i = 0; i < store->indexes.n; i++)
-    if (is_building(&store->indexes.all[i])) return false;
+    if (is_building(&store->indexes.all[i]) || word_index_has_pending(&store->indexes.all[i].contents.words))
+      return false;
   return store->indexes.removed_n == 0;
 }
 

@@ -200,6 +200,11 @@ struct declared_index {
   struct bytes built; /* until it is ready: the id of the last document in it; owned */
 };
 
+struct document_scan {
+  struct store_record *record; /* a reference, so that no other record gets its address */
+  struct field_values values;  /* of the fields of all indexes on its collection */
+};
+
 /* All indexes on fields of a store or of a view. All zero: none. */
 struct declared_indexes {
   struct declared_index *all; /* owned; in the order of (collection, member) */
@@ -208,6 +213,8 @@ struct declared_indexes {
   size_t removed_n;
   struct index_budget budget; /* less what was built since it was given */
   size_t work; /* done since store_take_index_work_count(), in operations that would take as long */
+  struct queue scans;        /* of struct document_scan: documents that the next entry removes or replaces */
+  size_t scanned_operations; /* of that entry, so many have been looked at */
 };
 
 /* STORE_CREATED, or else STORE_EXISTS or STORE_FULL. */
@@ -215,6 +222,10 @@ enum store_outcome store_declare_index(struct store *, struct slice collection, 
 /* STORE_DELETED or STORE_NOT_FOUND. */
 enum store_outcome store_remove_index(struct store *, struct slice collection, struct slice member);
 
+/* Scans a long document now that the next entry may remove or replace, so that the entry need not do it. The
+ * result is kept until declared_indexes_end_scans(), which must follow that entry. */
+void declared_indexes_scan_ahead(struct store *, struct slice collection, struct slice id);
+void declared_indexes_end_scans(struct declared_indexes *);
 /* Notes that a document was written in the place of another. Either may be NULL. */
 void declared_indexes_apply_write(struct declared_indexes *, const struct store_record *old,
                                   const struct store_record *record);

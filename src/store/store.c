@@ -14,6 +14,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
   table_init(&store->table, key);
   memcpy(store->keys.hash_key, key, STORE_HASH_KEY_BYTES);
   store->indexes.budget.bytes = UINT64_MAX;
+  store->indexes.scans = QUEUE_OF(struct document_scan);
   store->dropped = QUEUE_OF(struct index);
   store->unique.discarded = QUEUE_OF(struct table *);
   return store;
@@ -22,6 +23,7 @@ struct store *store_new(const uint8_t key[STORE_HASH_KEY_BYTES]) {
 bool store_free_some(struct store *store, size_t records) {
   if (!keys_free_step(&store->keys, records / RECORDS_PER_KEYS_CHUNK + 1)) return false;
   if (!unique_indexes_free_some(store, records)) return false;
+  declared_indexes_end_scans(&store->indexes);
   if (!declared_indexes_free_some(&store->indexes, records)) return false;
   if (!index_free_some(&store->expiring.entries, records)) return false;
   if (!index_free_some(&store->index, records)) return false;
@@ -47,9 +49,20 @@ void store_filter_bodies(struct store *store, struct store_body_filter filter) {
 
 /* ---- Records ---- */
 
+/* One log entry may remove hundreds of documents, and must not read all their bytes again. So a long record
+ * keeps its part of the state hash behind its data. */
+static size_t kept_hash_bytes(uint64_t data_bytes) {
+  enum { LONG_BYTES = 4096 };
+  return data_bytes >= LONG_BYTES ? sizeof(struct state_hash) : 0;
+}
+
+static size_t allocated_bytes(uint64_t data_bytes) {
+  return offsetof(struct store_record, data) + data_bytes + kept_hash_bytes(data_bytes);
+}
+
 struct store_record *record_new(size_t collection_bytes, size_t id_bytes, size_t body_bytes, bool expires) {
   const size_t data_bytes = collection_bytes + id_bytes + body_bytes + (expires ? EXPIRY_BYTES : 0);
-  struct store_record *r = slab_alloc(SLAB_DOCUMENTS, offsetof(struct store_record, data) + data_bytes);
+  struct store_record *r = slab_alloc(SLAB_DOCUMENTS, allocated_bytes(data_bytes));
   assert(collection_bytes <= UINT8_MAX && id_bytes <= DOCUMENT_ID_BYTES_MAX);
   assert(body_bytes <= UINT32_MAX);
   /* Field by field: the padding at the end of the struct may lie behind a short record. */
@@ -72,8 +85,7 @@ struct store_record *store_record_ref(struct store_record *r) {
 void store_record_unref(struct store_record *r) {
   if (r == NULL) return;
   assert(r->references > 0);
-  if (--r->references == 0)
-    slab_free(SLAB_DOCUMENTS, r, offsetof(struct store_record, data) + record_bytes(r));
+  if (--r->references == 0) slab_free(SLAB_DOCUMENTS, r, allocated_bytes(record_bytes(r)));
 }
 
 uint64_t record_bytes(const struct store_record *r) {
@@ -177,15 +189,29 @@ static struct totals totals_of(const struct store_record *entry) {
   return totals;
 }
 
+static struct state_hash hash_of_new_record(struct store_record *r) {
+  const struct state_hash hash = record_state_hash(r);
+  if (kept_hash_bytes(record_bytes(r)) > 0) memcpy(r->data + record_bytes(r), &hash, sizeof hash);
+  return hash;
+}
+
+static struct state_hash hash_of_stored_record(const struct store_record *r) {
+  struct state_hash hash;
+  if (kept_hash_bytes(record_bytes(r)) == 0) return record_state_hash(r);
+  memcpy(&hash, r->data + record_bytes(r), sizeof hash);
+  return hash;
+}
+
 /* Updates all sums: `record` takes the place of `old`. Either may be NULL. */
-static void count_change(struct store *store, const struct store_record *old,
-                         const struct store_record *record) {
+static void count_change(struct store *store, const struct store_record *old, struct store_record *record) {
+  enum { FREED_BYTES_PER_OPERATION = 128 * 1024 };
   const struct slice collection = store_record_collection(old != NULL ? old : record);
   struct totals change = {0}; /* negative numbers wrap around */
   if (record != NULL)
-    change = (struct totals){record_state_hash(record), record_bytes(record), record->expires};
+    change = (struct totals){hash_of_new_record(record), record_bytes(record), record->expires};
   if (old != NULL) {
-    state_hash_subtract(&change.hash, record_state_hash(old));
+    state_hash_subtract(&change.hash, hash_of_stored_record(old));
+    store->indexes.work += old->body_bytes / FREED_BYTES_PER_OPERATION;
     change.bytes -= record_bytes(old);
     change.expiring -= old->expires;
     store->outdated_bytes += record_bytes(old);

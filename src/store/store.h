@@ -130,6 +130,13 @@ void store_result_close(struct store_result *);
 MUST_CHECK int store_apply(struct store *, uint64_t index, const void *command, size_t bytes,
                            struct store_result *);
 
+/* Like store_apply(), for a caller with time for about `work_max` operations. A short entry may remove many
+ * long documents, and indexes have to scan each. CORACLE_EBUSY: some are scanned, and nothing has changed
+ * yet. The caller then calls store_take_index_work_count(), and later repeats this call with the same entry.
+ */
+MUST_CHECK int store_apply_in_steps(struct store *, uint64_t index, const void *command, size_t bytes,
+                                    size_t work_max, struct store_result *);
+
 /* Whether the condition of a PUT or DELETE holds on the current document; NULL: there is none. */
 bool store_condition_holds(const struct command *, const struct store_record *current);
 
@@ -210,8 +217,8 @@ bool store_index_at(const struct store *, size_t i, struct store_index *);
 bool store_find_index(const struct store *, struct slice collection, struct slice member,
                       struct store_index *);
 
-/* Builds indexes for about as long as `operations` operations on the store would take. Returns how many that
- * were. */
+/* Builds indexes, and computes the signatures that writes have left pending, for about as long as
+ * `operations` operations on the store would take. Returns how many that were. */
 size_t store_build_indexes_step(struct store *, size_t operations);
 bool store_index_work_is_done(const struct store *); /* or waits for memory */
 
@@ -225,7 +232,8 @@ void store_set_index_memory_budget(struct store *, struct index_budget);
  * size. The member is valid. */
 bool store_index_fits_in_memory(const struct store *, struct slice collection, struct slice member,
                                 uint64_t *bytes);
-/* How much work indexes have caused in writes since the last call, as a number of operations. */
+/* How much work indexes and long documents have caused in writes since the last call, as a number of
+ * operations. */
 size_t store_take_index_work_count(struct store *);
 
 /* ---- Documents that expire ---- */

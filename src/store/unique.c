@@ -31,8 +31,9 @@ struct unique_index {
 };
 
 enum {
-  TABLE_ENTRY_BYTES = 14,       /* with its share of the table's free places */
-  BYTES_LIKE_ONE_DOCUMENT = 256 /* of JSON, in the cost of a document; the log's meaning depends on it */
+  TABLE_ENTRY_BYTES = 14,            /* with its share of the table's free places */
+  WALKED_BYTES_PER_OPERATION = 1024, /* in the work of a turn, as for the scan of a plain index */
+  BYTES_LIKE_ONE_DOCUMENT = 256      /* of JSON, in the cost of a document; the log's meaning depends on it */
 };
 
 static bool is_checking(const struct unique_index *u) {
@@ -112,7 +113,7 @@ static bool claim_values(struct store *store, struct unique_index *u, uint64_t h
   struct unique_values values;
   *claimed = NULL;
   table_prefetch(u->table, hash);
-  store->indexes.work += cost_of_parsing(document);
+  store->indexes.work += document->body_bytes / WALKED_BYTES_PER_OPERATION;
   if (!unique_values_find(&values, u->declaration, u->kind, store->table.hash_key,
                           store_record_body(document))) {
     *violation =

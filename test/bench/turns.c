@@ -587,6 +587,109 @@ static void put_deep_unique(struct bench *b) {
   ask(b, "DELETE /v1/collections/big/indexes/v", (struct slice){0}, 204);
 }
 
+/* ---- Entries that remove or replace many long documents ---- */
+
+enum { TEXTS = 128, TEXT_BYTES = 64000 };
+
+static const char vietnamese[] = "Ti\xe1\xba\xbfng Vi\xe1\xbb\x87t \xc6\xa1\xc6\xb0 ";
+static const char ligature[] = "\xef\xb7\xba"; /* U+FDFA folds to 18 characters */
+
+static void settle(struct bench *b) {
+  for (int i = 0; i < 4 * TEXTS; i++) host_turn(&b->host);
+}
+
+/* The fields behind the text are the ones that indexes have to search for. */
+static void append_text(struct bytes *out, int id, const char *word, size_t bytes) {
+  const size_t begin = out->n;
+  bytes_printf(out, "{\"id\":\"%d\",\"text\":\"", id);
+  while (out->n - begin < bytes) bytes_append_string(out, word);
+  bytes_printf(out, "\",\"n\":%d,\"tags\":[\"a%d\",\"b%d\",\"c%d\",\"d%d\"]}", id, id, id, id, id);
+}
+
+static void put_texts(struct bench *b, const char *word, size_t bytes, const char *query) {
+  struct bytes body = {0};
+  char head[128];
+  for (int i = 0; i < TEXTS; i++) {
+    body.n = 0;
+    append_text(&body, i, word, bytes);
+    snprintf(head, sizeof head, "PUT /v1/collections/texts/%d%s", i, query);
+    ask(b, head, slice_of_bytes(&body), 200);
+  }
+  bytes_close(&body);
+}
+
+/* One transaction on all texts. It deletes them if `word` is NULL. */
+static void transact_on_texts(struct bench *b, const char *word, size_t bytes) {
+  struct bytes body = {0};
+  for (int i = 0; i < TEXTS; i++) {
+    bytes_printf(&body, "%s{\"method\":\"%s\",\"path\":\"texts/%d\"", i == 0 ? "{\"operations\":[" : ",",
+                 word != NULL ? "put" : "delete", i);
+    if (word != NULL) {
+      bytes_append_string(&body, ",\"body\":");
+      append_text(&body, i, word, bytes);
+    }
+    bytes_append_string(&body, "}");
+  }
+  bytes_append_string(&body, "]}");
+  ask(b, "POST /v1/transactions", slice_of_bytes(&body), 200);
+  settle(b);
+  bytes_close(&body);
+}
+
+static void remove_texts_in_every_way(struct bench *b, const char *index, const char *word, size_t bytes) {
+  char head[128];
+  snprintf(head, sizeof head, "PUT /v1/collections/texts/indexes/%s", index);
+  ask(b, head, (struct slice){0}, 201);
+  put_texts(b, word, bytes, "");
+  transact_on_texts(b, NULL, 0);
+  put_texts(b, word, bytes, "");
+  transact_on_texts(b, word, 1);
+  transact_on_texts(b, word, BODY_BYTES / TEXTS - 200);
+  put_texts(b, word, bytes, "");
+  ask(b, "DELETE /v1/collections/texts/0", (struct slice){0}, 204);
+  ask(b, "DELETE /v1/collections/texts?id:exists=true&limit=all", (struct slice){0}, 200);
+
+  /* The clock jumps, so that all texts expire in one entry. */
+  put_texts(b, word, bytes, "?expires_in=60");
+  b->host.now_ms += 61 * 1000;
+  settle(b);
+  connect_anew(b);
+  ask(b, "GET /v1/collections/texts/127", (struct slice){0}, 404);
+
+  put_texts(b, word, bytes, "");
+  ask(b, "DELETE /v1/collections/texts", (struct slice){0}, 204);
+  snprintf(head, sizeof head, "DELETE /v1/collections/texts/indexes/%.*s", (int)strcspn(index, "?"), index);
+  ask(b, head, (struct slice){0}, 204);
+  settle(b);
+}
+
+static void remove_words(struct bench *b) {
+  remove_texts_in_every_way(b, "*", vietnamese, TEXT_BYTES);
+}
+
+static void remove_ligatures(struct bench *b) {
+  remove_texts_in_every_way(b, "*", ligature, TEXT_BYTES);
+}
+
+static void remove_fields(struct bench *b) {
+  remove_texts_in_every_way(b, "n", vietnamese, TEXT_BYTES);
+}
+
+static void remove_elements(struct bench *b) {
+  remove_texts_in_every_way(b, "tags", vietnamese, TEXT_BYTES);
+}
+
+static void remove_unique(struct bench *b) {
+  remove_texts_in_every_way(b, "tags?unique=true", vietnamese, TEXT_BYTES);
+}
+
+static void remove_largest(struct bench *b) {
+  ask(b, "PUT /v1/collections/texts/indexes/n", (struct slice){0}, 201);
+  put_texts(b, "A text of some length. ", BODY_BYTES, "");
+  transact_on_texts(b, NULL, 0);
+  ask(b, "DELETE /v1/collections/texts/indexes/n", (struct slice){0}, 204);
+}
+
 /* ---- Drops ---- */
 
 static void drop_all(struct bench *b) {
@@ -633,6 +736,12 @@ static const struct kind kinds[] = {
     {"an import with a unique index", empty_second, import_unique},
     {"a unique index on up to 200,000 documents", fill_second, declare_unique},
     {"a unique value of a megabyte, 60 levels deep", NULL, put_deep_unique},
+    {"128 texts removed, with an index of words", NULL, remove_words},
+    {"128 texts removed that are costly to fold", NULL, remove_ligatures},
+    {"128 texts removed, with an index on a field", NULL, remove_fields},
+    {"128 texts removed, with an index on an array", NULL, remove_elements},
+    {"128 texts removed, with a unique index", NULL, remove_unique},
+    {"128 texts of a megabyte removed, with an index", NULL, remove_largest},
     {"dropping up to 200,000 documents", fill_second, empty_second},
 };
 

@@ -144,6 +144,60 @@ static void a_rare_word_has_few_candidates_in_little_memory(void **state) {
   store_free(store);
 }
 
+/* Nobody takes the count of work here, so all these writes count as one long entry. */
+static void pending_documents_are_candidates_until_they_are_signed(void **state) {
+  (void)state;
+  enum { DOCUMENTS = 40 };
+  static const int lengths[] = {200, 3000, 20000, 60000}; /* their blocks have 1,024 to 4 slots */
+  struct store *store = store_with_index();
+  struct bytes body = {0};
+  char word[32];
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
+  for (unsigned i = 0; i < DOCUMENTS; i++) {
+    body.n = 0;
+    bytes_printf(&body, "{\"a\":\"word%uend%*s\"}", i, lengths[i % 4], "");
+    write_document(store, i, bytes_text(&body));
+  }
+  write_document(store, DOCUMENTS - 1, NULL);
+  struct store_view *pending = store_view_take_documents(store);
+  assert_in_range(check_search(pending, "word38end"), DOCUMENTS / 2, DOCUMENTS);
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
+
+  /* Each removal moves another signature, and computes none. */
+  for (unsigned i = 0; i < DOCUMENTS - 1; i += 3) write_document(store, i, NULL);
+  assert_in_range(store_take_index_work_count(store), 1, 8 * DOCUMENTS);
+  struct store_view *view = store_view_take_documents(store);
+  for (unsigned i = 0; i < DOCUMENTS - 1; i++) {
+    snprintf(word, sizeof word, "word%uend", i);
+    assert_int_equal(check_search(view, word), i % 3 != 0);
+    check_search(pending, word);
+  }
+  store_view_free(pending);
+  store_view_free(view);
+  bytes_close(&body);
+  store_free(store);
+}
+
+/* The pieces in which a text is folded cut characters, and folding the longest text is given up. */
+static void long_texts_that_fold_are_found(void **state) {
+  (void)state;
+  struct store *store = store_with_index();
+  struct bytes body = {0};
+  for (unsigned i = 0; i < 12; i++) {
+    body.n = 0;
+    bytes_printf(&body, "{\"a\":\"%*s", 4085 + (int)i, "");
+    for (unsigned n = 0; i == 0 && n < 20000; n++) bytes_append_string(&body, "\xef\xb7\xba");
+    bytes_append_string(&body, "Vi\xe1\xbb\x87t Nam\"}");
+    write_document(store, i, bytes_text(&body));
+  }
+  while (!store_index_work_is_done(store)) store_build_indexes_step(store, 100);
+  struct store_view *view = store_view_take_documents(store);
+  assert_int_equal(check_search(view, "\"viet nam\""), 12);
+  store_view_free(view);
+  bytes_close(&body);
+  store_free(store);
+}
+
 static void assert_words_are_given_up(const struct store *store) {
   struct store_index index;
   assert_true(store_find_index(store, slice_of("c"), slice_of("*"), &index));
@@ -193,6 +247,8 @@ UNIT(word_index) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(views_find_all_matches_while_writes_go_on),
       cmocka_unit_test(a_rare_word_has_few_candidates_in_little_memory),
+      cmocka_unit_test(pending_documents_are_candidates_until_they_are_signed),
+      cmocka_unit_test(long_texts_that_fold_are_found),
       cmocka_unit_test(the_index_gives_way_when_memory_is_short_and_comes_back),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
