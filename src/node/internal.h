@@ -103,6 +103,9 @@ struct voters {
     bool is_told;                                   /* it was logged that the voter does not count */
     uint64_t uncounted_ms;                          /* when it last did not count */
     uint64_t ended_ms;                              /* when it last ended a stream and went on; 0: never */
+    uint64_t has_memory_ms;   /* when it last did not report that its memory is used up */
+    bool is_probed;           /* an entry was written since then, to see whether it takes one */
+    uint64_t discarded_index; /* its stream was renewed for the snapshot that replaced the log up to here */
   } all[CORACLE_RAFT_MEMBERS_MAX];
   char fault[SENTENCE_BYTES_MAX]; /* why no majority gets new entries */
 };
@@ -311,6 +314,9 @@ MUST_CHECK bool resources_update_memory(struct node *, uint64_t max_bytes, uint6
 bool resources_report_to_leader(struct node *);
 /* Logs a line if the process did not run for an election timeout or longer. */
 void resources_detect_pause(struct node *);
+/* On the leader, gets a follower going again that has stopped for lack of memory. */
+void resources_watch_follower(struct node *, const struct coracle_raft_peer_status *,
+                              struct voter_progress *);
 /* Returns the memory condition that follows `before` when `left_bytes` of `max_bytes` are free. */
 enum storage_condition classify_free_memory(enum storage_condition before, uint64_t max_bytes,
                                             uint64_t left_bytes);
@@ -331,6 +337,8 @@ void integrity_exit_if_directory_gone(struct node *);
 /* Returns when unique_steps_propose() has something to do; UINT64_MAX: never. */
 uint64_t unique_steps_wakeup_ms(const struct node *);
 void unique_steps_propose(struct node *);
+/* Proposes an entry that changes nothing, if the cluster's protocol version has unique indexes. */
+void unique_steps_propose_empty(struct node *);
 
 /* forget.c */
 /* The store was loaded from the data directory. A start repeats its last forget, without a line in the log.

@@ -1,7 +1,8 @@
 /* Watches the node's own memory, disk and processor time, and logs shortages.
  *
  * Free memory is compared with three thresholds. Below the first, documents may not grow. Below the second,
- * they may not be replaced either. Below the third, a follower stops reading the leader's log.
+ * they may not be replaced either. Below the third, a follower stops reading the leader's log. Below half
+ * of that, it stops applying what it has read, if unique indexes could grow by it.
  *
  * A follower reports the condition of its disk and memory to the leader, so that the leader accepts no writes
  * that a majority could not store. */
@@ -52,8 +53,9 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
       [STORAGE_MEMORY_OUT] = "is exhausted: replication from the leader is paused"};
   /* Log entries that were evicted from memory still count as used, because a restart reads the whole log back
    * in. Otherwise a node could accept more data than it can restart with. */
-  const uint64_t evicted_bytes = replica_evicted_bytes(node->replica);
-  const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, evicted_bytes);
+  const uint64_t promised_bytes =
+      replica_evicted_bytes(node->replica) + replica_next_chunk_bytes(node->replica);
+  const uint64_t free_bytes = left_bytes - smaller_of(left_bytes, promised_bytes);
   const enum storage_condition memory = classify_free_memory(node->memory, max_bytes, free_bytes);
   /* A restart also loads the documents deleted since the last snapshot. Their size only lowers the log's
    * memory budget, so the next snapshot comes sooner. It must not block writes: users delete to free
@@ -68,7 +70,10 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   replica_limit_indexes(node->replica,
                         (struct index_budget){.bytes = free_bytes - smaller_of(free_bytes, reserved_bytes),
                                               .is_used_up = memory >= STORAGE_MEMORY_FULL});
-  if (memory == node->memory) return false;
+  const bool was_stopped = replica_lacks_memory(node->replica);
+  replica_limit_unique_growth(node->replica,
+                              free_bytes - smaller_of(free_bytes, max_bytes / MEMORY_PARTS / 2));
+  if (memory == node->memory) return was_stopped;
   /* Near the memory limit the state changes with every snapshot, so the warning is rate-limited. */
   if (memory != STORAGE_FINE && node->outbox.now_ms >= node->next_memory_warning_ms) {
     node->next_memory_warning_ms = node->outbox.now_ms + MEMORY_WARNING_INTERVAL_MS;
@@ -84,6 +89,35 @@ bool resources_update_memory(struct node *node, uint64_t max_bytes, uint64_t lef
   node->storage.memory_short = memory != STORAGE_FINE;
   node->storage.memory_out = memory == STORAGE_MEMORY_OUT;
   return true;
+}
+
+/* Deletions do not help a follower that has run out of memory: the log leads to them through states that are
+ * too large for it. So when the store has shrunk, the leader replaces its log with a snapshot. The follower
+ * gets a new stream, since the old one is blocked by entries, and drops its own documents for that snapshot.
+ */
+void resources_watch_follower(struct node *node, const struct coracle_raft_peer_status *peer,
+                              struct voter_progress *progress) {
+  enum { STOPPED_MS = 5000 }; /* a shorter stop may end with the follower's own snapshot */
+  const uint64_t now_ms = node->outbox.now_ms, discarded_index = replica_discarded_index(node->replica);
+  if (peers_storage_of(node->peers, peer->id) != STORAGE_MEMORY_FULL || progress->has_memory_ms == 0) {
+    progress->has_memory_ms = now_ms;
+    progress->is_probed = false;
+    return;
+  }
+  if (peer->match < discarded_index && progress->discarded_index != discarded_index) {
+    progress->discarded_index = discarded_index;
+    struct peers_event ended;
+    if (peers_end_follower(node->peers, peer->id,
+                           "the node ran out of memory, and now gets a snapshot of the smaller data", &ended))
+      consensus_heed(node, &ended);
+    return;
+  }
+  if (now_ms - progress->has_memory_ms < STOPPED_MS || !replica_has_shrunk(node->replica)) return;
+  /* The follower may have the whole log, and no memory to apply it. It then rejects the next entry. */
+  const bool has_stopped = now_ms - progress->moved_ms >= STOPPED_MS;
+  if (has_stopped || !progress->is_probed) unique_steps_propose_empty(node);
+  progress->is_probed = true;
+  if (has_stopped) replica_discard_log(node->replica);
 }
 
 /* ---- Disk ---- */

@@ -16,6 +16,13 @@ uint64_t unique_steps_wakeup_ms(const struct node *node) {
   return store_unique_steps(store) != node->unique_steps.applied ? 0 : node->unique_steps.retry_ms;
 }
 
+static void propose(struct node *node, const struct command *step) {
+  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(step));
+  if (entry == NULL) return;
+  command_encode(step, entry->data);
+  replica_propose(node->replica, entry, 0, NULL);
+}
+
 void unique_steps_propose(struct node *node) {
   const struct store *store = replica_store(node->replica);
   struct command step;
@@ -28,8 +35,17 @@ void unique_steps_propose(struct node *node) {
   if (view->writes_stopped != NULL || view->disk_full != NULL || view->memory_short != NULL) return;
   const size_t turn = node->options.operations_per_turn; /* tests make turns short */
   step.work = (uint16_t)(turn != 0 && turn < STEP_WORK ? turn : STEP_WORK);
-  struct coracle_raft_entry *entry = coracle_raft_entry_new(CORACLE_RAFT_COMMAND, command_size(&step));
-  if (entry == NULL) return;
-  command_encode(&step, entry->data);
-  replica_propose(node->replica, entry, 0, NULL);
+  propose(node, &step);
+}
+
+/* A step without work is harmless, whether or not an index has that name. */
+void unique_steps_propose_empty(struct node *node) {
+  const struct command step = {.type = COMMAND_CHECK_UNIQUE,
+                               .collection = slice_of("none"),
+                               .id = slice_of("none"),
+                               .unique = UNIQUE_EXACT};
+  const struct api_view *view = node_view(node);
+  if (store_protocol(replica_store(node->replica)) >= command_protocol(&step) &&
+      view->writes_stopped == NULL && view->disk_full == NULL)
+    propose(node, &step);
 }

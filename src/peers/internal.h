@@ -279,6 +279,8 @@ MUST_CHECK int raft_message_from_frame(const struct frame *, uint64_t from, uint
 /* True if such a message, or a frame of any type, goes from the leader to the follower. */
 bool raft_message_is_leaders(const struct coracle_raft_message *);
 bool raft_frame_is_leaders(uint8_t frame_type);
+/* Whether the frame brings log entries or a chunk of a snapshot. */
+bool raft_frame_has_data(const struct frame *);
 
 /* ---- Other frames: wire.c ----
  *
@@ -346,6 +348,7 @@ struct link {
   uint64_t secret_out, secret_in; /* seal_keys.id of the secrets that these two come from */
   size_t out_ready;   /* bytes of stream->out that leave as they are; plain frames follow, to be sealed */
   size_t used;        /* bytes at the front of stream->in that were taken */
+  bool holds_frame;   /* the next frame is decrypted already, and waits for memory */
   size_t waited_from; /* of the frame that has begun, so many bytes were there when its deadline was set */
   uint64_t silent_ms; /* for so long no byte came, though this side would have read it */
   uint8_t token[WRITE_TOKEN_BYTES];    /* to a follower: the token that it is shown */

@@ -342,11 +342,17 @@ void peers_receive(struct peers *p, struct node_stream *stream, const uint8_t *d
   bytes_append(&stream->in, data, n);
 }
 
+static bool lacks_memory(const struct peers *p) {
+  return p->storage->memory_out || replica_lacks_memory(p->replica);
+}
+
 /* A leader's frames go to memory and to the disk, so they wait until there is room. The first frame does not:
- * it opens the stream, over which this node then says that it has no room. */
+ * it opens the stream, over which this node then says that it has no room. Without memory, the node reads on
+ * up to the first frame with data. So it hears the offer of a snapshot, for which it can drop its documents.
+ */
 static bool has_to_wait(const struct peers *p, const struct link *link) {
   return link->stream->kind == STREAM_LEADER && link->state == LINK_OPEN &&
-         (p->storage->memory_out || storage_is_behind(p->storage));
+         ((link->holds_frame && lacks_memory(p)) || storage_is_behind(p->storage));
 }
 
 bool peers_next(struct peers *p, struct node_stream *stream, struct peers_event *event) {
@@ -362,11 +368,13 @@ bool peers_next(struct peers *p, struct node_stream *stream, struct peers_event 
     const size_t n = stream->in.n - link->used;
     size_t needed, consumed = 0;
     struct frame frame;
-    int found = link->state == LINK_PROVING ? link_open_first(p, link, data, n, &needed)
-                                            : frame_open(&link->seal_in, data, n, &needed);
+    int found = link->holds_frame             ? 1
+                : link->state == LINK_PROVING ? link_open_first(p, link, data, n, &needed)
+                                              : frame_open(&link->seal_in, data, n, &needed);
     if (found == 0 && link->state == LINK_PROVING && needed > FIRST_FRAME_BYTES_MAX) found = CORACLE_ELIMIT;
     if (found == 1) found = frame_next(data, n, &consumed, &needed, &frame);
-    if (found == 0) break;
+    link->holds_frame = found == 1 && link == p->leader && raft_frame_has_data(&frame) && lacks_memory(p);
+    if (found == 0 || link->holds_frame) break;
     const enum frame_verdict verdict = found == 1 ? receive_frame(p, link, &frame, event) : VERDICT_REFUSED;
     if (verdict == VERDICT_REFUSED) {
       outbox_log(p->outbox, NODE_LOG_WARN, "closing a replication stream: %s",
@@ -525,6 +533,12 @@ bool peers_end_former(struct peers *p, uint64_t peer, const uint8_t *token, stru
       event->is_expected = true;
       return true;
     }
+  return false;
+}
+
+bool peers_end_follower(struct peers *p, uint64_t peer, const char *why, struct peers_event *event) {
+  for (struct link *link = NULL; (link = link_next(&p->links, link)) != NULL;)
+    if (is_to(link, peer) && link->state == LINK_OPEN) return end_follower(p, link, why, event);
   return false;
 }
 

@@ -146,6 +146,9 @@ bool peers_end(struct peers *, struct node_stream *, struct peers_event *);
 bool peers_ended(struct peers *, struct node_stream *, bool refused, struct peers_event *);
 /* Releases a stream that has ended. */
 void peers_release(struct peers *, struct node_stream *);
+/* Ends the open stream to a follower, so that another is opened. `why` is a static clause for the log.
+ * Returns whether there is an event. */
+bool peers_end_follower(struct peers *, uint64_t peer, const char *why, struct peers_event *);
 /* This node does not lead any more. */
 void peers_close_followers(struct peers *);
 void peers_close_leader(struct peers *);

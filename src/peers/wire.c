@@ -381,6 +381,16 @@ static void get_snapshot(struct reader *r, struct coracle_raft_message *message)
   message->snapshot.snapshot = copy;
 }
 
+bool raft_frame_has_data(const struct frame *frame) {
+  enum { APPEND_HEAD_BYTES = 4 * 8 + 4, SNAPSHOT_HEAD_BYTES = 7 * 8, OFFSET_BYTES = 8 };
+  if (frame->type != FRAME_SNAPSHOT)
+    return frame->type == FRAME_APPEND && frame->payload.n > APPEND_HEAD_BYTES;
+  struct reader r = reader_of(frame->payload.at, frame->payload.n);
+  get_raw(&r, SNAPSHOT_HEAD_BYTES);
+  const size_t configuration_bytes = get_u32(&r);
+  return reader_left(&r) > configuration_bytes + OFFSET_BYTES;
+}
+
 int raft_message_from_frame(const struct frame *frame, uint64_t from, uint64_t to,
                             struct coracle_raft_message *message) {
   struct reader r = reader_of(frame->payload.at, frame->payload.n);

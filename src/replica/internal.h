@@ -98,6 +98,11 @@ struct snapshots {
   uint64_t refused_ms;        /* when that was */
   uint64_t memory_bytes;   /* limit of what a snapshot would take out of the log, and of what images keep */
   uint64_t left_bytes;     /* of memory, for an image that comes in */
+  uint64_t unique_bytes_max;   /* the tables of unique indexes may grow to this size */
+  uint64_t chunk_unique_bytes; /* the last chunk of the incoming image has added so much to them */
+  uint64_t peak_bytes;         /* the largest size of the store since the start or replica_discard_log() */
+  uint64_t emptied_commit;     /* the commit index when the store was dropped for an image */
+  uint64_t discard_index;      /* the log is to be dropped up to this index; 0: it never was */
   uint64_t trailing_bytes; /* of the log that stay in it at a snapshot */
   bool wanted;           /* a peer has asked for an image that is gone, or storage has one without members */
   struct queue requests; /* of struct coracle_raft_chunk_request: not answered yet */
@@ -122,6 +127,8 @@ void snapshots_take(struct replica *);
 struct store *snapshots_receive(struct replica *, const struct coracle_raft_persist *);
 /* Drops the store and its images, if memory has no room for the rest of the image that comes in. */
 void snapshots_make_room(struct replica *);
+/* To be called after the core has received a leader's offer of an image. */
+void snapshots_heed_offer(struct replica *, const struct coracle_raft_message *offer);
 /* Makes a store of a whole image from storage. */
 struct store *snapshots_restore(struct replica *, const struct coracle_raft_snapshot *,
                                 const struct replica_image *);

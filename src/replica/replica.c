@@ -251,7 +251,7 @@ static void spend_work(struct replica *r, size_t operations) {
 /* When all nodes were restarted, a log of a million entries may become committed at once. Applied in one go,
  * it would keep this node from answering for seconds. So a turn applies only a part. */
 static void apply_committed(struct replica *r) {
-  while (!r->is_emptied && r->applied < r->committed && r->work_left > 0 && r->bytes_left > 0) {
+  while (replica_is_behind(r) && r->work_left > 0 && r->bytes_left > 0) {
     const struct coracle_raft_entry *entry = coracle_raft_entry_at(r->raft, r->applied + 1);
     const struct waiter *waiter = queue_at(&r->waiting, 0);
     assert(entry != NULL && entry->index == r->applied + 1);
@@ -400,6 +400,9 @@ int replica_step(struct replica *r, const struct coracle_raft_event *event,
   if (event->type == CORACLE_RAFT_LINK_UP || event->type == CORACLE_RAFT_LINK_UP_CHECKED)
     replica_want_count(r); /* only a leader acts on it */
   replica_carry_out(r);
+  if (event->type == CORACLE_RAFT_RECEIVE && event->message->type == CORACLE_RAFT_SNAPSHOT &&
+      event->message->snapshot.n == 0)
+    snapshots_heed_offer(r, event->message);
   *effects = &r->effects;
   return 0;
 }
@@ -486,7 +489,7 @@ size_t replica_turn_units(const struct replica *r) {
 }
 
 bool replica_is_behind(const struct replica *r) {
-  return !r->is_emptied && r->applied < r->committed;
+  return !r->is_emptied && r->applied < r->committed && !replica_lacks_memory(r);
 }
 
 /* ---- Handing leadership on ---- */

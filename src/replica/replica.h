@@ -98,6 +98,20 @@ bool replica_forget_lacks_space(const struct replica *);
  * image from a leader needs more, the documents of this node are dropped before it is complete. UINT64_MAX,
  * as at the start: enough. */
 void replica_limit_memory(struct replica *, uint64_t log_bytes, uint64_t left_bytes);
+/* The tables of unique indexes cannot be given up, and a few bytes of the log may add megabytes to them. They
+ * may grow by `spare_bytes` from now on. After that replica_lacks_memory() is true on a follower: it applies
+ * no entries, and must not be given entries or chunks of an image. */
+void replica_limit_unique_growth(struct replica *, uint64_t spare_bytes);
+bool replica_lacks_memory(const struct replica *);
+/* Estimates what the next chunk of an incoming image adds to those tables. */
+uint64_t replica_next_chunk_bytes(const struct replica *);
+/* Whether the store is clearly smaller than it has been since the start, or since replica_discard_log(). */
+bool replica_has_shrunk(const struct replica *);
+/* Takes a snapshot, and keeps none of the log before it. If the last snapshot has all that is applied, this
+ * waits for the next entry. replica_discarded_index() tells how far such a snapshot has dropped the log, or
+ * 0. */
+void replica_discard_log(struct replica *);
+uint64_t replica_discarded_index(const struct replica *);
 /* As store_set_index_memory_budget(), also for the stores that replace this one. */
 void replica_limit_indexes(struct replica *, struct index_budget);
 /* The memory that a start would need for log entries that are on the disk alone. */

@@ -29,6 +29,7 @@ void snapshots_init(struct replica *r, const struct replica_options *options) {
                          .durable = options->durable,
                          .memory_bytes = UINT64_MAX,
                          .left_bytes = UINT64_MAX,
+                         .unique_bytes_max = UINT64_MAX,
                          .requests = QUEUE_OF(struct coracle_raft_chunk_request),
                          .retired_views = QUEUE_OF(struct store_view *),
                          .retired_stores = QUEUE_OF(struct store *)};
@@ -43,6 +44,26 @@ void replica_limit_memory(struct replica *r, uint64_t log_bytes, uint64_t left_b
 void replica_limit_indexes(struct replica *r, struct index_budget budget) {
   r->index_budget = budget;
   store_set_index_memory_budget(r->store, budget);
+}
+
+static uint64_t unique_bytes(const struct replica *r) {
+  const struct image_decoder *incoming = r->snapshots.incoming;
+  return store_unique_memory_bytes(r->store) +
+         (incoming != NULL ? store_unique_memory_bytes(image_decoder_store(incoming)) : 0);
+}
+
+void replica_limit_unique_growth(struct replica *r, uint64_t spare_bytes) {
+  r->snapshots.unique_bytes_max = unique_bytes(r) + spare_bytes;
+}
+
+/* A leader applies everything: it rejects writes long before, and deletions must get through. */
+bool replica_lacks_memory(const struct replica *r) {
+  const uint64_t bytes = r->expiry.leads_term == 0 ? unique_bytes(r) : 0;
+  return bytes > 0 && bytes >= r->snapshots.unique_bytes_max;
+}
+
+uint64_t replica_next_chunk_bytes(const struct replica *r) {
+  return r->snapshots.incoming != NULL ? r->snapshots.chunk_unique_bytes : 0;
 }
 
 /* ---- Releasing ---- */
@@ -121,6 +142,25 @@ uint64_t replica_shrunk_bytes(const struct replica *r) {
   return r->snapshots.durable && before > now ? (before - now) / 2 * 3 : 0;
 }
 
+static uint64_t state_bytes(const struct store *store) {
+  return image_bytes(store) + store_unique_memory_bytes(store);
+}
+
+bool replica_has_shrunk(const struct replica *r) {
+  return state_bytes(r->store) < r->snapshots.peak_bytes - r->snapshots.peak_bytes / 16;
+}
+
+void replica_discard_log(struct replica *r) {
+  r->snapshots.peak_bytes = 0;
+  r->snapshots.discard_index =
+      r->applied > coracle_raft_snapshot(r->raft)->index ? r->applied : r->applied + 1;
+}
+
+uint64_t replica_discarded_index(const struct replica *r) {
+  const uint64_t index = r->snapshots.discard_index;
+  return coracle_raft_snapshot(r->raft)->index >= index ? index : 0;
+}
+
 /* Whether the newest image keeps too many outdated documents in memory. An image that a peer is receiving, or
  * that is not on the disk yet, is no burden. */
 static bool newest_is_a_burden(const struct replica *r) {
@@ -142,6 +182,7 @@ void snapshots_tidy(struct replica *r) {
     RELEASED_PER_TURN = 1024
   }; /* records: a millisecond, where the system is slow to take memory back */
   struct snapshots *s = &r->snapshots;
+  if (state_bytes(r->store) > s->peak_bytes) s->peak_bytes = state_bytes(r->store);
   /* An image that comes in, and is behind the log by now, will not be continued: see struct
    * coracle_raft_persist. */
   if (s->incoming != NULL && r->applied >= s->incoming_index) drop_incoming(r);
@@ -162,7 +203,7 @@ void snapshots_tidy(struct replica *r) {
 /* An image is due when the log has grown beyond compact_bytes, and beyond the image that would take its
  * place. Taking one costs almost nothing, so what counts is how much has to be sent to a follower that comes
  * later. The log counts more where memory is short, also if it is evicted: a start reads all of it. Where a
- * peer waits for an image, entries cannot be loaded, or a forget was applied, nothing else counts. */
+ * peer waits for an image, entries cannot be loaded, or the log must be dropped, nothing else counts. */
 bool snapshots_are_due(const struct replica *r) {
   enum { REFUSED_AGAIN_MS = 3000 }; /* a disk that had room for the log does not tell when it has more */
   const struct snapshots *s = &r->snapshots;
@@ -173,7 +214,8 @@ bool snapshots_are_due(const struct replica *r) {
   /* A voter without which nothing is committed may wait for an image, and the log does not grow then. So
    * another is tried whenever one asks, though there was no room for the last. */
   const bool log_must_go = r->evicted.unreadable_index > coracle_raft_snapshot(r->raft)->index ||
-                           !replica_snapshot_covers_forget(r);
+                           !replica_snapshot_covers_forget(r) ||
+                           replica_discarded_index(r) != s->discard_index;
   const bool may_have_space = s->refused_log_bytes == 0 || r->now_ms >= s->refused_ms + REFUSED_AGAIN_MS;
   if (!s->wanted && !(log_must_go && may_have_space)) {
     coracle_raft_status(r->raft, 0, &status);
@@ -302,7 +344,9 @@ void replica_tend(struct replica *r, uint64_t now_ms, const struct coracle_raft_
     event.snapshot_taken.index = image->index;
     event.snapshot_taken.bytes = image_encoder_bytes(image->encoder);
     event.snapshot_taken.tag = image_encoder_tag(image->encoder);
-    coracle_raft_limit_trailing(r->raft, store_forget_revision(r->store));
+    const uint64_t forget_index = store_forget_revision(r->store);
+    coracle_raft_limit_trailing(r->raft,
+                                forget_index > s->discard_index ? forget_index : s->discard_index + 1);
     if (replica_core_step(r, &event) != 0) {
       /* The core refuses while the log here is not durable up to the image. It will be, and then another is
        * taken. */
@@ -341,7 +385,9 @@ struct store *snapshots_receive(struct replica *r, const struct coracle_raft_per
     s->incoming_bytes = persist->chunk.snapshot->bytes;
   }
   assert(s->incoming != NULL && s->incoming_index == index);
+  const uint64_t unique_bytes_before = unique_bytes(r);
   check(image_decoder_feed(s->incoming, persist->chunk.data, persist->chunk.n) == 0, index);
+  s->chunk_unique_bytes = unique_bytes(r) - unique_bytes_before;
   s->incoming_received = persist->chunk.offset + persist->chunk.n;
   s->turn_received += persist->chunk.n;
   if (!persist->chunk.installs) return NULL;
@@ -351,23 +397,41 @@ struct store *snapshots_receive(struct replica *r, const struct coracle_raft_per
 }
 
 /* A node that receives an image lacks entries that are committed. So it cannot lead, and answers no reads
- * until the image is installed. */
-void snapshots_make_room(struct replica *r) {
+ * until the image is installed. The image also stands for the entries that there was no memory to apply. */
+static void drop_store(struct replica *r) {
   struct snapshots *s = &r->snapshots;
-  if (r->is_emptied || r->applied < r->committed || s->incoming == NULL) return;
-  const uint64_t rest = s->incoming_bytes - s->incoming_received;
-  /* In memory a document takes a little more than in the image. Unique indexes are assumed to stay alike. */
-  const uint64_t unique_percent = 100 * store_unique_memory_bytes(r->store) / (store_bytes(r->store) + 1);
-  if (rest + rest / 4 + rest / 100 * unique_percent <= s->left_bytes) return;
-  assert(s->own == OWN_NONE); /* it has made room for the image that comes in */
+  if (s->own != OWN_NONE) drop_newest(r);
   while (s->images_n > 0) drop_image(r, 0);
   snapshots_retire_store(r, r->store);
   r->store = store_new(s->store_key);
   r->is_emptied = true;
+  s->emptied_commit = r->committed;
+}
+
+/* A node without any memory takes no chunk, so it has to make room before the first. */
+void snapshots_heed_offer(struct replica *r, const struct coracle_raft_message *offer) {
+  if (r->snapshots.left_bytes > 0) return;
+  for (size_t i = 0; i < r->effects.messages_n; i++) {
+    const struct coracle_raft_message *reply = &r->effects.messages[i];
+    const bool is_accepted = reply->type == CORACLE_RAFT_SNAPSHOT_REPLY && reply->term == offer->term;
+    if (!is_accepted || reply->snapshot_reply.offset > 0) continue;
+    drop_incoming(r);
+    r->snapshots.incoming_index = reply->snapshot_reply.index;
+    if (!r->is_emptied) drop_store(r);
+  }
+}
+
+void snapshots_make_room(struct replica *r) {
+  struct snapshots *s = &r->snapshots;
+  if (r->is_emptied || replica_is_behind(r) || s->incoming == NULL) return;
+  const uint64_t rest = s->incoming_bytes - s->incoming_received;
+  /* In memory a document takes a little more than in the image. Unique indexes are assumed to stay alike. */
+  const uint64_t unique_percent = 100 * store_unique_memory_bytes(r->store) / (store_bytes(r->store) + 1);
+  if (rest + rest / 4 + rest / 100 * unique_percent > s->left_bytes) drop_store(r);
 }
 
 bool replica_is_lost(const struct replica *r) {
-  return r->is_emptied && r->applied < r->committed;
+  return r->is_emptied && r->snapshots.emptied_commit < r->committed;
 }
 
 uint64_t replica_incoming_image(const struct replica *r, uint64_t *received) {

@@ -13,6 +13,7 @@
 
 #include "node/internal.h"
 #include "node_impostor.h"
+#include "store/unique.h"
 #include "unit.h"
 
 #define COLLECTION "/v1/collections/c"
@@ -294,6 +295,70 @@ static void without_a_disk_the_node_votes_until_it_is_spare(void **state) {
   world_free(w);
 }
 
+/* ---- A follower that has stopped ---- */
+
+static uint64_t unique_bytes_of(struct world *w, int node) {
+  return store_unique_memory_bytes(replica_store(replica_of(w, node)));
+}
+
+/* Gives a node so much memory for its unique indexes, and reports the rest at short intervals as the shell
+ * does. */
+static void run_with_memory(struct world *w, int node, uint64_t max_bytes, uint64_t ms) {
+  for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += 10) {
+    assert_in_range(unique_bytes_of(w, node), 0, max_bytes);
+    process_step(w, node,
+                 (struct node_event){.type = NODE_MEMORY,
+                                     .max_bytes = max_bytes,
+                                     .left_bytes = max_bytes - unique_bytes_of(w, node)});
+    process_poke(w, node);
+    world_run(w, 10);
+  }
+}
+
+/* The follower gets the whole log at once, so only it knows that it has stopped. */
+static void outgrow_a_follower(const char *freeing_target) {
+  enum { DOCUMENTS = 400, FOLLOWER_BYTES = 20 * 1000 };
+  struct world *w = world_new_formed(&(struct world_options){
+      .seed = 1, .nodes = 3, .durable = true, .one_cluster = true, .operations_per_turn = 8});
+  const int leader = world_leader(w), follower = (leader + 1) % 3;
+  char target[64], body[128];
+  for (int i = 0; i < DOCUMENTS; i++) {
+    snprintf(target, sizeof target, COLLECTION "/%d", i);
+    snprintf(body, sizeof body, "{\"a\":\"%d\"}", i);
+    assert_answer(w, leader, "PUT", target, body, 201, NULL);
+  }
+  run_with_memory(w, follower, FOLLOWER_BYTES, NEWS_MS);
+  assert_answer(w, leader, "PUT", COLLECTION "/indexes/a?unique=true", NULL, 201, NULL);
+  assert_true(unique_bytes_of(w, leader) > FOLLOWER_BYTES);
+  assert_in_range(unique_bytes_of(w, follower), FOLLOWER_BYTES / 2, FOLLOWER_BYTES);
+  assert_answer(w, leader, "DELETE", freeing_target, NULL, 204, NULL);
+  run_with_memory(w, follower, FOLLOWER_BYTES, LONG_MS);
+  assert_int_equal(replica_applied(replica_of(w, follower)), replica_applied(replica_of(w, leader)));
+  assert_int_equal(unique_bytes_of(w, follower), 0);
+  world_free(w);
+}
+
+static void a_follower_recovers_from_a_unique_index_that_outgrew_it(void **state) {
+  (void)state;
+  outgrow_a_follower(COLLECTION "/indexes/a");
+  outgrow_a_follower(COLLECTION);
+}
+
+static void a_stopped_follower_keeps_its_documents_until_the_data_shrinks(void **state) {
+  (void)state;
+  struct world *w = formed(1);
+  const int leader = world_leader(w), follower = (leader + 1) % 3;
+  set_left(w, follower, NOTHING_LEFT);
+  assert_answer(w, leader, "PUT", COLLECTION "/new", "{}", 201, NULL);
+  world_run(w, LONG_MS);
+  assert_answer(w, follower, "GET", TARGET STALE, NULL, 200, "\"n\":1}");
+  assert_answer(w, leader, "DELETE", TARGET, NULL, 204, NULL);
+  WORLD_UNTIL(w, store_documents(replica_store(replica_of(w, follower))) == 0, LONG_MS);
+  set_left(w, follower, ENOUGH_LEFT);
+  assert_answer(w, follower, "GET", COLLECTION "/new", NULL, 200, NULL);
+  world_free(w);
+}
+
 /* ---- Older leaders ---- */
 
 /* What a follower says of itself, to a leader of that level. */
@@ -339,6 +404,8 @@ UNIT(memory) {
       cmocka_unit_test(lost_documents_come_back_from_the_disk),
       cmocka_unit_test(a_signal_ends_a_node_that_was_to_restart),
       cmocka_unit_test(without_a_disk_the_node_votes_until_it_is_spare),
+      cmocka_unit_test(a_follower_recovers_from_a_unique_index_that_outgrew_it),
+      cmocka_unit_test(a_stopped_follower_keeps_its_documents_until_the_data_shrinks),
       cmocka_unit_test(older_leaders_hear_of_a_full_disk),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
