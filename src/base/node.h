@@ -43,8 +43,9 @@ enum storage_condition {
 /* The part of a forget that the disk has left undone. The node then asks it again. */
 enum forget_remainder {
   FORGET_REMAINDER_NONE,
-  FORGET_REMAINDER_TIDYING, /* files are still being deleted, in steps between the batches */
-  FORGET_REMAINDER_HISTORY, /* some file of the history cannot be deleted */
+  FORGET_REMAINDER_TIDYING,      /* files are still being deleted, in steps between the batches */
+  FORGET_REMAINDER_HISTORY,      /* some file of the history cannot be deleted */
+  FORGET_REMAINDER_HIDDEN_FILES, /* the file system has kept deleted files under hidden names */
 };
 
 #endif

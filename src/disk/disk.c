@@ -200,6 +200,24 @@ int disk_tidy_some(struct disk *disk, uint64_t bytes, bool *is_done, struct disk
   return error == 0 || error == CORACLE_EFULL ? disk_tidy(disk, fault) : error;
 }
 
+/* Nothing tells whose file a hidden name was, so the node deletes none, and leaves the forget unfinished. The
+ * first sighting is not reported: NFS removes the name of a file that this node has just closed a moment
+ * later. */
+static enum forget_remainder look_for_hidden_files(struct disk *disk) {
+  struct bytes paths = {0};
+  hidden_copies_list(disk->files, &paths);
+  disk->hidden_sightings = paths.n > 0 ? disk->hidden_sightings + 1 : 0;
+  if (disk->hidden_sightings == 2)
+    disk_fault_set(
+        &disk->history.warning,
+        "forget: hidden files in the data directory may hold erased data. End the programs that have "
+        "them open, or delete them by hand: %s",
+        bytes_text(&paths));
+  bytes_close(&paths);
+  if (disk->hidden_sightings == 0) return FORGET_REMAINDER_NONE;
+  return disk->hidden_sightings == 1 ? FORGET_REMAINDER_TIDYING : FORGET_REMAINDER_HIDDEN_FILES;
+}
+
 /* Deleting gigabytes takes seconds, and all nodes would stop writing at once. So the first call leaves the
  * files to disk_tidy_some(). The call that finds it finished deletes what is left, and syncs the folders, so
  * that a power cut brings nothing back. An unfinished snapshot is no concern: the installed one has replaced
@@ -214,6 +232,7 @@ static int forget(struct disk *disk, uint64_t index, struct disk_fault *fault) {
   disk->trailing = 0;
   if (disk->forget_index != index || is_tidying) {
     disk->forget_index = index;
+    disk->hidden_sightings = 0;
     disk->forget_remainder = FORGET_REMAINDER_TIDYING;
     return 0;
   }
@@ -224,6 +243,8 @@ static int forget(struct disk *disk, uint64_t index, struct disk_fault *fault) {
   if (error == 0 && history_forget(disk, index, fault) != 0) {
     history_warn(disk, fault);
     disk->forget_remainder = FORGET_REMAINDER_HISTORY;
+  } else if (error == 0) {
+    disk->forget_remainder = look_for_hidden_files(disk);
   }
   return error;
 }

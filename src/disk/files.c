@@ -408,6 +408,35 @@ int suffixed_list(const struct files *files, const char *folder, const char *suf
   return list_numbers(files, listing, numbers, n);
 }
 
+struct hidden_search {
+  const char *folder;
+  struct bytes *paths;
+};
+
+static void append_path(const struct hidden_search *search, const char *name) {
+  bytes_printf(search->paths, "%s%s%s%s", search->paths->n > 0 ? ", " : "", search->folder,
+               search->folder[0] != '\0' ? "/" : "", name);
+}
+
+static int note_hidden_copy(void *argument, const char *name) {
+  /* NFS, FUSE, SMB and AFS give such a name to a file that is deleted while it is open. A crash leaves it. */
+  static const char *const prefixes[] = {".nfs", ".fuse_hidden", ".smbdelete", ".__smb", ".__afs"};
+  bool is_copy = name[0] == '.' && !files_is_system_name(name);
+  for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++)
+    is_copy = is_copy || strncmp(name, prefixes[i], strlen(prefixes[i])) == 0;
+  if (is_copy) append_path(argument, name);
+  return 0;
+}
+
+void hidden_copies_list(const struct files *files, struct bytes *paths) {
+  static const char *const folders[] = {"", LOG_FOLDER, SNAPSHOT_FOLDER, HISTORY_FOLDER};
+  for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++) {
+    struct hidden_search search = {folders[i], paths};
+    const int error = files->list(files->context, folders[i], note_hidden_copy, &search);
+    if (error != 0 && error != -ENOENT) append_path(&search, ".");
+  }
+}
+
 /* ---- Files outside a data directory ---- */
 
 char *files_default_path(const char *variable, const char *below_home, const char *file) {

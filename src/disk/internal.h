@@ -73,6 +73,10 @@ MUST_CHECK int numbered_list(const struct files *, const char *folder, const cha
 MUST_CHECK int suffixed_list(const struct files *, const char *folder, const char *suffix, uint64_t **numbers,
                              size_t *n, struct disk_fault *);
 
+/* Appends the path of each hidden file in the data directory that may be a deleted file or a copy of one,
+ * with commas between. A folder that cannot be listed is named itself. */
+void hidden_copies_list(const struct files *, struct bytes *paths);
+
 /* memcmp() looks at many bytes at once: if each byte is as the one before it, all are as the first. */
 static inline bool is_all_zero(const uint8_t *data, size_t n) {
   return n == 0 || (data[0] == 0 && memcmp(data, data + 1, n - 1) == 0);
@@ -472,6 +476,7 @@ struct disk {
   bool image_refused;             /* to be told by disk_image_refused() */
   uint64_t forget_index;          /* of the last forget that was begun; 0: none */
   enum forget_remainder forget_remainder; /* to be told by disk_forget_remainder() */
+  uint64_t hidden_sightings;              /* so many steps of that forget have found hidden files */
   uint64_t removable; /* a snapshot of this index has made others, and segments, needless; 0: none has */
   size_t trailing;    /* so many of those segments stay all the same */
   uint64_t trails;    /* some are left before the snapshot of this index; 0: none is */
