@@ -370,6 +370,42 @@ static void a_field_behind_a_long_text_is_known(void **state) {
 
 /* ---- Memory ---- */
 
+/* The batch replaces the first document twice, so only its first version was scanned ahead. */
+static void an_entry_waits_until_its_long_documents_are_scanned(void **state) {
+  (void)state;
+  struct store *store = store_new(test_hash_key);
+  struct bytes body = long_body("{\"text\":\"", "x", 20000, "\",\"n\":1}"), entry = {0};
+  const char *text = bytes_text(&body);
+  declare(store, "items", "n");
+  build_all(store);
+  put(store, 2, "items", "a", text);
+  put(store, 3, "items", "b", text);
+  put(store, 4, "items", "c", text);
+  const struct command operations[] = {put_command("items", "a", "{\"n\":3}"), delete_command("items", "b"),
+                                       put_command("items", "a", "{\"n\":2}")};
+  const struct command batch = {.type = COMMAND_BATCH, .operations = operations, .operations_n = 3};
+  command_encode(&batch, bytes_reserve(&entry, command_size(&batch)));
+  struct store_result result;
+  store_take_index_work_count(store);
+  for (int i = 0; i < 2; i++) {
+    assert_int_equal(store_apply_in_steps(store, 5, entry.data, command_size(&batch), 0, &result),
+                     CORACLE_EBUSY);
+    assert_true(store_take_index_work_count(store) > 10);
+    assert_int_equal(store_revision(store), 4);
+  }
+  assert_int_equal(store_apply_in_steps(store, 5, entry.data, command_size(&batch), 0, &result), 0);
+  store_result_close(&result);
+
+  struct store_view *view = store_view_take_documents(store);
+  struct field_index index;
+  assert_true(find_index(view, "n", &index));
+  assert_ids(index.values, "ca");
+  store_view_free(view);
+  store_free(store);
+  bytes_close(&entry);
+  bytes_close(&body);
+}
+
 static void an_index_takes_at_most_32_bytes_a_document(void **state) {
   (void)state;
   enum { ORDERS = 10000 };
@@ -533,6 +569,7 @@ UNIT(field_index) {
       cmocka_unit_test(a_key_ends_behind_an_inexact_part),
       cmocka_unit_test(an_array_has_an_entry_for_each_different_element),
       cmocka_unit_test(a_field_behind_a_long_text_is_known),
+      cmocka_unit_test(an_entry_waits_until_its_long_documents_are_scanned),
       cmocka_unit_test(an_index_takes_at_most_32_bytes_a_document),
       cmocka_unit_test(a_build_waits_for_memory),
       cmocka_unit_test(dropping_a_small_collection_leaves_nothing_to_free),
