@@ -132,6 +132,7 @@ struct api_view {
   uint64_t forgotten_revision; /* the last forget that this node has finished, or 0 */
   bool forget_lacks_space;     /* the disk had no space for the forget's snapshot */
   bool forget_keeps_history;   /* the disk could not delete all of the history */
+  bool forget_finds_hidden;    /* the data directory has hidden files that may be deleted ones */
 
   /* These fields say whether the leader accepts writes. Each string is an error message, or else NULL. */
   bool committed_own_term;    /* the leader has committed an entry of its term, so it may serve */

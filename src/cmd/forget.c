@@ -22,6 +22,7 @@ enum node_progress {
   PROGRESS_BEHIND,
   PROGRESS_NO_SPACE,
   PROGRESS_KEEPS_HISTORY,
+  PROGRESS_HIDDEN_FILES,
   PROGRESS_NO_ANSWER,
 };
 
@@ -36,12 +37,17 @@ static const struct {
                            false},
     [PROGRESS_KEEPS_HISTORY] = {"keeps_history",
                                 "not yet: it cannot delete its folder 'history'. Delete it by hand", false},
+    [PROGRESS_HIDDEN_FILES] = {"hidden_files",
+                               "not yet: hidden files such as .nfs0001 may hold erased data. Its log names "
+                               "them. Delete them by hand",
+                               false},
     [PROGRESS_NO_ANSWER] = {"no_answer",
                             "unknown: it does not answer. If it is down, it forgets when it returns", false},
 };
 
 /* The field `forget` of a node's GET /v1/cluster. */
 struct last_forget {
+  bool has_hidden_files;
   uint64_t revision; /* 0: the node knows of none */
   bool is_done, lacks_space, keeps_history;
   bool reports_claimed_ids, keeps_claimed_ids; /* a node of 0.2.0 does not report them */
@@ -51,6 +57,7 @@ static struct last_forget last_forget_of(const struct survey_node *node) {
   json_t *cluster = json_loadb((const char *)node->view.body.data, node->view.body.n, 0, NULL);
   const json_t *forget = json_object_get(cluster, "forget");
   const struct last_forget last = {
+      .has_hidden_files = strcmp(string_field(forget, "waits_for"), "hidden_files") == 0,
       .revision = (uint64_t)json_integer_value(json_object_get(forget, "revision")),
       .is_done = json_is_true(json_object_get(forget, "done")),
       .lacks_space = strcmp(string_field(forget, "waits_for"), "disk_space") == 0,
@@ -77,6 +84,7 @@ static enum node_progress progress_of(const struct survey *survey, const char *i
   const struct last_forget last = last_forget_of(node);
   const struct cluster_member *self = cluster_view_member(&node->view, id);
   if (last.revision >= revision && last.is_done) return PROGRESS_DONE;
+  if (last.has_hidden_files) return PROGRESS_HIDDEN_FILES;
   if (last.keeps_history) return PROGRESS_KEEPS_HISTORY;
   if (last.lacks_space || (self != NULL && strcmp(self->storage, "full") == 0)) return PROGRESS_NO_SPACE;
   return last.revision >= revision ? PROGRESS_WORKING : PROGRESS_BEHIND;

@@ -29,7 +29,7 @@ static enum api_action propose(struct exchange *x, struct job *job, size_t *budg
                            "%s has no disk space for the snapshot that the last forget needs. Free some "
                            "space on that node, and try again.",
                            x->view->name);
-  if ((is_forgetting(x) && !x->view->forget_keeps_history) ||
+  if ((is_forgetting(x) && !x->view->forget_keeps_history && !x->view->forget_finds_hidden) ||
       concurrency_running_count(x->api, &proposals, NULL) > 0)
     return respond_problem(&x->response, PROBLEM_BUSY,
                            "The leader has not finished the last forget yet; try again.");
@@ -75,6 +75,7 @@ void forget_append_json_field(struct bytes *out, const struct exchange *x) {
   field_bool(out, "done", !is_forgetting(x));
   field_text(out, "waits_for",
              !is_forgetting(x)               ? NULL
+             : x->view->forget_finds_hidden  ? "hidden_files"
              : x->view->forget_lacks_space   ? "disk_space"
              : x->view->forget_keeps_history ? "history"
                                              : "snapshot");

@@ -148,11 +148,12 @@ static void add_local_findings(struct bytes *out, const struct api_view *view,
                 "Node %s would reject new documents if it became leader: the documents take %" PRIu64
                 " bytes, and its --max-data-bytes is %" PRIu64 ". Raise that limit.",
                 view->name, facts->data_bytes, facts->data_bytes_max);
-  if (view->forget_lacks_space || view->forget_keeps_history)
+  if (view->forget_lacks_space || view->forget_keeps_history || view->forget_finds_hidden)
     add_finding(out, "forget_stuck", WARNING, view->name, "Node %s cannot finish 'coracle forget'. %s",
                 view->name,
-                view->forget_lacks_space ? "Free some disk space on it, for a snapshot."
-                                         : "Delete the folder 'history' in its data directory.");
+                view->forget_lacks_space    ? "Free some disk space on it, for a snapshot."
+                : view->forget_finds_hidden ? "Delete the hidden files that its log names."
+                                            : "Delete the folder 'history' in its data directory.");
   if (facts->is_reachable && permissions[facts->anyone] != NULL)
     add_finding(out, "open_access", INFO, view->name,
                 "Anyone who can reach the HTTP port may %s without a token. To require tokens, run "

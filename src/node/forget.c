@@ -18,25 +18,28 @@ void forget_on_restore(struct node *node) {
 }
 
 void forget_on_remainder(struct node *node, enum forget_remainder remainder) {
-  enum { TIDYING_POLL_MS = 50, HISTORY_RETRY_MS = 3000 };
+  enum { TIDYING_POLL_MS = 50, OBSTACLE_RETRY_MS = 3000 };
   struct forget *f = &node->forget;
-  if (remainder == FORGET_REMAINDER_HISTORY && f->stuck != f->deleting) {
-    f->stuck = f->deleting;
+  const bool is_obstacle = remainder != FORGET_REMAINDER_TIDYING;
+  if (remainder == FORGET_REMAINDER_HISTORY && forget_obstacle(node) != remainder)
     outbox_log(&node->outbox, NODE_LOG_WARN,
                "forget: cannot delete all of the folder 'history' in the data directory. Delete it by hand");
+  if (is_obstacle) {
+    f->stuck = f->deleting;
+    f->obstacle = remainder;
   }
   f->deleting = f->done;
-  f->retry_ms =
-      node->outbox.now_ms + (remainder == FORGET_REMAINDER_HISTORY ? HISTORY_RETRY_MS : TIDYING_POLL_MS);
+  f->retry_ms = node->outbox.now_ms + (is_obstacle ? OBSTACLE_RETRY_MS : TIDYING_POLL_MS);
 }
 
 uint64_t forget_wakeup_ms(const struct node *node) {
   return node->forget.retry_ms > node->outbox.now_ms ? node->forget.retry_ms : UINT64_MAX;
 }
 
-bool forget_is_stuck(const struct node *node) {
+enum forget_remainder forget_obstacle(const struct node *node) {
   const struct forget *f = &node->forget;
-  return f->stuck > f->done && f->stuck == store_forget_revision(replica_store(node->replica));
+  const bool is_stuck = f->stuck > f->done && f->stuck == store_forget_revision(replica_store(node->replica));
+  return is_stuck ? f->obstacle : FORGET_REMAINDER_NONE;
 }
 
 bool forget_continue(struct node *node) {

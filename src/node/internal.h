@@ -163,10 +163,11 @@ struct logged {
 struct forget {
   uint64_t deleting; /* the last one that the disk was given */
   uint64_t done;     /* the last one whose deletions are durable */
-  uint64_t stuck;    /* the last one for which the disk could not delete all of the history */
+  uint64_t stuck;    /* the last one for which the disk has left files that a person must delete */
   uint64_t logged;   /* the last one that needs no more line in the log */
   uint64_t sequence; /* of storage, for `deleting` */
   uint64_t retry_ms; /* the disk is not asked again before */
+  enum forget_remainder obstacle; /* the kind of the files that `stuck` has left */
 };
 
 struct node {
@@ -348,8 +349,8 @@ void forget_on_restore(struct node *);
 void forget_on_remainder(struct node *, enum forget_remainder);
 /* Returns when forget_continue() will ask the disk again; UINT64_MAX: it does not wait for a time. */
 uint64_t forget_wakeup_ms(const struct node *);
-/* Whether the last forget is unfinished, because some file of the history cannot be deleted. */
-bool forget_is_stuck(const struct node *);
+/* Returns the kind of files that a person must delete to finish the last forget, or FORGET_REMAINDER_NONE. */
+enum forget_remainder forget_obstacle(const struct node *);
 /* Takes the next step of a forget. Returns true if it has given the disk something to do. */
 bool forget_continue(struct node *);
 

@@ -227,7 +227,8 @@ const struct api_view *node_view(struct node *node) {
   memcpy(view->cluster, cluster, sizeof view->cluster);
   view->forgotten_revision = node->forget.done;
   view->forget_lacks_space = replica_forget_lacks_space(node->replica);
-  view->forget_keeps_history = forget_is_stuck(node);
+  view->forget_keeps_history = forget_obstacle(node) == FORGET_REMAINDER_HISTORY;
+  view->forget_finds_hidden = forget_obstacle(node) == FORGET_REMAINDER_HIDDEN_FILES;
   view->incomplete = node->member && replica_is_incomplete(node->replica, raft, &view->complete_at);
   view->lacks_tokens =
       !replica_knows_tokens(node->replica) || (view->incomplete && peers_heard_of_tokens(node->peers));

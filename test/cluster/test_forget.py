@@ -128,6 +128,20 @@ def test_a_single_node_asks_first_and_takes_one_forget_at_a_time(make_cluster, t
     assert forget(node, "--check") == (second, {"a": "done"})
 
 
+def test_hidden_copies_are_named_and_left_alone(make_cluster):
+    """Goal: the node is not done while a file system keeps deleted files, in whichever folder."""
+    node = make_cluster(1).start().wait_leader()
+    names = [".nfs01", "log/.nfs02", "snapshot/.fuse_hidden03", "history/.0000000000000001.log.Ab3xYz"]
+    for name in [*names, "log/.DS_Store"]:
+        (node.data_dir / name).write_text(ADDRESS)
+    assert forget(node, status=1)[1] == {"a": "hidden_files"}
+    assert "forget_stuck" in [finding["code"] for finding in node.view()["health"]["findings"]]
+    wait_until("it names them", lambda: node.logged("delete them by hand: " + ", ".join(names)))
+    for name in names:
+        (node.data_dir / name).unlink()
+    assert forget(node)[1] == {"a": "done"}
+
+
 @pytest.mark.long
 def test_a_history_that_cannot_be_deleted(make_cluster):
     """Goal: the node says that it is not done, and still starts and takes writes."""
