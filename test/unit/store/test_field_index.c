@@ -374,8 +374,8 @@ static void a_field_behind_a_long_text_is_known(void **state) {
 static void an_entry_waits_until_its_long_documents_are_scanned(void **state) {
   (void)state;
   struct store *store = store_new(test_hash_key);
-  struct bytes body = long_body("{\"text\":\"", "x", 20000, "\",\"n\":1}"), entry = {0};
-  const char *text = bytes_text(&body);
+  struct bytes body = long_body("\"", "x", 20000, "\",\"n\":1}"), entry = {0};
+  const char *text = (const char *)body.data;
   declare(store, "items", "n");
   build_all(store);
   put(store, 2, "items", "a", text);
