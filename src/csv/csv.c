@@ -490,7 +490,7 @@ enum csv_step csv_next(struct csv *csv, struct bytes *out, size_t *budget) {
     const struct csv_column *column = &csv->columns.all[i];
     const struct csv_cell *cell = &csv->row.cells[i];
     bool is_true;
-    const bool is_exported = csv->options.exported && !column->is_left_out;
+    const bool is_exported = csv->options.exported && !column->is_left_out && column->member.n > 0;
     if (is_exported && !column->stays_text ? cell->text.n == 0 && !cell->is_quoted
                                            : csv_is_left_out(csv, column, cell->text))
       continue;
