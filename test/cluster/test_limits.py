@@ -87,6 +87,7 @@ CONSTANTS = {
     "Export as CSV": ("CSV_COLUMNS_MAX", 1),
     "Documents of a sorted list that `offset` and `limit` reach": ("SELECTION_SORTED_MAX", 1),
     "Bytes of a string that count in a sort": ("ORDER_STRING_BYTES_MAX", 1),
+    "Claims at a time on one collection": ("CLAIM_PERMITS_MAX", 1),
     "Words of a search": ("QUERY_WORDS_MAX", 1),
     "[Groups](groups.md) of a result": ("GROUPS_MAX", 1),
     "Memory of a result's groups": ("GROUPS_BYTES_MAX", 1),
